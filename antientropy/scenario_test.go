@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/golden"
+	"github.com/quoratedb/quorate/internal/testing/golden"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 

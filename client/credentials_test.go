@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	"github.com/quoratedb/quorate/internal/trust"
 	quorate "github.com/quoratedb/quorate/node"
 	"github.com/quoratedb/quorate/node/frames"

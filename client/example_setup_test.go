@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/client"
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 var ctx = context.Background()

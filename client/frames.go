@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -105,9 +105,9 @@ func tooLarge(m *wire.ClientRequest) *Error {
 	switch {
 	case err == nil:
 		return nil
-	case len(m.Key) > core.MaxKey:
+	case len(m.Key) > protocol.MaxKey:
 		return &Error{Status: 414, Code: "key_too_long", Outcome: NotApplied, Detail: err.Error()}
-	case len(m.Value) > core.MaxValue:
+	case len(m.Value) > protocol.MaxValue:
 		return &Error{Status: 413, Code: "value_too_large", Outcome: NotApplied, Detail: err.Error()}
 	}
 	return &Error{Status: 400, Code: "invalid_argument", Outcome: NotApplied, Detail: err.Error()}
@@ -257,7 +257,7 @@ func (t *framesTransport) close() {
 // framesRequest converts q to its wire form.
 func framesRequest(q *request) wire.ClientRequest {
 	m := wire.ClientRequest{IfMatch: string(q.match), IfNoneMatch: string(q.noneMatch), Bucket: q.bucket, Key: []byte(q.key), Consistency: levelNames[q.level], R: uint32(q.r), W: uint32(q.w), PW: uint32(q.pw),
-		Sloppy: core.Tri(q.sloppy), TTL: q.ttl, Timeout: q.timeout, OwnerOnly: q.ownerOnly, Newest: q.newest, RingVersion: q.ring}
+		Sloppy: protocol.Tri(q.sloppy), TTL: q.ttl, Timeout: q.timeout, OwnerOnly: q.ownerOnly, Newest: q.newest, RingVersion: q.ring}
 	switch q.op {
 	case opPut:
 		m.Op, m.Value, m.ContentType, m.Context, m.IdempotencyKey = wire.ClientPut, q.value, q.contentType, string(q.context), q.idempotency

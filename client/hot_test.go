@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	server "github.com/quoratedb/quorate/node"
 )
 

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/leaktest"
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 func TestMain(m *testing.M) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/freeport"
+	"github.com/quoratedb/quorate/internal/testing/freeport"
 )
 
 // The --join addresses may name a node by any address that leads to it, and need not

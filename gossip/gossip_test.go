@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 )
 
 func TestMain(m *testing.M) { leaktest.Exit(m.Run()) }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/testing/trusttest"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/internal/trust/trusttest"
 )
 
 func through(g trust.Gate, join ...string) func(*Config) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/golden"
+	"github.com/quoratedb/quorate/internal/testing/golden"
 )
 
 var scenarios = golden.Scenarios{Glob: "testdata/scenarios/*.txt", Min: 6, Start: startScenario}

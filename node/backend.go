@@ -11,8 +11,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
 	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // backend is the node as the HTTP API sees it.
@@ -20,16 +20,16 @@ type backend struct{ n *Node }
 
 var _ httpapi.Backend = backend{}
 
-func (b backend) Do(ctx context.Context, req *core.Request) *core.Reply {
+func (b backend) Do(ctx context.Context, req *step.Request) *step.Reply {
 	return b.n.router.striped.Do(ctx, req)
 }
 
 // ask hands a request to its shard and waits for the reply.
-func (b backend) ask(ctx context.Context, req *core.Request) *core.Reply {
+func (b backend) ask(ctx context.Context, req *step.Request) *step.Reply {
 	return b.n.router.do(ctx, b.n.ring.Load(), req)
 }
 
-func (b backend) Admit(req *core.Request) bool    { return b.n.router.admit(b.n.ring.Load(), req) }
+func (b backend) Admit(req *step.Request) bool    { return b.n.router.admit(b.n.ring.Load(), req) }
 func (b backend) Ring() *hashring.Ring            { return b.n.ring.Load() }
 func (b backend) RefreshRing(ctx context.Context) { b.n.membership.Refresh(ctx) }
 func (b backend) Alive(sid hashring.SID) bool     { return sid == b.n.self || b.n.alive(sid) }

@@ -11,8 +11,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // readStrong parses the strong-mode fields of an HTTP response.
@@ -102,7 +102,7 @@ func TestBubbleBothWaysStrong(t *testing.T) {
 			{name: "r", q: Q{Op: get, R: 1}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "w", q: Q{Op: put, W: 1}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "pw", q: Q{Op: put, PW: 1}, status: 400, code: "invalid_argument", sameKey: true},
-			{name: "sloppy", q: Q{Op: put, Sloppy: core.Yes}, status: 400, code: "invalid_argument", sameKey: true},
+			{name: "sloppy", q: Q{Op: put, Sloppy: protocol.Yes}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "ttl", q: Q{Op: put, TTL: time.Microsecond}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "context", q: Q{Op: put, Context: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
 			{name: "session", q: Q{Op: get, ReadAfter: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},

@@ -20,9 +20,10 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -195,7 +196,7 @@ func readHTTP(t *testing.T, q wire.ClientRequest, res *http.Response, body []byt
 	}
 	switch {
 	case r.Status == 200 && q.Op == wire.ClientIncrement:
-		r.Outcome = core.Applied
+		r.Outcome = protocol.Applied
 	case r.Status == 200:
 		r.ContentType, r.Size = h.Get("Content-Type"), number("Content-Length")
 		if q.Op == wire.ClientRing { // a document ends with a line's end
@@ -206,7 +207,7 @@ func readHTTP(t *testing.T, q wire.ClientRequest, res *http.Response, body []byt
 			r.Value = body
 		}
 	case r.Status == 204, r.Status == 201:
-		r.Outcome = core.Applied
+		r.Outcome = protocol.Applied
 	case r.Status == 409 && r.Siblings > 1: // frames say 300, as they did before HTTP said 409
 		r.Status = 300
 		if q.Op != wire.ClientHead {
@@ -258,7 +259,7 @@ func readProblem(t *testing.T, r *wire.ClientReply, body []byte) {
 		t.Fatalf("%v: %s", err, body)
 	}
 	r.Code, r.Detail, r.Retryable, r.RetryAfter, r.Owners = p.Code, p.Detail, p.Retryable, time.Duration(p.RetryAfterMS)*time.Millisecond, p.Owners
-	r.Outcome = core.Outcome(max(0, slices.Index([]string{"", "not_applied", "applied", "unknown"}, p.Outcome)))
+	r.Outcome = protocol.Outcome(max(0, slices.Index([]string{"", "not_applied", "applied", "unknown"}, p.Outcome)))
 	if p.Quorum != nil {
 		r.Quorum = true
 		if len(p.Quorum.Failed) > 0 {
@@ -437,9 +438,9 @@ func TestBubbleBothWays(t *testing.T) {
 		for _, c := range []oneCase{
 			{name: "put", q: Q{Op: put, Value: []byte("v")}, status: 204},
 			{name: "put nothing", q: Q{Op: put}, status: 204},
-			{name: "put with all", q: Q{Op: put, Value: []byte("v"), ContentType: "text/x", W: 3, PW: 1, Sloppy: core.No, TTL: time.Hour, Timeout: time.Second, IdempotencyKey: "1760000000000-a"}, status: 204},
+			{name: "put with all", q: Q{Op: put, Value: []byte("v"), ContentType: "text/x", W: 3, PW: 1, Sloppy: protocol.No, TTL: time.Hour, Timeout: time.Second, IdempotencyKey: "1760000000000-a"}, status: 204},
 			{name: "put at all", q: Q{Op: put, Value: []byte("v"), Consistency: "all"}, status: 204},
-			{name: "put at one", q: Q{Op: put, Value: []byte("v"), Consistency: "one", Sloppy: core.Yes}, status: 204},
+			{name: "put at one", q: Q{Op: put, Value: []byte("v"), Consistency: "one", Sloppy: protocol.Yes}, status: 204},
 			{name: "put on a context", before: wrote(n, "v"), use: "context", q: Q{Op: put, Value: []byte("w")}, status: 204},
 			{name: "put the largest", q: Q{Op: put, Value: big}, status: 204},
 			{name: "delete", before: wrote(n, "v"), q: Q{Op: del}, status: 204},
@@ -449,8 +450,8 @@ func TestBubbleBothWays(t *testing.T) {
 			{name: "get nothing", before: wrote(n, ""), q: Q{Op: get}, status: 200, sameKey: true},
 			{name: "get the largest", before: wrote(n, string(big)), q: Q{Op: get}, status: 200, sameKey: true},
 			{name: "get of all", before: wrote(n, "v"), q: Q{Op: get, R: 3}, status: 200, sameKey: true},
-			{name: "get of a level", before: wrote(n, "v"), q: Q{Op: get, Consistency: "all", Sloppy: core.No}, status: 200, sameKey: true},
-			{name: "get from owners", before: wrote(n, "v"), q: Q{Op: get, Sloppy: core.No, Timeout: time.Minute, RingVersion: 1}, status: 200, sameKey: true},
+			{name: "get of a level", before: wrote(n, "v"), q: Q{Op: get, Consistency: "all", Sloppy: protocol.No}, status: 200, sameKey: true},
+			{name: "get from owners", before: wrote(n, "v"), q: Q{Op: get, Sloppy: protocol.No, Timeout: time.Minute, RingVersion: 1}, status: 200, sameKey: true},
 			{name: "head", before: wrote(n, "value"), q: Q{Op: head}, status: 200, sameKey: true},
 			{name: "head nothing", q: Q{Op: head}, status: 404, sameKey: true},
 			{name: "head siblings", before: forked(n, 2), q: Q{Op: head}, status: 300, sameKey: true},
@@ -462,7 +463,7 @@ func TestBubbleBothWays(t *testing.T) {
 			{name: "get after what nobody has", before: later, use: "after", q: Q{Op: get}, status: 503, code: "stale_replica", sameKey: true},
 			{name: "get of nothing", q: Q{Op: get}, status: 404, code: "key_not_found", sameKey: true},
 			{name: "get of the deleted", before: deleted, q: Q{Op: get, R: 3}, status: 404, code: "key_not_found", sameKey: true},
-			{name: "sibling limit", before: forked(n, core.MaxSiblings), use: "context", q: Q{Op: put, Value: []byte("v"), W: 3}, status: 409, code: "sibling_limit", noDetail: true},
+			{name: "sibling limit", before: forked(n, protocol.MaxSiblings), use: "context", q: Q{Op: put, Value: []byte("v"), W: 3}, status: 409, code: "sibling_limit", noDetail: true},
 
 			{name: "no such bucket", q: Q{Op: get, Bucket: "none"}, status: 404, code: "bucket_not_found", sameKey: true},
 			{name: "no bucket to write", q: Q{Op: put, Bucket: "none"}, status: 404, code: "bucket_not_found", sameKey: true},
@@ -564,16 +565,16 @@ func TestBubbleBothWaysInTrouble(t *testing.T) {
 		n := w.nodes[0]
 		w.split(n)
 		for _, c := range []oneCase{ // nobody knows yet: the deadline ends it
-			{name: "write timeout", q: Q{Op: put, W: 3, Sloppy: core.No, Timeout: 200 * time.Millisecond}, status: 504, code: "write_quorum_timeout"},
-			{name: "read timeout", q: Q{Op: get, R: 3, Sloppy: core.No, Timeout: 200 * time.Millisecond}, status: 504, code: "read_quorum_timeout", sameKey: true},
+			{name: "write timeout", q: Q{Op: put, W: 3, Sloppy: protocol.No, Timeout: 200 * time.Millisecond}, status: 504, code: "write_quorum_timeout"},
+			{name: "read timeout", q: Q{Op: get, R: 3, Sloppy: protocol.No, Timeout: 200 * time.Millisecond}, status: 504, code: "read_quorum_timeout", sameKey: true},
 		} {
 			time.Sleep(20 * time.Millisecond)
 			c.run(w, n)
 		}
 		time.Sleep(30 * time.Second) // now it is known
 		for _, c := range []oneCase{
-			{name: "nobody to write", q: Q{Op: put, W: 3, Sloppy: core.No}, status: 503, code: "quorum_unavailable"},
-			{name: "nobody to read", q: Q{Op: get, R: 2, Sloppy: core.No}, status: 503, code: "quorum_unavailable", sameKey: true},
+			{name: "nobody to write", q: Q{Op: put, W: 3, Sloppy: protocol.No}, status: 503, code: "quorum_unavailable"},
+			{name: "nobody to read", q: Q{Op: get, R: 2, Sloppy: protocol.No}, status: 503, code: "quorum_unavailable", sameKey: true},
 		} {
 			c.run(w, n)
 		}
@@ -586,7 +587,7 @@ func TestBubbleBothWaysInTrouble(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		full := oneCase{name: "full disk", q: Q{Op: put, Value: []byte("v")}, status: 507, code: "insufficient_storage"}
 		full.run(w, n)
-		n.node.router.tell(core.Event{Drain: true})
+		n.node.router.tell(step.Event{Drain: true})
 		for _, c := range []oneCase{
 			{name: "draining", q: Q{Op: get}, status: 503, code: "draining", sameKey: true},
 			{name: "draining a write", q: Q{Op: put}, status: 503, code: "draining", sameKey: true},

@@ -13,9 +13,9 @@ import (
 	_ "testing/synctest" // sleeps are virtual
 	"time"
 
+	"github.com/quoratedb/quorate/internal/testing/resptest"
+	"github.com/quoratedb/quorate/internal/testing/trusttest"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/internal/trust/trusttest"
-	"github.com/quoratedb/quorate/node/resp/resptest"
 )
 
 const redisPortNumber = 7404

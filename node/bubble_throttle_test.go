@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A primary is cut off for a moment, so the writes of one key pile up. Every front end then reports the
@@ -28,7 +28,7 @@ func TestBubbleOneKeyIsThrottled(t *testing.T) {
 		var writers sync.WaitGroup
 		for _, q := range append(slices.Repeat([]wire.ClientRequest{add}, minKeyWrites), other) {
 			writers.Go(func() {
-				if r := w.byFrames(n, q); r.Outcome != core.Applied {
+				if r := w.byFrames(n, q); r.Outcome != protocol.Applied {
 					t.Errorf("a write within the limit: %+v", r)
 				}
 			})
@@ -37,7 +37,7 @@ func TestBubbleOneKeyIsThrottled(t *testing.T) {
 		began := time.Now()
 		w.within(time.Second, "the queue has stood for a while", func() bool { return time.Since(began) >= stood })
 		for _, do := range []way{w.byFrames, w.byHTTP} {
-			if r := do(n, add); r.Status != 429 || r.Code != "hot_key_throttled" || r.Outcome != core.NotApplied || r.RetryAfter < stood/2 || r.RetryAfter > 2*stood {
+			if r := do(n, add); r.Status != 429 || r.Code != "hot_key_throttled" || r.Outcome != protocol.NotApplied || r.RetryAfter < stood/2 || r.RetryAfter > 2*stood {
 				t.Errorf("one write too many: %+v", r)
 			}
 		}

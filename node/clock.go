@@ -6,7 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // clusterClock is the cluster time: the median of the members' clocks, as measured on peer connections (E8).
@@ -42,9 +42,9 @@ func (n *Node) readClocks() clustertime.Reading {
 }
 
 // now returns the monotonic, local and cluster times for the core.
-func (n *Node) now() core.Now {
+func (n *Node) now() step.Now {
 	own := n.readClocks()
-	now := core.Now{Mono: own.Mono, WallMS: own.Wall.Milliseconds(), RoundTrip: n.roundTrip()}
+	now := step.Now{Mono: own.Mono, WallMS: own.Wall.Milliseconds(), RoundTrip: n.roundTrip()}
 	if bounds := n.clock.bounds.Load(); bounds != nil {
 		now.Cluster = bounds.At(own)
 	} else {

@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"sync"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -23,16 +23,16 @@ type committer struct {
 
 	// Used only by run.
 	turn []store.Staged
-	free []core.Gated
+	free []step.Gated
 }
 
 // lane holds one shard's staged batches and the messages that wait for them.
 type lane struct {
-	mailbox *queue[core.Event]
-	batches []*core.Batch
-	gated   []core.Gated
+	mailbox *queue[step.Event]
+	batches []*step.Batch
+	gated   []step.Gated
 	durable uint64
-	spare   []*core.Batch // reusable array for batches; used only by run
+	spare   []*step.Batch // reusable array for batches; used only by run
 }
 
 func newCommitter(shards int, s backing, out outlet, fatal func(error)) *committer {
@@ -40,10 +40,10 @@ func newCommitter(shards int, s backing, out outlet, fatal func(error)) *committ
 }
 
 // serve sets the mailbox that receives a shard's Synced events. Call it before run.
-func (c *committer) serve(shard int, mailbox *queue[core.Event]) { c.lanes[shard].mailbox = mailbox }
+func (c *committer) serve(shard int, mailbox *queue[step.Event]) { c.lanes[shard].mailbox = mailbox }
 
 // add queues a step's batch, which may be nil, and the messages that wait for it or for an earlier batch.
-func (c *committer) add(shard int, b *core.Batch, after []core.Gated) {
+func (c *committer) add(shard int, b *step.Batch, after []step.Gated) {
 	l := &c.lanes[shard]
 	c.mu.Lock()
 	first := b != nil && !c.busy
@@ -51,7 +51,7 @@ func (c *committer) add(shard int, b *core.Batch, after []core.Gated) {
 		l.batches = append(l.batches, b)
 		c.busy = true
 	}
-	var free []core.Gated
+	var free []step.Gated
 	for _, g := range after {
 		if g.Seq <= l.durable {
 			free = append(free, g)
@@ -129,7 +129,7 @@ func (c *committer) release() {
 	for i := range c.turn {
 		t := &c.turn[i]
 		l := &c.lanes[t.Shard]
-		l.mailbox.put(core.Event{Synced: t.Batches[len(t.Batches)-1].Seq}, 0)
+		l.mailbox.put(step.Event{Synced: t.Batches[len(t.Batches)-1].Seq}, 0)
 		clear(t.Batches)
 		l.spare = t.Batches[:0]
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -33,8 +33,8 @@ type heard struct {
 	replies []int
 }
 
-func (h *heard) message(*core.Message) {}
-func (h *heard) reply(waiter any, _ *core.Reply) {
+func (h *heard) message(*step.Message) {}
+func (h *heard) reply(waiter any, _ *step.Reply) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.replies = append(h.replies, waiter.(int))
@@ -50,7 +50,7 @@ type committing struct {
 	*committer
 	disk  *slowDisk
 	out   *heard
-	boxes []*queue[core.Event]
+	boxes []*queue[step.Event]
 	fatal chan error
 	stop  chan struct{}
 	ended chan struct{}
@@ -61,7 +61,7 @@ func startCommitter(t *testing.T, shards int) *committing {
 		fatal: make(chan error, 1), stop: make(chan struct{}), ended: make(chan struct{})}
 	c.committer = newCommitter(shards, c.disk, c.out, func(err error) { c.fatal <- err })
 	for i := range shards {
-		c.boxes = append(c.boxes, newQueue[core.Event]())
+		c.boxes = append(c.boxes, newQueue[step.Event]())
 		c.serve(i, c.boxes[i])
 	}
 	go func() { c.run(c.stop); close(c.ended) }()
@@ -79,8 +79,8 @@ func await[T any](t *testing.T, from <-chan T) (x T) {
 	return x
 }
 
-func waitFor(seq uint64, waiter int) []core.Gated {
-	return []core.Gated{{Seq: seq, Out: core.Out{Reply: &core.Reply{}, Waiter: waiter}}}
+func waitFor(seq uint64, waiter int) []step.Gated {
+	return []step.Gated{{Seq: seq, Out: step.Out{Reply: &step.Reply{}, Waiter: waiter}}}
 }
 
 func seqs(turn []store.Staged) (out []uint64) {
@@ -96,14 +96,14 @@ func seqs(turn []store.Staged) (out []uint64) {
 // sent only after it (D1).
 func TestCommitterJoinsShards(t *testing.T) {
 	c := startCommitter(t, 2)
-	c.add(0, &core.Batch{Seq: 1}, waitFor(1, 1))
+	c.add(0, &step.Batch{Seq: 1}, waitFor(1, 1))
 	if got := seqs(await(t, c.disk.turns)); !slices.Equal(got, []uint64{1}) {
 		t.Fatalf("an idle disk was given %v", got)
 	}
-	c.add(1, &core.Batch{Seq: 1}, waitFor(1, 101))
-	c.add(0, &core.Batch{Seq: 2}, waitFor(1, 11)) // it waits for the one that is under way
+	c.add(1, &step.Batch{Seq: 1}, waitFor(1, 101))
+	c.add(0, &step.Batch{Seq: 2}, waitFor(1, 11)) // it waits for the one that is under way
 	c.add(0, nil, waitFor(2, 2))
-	c.add(1, &core.Batch{Seq: 2}, nil)
+	c.add(1, &step.Batch{Seq: 2}, nil)
 	if got := c.out.list(); len(got) != 0 {
 		t.Fatalf("%v left before anything was durable", got)
 	}
@@ -138,16 +138,16 @@ func TestCommitterJoinsShards(t *testing.T) {
 // After a failed write, no message that depends on it or on a later write is sent (D2).
 func TestCommitterStopsAtTheFirstError(t *testing.T) {
 	c := startCommitter(t, 2)
-	c.add(0, &core.Batch{Seq: 1}, waitFor(1, 1))
+	c.add(0, &step.Batch{Seq: 1}, waitFor(1, 1))
 	await(t, c.disk.turns)
-	c.add(1, &core.Batch{Seq: 1}, waitFor(1, 101))
+	c.add(1, &step.Batch{Seq: 1}, waitFor(1, 101))
 	broken := errors.New("broken")
 	c.disk.result <- broken
 	if err := await(t, c.fatal); !errors.Is(err, broken) {
 		t.Fatal(err)
 	}
 	await(t, c.ended)
-	c.add(0, &core.Batch{Seq: 2}, waitFor(2, 2))
+	c.add(0, &step.Batch{Seq: 2}, waitFor(2, 2))
 	if got := c.out.list(); len(got) != 0 {
 		t.Fatalf("%v left", got)
 	}
@@ -161,9 +161,9 @@ func TestCommitterStopsAtTheFirstError(t *testing.T) {
 // Batches queued before a stop are still written.
 func TestCommitterDrains(t *testing.T) {
 	c := startCommitter(t, 1)
-	c.add(0, &core.Batch{Seq: 1}, nil)
+	c.add(0, &step.Batch{Seq: 1}, nil)
 	await(t, c.disk.turns)
-	c.add(0, &core.Batch{Seq: 2}, waitFor(2, 2))
+	c.add(0, &step.Batch{Seq: 2}, waitFor(2, 2))
 	close(c.stop)
 	c.disk.result <- nil
 	await(t, c.disk.turns)

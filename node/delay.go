@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 const (
@@ -21,9 +21,9 @@ const (
 )
 
 // newMailbox makes the queue in front of a shard.
-func newMailbox() *queue[core.Event] {
-	q := newQueue[core.Event]()
-	q.crowded = func(events []core.Event) bool {
+func newMailbox() *queue[step.Event] {
+	q := newQueue[step.Event]()
+	q.crowded = func(events []step.Event) bool {
 		requests := 0
 		for i := range events {
 			if events[i].Request != nil {
@@ -72,7 +72,7 @@ func (d *delay) late() bool {
 }
 
 // admit reports whether the request's shard is keeping up with its load.
-func (r *router) admit(ring *hashring.Ring, req *core.Request) bool {
+func (r *router) admit(ring *hashring.Ring, req *step.Request) bool {
 	for _, s := range r.shards {
 		if s.mailbox.late() {
 			return !r.shards[r.shardOf(ring, req)].mailbox.late()

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A queue becomes late when all waits exceed the target for an interval. It recovers after a short wait,
@@ -50,15 +51,15 @@ func TestStandingQueueIsLate(t *testing.T) {
 
 // A late shard refuses requests before they have any effect.
 func TestLateShardRefuses(t *testing.T) {
-	late, fine := &shard{mailbox: newQueue[core.Event]()}, &shard{mailbox: newQueue[core.Event]()}
+	late, fine := &shard{mailbox: newQueue[step.Event]()}, &shard{mailbox: newQueue[step.Event]()}
 	late.mailbox.until.Store(int64(time.Hour))
 	r := &router{shards: []*shard{late}}
-	req := &core.Request{Op: core.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("k")}
+	req := &step.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("k")}
 	if r.admit(nil, req) {
 		t.Error("admitted")
 	}
 	rep := r.do(t.Context(), nil, req)
-	if rep.Code != core.Overloaded || rep.Outcome != core.NotApplied || rep.RetryAfter <= 0 {
+	if rep.Code != protocol.Overloaded || rep.Outcome != protocol.NotApplied || rep.RetryAfter <= 0 {
 		t.Errorf("%+v", rep)
 	}
 	if len(late.mailbox.items) != 0 {
@@ -76,9 +77,9 @@ func TestFewSlowRequestsAreNotShed(t *testing.T) {
 		for requests, want := range map[int]bool{1: false, delayCrowd: true} {
 			q := newMailbox()
 			for range 3 {
-				q.putAll(make([]core.Event, 100), maxMailbox) // from peers
+				q.putAll(make([]step.Event, 100), maxMailbox) // from peers
 				for range requests {
-					q.put(core.Event{Request: &core.Request{}}, 0)
+					q.put(step.Event{Request: &step.Request{}}, 0)
 				}
 				time.Sleep(2 * delayInterval)
 				q.take(nil)

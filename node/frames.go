@@ -12,11 +12,12 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/stripes"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // framesPort opens the frames port, if one is configured. It refuses a port that other machines could
@@ -77,7 +78,7 @@ func (n *Node) stopFrames(ctx context.Context) error {
 }
 
 // Submit implements frames.Backend.
-func (b backend) Submit(ring *hashring.Ring, reqs []*core.Request) {
+func (b backend) Submit(ring *hashring.Ring, reqs []*step.Request) {
 	for len(reqs) > submitMax {
 		b.n.router.submit(ring, reqs[:submitMax])
 		reqs = reqs[submitMax:]
@@ -91,7 +92,7 @@ const submitMax = 64
 
 // submit queues at most submitMax requests without waiting for replies. Requests for the same shard are
 // queued together, so they share a wake-up and a batch.
-func (r *router) submit(ring *hashring.Ring, reqs []*core.Request) {
+func (r *router) submit(ring *hashring.Ring, reqs []*step.Request) {
 	var at [submitMax]int
 	for i, req := range reqs {
 		if at[i] = r.shardOf(ring, req); stripes.Spread(req) {
@@ -99,12 +100,12 @@ func (r *router) submit(ring *hashring.Ring, reqs []*core.Request) {
 			go func() { r.reply(req.Waiter, r.striped.Do(context.Background(), req)) }() // ends by the request's deadline
 		}
 	}
-	var buf [submitMax]core.Event
+	var buf [submitMax]step.Event
 	for i, s := range r.shards {
 		events := buf[:0]
 		for k, req := range reqs {
 			if at[k] == i {
-				events = append(events, core.Event{Request: req})
+				events = append(events, step.Event{Request: req})
 			}
 		}
 		if len(events) == 0 {
@@ -123,8 +124,8 @@ func (r *router) submit(ring *hashring.Ring, reqs []*core.Request) {
 }
 
 // late sheds a request for a shard that has not kept up for a while.
-func late(req *core.Request) *core.Reply {
-	return &core.Reply{Code: core.Overloaded, Outcome: fate(req, core.NotApplied), Detail: "requests wait too long for this shard", RetryAfter: api.ShedRetryAfter}
+func late(req *step.Request) *step.Reply {
+	return &step.Reply{Code: protocol.Overloaded, Outcome: fate(req, protocol.NotApplied), Detail: "requests wait too long for this shard", RetryAfter: api.ShedRetryAfter}
 }
 
 // putAll appends as many items as fit within bound and returns their number.

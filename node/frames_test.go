@@ -9,8 +9,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A non-loopback port without a token is refused with an explanation.
@@ -40,22 +41,22 @@ func TestFramesPort(t *testing.T) {
 }
 
 // answered collects the replies of requests that were handed over together.
-type answered []core.Code
+type answered []protocol.Code
 
-func (*answered) Request() *core.Request { return &core.Request{} }
+func (*answered) Request() *step.Request { return &step.Request{} }
 
-func (a *answered) Reply(r *core.Reply) { *a = append(*a, r.Code) }
+func (a *answered) Reply(r *step.Reply) { *a = append(*a, r.Code) }
 
 // Requests submitted together enter the mailbox together, as far as they fit. The rest are refused, as are
 // all requests for a late shard.
 func TestSubmitTogether(t *testing.T) {
 	r := &router{}
 	for range 2 {
-		r.shards = append(r.shards, &shard{mailbox: newQueue[core.Event]()})
+		r.shards = append(r.shards, &shard{mailbox: newQueue[step.Event]()})
 	}
-	requests := func(n int, w frames.Waiter) (out []*core.Request) {
+	requests := func(n int, w frames.Waiter) (out []*step.Request) {
 		for i := range n {
-			out = append(out, &core.Request{Op: core.OpPut, Bucket: hashring.DefaultBucket, Key: []byte{byte(i)}, Waiter: w})
+			out = append(out, &step.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte{byte(i)}, Waiter: w})
 		}
 		return out
 	}
@@ -66,10 +67,10 @@ func TestSubmitTogether(t *testing.T) {
 		t.Errorf("%d requests and %v", n, got)
 	}
 	for range maxMailbox - 2 {
-		r.shards[0].mailbox.put(core.Event{}, 0)
+		r.shards[0].mailbox.put(step.Event{}, 0)
 	}
 	b.Submit(nil, requests(5, &got))
-	if len(got) != 3 || got[0] != core.Overloaded || len(r.shards[0].mailbox.take(nil)) != maxMailbox {
+	if len(got) != 3 || got[0] != protocol.Overloaded || len(r.shards[0].mailbox.take(nil)) != maxMailbox {
 		t.Errorf("refused: %v", got)
 	}
 	got = nil

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/freeport"
+	"github.com/quoratedb/quorate/internal/testing/freeport"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/store"
 )

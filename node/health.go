@@ -8,8 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // readyWait is how long /readyz waits for members that neither answer nor are
@@ -73,7 +73,7 @@ func (n *Node) onView(v *gossip.View) {
 	n.clock.meet()                       // a member may have been found down
 	if !maps.Equal(alive, n.lastAlive) { // otherwise only metadata has changed
 		n.lastAlive = alive
-		n.router.tell(core.Event{View: &core.View{Alive: alive}})
+		n.router.tell(step.Event{View: &step.View{Alive: alive}})
 	}
 	n.membership.OnView(v)
 }
@@ -99,7 +99,7 @@ func (n *Node) onRing(ring *hashring.Ring) {
 // tellRing gives the shards the ring, which lets them serve, provided the cluster time has settled.
 func (n *Node) tellRing() {
 	if n.clock.settled.Load() {
-		n.router.tell(core.Event{Ring: n.ring.Load()})
+		n.router.tell(step.Event{Ring: n.ring.Load()})
 	}
 }
 
@@ -139,7 +139,7 @@ func (n *Node) onConfirmed() {
 	n.ready.mu.Lock()
 	n.ready.confirmed = true
 	n.ready.mu.Unlock()
-	n.router.tell(core.Event{Confirmed: true})
+	n.router.tell(step.Event{Confirmed: true})
 }
 
 // NotReady returns the first check of /readyz that fails, with its reason, or "" if the node is ready.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/freeport"
+	"github.com/quoratedb/quorate/internal/testing/freeport"
 )
 
 type lockedBuffer struct {

@@ -9,6 +9,7 @@ import (
 	"github.com/quoratedb/quorate/internal/topk"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // methodHotKeys asks a node for its busiest keys and clients. Nodes below hashring.FeatureHot lack it.
@@ -54,7 +55,7 @@ func appendHotStates(to []httpapi.HotKeyState, keys []core.HotKey, cooled bool) 
 		state := httpapi.HotKeyState{Bucket: k.Bucket, Key: k.Key, Hash: k.Hash, Cooled: cooled, Seconds: k.Seconds,
 			AnyReplica: k.AnyReplica, Increments: k.Increments, Relieved: map[string]float64{}}
 		for by, rate := range k.Relieved {
-			state.Relieved[core.Relief(by).String()] = rate
+			state.Relieved[step.Relief(by).String()] = rate
 		}
 		to = append(to, state)
 	}

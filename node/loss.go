@@ -6,6 +6,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -17,8 +18,8 @@ func (n *Node) strongLogs(ctx context.Context) httpapi.NodeLogs {
 	return httpapi.NodeLogs{SID: n.self, Logs: httpapi.StrongLogsOf(n.logEnds(ctx))}
 }
 
-func (n *Node) logEnds(ctx context.Context) map[uint32]core.StrongLog {
-	out := map[uint32]core.StrongLog{}
+func (n *Node) logEnds(ctx context.Context) map[uint32]step.StrongLog {
+	out := map[uint32]step.StrongLog{}
 	ring := n.ring.Load()
 	if ring == nil {
 		return out

@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // hotMetrics describe hot keys without naming them. /v1/hotkeys has the names.
@@ -16,7 +17,7 @@ var hotMetrics = append([]metric{
 }, reliefMetrics()...)
 
 func reliefMetrics() (out []metric) {
-	for by := range core.ReliefCount {
+	for by := range step.ReliefCount {
 		desc := prometheus.NewDesc("quorate_hot_key_relieved_total", "Requests handled by a mechanism that relieves hot keys.", nil, prometheus.Labels{"by": by.String()})
 		out = append(out, metric{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(s.core.Hot.Relieved[by]) }})
 	}

@@ -27,6 +27,7 @@ import (
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/resp"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -321,7 +322,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	if n.stopping.Swap(true) {
 		return nil
 	}
-	n.router.tell(core.Event{Drain: true})
+	n.router.tell(step.Event{Drain: true})
 	n.handOver(ctx)
 	var errs []error
 	drained := make(chan error, 2) // the front ends drain concurrently

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 )
 
 var rewriteFixture = flag.String("rewrite-fixture", "", "write the data directory of this release as testdata/data-NAME")

@@ -10,12 +10,12 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -141,9 +141,9 @@ func (n *Node) peerConfig() peer.Config {
 		Down: func(sid hashring.SID) {
 			n.ready.settle(sid)
 			n.clock.meet()
-			n.router.tell(core.Event{Down: sid})
+			n.router.tell(step.Event{Down: sid})
 		},
-		Up:     func(h peer.Hello) { n.router.tell(core.Event{Up: h.SID}) },
+		Up:     func(h peer.Hello) { n.router.tell(step.Event{Up: h.SID}) },
 		Clocks: n.readClocks,
 		Clocked: func(sid hashring.SID) {
 			n.ready.settle(sid)

@@ -7,8 +7,9 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/distance"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -42,7 +43,7 @@ type prefetcher struct {
 	expired     time.Time
 	todo        chan *fetch // buffered to hold all fetches
 	done        *queue[*fetch]
-	ready       []core.Event
+	ready       []step.Event
 	started     atomic.Uint64 // for metrics
 }
 
@@ -60,7 +61,7 @@ type fetch struct {
 }
 
 type heldEvent struct {
-	core.Event
+	step.Event
 	since time.Time
 	size  int
 }
@@ -91,7 +92,7 @@ func (p *prefetcher) read(stop <-chan struct{}) {
 
 // filter returns the events for the next step: held events whose rows have been read, then the new events
 // that need not wait. The result is valid until the next call.
-func (p *prefetcher) filter(events []core.Event) []core.Event {
+func (p *prefetcher) filter(events []step.Event) []step.Event {
 	for i := range events {
 		if r := events[i].Ring; r != nil && r.HasRing() {
 			p.ring = r
@@ -122,7 +123,7 @@ func (p *prefetcher) filter(events []core.Event) []core.Event {
 }
 
 // hold reports whether e must wait for the disk. It keeps such an event, or refuses it.
-func (p *prefetcher) hold(e core.Event, now time.Time) bool {
+func (p *prefetcher) hold(e step.Event, now time.Time) bool {
 	row, ok := p.rowOf(&e)
 	if !ok {
 		return false
@@ -187,7 +188,7 @@ func (p *prefetcher) expire(now time.Time) {
 	}
 }
 
-func (p *prefetcher) refuse(r *core.Request, why string) {
+func (p *prefetcher) refuse(r *step.Request, why string) {
 	reply := busy(r)
 	reply.Detail = why
 	p.out.reply(r.Waiter, reply)
@@ -197,7 +198,7 @@ func (p *prefetcher) refuse(r *core.Request, why string) {
 func (p *prefetcher) left(e *heldEvent, now time.Time) time.Duration {
 	timeout := e.Request.Timeout
 	if timeout <= 0 {
-		timeout = core.DeadlineAt(p.roundTrip())
+		timeout = step.DeadlineAt(p.roundTrip())
 	}
-	return min(timeout, core.MaxDeadline) - now.Sub(e.since)
+	return min(timeout, protocol.MaxDeadline) - now.Sub(e.since)
 }

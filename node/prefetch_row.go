@@ -4,7 +4,8 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // rowRef is the row that an event names: a record, or a value of a strong bucket.
@@ -21,21 +22,21 @@ type rowRef struct {
 
 // rowOf returns the row that e names, if any. Messages between strong replicas name
 // none here: they must keep their order.
-func (p *prefetcher) rowOf(e *core.Event) (rowRef, bool) {
+func (p *prefetcher) rowOf(e *step.Event) (rowRef, bool) {
 	switch m := e.Message; {
 	case e.Request != nil:
 		return p.rowOfRequest(e.Request)
 	case m == nil:
-	case m.Kind == core.MsgForward:
+	case m.Kind == step.MsgForward:
 		return p.rowOfRequest(m.Request)
-	case m.Kind == core.MsgWrite, m.Kind == core.MsgRead && !m.Fallback:
-		return rowRef{partition: m.Partition, bucket: m.Bucket, key: m.Key, summary: m.Kind == core.MsgWrite || m.Unless != 0, local: true}, true
+	case m.Kind == step.MsgWrite, m.Kind == step.MsgRead && !m.Fallback:
+		return rowRef{partition: m.Partition, bucket: m.Bucket, key: m.Key, summary: m.Kind == step.MsgWrite || m.Unless != 0, local: true}, true
 	}
 	return rowRef{}, false
 }
 
-func (p *prefetcher) rowOfRequest(r *core.Request) (rowRef, bool) {
-	if p.ring == nil || r.Op == core.OpList || r.Op == core.OpScan || r.Op == core.OpWatch {
+func (p *prefetcher) rowOfRequest(r *step.Request) (rowRef, bool) {
+	if p.ring == nil || r.Op == protocol.OpList || r.Op == protocol.OpScan || r.Op == protocol.OpWatch {
 		return rowRef{}, false
 	}
 	b, ok := p.ring.Bucket(r.Bucket)
@@ -46,9 +47,9 @@ func (p *prefetcher) rowOfRequest(r *core.Request) (rowRef, bool) {
 	row := rowRef{partition: part, bucket: b.ID, key: r.Key, strong: b.Mode == hashring.Strong, generation: p.engine.generations[part]}
 	switch {
 	case !row.strong:
-		row.summary = r.Op == core.OpPut && r.Restore == nil || r.Op == core.OpDelete && r.HasContext
+		row.summary = r.Op == protocol.OpPut && r.Restore == nil || r.Op == protocol.OpDelete && r.HasContext
 		row.local = p.ring.Owns(part, p.ring.N(b, part), p.self)
-	case r.Level == core.LevelQuorum, r.Level == core.LevelReplica, r.Level == core.LevelStale:
+	case r.Level == protocol.LevelQuorum, r.Level == protocol.LevelReplica, r.Level == protocol.LevelStale:
 		row.local = slices.Contains(p.ring.StrongMembers(part), p.self)
 	default:
 		row.local = p.ring.StrongPrimary(part) == p.self

@@ -10,7 +10,9 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -55,7 +57,7 @@ func TestABusyProcessorIsNoColdDisk(t *testing.T) {
 type coldShard struct {
 	*shard
 	open func() // the gate
-	sent chan *core.Message
+	sent chan *step.Message
 }
 
 func prefetchRing(owner hashring.SID) *hashring.State {
@@ -73,12 +75,12 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 			t.Fatal(err)
 		}
 		disk, self, began := coldDisk{st, make(chan struct{})}, hashring.SID{1}, time.Now()
-		c := &coldShard{open: sync.OnceFunc(func() { close(disk.gate) }), sent: make(chan *core.Message, 2*maxHeld)}
+		c := &coldShard{open: sync.OnceFunc(func() { close(disk.gate) }), sent: make(chan *step.Message, 2*maxHeld)}
 		n := newNode(seams{}, Config{}, nil)
-		n.store, n.router = st, &router{self: self, send: func(m *core.Message) { c.sent <- m }}
+		n.store, n.router = st, &router{self: self, send: func(m *step.Message) { c.sent <- m }}
 		n.commit = newCommitter(1, disk, n.router, func(err error) { t.Error(err) })
-		clock := func() core.Now {
-			return core.Now{Mono: time.Second + time.Since(began), WallMS: time.Now().UnixMilli()}
+		clock := func() step.Now {
+			return step.Now{Mono: time.Second + time.Since(began), WallMS: time.Now().UnixMilli()}
 		}
 		c.shard = newShard(core.Config{Self: self, Shards: 1, Rand: seeded(), RepairOff: true}, disk, n.router, n.commit, clock, nil, nil, nil)
 		n.router.shards, n.cancel = []*shard{c.shard}, c.open
@@ -89,27 +91,27 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 			}
 			<-time.After(time.Minute) // goleveldb ends a goroutine by a timer
 		}()
-		c.tell(core.Event{Ring: hashring.NewRing(prefetchRing(self))})
-		c.tell(core.Event{Confirmed: true})
-		wantCode(t, c.request(core.OpPut, "hot", nil), core.OK)
+		c.tell(step.Event{Ring: hashring.NewRing(prefetchRing(self))})
+		c.tell(step.Event{Confirmed: true})
+		wantCode(t, c.request(protocol.OpPut, "hot", nil), protocol.OK)
 		for range coldScore / slowWeight {
-			await(t, c.request(core.OpGet, "slow", nil))
+			await(t, c.request(protocol.OpGet, "slow", nil))
 		}
 		test(t, c)
 	})
 }
 
-func (c *coldShard) request(op core.Op, key string, value []byte) <-chan *core.Reply {
-	w := &waiting{make(chan *core.Reply, 1)}
-	c.tell(core.Event{Request: &core.Request{Op: op, Bucket: "b", Key: []byte(key), Value: value, Waiter: w}})
+func (c *coldShard) request(op protocol.Op, key string, value []byte) <-chan *step.Reply {
+	w := &waiting{make(chan *step.Reply, 1)}
+	c.tell(step.Event{Request: &step.Request{Op: op, Bucket: "b", Key: []byte(key), Value: value, Waiter: w}})
 	return w.ch
 }
 
 func (c *coldShard) peerReads(key string) {
-	c.tell(core.Event{Message: &core.Message{Kind: core.MsgRead, From: hashring.SID{2}, Epoch: 1, ID: 1, Bucket: 2, Key: []byte(key)}})
+	c.tell(step.Event{Message: &step.Message{Kind: step.MsgRead, From: hashring.SID{2}, Epoch: 1, ID: 1, Bucket: 2, Key: []byte(key)}})
 }
 
-func wantCode(t *testing.T, from <-chan *core.Reply, want core.Code) *core.Reply {
+func wantCode(t *testing.T, from <-chan *step.Reply, want protocol.Code) *step.Reply {
 	t.Helper()
 	r := await(t, from)
 	if r.Code != want {
@@ -120,14 +122,14 @@ func wantCode(t *testing.T, from <-chan *core.Reply, want core.Code) *core.Reply
 
 func TestColdReadsDoNotBlockTheShard(t *testing.T) {
 	withColdShard(t, func(t *testing.T, c *coldShard) {
-		put := c.request(core.OpPut, "stuck", nil)
-		wantCode(t, c.request(core.OpPut, "slow", nil), core.OK)
+		put := c.request(protocol.OpPut, "stuck", nil)
+		wantCode(t, c.request(protocol.OpPut, "slow", nil), protocol.OK)
 		for i := range prefetchReaders {
 			c.peerReads(fmt.Sprint("stuck", i))
 		}
-		wantCode(t, c.request(core.OpGet, "hot", nil), core.OK) // needs no reader
+		wantCode(t, c.request(protocol.OpGet, "hot", nil), protocol.OK) // needs no reader
 		c.open()
-		wantCode(t, put, core.OK)
+		wantCode(t, put, protocol.OK)
 		for range prefetchReaders {
 			await(t, c.sent)
 		}
@@ -137,20 +139,20 @@ func TestColdReadsDoNotBlockTheShard(t *testing.T) {
 // The second write must wait behind the first although the store has become warm.
 func TestColdKeysKeepTheirOrder(t *testing.T) {
 	withColdShard(t, func(t *testing.T, c *coldShard) {
-		first := c.request(core.OpPut, "stuck", []byte("first"))
+		first := c.request(protocol.OpPut, "stuck", []byte("first"))
 		const enough = coldScore / -fastWeight
 		for i := range 2 * enough {
-			await(t, c.request(core.OpGet, fmt.Sprint("fast", i), nil))
+			await(t, c.request(protocol.OpGet, fmt.Sprint("fast", i), nil))
 		}
 		if n := c.prefetch.started.Load(); n > 1+enough {
 			t.Errorf("%d prefetches: fast misses should have ended them after %d", n, 1+enough)
 		}
-		c.request(core.OpPut, "stuck", []byte("second"))
+		c.request(protocol.OpPut, "stuck", []byte("second"))
 		synctest.Wait()
 		c.open()
 		synctest.Wait()
-		wantCode(t, first, core.OK)
-		if o := wantCode(t, c.request(core.OpGet, "stuck", nil), core.OK).Object; string(o.Siblings[0].Value) != "second" {
+		wantCode(t, first, protocol.OK)
+		if o := wantCode(t, c.request(protocol.OpGet, "stuck", nil), protocol.OK).Object; string(o.Siblings[0].Value) != "second" {
 			t.Errorf("the key holds %q", o.Siblings[0].Value)
 		}
 	})
@@ -160,7 +162,7 @@ func TestColdKeysKeepTheirOrder(t *testing.T) {
 func TestColdEndsWhenAllIsCached(t *testing.T) {
 	withColdShard(t, func(t *testing.T, c *coldShard) {
 		for range coldScore / -hitWeight {
-			await(t, c.request(core.OpGet, "hot", nil))
+			await(t, c.request(protocol.OpGet, "hot", nil))
 		}
 		if synctest.Wait(); c.prefetch.engine.cold {
 			t.Error("still cold")
@@ -171,12 +173,12 @@ func TestColdEndsWhenAllIsCached(t *testing.T) {
 func TestColdRequestsEndAtTheirDeadline(t *testing.T) {
 	withColdShard(t, func(t *testing.T, c *coldShard) {
 		start := time.Now()
-		r := wantCode(t, c.request(core.OpPut, "stuck", nil), core.Overloaded)
-		if late := time.Since(start) - core.DefaultDeadline; late < 0 || late > 2*expireEvery || r.Outcome != core.NotApplied {
+		r := wantCode(t, c.request(protocol.OpPut, "stuck", nil), protocol.Overloaded)
+		if late := time.Since(start) - protocol.DefaultDeadline; late < 0 || late > 2*expireEvery || r.Outcome != protocol.NotApplied {
 			t.Errorf("%v, %v after the deadline", r.Outcome, late)
 		}
 		c.open()
-		if r := await(t, c.request(core.OpGet, "stuck", nil)); r.Object != nil {
+		if r := await(t, c.request(protocol.OpGet, "stuck", nil)); r.Object != nil {
 			t.Error("the refused write was applied")
 		}
 	})
@@ -184,27 +186,27 @@ func TestColdRequestsEndAtTheirDeadline(t *testing.T) {
 
 func TestColdRequestsSurviveADrain(t *testing.T) {
 	withColdShard(t, func(t *testing.T, c *coldShard) {
-		put := c.request(core.OpPut, "slow", nil)
-		c.tell(core.Event{Drain: true})
-		wantCode(t, put, core.OK)
+		put := c.request(protocol.OpPut, "slow", nil)
+		c.tell(step.Event{Drain: true})
+		wantCode(t, put, protocol.OK)
 	})
 }
 
 func TestColdEventsAreBounded(t *testing.T) {
-	for size, room := range map[int]int{0: maxHeld / 2, core.MaxValue: maxHeldBytes / 2 / core.MaxValue} {
+	for size, room := range map[int]int{0: maxHeld / 2, protocol.MaxValue: maxHeldBytes / 2 / protocol.MaxValue} {
 		withColdShard(t, func(t *testing.T, c *coldShard) {
 			value := make([]byte, size)
 			for range room {
-				c.request(core.OpGet, "stuck", value)
+				c.request(protocol.OpGet, "stuck", value)
 			}
 			start := time.Now()
-			if wantCode(t, c.request(core.OpPut, "stuck", nil), core.Overloaded); time.Since(start) > 0 {
+			if wantCode(t, c.request(protocol.OpPut, "stuck", nil), protocol.Overloaded); time.Since(start) > 0 {
 				t.Error("a request beyond the bound was held")
 			}
 			for range maxHeld {
 				c.peerReads("stuck")
 			}
-			wantCode(t, c.request(core.OpGet, "hot", nil), core.OK)
+			wantCode(t, c.request(protocol.OpGet, "hot", nil), protocol.OK)
 			c.open()
 			synctest.Wait()
 			if p := c.prefetch; len(c.sent) != maxHeld-room || p.held != 0 || p.bytes != 0 {
@@ -249,9 +251,9 @@ func TestColdRowsOfOwnersAndPrimaries(t *testing.T) {
 			p.ring = hashring.NewRing(state)
 			p.engine.add(coldScore)
 			_, _ = p.engine.StrongValue(0, 7, 3, []byte("other"))
-			now, r := time.Now(), &core.Request{Op: core.OpGet, Bucket: bucket, Key: []byte("k")}
-			held := p.hold(core.Event{Request: r}, now)
-			forward := p.hold(core.Event{Message: &core.Message{Kind: core.MsgForward, Request: r}}, now)
+			now, r := time.Now(), &step.Request{Op: protocol.OpGet, Bucket: bucket, Key: []byte("k")}
+			held := p.hold(step.Event{Request: r}, now)
+			forward := p.hold(step.Event{Message: &step.Message{Kind: step.MsgForward, Request: r}}, now)
 			if held != (self == owner) || forward != held {
 				t.Fatalf("bucket %s at %v: held %v, its forward %v", bucket, self, held, forward)
 			}
@@ -260,7 +262,7 @@ func TestColdRowsOfOwnersAndPrimaries(t *testing.T) {
 			}
 			f := <-p.todo
 			p.release(f, now.Add(time.Second))
-			if left := p.ready[0].Request.Timeout; left != core.DefaultDeadline-time.Second || f.row.strong != (bucket == "s") || f.row.generation != 7 {
+			if left := p.ready[0].Request.Timeout; left != protocol.DefaultDeadline-time.Second || f.row.strong != (bucket == "s") || f.row.generation != 7 {
 				t.Errorf("%+v with %v left", f.row, left)
 			}
 		}

@@ -10,8 +10,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 const (
@@ -29,20 +29,20 @@ const (
 // proposer submits the shards' proposals to the Raft group. Proposals that arrive while a command is in
 // flight are batched, because each command costs a commit and a push to all nodes.
 type proposer struct {
-	waiting *queue[core.Proposal]
+	waiting *queue[step.Proposal]
 	propose func(context.Context, hashring.Command) (*hashring.State, error)
 	ring    func() *hashring.Ring    // the newest known
-	decided func(uint64, core.Event) // notifies the shard that issued the token
+	decided func(uint64, step.Event) // notifies the shard that issued the token
 	log     *slog.Logger
 }
 
 func newProposer(propose func(context.Context, hashring.Command) (*hashring.State, error), ring func() *hashring.Ring,
-	decided func(uint64, core.Event), log *slog.Logger) *proposer {
-	return &proposer{newQueue[core.Proposal](), propose, ring, decided, log}
+	decided func(uint64, step.Event), log *slog.Logger) *proposer {
+	return &proposer{newQueue[step.Proposal](), propose, ring, decided, log}
 }
 
 // add queues a shard's proposal.
-func (p *proposer) add(pr core.Proposal) {
+func (p *proposer) add(pr step.Proposal) {
 	if !p.waiting.put(pr, maxProposals) {
 		p.decide(pr, false)
 	}
@@ -50,7 +50,7 @@ func (p *proposer) add(pr core.Proposal) {
 
 // run proposes until ctx ends.
 func (p *proposer) run(ctx context.Context) {
-	var todo []core.Proposal
+	var todo []step.Proposal
 	for {
 		select {
 		case <-p.waiting.signal:
@@ -74,12 +74,12 @@ func (p *proposer) run(ctx context.Context) {
 
 // fresh refuses proposals whose epoch is behind the known ring. This catches most stale ones without a
 // commit.
-func (p *proposer) fresh(todo []core.Proposal) []core.Proposal {
+func (p *proposer) fresh(todo []step.Proposal) []step.Proposal {
 	r := p.ring()
 	if r == nil {
 		return todo
 	}
-	var out []core.Proposal
+	var out []step.Proposal
 	for _, pr := range todo {
 		at, epoch := place(&pr)
 		if int(at) < len(r.Partitions) && r.Partitions[at].PlanEpoch() > epoch {
@@ -93,7 +93,7 @@ func (p *proposer) fresh(todo []core.Proposal) []core.Proposal {
 
 // settle commits a batch. It bisects a refused batch until the valid proposals have passed, and reports
 // whether all were applied.
-func (p *proposer) settle(ctx context.Context, batch []core.Proposal) bool {
+func (p *proposer) settle(ctx context.Context, batch []step.Proposal) bool {
 	if ctx.Err() != nil {
 		return false
 	}
@@ -116,12 +116,12 @@ func (p *proposer) settle(ctx context.Context, batch []core.Proposal) bool {
 	return first && second
 }
 
-func (p *proposer) decide(pr core.Proposal, applied bool) {
-	p.decided(pr.Token, core.Event{Decided: &core.Decided{Token: pr.Token, Applied: applied}})
+func (p *proposer) decide(pr step.Proposal, applied bool) {
+	p.decided(pr.Token, step.Event{Decided: &step.Decided{Token: pr.Token, Applied: applied}})
 }
 
 // place returns a proposal's partition and epoch.
-func place(pr *core.Proposal) (partition uint32, epoch uint64) {
+func place(pr *step.Proposal) (partition uint32, epoch uint64) {
 	switch {
 	case pr.Filled != nil:
 		return pr.Filled.Partition, pr.Filled.Epoch
@@ -134,15 +134,15 @@ func place(pr *core.Proposal) (partition uint32, epoch uint64) {
 // batches splits proposals into commands. Each has one kind, lists distinct partitions in ascending order,
 // and stays within the size limits. The commands may go in any order, because filling a place makes the
 // partition's other proposals stale.
-func batches(todo []core.Proposal) (out [][]core.Proposal) {
+func batches(todo []step.Proposal) (out [][]step.Proposal) {
 	todo = slices.Clone(todo)
-	slices.SortStableFunc(todo, func(a, b core.Proposal) int {
+	slices.SortStableFunc(todo, func(a, b step.Proposal) int {
 		pa, _ := place(&a)
 		pb, _ := place(&b)
 		return cmp.Or(cmp.Compare(kindOf(&a), kindOf(&b)), cmp.Compare(pa, pb))
 	})
 	for len(todo) > 0 {
-		var batch, rest []core.Proposal
+		var batch, rest []step.Proposal
 		bytes := 0
 		for _, pr := range todo {
 			at, _ := place(&pr)
@@ -161,7 +161,7 @@ func batches(todo []core.Proposal) (out [][]core.Proposal) {
 	return out
 }
 
-func kindOf(pr *core.Proposal) int {
+func kindOf(pr *step.Proposal) int {
 	switch {
 	case pr.Filled != nil:
 		return 0
@@ -172,7 +172,7 @@ func kindOf(pr *core.Proposal) int {
 }
 
 // maxTogether returns how many proposals of this kind fit in one command.
-func maxTogether(pr *core.Proposal) int {
+func maxTogether(pr *step.Proposal) int {
 	if pr.Place != nil {
 		return hashring.MaxMoved
 	}
@@ -180,14 +180,14 @@ func maxTogether(pr *core.Proposal) int {
 }
 
 // textBytes estimates the base64 size of a proposal's clock.
-func textBytes(pr *core.Proposal) int {
+func textBytes(pr *step.Proposal) int {
 	if pr.Purge == nil {
 		return 0
 	}
 	return (pr.Purge.Clock.Bytes() + 2) / 3 * 4
 }
 
-func command(batch []core.Proposal) hashring.Command {
+func command(batch []step.Proposal) hashring.Command {
 	if batch[0].Filled != nil {
 		c := &hashring.Filled{}
 		for _, pr := range batch {

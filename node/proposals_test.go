@@ -9,19 +9,19 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
-func fill(token uint64, p uint32, epoch uint64) core.Proposal {
-	return core.Proposal{Token: token, Filled: &hashring.Place{Partition: p, Epoch: epoch, SID: hashring.SID{9}, Session: 1}}
+func fill(token uint64, p uint32, epoch uint64) step.Proposal {
+	return step.Proposal{Token: token, Filled: &hashring.Place{Partition: p, Epoch: epoch, SID: hashring.SID{9}, Session: 1}}
 }
 
-func purge(token uint64, p uint32, epoch uint64, actors int) core.Proposal {
+func purge(token uint64, p uint32, epoch uint64, actors int) step.Proposal {
 	r := &hashring.PurgeRound{Partition: p, Epoch: epoch, Generation: 1, TimeMS: 1}
 	for a := range actors {
 		r.Clock = append(r.Clock, hashring.Dot{Actor: uint64(a) << 32, Counter: 1 << 40})
 	}
-	return core.Proposal{Token: token, Purge: r}
+	return step.Proposal{Token: token, Purge: r}
 }
 
 // fakeRaft is a fake Raft group that refuses commands containing a stale partition.
@@ -52,11 +52,11 @@ func (c *fakeRaft) propose(_ context.Context, cmd hashring.Command) (*hashring.S
 }
 
 // proposeAll runs a proposer on the proposals and returns the outcomes.
-func proposeAll(c *fakeRaft, ring *hashring.Ring, todo []core.Proposal) map[uint64]bool {
+func proposeAll(c *fakeRaft, ring *hashring.Ring, todo []step.Proposal) map[uint64]bool {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	heard, left := map[uint64]bool{}, len(todo)
-	p := newProposer(c.propose, func() *hashring.Ring { return ring }, func(token uint64, e core.Event) {
+	p := newProposer(c.propose, func() *hashring.Ring { return ring }, func(token uint64, e step.Event) {
 		heard[token] = e.Decided.Applied
 		if left--; left == 0 {
 			cancel()
@@ -74,7 +74,7 @@ func TestProposalsGoTogether(t *testing.T) {
 	ring := hashring.NewRing(&hashring.State{Version: 3, Partitions: make([]hashring.Partition, 1200)})
 	ring.Partitions[7].Epoch = 5
 	c := &fakeRaft{stale: map[uint32]bool{400: true}}
-	var todo []core.Proposal
+	var todo []step.Proposal
 	for i := range uint64(1200) {
 		todo = append(todo, fill(i, uint32(1199-i), 4))
 	}
@@ -102,7 +102,7 @@ func TestProposalsGoTogether(t *testing.T) {
 
 func TestPurgeRoundsFitACommand(t *testing.T) {
 	c := &fakeRaft{}
-	var todo []core.Proposal
+	var todo []step.Proposal
 	for i := range uint64(40) {
 		todo = append(todo, purge(i, uint32(i), 1, 1000)) // 15 KiB each
 	}
@@ -119,7 +119,7 @@ func TestPurgeRoundsFitACommand(t *testing.T) {
 // After an unknown outcome the shards are told to retry. The batch is not bisected.
 func TestProposalsOfUnknownOutcome(t *testing.T) {
 	c := &fakeRaft{err: fmt.Errorf("%w: lost", ringraft.ErrUnknown)}
-	for token, applied := range proposeAll(c, nil, []core.Proposal{fill(1, 1, 1), fill(2, 2, 1)}) {
+	for token, applied := range proposeAll(c, nil, []step.Proposal{fill(1, 1, 1), fill(2, 2, 1)}) {
 		if applied {
 			t.Errorf("%d was applied", token)
 		}

@@ -8,21 +8,23 @@ import (
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/stripes"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // router delivers messages to shards or peers, and replies to waiting clients.
 type router struct {
 	self   hashring.SID
 	shards []*shard
-	send   func(*core.Message) // to peers
+	send   func(*step.Message) // to peers
 	idle   sync.Pool           // *waiting
 	// striped makes several requests of one for a striped counter. Frames give it a goroutine per request.
 	striped stripes.Counters
 }
 
 // message sends m: shards of this node talk to each other through their mailboxes.
-func (r *router) message(m *core.Message) {
+func (r *router) message(m *step.Message) {
 	if m.To != r.self {
 		r.send(m)
 		return
@@ -33,11 +35,11 @@ func (r *router) message(m *core.Message) {
 
 // deliver passes an incoming message to its shard. An overloaded shard drops it, which the sender handles
 // like network loss.
-func (r *router) deliver(m *core.Message) {
-	if m.Kind == core.MsgBeats {
+func (r *router) deliver(m *step.Message) {
+	if m.Kind == step.MsgBeats {
 		for i, s := range r.shards {
 			if m.IsFor(i, len(r.shards)) {
-				s.offer(core.Event{Message: m})
+				s.offer(step.Event{Message: m})
 			}
 		}
 		return
@@ -47,26 +49,26 @@ func (r *router) deliver(m *core.Message) {
 		i = core.ShardOf(m.ID)
 	}
 	if i < len(r.shards) {
-		r.shards[i].offer(core.Event{Message: m})
+		r.shards[i].offer(step.Event{Message: m})
 	}
 }
 
 // tell gives every shard the same event.
-func (r *router) tell(e core.Event) {
+func (r *router) tell(e step.Event) {
 	for _, s := range r.shards {
 		s.tell(e)
 	}
 }
 
 // decided reports a proposal's outcome to the shard that issued the token.
-func (r *router) decided(token uint64, e core.Event) {
+func (r *router) decided(token uint64, e step.Event) {
 	if i := core.ShardOf(token); i < len(r.shards) {
 		r.shards[i].tell(e)
 	}
 }
 
 // reply hands a reply to the goroutine that waits for it.
-func (r *router) reply(waiter any, reply *core.Reply) {
+func (r *router) reply(waiter any, reply *step.Reply) {
 	switch w := waiter.(type) {
 	case *waiting:
 		w.ch <- reply // buffered, so it never blocks
@@ -80,7 +82,7 @@ func (r *router) reply(waiter any, reply *core.Reply) {
 }
 
 // shardOf returns the index of the shard that serves the request's partition.
-func (r *router) shardOf(ring *hashring.Ring, req *core.Request) int {
+func (r *router) shardOf(ring *hashring.Ring, req *step.Request) int {
 	if ring == nil || !ring.HasRing() || len(r.shards) == 1 {
 		return 0
 	}
@@ -88,22 +90,22 @@ func (r *router) shardOf(ring *hashring.Ring, req *core.Request) int {
 }
 
 // waiting is a front end's goroutine that waits for its reply.
-type waiting struct{ ch chan *core.Reply }
+type waiting struct{ ch chan *step.Reply }
 
 // waiter returns a waiting from the pool.
 func (r *router) waiter() *waiting {
 	if w, ok := r.idle.Get().(*waiting); ok {
 		return w
 	}
-	return &waiting{make(chan *core.Reply, 1)}
+	return &waiting{make(chan *step.Reply, 1)}
 }
 
 // do passes a request to its shard and waits for the reply. The core answers every request by its
 // deadline, so ctx matters only if the client disconnects.
-func (r *router) do(ctx context.Context, ring *hashring.Ring, req *core.Request) *core.Reply {
+func (r *router) do(ctx context.Context, ring *hashring.Ring, req *step.Request) *step.Reply {
 	w := r.waiter()
 	req.Waiter = w
-	if s := r.shards[r.shardOf(ring, req)]; s.mailbox.late() || !s.offer(core.Event{Request: req}) {
+	if s := r.shards[r.shardOf(ring, req)]; s.mailbox.late() || !s.offer(step.Event{Request: req}) {
 		r.idle.Put(w)
 		return busy(req)
 	}
@@ -116,18 +118,18 @@ func (r *router) do(ctx context.Context, ring *hashring.Ring, req *core.Request)
 	}
 }
 
-func busy(req *core.Request) *core.Reply {
-	return &core.Reply{Code: core.Overloaded, Outcome: fate(req, core.NotApplied), Detail: "too many requests are waiting for this shard", RetryAfter: api.ShedRetryAfter}
+func busy(req *step.Request) *step.Reply {
+	return &step.Reply{Code: protocol.Overloaded, Outcome: fate(req, protocol.NotApplied), Detail: "too many requests are waiting for this shard", RetryAfter: api.ShedRetryAfter}
 }
 
-func gone(req *core.Request, why error) *core.Reply {
-	return &core.Reply{Code: core.Internal, Outcome: fate(req, core.Unknown), Detail: "stopped waiting for the reply: " + why.Error()}
+func gone(req *step.Request, why error) *step.Reply {
+	return &step.Reply{Code: protocol.Internal, Outcome: fate(req, protocol.Unknown), Detail: "stopped waiting for the reply: " + why.Error()}
 }
 
 // fate returns o for a write, and OutcomeNone otherwise.
-func fate(req *core.Request, o core.Outcome) core.Outcome {
+func fate(req *step.Request, o protocol.Outcome) protocol.Outcome {
 	if req.IsWrite() {
 		return o
 	}
-	return core.OutcomeNone
+	return protocol.OutcomeNone
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 )
 
 // Settings fixed at cluster creation stay, and a different value causes a warning.

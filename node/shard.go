@@ -9,6 +9,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -37,13 +38,13 @@ const (
 type shard struct {
 	id           int
 	core         *core.Core
-	mailbox      *queue[core.Event]
+	mailbox      *queue[step.Event]
 	out          outlet
 	commit       *committer
-	loads        *queue[core.Load]
-	clock        func() core.Now
+	loads        *queue[step.Load]
+	clock        func() step.Now
 	want         func(version uint64, from hashring.SID)
-	propose      func(core.Proposal)
+	propose      func(step.Proposal)
 	report       func([]strong.Report) // to the Raft leader; does not retain the slice
 	reportDamage func(error)           // tells the store about damage found in a step
 	stats        atomic.Pointer[core.Stats]
@@ -54,24 +55,24 @@ type shard struct {
 
 // outlet receives the shards' messages and replies.
 type outlet interface {
-	message(m *core.Message)
-	reply(waiter any, r *core.Reply)
+	message(m *step.Message)
+	reply(waiter any, r *step.Reply)
 }
 
 // backing is the part of the store that shards and the committer use.
 type backing interface {
-	core.Engine
+	step.Engine
 	RecordCached(p uint32, b hashring.BucketID, key []byte, summary bool) bool
 	StrongValueCached(p uint32, generation uint64, b hashring.BucketID, key []byte) bool
 	CommitAll(turn []store.Staged) error
-	Load(l core.Load) core.Loaded
+	Load(l step.Load) step.Loaded
 	ReportDamage(why error)
 	BlocksRead() (n int64, ok bool)
 }
 
-func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock func() core.Now,
-	want func(uint64, hashring.SID), propose func(core.Proposal), report func([]strong.Report)) *shard {
-	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[core.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, report: report, reportDamage: s.ReportDamage}
+func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock func() step.Now,
+	want func(uint64, hashring.SID), propose func(step.Proposal), report func([]strong.Report)) *shard {
+	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[step.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, report: report, reportDamage: s.ReportDamage}
 	sh.prefetch = newPrefetcher(cfg.Self, s, out, sh.mailbox.signal)
 	sh.prefetch.roundTrip = func() distance.RoundTrip { return clock().RoundTrip }
 	sh.core = core.New(cfg, &sh.prefetch.engine)
@@ -80,16 +81,16 @@ func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock f
 }
 
 // tell gives the shard an event that must not be lost.
-func (s *shard) tell(e core.Event) { s.mailbox.put(e, 0) }
+func (s *shard) tell(e step.Event) { s.mailbox.put(e, 0) }
 
 // offer gives the shard an event unless its mailbox is full.
-func (s *shard) offer(e core.Event) bool { return s.mailbox.put(e, maxMailbox) }
+func (s *shard) offer(e step.Event) bool { return s.mailbox.put(e, maxMailbox) }
 
 // run steps the core until stop is closed.
 func (s *shard) run(stop <-chan struct{}) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
-	var events []core.Event
+	var events []step.Event
 	published := time.Time{}
 	for {
 		select {
@@ -122,7 +123,7 @@ func (s *shard) run(stop <-chan struct{}) {
 }
 
 // step gives the core all events, in at least one step, and returns its deadline.
-func (s *shard) step(events []core.Event) time.Duration {
+func (s *shard) step(events []step.Event) time.Duration {
 	for {
 		n := min(maxStep, len(events))
 		next := s.handle(s.core.Step(s.clock(), events[:n]))
@@ -135,7 +136,7 @@ func (s *shard) step(events []core.Event) time.Duration {
 
 // handle carries out a Ready and returns its deadline. The batch goes first, so
 // that the disk works while messages are encoded.
-func (s *shard) handle(r *core.Ready) time.Duration {
+func (s *shard) handle(r *step.Ready) time.Duration {
 	if r.Batch != nil || len(r.AfterSync) > 0 {
 		s.commit.add(s.id, r.Batch, r.AfterSync)
 	}
@@ -160,7 +161,7 @@ func (s *shard) handle(r *core.Ready) time.Duration {
 	return r.Deadline
 }
 
-func emit(to outlet, o *core.Out) {
+func emit(to outlet, o *step.Out) {
 	if o.Message != nil {
 		to.message(o.Message)
 	} else {
@@ -170,7 +171,7 @@ func emit(to outlet, o *core.Out) {
 
 // load runs the shard's long reads, one after the other.
 func (s *shard) load(store backing, stop <-chan struct{}) {
-	var todo []core.Load
+	var todo []step.Load
 	for {
 		select {
 		case <-s.loads.signal:
@@ -180,7 +181,7 @@ func (s *shard) load(store backing, stop <-chan struct{}) {
 		todo = s.loads.take(todo)
 		for i := range todo {
 			loaded := store.Load(todo[i])
-			s.tell(core.Event{Loaded: &loaded})
+			s.tell(step.Event{Loaded: &loaded})
 		}
 		clear(todo)
 	}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // spaceEvery is how often free space is checked.
@@ -53,12 +55,12 @@ func (n *Node) watchSpace() {
 	if n.space.low.Swap(low) == low {
 		return
 	}
-	state := core.Yes
+	state := protocol.Yes
 	if low {
-		state = core.No
+		state = protocol.No
 	}
 	n.log.Warn("free disk space crossed the reserve", "free_bytes", free, "kept_bytes", held, "reserve_bytes", reserve, "new_values_refused", low)
-	n.router.tell(core.Event{Space: state})
+	n.router.tell(step.Event{Space: state})
 }
 
 // clientsSlow reports whether the clients' p99 in the last second exceeded the operator's target on any shard.

@@ -15,13 +15,14 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
 	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // raftDamage reports a Raft directory that cannot be trusted. The store must never vote under its id
@@ -129,7 +130,7 @@ func (s *suspect) start() (err error) {
 	}
 	pc := n.peerConfig()
 	pc.Self = func() peer.Hello { return s.membership.Hello(wire.ProtocolMin, wire.ProtocolMax) }
-	pc.Control, pc.Deliver = s.control, func(*core.Message) {}
+	pc.Control, pc.Deliver = s.control, func(*step.Message) {}
 	pc.Up, pc.Down = func(peer.Hello) {}, func(hashring.SID) {}
 	s.peers = peer.New(ports.peer, pc)
 	if err = ports.closeOptional(); err != nil {
@@ -206,11 +207,11 @@ var _ httpapi.Backend = suspectBackend{}
 
 func (b suspectBackend) detail() string { return b.s.membership.Progress() + ": " + b.s.why.Error() }
 
-func (b suspectBackend) Do(_ context.Context, req *core.Request) *core.Reply {
-	return &core.Reply{Code: core.Starting, Outcome: fate(req, core.NotApplied), Detail: b.detail()}
+func (b suspectBackend) Do(_ context.Context, req *step.Request) *step.Reply {
+	return &step.Reply{Code: protocol.Starting, Outcome: fate(req, protocol.NotApplied), Detail: b.detail()}
 }
 
-func (b suspectBackend) Admit(*core.Request) bool        { return true }
+func (b suspectBackend) Admit(*step.Request) bool        { return true }
 func (b suspectBackend) Ring() *hashring.Ring            { return b.s.membership.Ring() }
 func (b suspectBackend) RefreshRing(ctx context.Context) { b.s.membership.Refresh(ctx) }
 func (b suspectBackend) Gatherer() prometheus.Gatherer   { return b.s.reg }

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/store"
 )

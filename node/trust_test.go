@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/testing/trusttest"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/internal/trust/trusttest"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/store"
 )

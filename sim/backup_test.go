@@ -16,8 +16,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -33,7 +34,7 @@ type operator struct {
 	sleep  func(struct{}) bool
 	resume func() (struct{}, bool)
 	done   bool
-	failed *core.Reply // the last failure of a call
+	failed *step.Reply // the last failure of a call
 }
 
 // operate starts a cluster with clients and faults, and runs it until work has returned.
@@ -92,26 +93,26 @@ func (op *operator) fail(format string, args ...any) {
 }
 
 // send hands a request to n. then gets the reply, or nil if that is lost.
-func (op *operator) send(n *node, r core.Request, then func(*core.Reply)) {
+func (op *operator) send(n *node, r step.Request, then func(*step.Reply)) {
 	w := op.w
 	c := &call{client: &client{id: len(w.load.clients) + 1}, node: n, req: &r, op: -1, began: w.now, ring: n.ring}
 	c.then = func() { then(c.reply) }
 	r.Waiter, w.load.open[c], n.calls = c, true, append(n.calls, c)
-	r.Timeout = cmp.Or(r.Timeout, core.DeadlineAt(n.farthest))
+	r.Timeout = cmp.Or(r.Timeout, step.DeadlineAt(n.farthest))
 	w.after(r.Timeout+replyGrace, event{kind: evGiveUp, p: c})
-	n.shards[int(n.ring.Locate(r.Bucket, r.Key))%len(n.shards)].take(core.Event{Request: &r})
+	n.shards[int(n.ring.Locate(r.Bucket, r.Key))%len(n.shards)].take(step.Event{Request: &r})
 }
 
 // shards is the snapshot.Shards of node n.
 func (op *operator) shards(n *node) snapshot.Shards {
-	return func(reqs []*core.Request) (all []*core.Reply, failed *core.Reply) {
+	return func(reqs []*step.Request) (all []*step.Reply, failed *step.Reply) {
 		w, open := op.w, len(reqs)
-		all = make([]*core.Reply, len(reqs))
+		all = make([]*step.Reply, len(reqs))
 		for i, r := range reqs {
 			if other := w.nodes[op.rand.IntN(len(w.nodes))]; r.Restore != nil && other.up && other.bucketKnown(r.Bucket) != nil {
-				op.send(other, *r, func(*core.Reply) {}) // an earlier attempt that is still under way
+				op.send(other, *r, func(*step.Reply) {}) // an earlier attempt that is still under way
 			}
-			op.send(n, *r, func(reply *core.Reply) {
+			op.send(n, *r, func(reply *step.Reply) {
 				if all[i], open = reply, open-1; open == 0 {
 					w.do(0, func() { op.resume() })
 				}
@@ -120,7 +121,7 @@ func (op *operator) shards(n *node) snapshot.Shards {
 		op.wait()
 		for _, r := range all {
 			if r == nil {
-				return nil, &core.Reply{Code: core.Internal}
+				return nil, &step.Reply{Code: protocol.Internal}
 			} else if !r.Answered() {
 				return nil, r
 			}
@@ -147,7 +148,7 @@ func (op *operator) caller(bucket string) func(snapshot.Call, *snapshot.Message)
 			switch {
 			case failed == nil:
 				return snapshot.Decode(out.Encode())
-			case failed.Code == core.Conflict && kind == snapshot.Scan:
+			case failed.Code == protocol.Conflict && kind == snapshot.Scan:
 				return nil, snapshot.ErrRestart
 			}
 			op.failed = failed
@@ -173,7 +174,7 @@ func (op *operator) bucket(name string) snapshot.Bucket {
 }
 
 // copyOf returns a partition's copy, built on base.
-func (op *operator) copyOf(bucket string, p int, base image) (image, core.Cut) {
+func (op *operator) copyOf(bucket string, p int, base image) (image, step.Cut) {
 	for {
 		im, known := maps.Clone(base), base.sorted()
 		var log []snapshot.Record
@@ -199,7 +200,7 @@ func (op *operator) copyOf(bucket string, p int, base image) (image, core.Cut) {
 }
 
 // checkCut compares a strong partition's copy with the committed log up to its cut (R2).
-func (op *operator) checkCut(p int, im image, cut core.Cut, committedBefore int) {
+func (op *operator) checkCut(p int, im image, cut step.Cut, committedBefore int) {
 	log := op.w.strong.part(uint32(p)).log
 	if int(cut.Index) < committedBefore || int(cut.Index) > len(log) {
 		op.fail("p%d is cut at %d, but %d entries were committed before and %d after", p, cut.Index, committedBefore, len(log))
@@ -230,13 +231,13 @@ func (op *operator) checkCut(p int, im image, cut core.Cut, committedBefore int)
 // a deleted key. A key whose write has failed is dropped from it.
 func (op *operator) writeOwn(own map[string]string, key string) {
 	n, _ := op.through("strict")
-	r := &core.Request{Op: core.OpDelete, Bucket: "strict", Key: []byte(key), Backup: true}
+	r := &step.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte(key), Backup: true}
 	if own[key] == "" {
-		r.Op, r.Value = core.OpPut, strconv.AppendInt(nil, int64(op.w.now), 10)
+		r.Op, r.Value = protocol.OpPut, strconv.AppendInt(nil, int64(op.w.now), 10)
 		r.Sum = crc32.Checksum(r.Value, castagnoli)
 	}
 	own[key] = string(r.Value)
-	if _, failed := op.shards(n)([]*core.Request{r}); failed != nil {
+	if _, failed := op.shards(n)([]*step.Request{r}); failed != nil {
 		delete(own, key)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -189,7 +189,7 @@ func (n *node) learn(version uint64) {
 	}
 	if n.ring != nil && n.ring.Version >= version { // out of order: the core must ignore it
 		n.w.probe.hit(pRingOvertaken)
-		n.tell(core.Event{Ring: r})
+		n.tell(step.Event{Ring: r})
 		return
 	}
 	if old := n.ring; old != nil && n.w.ctlRand.IntN(5) == 0 { // deliver an older state after this one
@@ -198,7 +198,7 @@ func (n *node) learn(version uint64) {
 	n.w.note("%s learns ring %d", n.name, version)
 	n.ring = r
 	n.eng.ring = version
-	n.tell(core.Event{Ring: r})
+	n.tell(step.Event{Ring: r})
 }
 
 // fetchRing gets a newer state from a peer that knows it.
@@ -314,7 +314,7 @@ func (n *node) confirm() {
 	}
 	n.confirmed = true
 	n.w.note("%s is confirmed", n.name)
-	n.tell(core.Event{Confirmed: true})
+	n.tell(step.Event{Confirmed: true})
 }
 
 // viewOf is one node's liveness view.
@@ -361,7 +361,7 @@ func (n *node) gossip() {
 			w.note("%s sees alive: %s", n.name, w.formatView(next))
 		}
 		v.alive = next
-		n.tell(core.Event{View: &core.View{Alive: next}})
+		n.tell(step.Event{View: &step.View{Alive: next}})
 	}
 	n.later(evGossip, gossipTick)
 }

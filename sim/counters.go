@@ -8,7 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -46,14 +47,14 @@ func tally(o *order) {
 	o.req.Bucket, o.req.Key, o.counter = ct.name, []byte(ct.key), ct
 	switch n := o.r.IntN(20); {
 	case n < 5 || len(ct.adds) == maxIncrements:
-		o.req.Op, o.req.Sloppy = core.OpGet, core.Tri(o.r.IntN(2)) // the bucket's default, or strict
+		o.req.Op, o.req.Sloppy = protocol.OpGet, protocol.Tri(o.r.IntN(2)) // the bucket's default, or strict
 	case n < 8 && slot == 1:
-		o.req.Op = core.OpDelete
+		o.req.Op = protocol.OpDelete
 		if o.req.HasContext = o.r.IntN(3) > 0 && !ct.read.IsZero(); o.req.HasContext {
 			o.req.Context = ct.read
 		}
 	default:
-		o.req.Op, o.req.Delta, o.req.W = core.OpIncrement, 1-2*int64(o.r.IntN(3)/2), core.Count(o.r.IntN(3)/2)
+		o.req.Op, o.req.Delta, o.req.W = protocol.OpIncrement, 1-2*int64(o.r.IntN(3)/2), protocol.Count(o.r.IntN(3)/2)
 		if o.r.IntN(3) > 0 {
 			o.w.load.identifyIncrement(o.w, &o.req)
 			o.again = o.r.IntN(4) == 0
@@ -61,21 +62,21 @@ func tally(o *order) {
 	}
 }
 
-func (l *load) identifyIncrement(w *World, req *core.Request) {
+func (l *load) identifyIncrement(w *World, req *step.Request) {
 	text := fmt.Sprintf("%d-%d", epochMS+w.now.Milliseconds(), l.ids())
 	req.StrongID = api.StrongID(text)
 	l.keyTexts[req.StrongID] = text
 }
 
 // askCounter records a request for a counter and sends it. Of an increment's delta, only the sign counts.
-func (l *load) askCounter(w *World, n *node, by *client, req *core.Request, ct *counterTruth) *call {
+func (l *load) askCounter(w *World, n *node, by *client, req *step.Request, ct *counterTruth) *call {
 	cc := &counterCall{of: ct}
 	switch req.Op {
-	case core.OpIncrement:
+	case protocol.OpIncrement:
 		cc.add = len(ct.adds)
 		req.Delta <<= 2 * cc.add
 		ct.adds = append(ct.adds, increment{delta: req.Delta})
-	case core.OpDelete:
+	case protocol.OpDelete:
 		cc.removes = &counterWipe{may: ^uint64(0)}
 		if req.HasContext {
 			cc.removes.may, _, _ = ct.decode(req.Context.Counter.Sum().Low)
@@ -83,15 +84,15 @@ func (l *load) askCounter(w *World, n *node, by *client, req *core.Request, ct *
 		}
 		ct.wipes = append(ct.wipes, cc.removes)
 	default:
-		if req.Sloppy == core.No && req.R == 0 {
+		if req.Sloppy == protocol.No && req.R == 0 {
 			cc.must = ct.strict
 		}
 	}
 	return l.sendCounter(w, n, by, req, cc, 0)
 }
 
-func (l *load) sendCounter(w *World, n *node, by *client, req *core.Request, cc *counterCall, tries int) *call {
-	if req.Op == core.OpIncrement {
+func (l *load) sendCounter(w *World, n *node, by *client, req *step.Request, cc *counterCall, tries int) *call {
+	if req.Op == protocol.OpIncrement {
 		cc.of.adds[cc.add].copies++
 		cc.of.refused &^= 1 << cc.add
 	}
@@ -109,19 +110,19 @@ func (l *load) retryIncrement(w *World, r *rand.Rand, c *call) {
 }
 
 // counterAnswered completes a call for a counter. r is nil if the client got no reply.
-func (l *load) counterAnswered(w *World, c *call, r *core.Reply) {
-	ok := r != nil && (r.Code == core.OK || r.Code == core.KeyNotFound)
+func (l *load) counterAnswered(w *World, c *call, r *step.Reply) {
+	ok := r != nil && (r.Code == protocol.OK || r.Code == protocol.KeyNotFound)
 	switch {
-	case ok && c.req.Op == core.OpGet:
+	case ok && c.req.Op == protocol.OpGet:
 		l.counts.Reads++
 		l.okOps++
 		c.counter.of.read = r.Context
-	case c.req.Op == core.OpGet:
+	case c.req.Op == protocol.OpGet:
 		l.counts.ReadsFailed++
 	case ok:
 		l.counts.Acked++
 		l.okOps++
-	case r != nil && r.Outcome == core.NotApplied:
+	case r != nil && r.Outcome == protocol.NotApplied:
 		l.counts.NotApplied++
 	default:
 		l.counts.Unknown++

@@ -3,7 +3,8 @@ package sim
 import (
 	"math/bits"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -74,21 +75,21 @@ func (ct *counterTruth) shows(w *World, o *version.Object, must uint64, where st
 }
 
 // replied checks a node's reply, whether or not its client gets it.
-func (cc *counterCall) replied(w *World, c *call, r *core.Reply) {
+func (cc *counterCall) replied(w *World, c *call, r *step.Reply) {
 	ct, bit := cc.of, uint64(1)<<cc.add
 	switch {
-	case c.req.Op == core.OpGet && (r.Code == core.OK || r.Code == core.KeyNotFound):
+	case c.req.Op == protocol.OpGet && (r.Code == protocol.OK || r.Code == protocol.KeyNotFound):
 		ct.shows(w, r.Object, cc.must, "a read")
-	case c.req.Op == core.OpDelete:
+	case c.req.Op == protocol.OpDelete:
 		cc.removes.may &= 1<<len(ct.adds) - 1 // its read is over
-		cc.removes.acked = r.Outcome == core.Applied
-	case r.Outcome == core.Applied:
+		cc.removes.acked = r.Outcome == protocol.Applied
+	case r.Outcome == protocol.Applied:
 		ct.acked |= bit
 		if rc := r.Receipt; c.req.W == 0 && rc.Fallbacks == 0 && rc.Need >= 2 {
 			ct.strict |= bit
 		}
 		ct.shows(w, r.Object, bit, "the reply to an increment")
-	case r.Outcome == core.NotApplied:
+	case r.Outcome == protocol.NotApplied:
 		a := &ct.adds[cc.add]
 		if a.refusals++; a.refusals == a.copies {
 			ct.refused |= bit

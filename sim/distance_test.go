@@ -1,10 +1,9 @@
 package sim
 
 import (
+	"github.com/quoratedb/quorate/protocol"
 	"testing"
 	"time"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // A write to all owners takes the round trip to the farthest one, whichever direction holds the delay.
@@ -17,7 +16,7 @@ func TestDelayIsPerDirection(t *testing.T) {
 	expectWriteToTake := func(want time.Duration) {
 		t.Helper()
 		began := s.w.now
-		s.acked(s.a, "strict", "v"+began.String(), wOf(core.All))
+		s.acked(s.a, "strict", "v"+began.String(), wOf(protocol.All))
 		if took := s.w.now - began; took < want || took > want+local {
 			t.Errorf("the write took %v, want %v and at most %v more", took, want, local)
 		}

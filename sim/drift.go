@@ -9,7 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -160,9 +161,9 @@ func (t *strongTruth) watch(d *drift, r *rand.Rand) {
 		if r.IntN(2) == 0 {
 			n = w.nodes[r.IntN(len(w.nodes))]
 		}
-		levels := []core.Level{core.LevelLeader, core.LevelQuorum, core.LevelReplica, core.LevelStale}
+		levels := []protocol.Level{protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelStale}
 		w.load.ask(w, n, &client{id: len(w.load.clients) + 1, tokens: map[*keyTruth]*token{}},
-			&core.Request{Op: core.OpGet, Bucket: strongBucket, Key: []byte(d.key.key), Level: levels[r.IntN(len(levels))], Timeout: between(r, 200*time.Millisecond, 4*time.Second)}, nil)
+			&step.Request{Op: protocol.OpGet, Bucket: strongBucket, Key: []byte(d.key.key), Level: levels[r.IntN(len(levels))], Timeout: between(r, 200*time.Millisecond, 4*time.Second)}, nil)
 		t.watch(d, r)
 	})
 }
@@ -176,7 +177,7 @@ func (t *strongTruth) excused(c *call, v *strong.Value) bool {
 			continue
 		}
 		led := t.part(d.p).configs[s.epoch] // a leader read within one epoch is served by that epoch's primary
-		if s.level != core.LevelLeader || led == nil || led.primary == d.n.sid || s.epoch != t.part(d.p).epoch {
+		if s.level != protocol.LevelLeader || led == nil || led.primary == d.n.sid || s.epoch != t.part(d.p).epoch {
 			return true
 		}
 	}

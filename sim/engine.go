@@ -8,7 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -30,7 +30,7 @@ type rows struct {
 	sorted   []recordKey // cached keys of records; nil: out of date
 	leaves   map[recordKey]leafRow
 	hints    map[hintKey]storedHint
-	counters core.Counters
+	counters step.Counters
 	corrupt  map[recordKey]bool
 	rotted   map[recordKey]bool // records whose leaf rows do not match
 	strong   *strongRows        // nil: the store was never in the partition's sets
@@ -70,7 +70,7 @@ func newEngine(partitions int) *engine {
 func (e *engine) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	r := &e.parts[p]
 	if r.corrupt != nil && r.corrupt[recordKey{b, string(key)}] {
-		return nil, core.ErrCorrupt
+		return nil, step.ErrCorrupt
 	}
 	return r.records[recordKey{b, string(key)}], nil
 }
@@ -90,10 +90,10 @@ func (e *engine) Hint(p uint32, b hashring.BucketID, key []byte, target hashring
 	return h.object, h.gen, nil
 }
 
-func (e *engine) Counters(p uint32) (core.Counters, error) { return e.parts[p].counters, nil }
+func (e *engine) Counters(p uint32) (step.Counters, error) { return e.parts[p].counters, nil }
 
 // apply makes one batch durable.
-func (e *engine) apply(b *core.Batch) {
+func (e *engine) apply(b *step.Batch) {
 	for i := range b.Records {
 		w := &b.Records[i]
 		r := &e.parts[w.Partition]
@@ -172,7 +172,7 @@ func (e *engine) hintsFor(target hashring.SID) (n int) {
 func (e *engine) recount() error {
 	for p := range e.parts {
 		r := &e.parts[p]
-		want := core.Counters{}
+		want := step.Counters{}
 		for _, o := range r.records { // order-free: sums
 			want.Bytes += uint64(o.Size())
 			if slices.ContainsFunc(o.Siblings, func(s version.Sibling) bool { return !s.Tombstone && s.ExpiryMS != 0 }) {

@@ -6,74 +6,74 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // load reads one slice of durable rows, as node/store does.
-func (e *engine) load(l *core.Load) core.Loaded {
+func (e *engine) load(l *step.Load) step.Loaded {
 	r := &e.parts[l.Partition]
 	switch l.Kind {
-	case core.LoadLeafRows:
+	case step.LoadLeafRows:
 		return r.loadLeafRows(l)
-	case core.LoadObjects:
+	case step.LoadObjects:
 		return r.loadObjects(l)
-	case core.LoadPurgeable:
+	case step.LoadPurgeable:
 		return r.loadPurgeable(l)
-	case core.LoadScrubRecords, core.LoadScrubLeaves:
+	case step.LoadScrubRecords, step.LoadScrubLeaves:
 		return r.loadScrub(l)
-	case core.LoadRecords:
+	case step.LoadRecords:
 		return r.loadRecords(l)
-	case core.LoadStrong:
+	case step.LoadStrong:
 		return r.loadStrong(l)
-	case core.LoadStrongLive:
+	case step.LoadStrongLive:
 		return r.loadStrongLive(l)
 	}
 	return r.loadHints(l)
 }
 
-func (r *rows) loadRecords(l *core.Load) core.Loaded {
-	var found []core.Row
+func (r *rows) loadRecords(l *step.Load) step.Loaded {
+	var found []step.Row
 	for k, o := range r.records { // order-free: sorted below
 		if k.bucket != l.Bucket || !l.Selects(k.key) {
 			continue
 		}
 		if r.corrupt[k] {
-			return core.Loaded{Token: l.Token, Err: core.ErrCorrupt}
+			return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
 		}
-		found = append(found, core.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
+		found = append(found, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 	}
 	slices.SortFunc(found, l.Compare)
 	return cutSlice(l, found)
 }
 
 // loadHints reads a slice of hints. A cursor is the bucket id followed by the key.
-func (r *rows) loadHints(l *core.Load) core.Loaded {
-	var found []core.Row
+func (r *rows) loadHints(l *step.Load) step.Loaded {
+	var found []step.Row
 	for k, h := range r.hints { // order-free: sorted below
 		if k.target != l.Target {
 			continue
 		}
 		cursor := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
 		if bytes.Compare(cursor, l.After) > 0 {
-			found = append(found, core.Row{Bucket: k.bucket, Key: cursor[8:], Object: h.object, Target: k.target, Gen: h.gen, Cursor: cursor})
+			found = append(found, step.Row{Bucket: k.bucket, Key: cursor[8:], Object: h.object, Target: k.target, Gen: h.gen, Cursor: cursor})
 		}
 	}
-	slices.SortFunc(found, func(a, b core.Row) int { return bytes.Compare(a.Cursor, b.Cursor) })
+	slices.SortFunc(found, func(a, b step.Row) int { return bytes.Compare(a.Cursor, b.Cursor) })
 	return cutSlice(l, found)
 }
 
 // cutSlice applies the load's row and byte limits.
-func cutSlice(l *core.Load, found []core.Row) core.Loaded {
+func cutSlice(l *step.Load, found []step.Row) step.Loaded {
 	n, size := 0, 0
 	for n < len(found) && n < l.MaxRows && (n == 0 || size < l.MaxBytes) {
 		size += len(found[n].Key) + found[n].Object.Size()
 		n++
 	}
-	return core.Loaded{Token: l.Token, Rows: found[:n], More: n < len(found)}
+	return step.Loaded{Token: l.Token, Rows: found[:n], More: n < len(found)}
 }
 
-func (r *rows) loadLeafRows(l *core.Load) core.Loaded {
+func (r *rows) loadLeafRows(l *step.Load) step.Loaded {
 	var places []antientropy.Pos
 	for k, leaf := range r.leaves { // order-free: sorted below
 		at := antientropy.Pos{Leaf: leaf.leaf, Bucket: k.bucket, Key: []byte(k.key)}
@@ -85,7 +85,7 @@ func (r *rows) loadLeafRows(l *core.Load) core.Loaded {
 		}
 	}
 	slices.SortFunc(places, antientropy.Pos.Compare)
-	out := core.Loaded{Token: l.Token}
+	out := step.Loaded{Token: l.Token}
 	size := 0
 	for _, at := range places {
 		if l.MaxRows > 0 && len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && l.MaxBytes > 0 && size >= l.MaxBytes {
@@ -93,7 +93,7 @@ func (r *rows) loadLeafRows(l *core.Load) core.Loaded {
 			break
 		}
 		size += leafRowBytes + len(at.Key)
-		out.Rows = append(out.Rows, core.Row{Bucket: at.Bucket, Key: at.Key, Leaf: at.Leaf, Version: r.leaves[recordKey{at.Bucket, string(at.Key)}].version})
+		out.Rows = append(out.Rows, step.Row{Bucket: at.Bucket, Key: at.Key, Leaf: at.Leaf, Version: r.leaves[recordKey{at.Bucket, string(at.Key)}].version})
 		out.Last = at
 	}
 	return out
@@ -102,15 +102,15 @@ func (r *rows) loadLeafRows(l *core.Load) core.Loaded {
 // leafRowBytes is the approximate size of a leaf row without its key.
 const leafRowBytes = 23
 
-func (r *rows) loadObjects(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (r *rows) loadObjects(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	size := 0
 	for i := range l.Keys {
 		if l.MaxRows > 0 && len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && l.MaxBytes > 0 && size >= l.MaxBytes {
 			out.More = true
 			break
 		}
-		row := core.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
+		row := step.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
 		if k := (recordKey{row.Bucket, string(row.Key)}); r.corrupt[k] {
 			row.Damaged = true
 		} else if row.Object = r.records[k]; l.Brief {
@@ -136,14 +136,14 @@ func brief(o *version.Object) *version.Object {
 // purgeWalk is the number of records that one purge slice scans. It is small so that some are empty.
 const purgeWalk = 16
 
-func (r *rows) loadPurgeable(l *core.Load) core.Loaded {
+func (r *rows) loadPurgeable(l *step.Load) step.Loaded {
 	keys := r.keys()
 	at, found := slices.BinarySearchFunc(keys, recordKey{l.LeafAfter.Bucket, string(l.LeafAfter.Key)}, recordKey.compare)
 	if found {
 		at++
 	}
 	keys = keys[at:]
-	out := core.Loaded{Token: l.Token}
+	out := step.Loaded{Token: l.Token}
 	size := 0
 	for i, k := range keys {
 		if i >= purgeWalk || l.MaxRows > 0 && len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && l.MaxBytes > 0 && size >= l.MaxBytes {
@@ -159,7 +159,7 @@ func (r *rows) loadPurgeable(l *core.Load) core.Loaded {
 		if l.Brief {
 			o = brief(o)
 		}
-		out.Rows = append(out.Rows, core.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
+		out.Rows = append(out.Rows, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 	}
 	return out
 }

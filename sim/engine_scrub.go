@@ -5,15 +5,15 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // scrubWalkRows is the number of rows in a scrub slice. It is small so that scrubs take several.
 const scrubWalkRows = 64
 
 // loadScrub compares records with their leaf rows, or the reverse, and returns the mismatches.
-func (r *rows) loadScrub(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (r *rows) loadScrub(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	names := map[hashring.BucketID]string{}
 	for _, k := range l.Keys {
 		names[k.Bucket] = string(k.Key)
@@ -31,22 +31,22 @@ func (r *rows) loadScrub(l *core.Load) core.Loaded {
 		leaf, indexed := r.leaves[k]
 		o := r.records[k]
 		right := indexed && o != nil && !r.corrupt[k] && o.Hash() == leaf.version
-		if l.Kind == core.LoadScrubRecords {
-			right = right && leaf.leaf == core.LeafOf(hashring.Hash(name, at.Key)) || !known
+		if l.Kind == step.LoadScrubRecords {
+			right = right && leaf.leaf == step.LeafOf(hashring.Hash(name, at.Key)) || !known
 		}
-		if right && l.Kind == core.LoadScrubRecords {
+		if right && l.Kind == step.LoadScrubRecords {
 			out.Counted.Count(o)
 		}
 		if !right {
-			out.Rows = append(out.Rows, core.Row{Bucket: k.bucket, Key: at.Key, Damaged: true})
+			out.Rows = append(out.Rows, step.Row{Bucket: k.bucket, Key: at.Key, Damaged: true})
 		}
 	}
 	return out
 }
 
 // places returns the positions of the rows after l.LeafAfter, in scan order.
-func (r *rows) places(l *core.Load) (out []antientropy.Pos) {
-	if l.Kind == core.LoadScrubRecords {
+func (r *rows) places(l *step.Load) (out []antientropy.Pos) {
+	if l.Kind == step.LoadScrubRecords {
 		for _, k := range r.keys() {
 			if at := (antientropy.Pos{Bucket: k.bucket, Key: []byte(k.key)}); at.Compare(l.LeafAfter) > 0 {
 				out = append(out, at)

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -152,7 +152,7 @@ func (e *engine) StrongEntry(p uint32, index uint64) (*strong.Entry, error) {
 func (e *engine) StrongValue(p uint32, generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	if r := e.parts[p].strong; r != nil && r.gens[generation] != nil {
 		if r.gens[generation].rotten[recordKey{b, string(key)}] {
-			return nil, core.ErrCorrupt
+			return nil, step.ErrCorrupt
 		}
 		return r.gens[generation].values[recordKey{b, string(key)}], nil
 	}
@@ -167,12 +167,12 @@ func (e *engine) StrongCompletion(p uint32, generation uint64, id strong.Request
 }
 
 // loadStrong reads a slice of a snapshot: values by bucket and key, completions by timestamp, or keys by expiry.
-func (r *rows) loadStrong(l *core.Load) core.Loaded {
+func (r *rows) loadStrong(l *step.Load) step.Loaded {
 	type place struct {
 		at  []byte
 		row strong.Row
 	}
-	out := core.Loaded{Token: l.Token}
+	out := step.Loaded{Token: l.Token}
 	if r.strong == nil || r.strong.gens[l.Generation] == nil {
 		return out
 	}
@@ -206,7 +206,7 @@ func (r *rows) loadStrong(l *core.Load) core.Loaded {
 		if v := all[i].row.Value; l.Part == strong.PartValues {
 			size += len(v.Data)
 			if s.rotten[recordKey{all[i].row.Bucket, string(all[i].row.Key)}] {
-				return core.Loaded{Token: l.Token, Err: core.ErrCorrupt}
+				return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
 			}
 		}
 		size += len(all[i].at)
@@ -216,15 +216,15 @@ func (r *rows) loadStrong(l *core.Load) core.Loaded {
 }
 
 // loadStrongLive lists the live values of a bucket.
-func (r *rows) loadStrongLive(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (r *rows) loadStrongLive(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	if r.strong == nil || r.strong.gens[l.Generation] == nil {
 		return out
 	}
-	var found []core.Row
+	var found []step.Row
 	for k, v := range r.strong.gens[l.Generation].values { // order-free: sorted below
 		if r.strong.gens[l.Generation].rotten[k] {
-			return core.Loaded{Token: l.Token, Err: core.ErrCorrupt}
+			return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
 		}
 		if k.bucket != l.Bucket || !v.Live() || !l.Selects(k.key) {
 			continue
@@ -234,7 +234,7 @@ func (r *rows) loadStrongLive(l *core.Load) core.Loaded {
 			short.Data = nil
 			v = &short
 		}
-		found = append(found, core.Row{Bucket: k.bucket, Key: []byte(k.key), Strong: v})
+		found = append(found, step.Row{Bucket: k.bucket, Key: []byte(k.key), Strong: v})
 	}
 	slices.SortFunc(found, l.Compare)
 	n, size := 0, 0

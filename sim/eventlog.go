@@ -5,7 +5,8 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func (w *World) name(s hashring.SID) string {
@@ -25,7 +26,7 @@ func (w *World) formatView(alive map[hashring.SID]bool) string {
 	return strings.Join(names, " ")
 }
 
-func (w *World) logEvent(n *node, e *core.Event) {
+func (w *World) logEvent(n *node, e *step.Event) {
 	switch {
 	case e.Message != nil:
 		m := e.Message
@@ -39,21 +40,21 @@ func (w *World) logEvent(n *node, e *core.Event) {
 	}
 }
 
-func formatStrong(m *core.Message) (out string) {
+func formatStrong(m *step.Message) (out string) {
 	for _, sm := range m.Strong {
 		out += fmt.Sprintf("; %v", sm)
 	}
 	return out
 }
 
-var opNames = map[core.Op]string{core.OpGet: "GET", core.OpPut: "PUT", core.OpDelete: "DELETE", core.OpIncrement: "INCREMENT", core.OpExpire: "EXPIRE", core.OpInspect: "INSPECT", core.OpList: "LIST",
-	core.OpAtomic: "BATCH"}
+var opNames = map[protocol.Op]string{protocol.OpGet: "GET", protocol.OpPut: "PUT", protocol.OpDelete: "DELETE", protocol.OpIncrement: "INCREMENT", protocol.OpExpire: "EXPIRE", protocol.OpInspect: "INSPECT", protocol.OpList: "LIST",
+	protocol.OpAtomic: "BATCH"}
 
 func formatRequest(c *call) string {
 	r := c.req
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s %s/%s", opNames[r.Op], r.Bucket, r.Key)
-	if r.Op == core.OpPut {
+	if r.Op == protocol.OpPut {
 		fmt.Fprintf(&b, " %s", valueName(r.Value))
 	}
 	if r.R != 0 {
@@ -74,9 +75,9 @@ func formatRequest(c *call) string {
 	return b.String()
 }
 
-func formatReply(c *call, r *core.Reply, wall int64) string {
+func formatReply(c *call, r *step.Reply, wall int64) string {
 	out := fmt.Sprintf("%s %s/%s: %v %v (%v)", opNames[c.req.Op], c.req.Bucket, c.req.Key, r.Code, r.Outcome, r.Receipt)
-	if r.Object != nil && c.req.Op == core.OpGet {
+	if r.Object != nil && c.req.Op == protocol.OpGet {
 		for _, s := range r.Object.Live(wall) {
 			out += " " + valueName(s.Value)
 		}

@@ -1,10 +1,9 @@
 package sim
 
 import (
+	"github.com/quoratedb/quorate/node/step"
 	"math/rand/v2"
 	"time"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // legalFaults break nothing. They make legal but rare behaviour common.
@@ -49,8 +48,8 @@ var legalFaults = []class{
 func drawDuration(f *Fault, r *rand.Rand, _ *Draw) { f.For = lasting(r, 8*time.Second, 30*time.Second) }
 
 // thin reports whether to drop m. It drops a third of replicated writes, rarely two copies of one.
-func (w *World) thin(to *node, m *core.Message) bool {
-	if w.wire.sparse == 0 || m.Kind != core.MsgWrite || (m.ID+uint64(to.idx))%3 != 0 {
+func (w *World) thin(to *node, m *step.Message) bool {
+	if w.wire.sparse == 0 || m.Kind != step.MsgWrite || (m.ID+uint64(to.idx))%3 != 0 {
 		return false
 	}
 	w.probe.hit(pSparse)

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // classes lists all fault classes. Changing the list changes what every seed does.
@@ -130,9 +131,9 @@ func (n *node) space(by int) {
 	switch is := n.disk.full > 0; {
 	case is == was || !n.up:
 	case is:
-		n.tell(core.Event{Space: core.No})
+		n.tell(step.Event{Space: protocol.No})
 	default:
-		n.tell(core.Event{Space: core.Yes})
+		n.tell(step.Event{Space: protocol.Yes})
 	}
 }
 

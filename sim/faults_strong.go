@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -70,10 +70,10 @@ func (w *World) intrude(r *rand.Rand, from, to *node) {
 	p := ring.PartitionOf(hashring.Hash(strongBucket, key))
 	dot := version.Dot{Actor: version.Actor(r.Uint64() | 1), Counter: 1}
 	o := &version.Object{Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: []byte("intruder"), HLC: version.HLC(uint64(w.now.Milliseconds()+epochMS) << 16)}}}
-	m := &core.Message{Kind: core.MsgWrite, From: from.sid, To: to.sid, ID: r.Uint64() >> 16, Partition: p, Bucket: w.strong.bucket, Key: key, Object: o,
+	m := &step.Message{Kind: step.MsgWrite, From: from.sid, To: to.sid, ID: r.Uint64() >> 16, Partition: p, Bucket: w.strong.bucket, Key: key, Object: o,
 		Epoch: from.ring.Partitions[p].PlanEpoch(), RingVersion: from.ring.Version}
 	if r.IntN(2) == 0 {
-		m.Kind, m.Target = core.MsgHint, w.nodes[r.IntN(len(w.nodes))].sid
+		m.Kind, m.Target = step.MsgHint, w.nodes[r.IntN(len(w.nodes))].sid
 	}
 	w.send(from, m)
 }

@@ -6,9 +6,10 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -34,7 +35,7 @@ func (l *load) byFrames(c *call) bool {
 }
 
 // carry returns the request as the node would decode it.
-func (l *load) carry(w *World, c *call) *core.Request {
+func (l *load) carry(w *World, c *call) *step.Request {
 	f, req := &l.frames, c.req
 	if !l.byFrames(c) {
 		return req
@@ -45,14 +46,14 @@ func (l *load) carry(w *World, c *call) *core.Request {
 		w.violate(Violation{Check: "frames", Kind: "CODEC", Detail: fmt.Sprintf("a request does not decode: %v", err)})
 		return req
 	}
-	out := &core.Request{}
+	out := &step.Request{}
 	params := frames.Params(&f.request)
 	fault := params.Request(out, req.ID)
 	if fault == nil {
 		fault = params.For(out, &hashring.Bucket{Mode: c.mode()}, nil) // the mode is enough to resolve "all"
 	}
-	if fault == nil && out.Op == core.OpPut {
-		fault = api.PutValue(out, f.request.Value, f.request.ContentType, "", core.MaxValue)
+	if fault == nil && out.Op == protocol.OpPut {
+		fault = api.PutValue(out, f.request.Value, f.request.ContentType, "", protocol.MaxValue)
 	}
 	if fault != nil {
 		w.violate(Violation{Check: "frames", Kind: "REFUSED", Detail: fmt.Sprintf("op %d is refused: %v", req.Op, fault)})
@@ -64,17 +65,17 @@ func (l *load) carry(w *World, c *call) *core.Request {
 }
 
 // frameOp returns the frames opcode for op, or 0 if there is none.
-func frameOp(op core.Op) wire.ClientOp {
+func frameOp(op protocol.Op) wire.ClientOp {
 	switch op {
-	case core.OpGet:
+	case protocol.OpGet:
 		return wire.ClientGet
-	case core.OpPut:
+	case protocol.OpPut:
 		return wire.ClientPut
-	case core.OpDelete:
+	case protocol.OpDelete:
 		return wire.ClientDelete
-	case core.OpIncrement:
+	case protocol.OpIncrement:
 		return wire.ClientIncrement
-	case core.OpExpire:
+	case protocol.OpExpire:
 		return wire.ClientExpire
 	}
 	return 0
@@ -97,10 +98,10 @@ func (l *load) asFrame(c *call) wire.ClientRequest {
 		return q
 	}
 	n, count := &q.W, req.W
-	if req.Op == core.OpGet {
+	if req.Op == protocol.OpGet {
 		n, count = &q.R, req.R
 	}
-	if count == core.All {
+	if count == protocol.All {
 		q.Consistency = "all"
 	} else {
 		*n = uint32(count)
@@ -116,8 +117,8 @@ func (l *load) asFrame(c *call) wire.ClientRequest {
 }
 
 // strongFrame fills in the fields for a strong bucket.
-func (l *load) strongFrame(q *wire.ClientRequest, req *core.Request) {
-	if req.Level != core.LevelDefault {
+func (l *load) strongFrame(q *wire.ClientRequest, req *step.Request) {
+	if req.Level != protocol.LevelDefault {
 		q.Consistency = api.LevelName(req.Level)
 	}
 	q.Delta, q.IfMatch, q.IdempotencyKey = req.Delta, api.VersionETag(req.If.IfMatch), l.keyTexts[req.StrongID]
@@ -127,7 +128,7 @@ func (l *load) strongFrame(q *wire.ClientRequest, req *core.Request) {
 }
 
 // carryBack checks that a reply survives encoding and decoding.
-func (l *load) carryBack(w *World, n *node, c *call, r *core.Reply) {
+func (l *load) carryBack(w *World, n *node, c *call, r *step.Reply) {
 	if !l.byFrames(c) {
 		return
 	}
@@ -144,15 +145,15 @@ func (l *load) carryBack(w *World, n *node, c *call, r *core.Reply) {
 }
 
 // sameReply compares a decoded reply with the node's original.
-func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
+func sameReply(got *wire.ClientReply, r *step.Reply, wall int64) error {
 	code := r.Code.String()
 	switch {
-	case r.Code == core.OK && got.Code == "", got.Code == code:
-	case r.Code == core.OK && got.Code == core.KeyNotFound.String(): // no sibling is live
+	case r.Code == protocol.OK && got.Code == "", got.Code == code:
+	case r.Code == protocol.OK && got.Code == protocol.KeyNotFound.String(): // no sibling is live
 	default:
 		return fmt.Errorf("the code decodes as %q", got.Code)
 	}
-	if r.Outcome != core.OutcomeNone && got.Outcome != r.Outcome { // refused reads get an outcome only in the frame
+	if r.Outcome != protocol.OutcomeNone && got.Outcome != r.Outcome { // refused reads get an outcome only in the frame
 		return fmt.Errorf("outcome %v decodes as %v", r.Outcome, got.Outcome)
 	}
 	if receiptOf(got) != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
@@ -170,7 +171,7 @@ func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
 	if got.Status != 200 && got.Status != 300 {
 		return nil
 	}
-	if r.Outcome == core.Applied { // an increment
+	if r.Outcome == protocol.Applied { // an increment
 		if sum := r.Object.Counter().Sum(); !got.Strong.Counted || got.Strong.Count != sum.Low {
 			return fmt.Errorf("count %v decodes as %d", sum, got.Strong.Count)
 		}
@@ -195,19 +196,19 @@ func sameReply(got *wire.ClientReply, r *core.Reply, wall int64) error {
 }
 
 // sameStrong is sameReply for a strong bucket.
-func sameStrong(got *wire.ClientReply, r *core.Reply) error {
+func sameStrong(got *wire.ClientReply, r *step.Reply) error {
 	want, value := *r.Strong, []byte(nil)
-	if r.Outcome == core.OutcomeNone { // a read returns the version of the live value
+	if r.Outcome == protocol.OutcomeNone { // a read returns the version of the live value
 		if want.Version = (strong.Version{}); want.Value.Live() {
 			want.Version, value = want.Value.Version, want.Value.Data
 		}
-		if want.Level == core.LevelDefault {
-			want.Level = core.LevelLeader
+		if want.Level == protocol.LevelDefault {
+			want.Level = protocol.LevelLeader
 		}
-		if r.Code != core.OK && r.Code != core.KeyNotFound {
+		if r.Code != protocol.OK && r.Code != protocol.KeyNotFound {
 			want.Version, value = strong.Version{}, nil
 		}
-	} else if r.Code != core.OK && r.Code != core.PreconditionFailed {
+	} else if r.Code != protocol.OK && r.Code != protocol.PreconditionFailed {
 		want.Version = strong.Version{}
 	}
 	s := &got.Strong
@@ -216,9 +217,9 @@ func sameStrong(got *wire.ClientReply, r *core.Reply) error {
 		return fmt.Errorf("version %v decodes as %v", want.Version, s.Version)
 	case !bytes.Equal(got.Value, value):
 		return fmt.Errorf("a value of %d bytes decodes as a different one of %d", len(value), len(got.Value))
-	case r.Outcome == core.OutcomeNone && (s.Level != want.Level || s.Hot != want.Hot || s.TTL != want.TTL || s.Stale && s.Applied != want.Applied || s.Stale != (want.Level == core.LevelStale)):
+	case r.Outcome == protocol.OutcomeNone && (s.Level != want.Level || s.Hot != want.Hot || s.TTL != want.TTL || s.Stale && s.Applied != want.Applied || s.Stale != (want.Level == protocol.LevelStale)):
 		return fmt.Errorf("a read of level %d at index %d decodes as level %d at index %d", want.Level, want.Applied, s.Level, s.Applied)
-	case r.Outcome == core.Applied && (s.Again != want.Again || s.Counted && s.Count != want.Count):
+	case r.Outcome == protocol.Applied && (s.Again != want.Again || s.Counted && s.Count != want.Count):
 		return fmt.Errorf("count %d (again: %v) decodes as %d (%v)", want.Count, want.Again, s.Count, s.Again)
 	}
 	return nil

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 	"github.com/quoratedb/quorate/sim/check"
 )
@@ -49,7 +49,7 @@ func (w *World) checkHistory(left map[check.KeyRef]*version.Object) {
 	w.found(check.StrictReads(kept.steady.ops), kept.steady.at)
 	w.found(check.Sessions(kept.steady.ops), kept.steady.at)
 	w.checkStrong(kept.strong)
-	w.found(check.SiblingCaps(w.load.history, core.MaxSiblings*len(w.nodes)), nil)
+	w.found(check.SiblingCaps(w.load.history, protocol.MaxSiblings*len(w.nodes)), nil)
 }
 
 // histories holds the subsets of the history that each checker applies to.

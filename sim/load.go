@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 	"github.com/quoratedb/quorate/sim/check"
@@ -72,14 +73,14 @@ type call struct {
 	op      int // index in the history
 	client  *client
 	node    *node
-	req     *core.Request
+	req     *step.Request
 	key     *keyTruth
 	att     *attempt
 	token   *token // sent with the request
 	began   time.Duration
 	tries   int
 	done    bool
-	reply   *core.Reply
+	reply   *step.Reply
 	ring    *hashring.Ring // the node's ring when the request was sent
 	strict  bool
 	steady  bool // strict, and R is a majority
@@ -177,10 +178,10 @@ func (l *load) make(o *order) {
 }
 
 // ask records an operation and sends its request to n.
-func (l *load) ask(w *World, n *node, by *client, req *core.Request, with *token) *call {
+func (l *load) ask(w *World, n *node, by *client, req *step.Request, with *token) *call {
 	ring := w.auth.ringAt(w.auth.state.Version)
 	b, ok := ring.Bucket(req.Bucket)
-	if ok && b.Mode == hashring.Strong && req.Op != core.OpList {
+	if ok && b.Mode == hashring.Strong && req.Op != protocol.OpList {
 		return l.askStrong(w, n, by, req, b, ring)
 	}
 	c := &call{client: by, node: n, req: req, op: -1, began: w.now, token: with}
@@ -199,9 +200,9 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 	rq, wq := ring.Quorum(kt.partition, owners)
 	full := len(ring.Full(kt.partition, owners))
 	byDefault := wq
-	need := func(asked core.Count, def int) int {
+	need := func(asked protocol.Count, def int) int {
 		switch {
-		case asked == core.All:
+		case asked == protocol.All:
 			return full
 		case asked > 0:
 			return int(asked)
@@ -211,8 +212,8 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 		return max(1, byDefault)
 	}
 	sloppy := b.Sloppy
-	if req.Sloppy != core.Unset {
-		sloppy = req.Sloppy == core.Yes
+	if req.Sloppy != protocol.Unset {
+		sloppy = req.Sloppy == protocol.Yes
 	}
 	wr := need(req.W, b.W)
 	byDefault = rq
@@ -220,7 +221,7 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 	byDefault = wq
 	op := check.Op{Client: c.client.id, Bucket: kt.name, Key: kt.key, Call: w.now, Node: c.node.name}
 	switch req.Op {
-	case core.OpGet:
+	case protocol.OpGet:
 		op.Kind = check.Read
 		if known := n.bucketKnown(b.Name); req.R == 0 && known != nil && known.R > 0 {
 			r = min(r, known.R) // n may not have heard that the default was raised
@@ -242,13 +243,13 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 			op.Level = check.Session
 			op.Session = c.token.values
 		}
-	case core.OpPut, core.OpDelete:
+	case protocol.OpPut, protocol.OpDelete:
 		if req.ID.IsZero() {
 			l.reqSeq++
 			binary.BigEndian.PutUint64(req.ID[:], w.opt.Seed)
 			binary.BigEndian.PutUint64(req.ID[8:], l.reqSeq)
 		}
-		a := &attempt{key: kt, id: req.ID, asked: w.now, op: len(l.history), value: valueName(req.Value), deletes: req.Op == core.OpDelete, has: req.HasContext,
+		a := &attempt{key: kt, id: req.ID, asked: w.now, op: len(l.history), value: valueName(req.Value), deletes: req.Op == protocol.OpDelete, has: req.HasContext,
 			epoch: w.auth.agreed(kt.partition), need: wr, owners: n.ownersKnown(b.Name, kt.partition), sloppy: sloppy, pw: max(0, int(req.PW)), ttl: cmp.Or(req.TTL, b.TTL)}
 		if c.token != nil && req.HasContext {
 			a.knows = c.token.knows
@@ -335,7 +336,7 @@ func (l *load) send(w *World, c *call) {
 	}
 	wait := c.req.Timeout
 	if wait == 0 {
-		wait = core.DeadlineAt(n.farthest)
+		wait = step.DeadlineAt(n.farthest)
 	}
 	w.after(wait+replyGrace, event{kind: evGiveUp, p: c})
 	if !n.up {
@@ -356,14 +357,14 @@ func (l *load) send(w *World, c *call) {
 		shard = n.shards[int(c.counter.of.partition)%len(n.shards)]
 	case c.strong != nil:
 		shard = n.shards[int(c.strong.partition)%len(n.shards)]
-	case c.req.Op == core.OpAtomic:
+	case c.req.Op == protocol.OpAtomic:
 		shard = n.shards[int(n.ring.Locate(c.req.Bucket, c.req.Key))%len(n.shards)]
 	}
-	shard.take(core.Event{Request: l.carry(w, c)})
+	shard.take(step.Event{Request: l.carry(w, c)})
 }
 
 // replied handles a node's reply, which may be lost on its way to the client.
-func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
+func (l *load) replied(w *World, n *node, c *call, r *step.Reply) {
 	for i, o := range n.calls {
 		if o == c {
 			n.calls[i] = n.calls[len(n.calls)-1]
@@ -400,16 +401,16 @@ func (l *load) replied(w *World, n *node, c *call, r *core.Reply) {
 }
 
 // fits checks that a reply is well formed.
-func (l *load) fits(w *World, c *call, r *core.Reply) {
+func (l *load) fits(w *World, c *call, r *step.Reply) {
 	isWrite := c.req.IsWrite()
-	if isWrite != (r.Outcome != core.OutcomeNone) || isWrite && (r.Code == core.OK) != (r.Outcome == core.Applied) {
+	if isWrite != (r.Outcome != protocol.OutcomeNone) || isWrite && (r.Code == protocol.OK) != (r.Outcome == protocol.Applied) {
 		w.violate(Violation{Check: "answers", Kind: "FORM", Detail: fmt.Sprintf("op %d returned %v with outcome %q", c.req.Op, r.Code, r.Outcome)})
 	}
 	if r.List != nil && !pageFits(&c.req.List, r.List.Rows) {
 		w.violate(Violation{Check: "answers", Kind: "LIST", Detail: fmt.Sprintf("a page of %d keys is too long, out of order or outside its range", len(r.List.Rows))})
 	}
-	shows := isWrite || c.req.Op == core.OpGet
-	if c.key != nil && shows && (r.Code == core.OK || r.Code == core.KeyNotFound) && r.Context.IsZero() {
+	shows := isWrite || c.req.Op == protocol.OpGet
+	if c.key != nil && shows && (r.Code == protocol.OK || r.Code == protocol.KeyNotFound) && r.Context.IsZero() {
 		w.violate(Violation{Check: "answers", Kind: "BLIND", Detail: fmt.Sprintf("op %d returned %v without a context, so the client's next write would overwrite concurrent writes", c.req.Op, r.Code)})
 	}
 }
@@ -459,7 +460,7 @@ func (l *load) overdue(w *World, c *call) {
 	if c.req.Timeout == 0 && n.farthestSince >= c.began {
 		return // the default deadline has changed meanwhile
 	}
-	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.overloadEnd < 10*time.Second && n.overloadEnd > 0 || w.now-n.woke < 2*replyGrace+c.req.Timeout+core.DeadlineAt(n.farthest) || n.disk.stalled > c.began {
+	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.overloadEnd < 10*time.Second && n.overloadEnd > 0 || w.now-n.woke < 2*replyGrace+c.req.Timeout+step.DeadlineAt(n.farthest) || n.disk.stalled > c.began {
 		return
 	}
 	w.violate(Violation{Check: "answers", Kind: "OVERDUE", Detail: fmt.Sprintf("%s has not answered %s, sent at %v", n.name, formatRequest(c), c.began)})

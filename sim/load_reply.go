@@ -3,11 +3,12 @@ package sim
 import (
 	"slices"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/sim/check"
 )
 
-func (l *load) wrote(w *World, c *call, r *core.Reply) {
+func (l *load) wrote(w *World, c *call, r *step.Reply) {
 	op, a := &l.history[c.op], c.att
 	a.unheard = a.unheard || r == nil
 	if r == nil {
@@ -20,19 +21,19 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 		op.Resent = true
 	}
 	if op.Return != 0 && op.Outcome == check.OK { // another copy was already acked
-		if !r.Context.IsZero() && r.Outcome == core.Applied {
+		if !r.Context.IsZero() && r.Outcome == protocol.Applied {
 			c.client.keep(c.key, a.gained(c, r))
 		}
 		return
 	}
 	op.Return = w.now
 	switch r.Outcome {
-	case core.Applied:
+	case protocol.Applied:
 		op.Outcome = check.OK
 		l.counts.Acked++
 		l.okOps++
 		w.truth.answered(a, r, c.began)
-	case core.NotApplied:
+	case protocol.NotApplied:
 		if op.Outcome = check.NotApplied; c.tries > 1 || a.unsure {
 			op.Outcome = check.Unknown // an earlier copy may have been applied
 		} else {
@@ -44,7 +45,7 @@ func (l *load) wrote(w *World, c *call, r *core.Reply) {
 		l.counts.Unknown++
 		l.maybeRetry(w, c)
 	}
-	if !r.Context.IsZero() && r.Outcome != core.NotApplied {
+	if !r.Context.IsZero() && r.Outcome != protocol.NotApplied {
 		c.client.keep(c.key, a.gained(c, r))
 	}
 }
@@ -67,7 +68,7 @@ func (l *load) maybeRetry(w *World, c *call) {
 }
 
 // gained returns the token that the client gets from a write's reply.
-func (a *attempt) gained(c *call, r *core.Reply) *token {
+func (a *attempt) gained(c *call, r *step.Reply) *token {
 	t := &token{text: r.Context.Token(), knows: slices.Clone(a.knows)}
 	for _, m := range a.mints {
 		if !r.Context.Seen.Covers(m.dot) {
@@ -86,10 +87,10 @@ func (a *attempt) gained(c *call, r *core.Reply) *token {
 	return t
 }
 
-func (l *load) didRead(w *World, c *call, r *core.Reply) {
+func (l *load) didRead(w *World, c *call, r *step.Reply) {
 	op := &l.history[c.op]
 	op.Return = w.now
-	if r == nil || r.Code != core.OK && r.Code != core.KeyNotFound {
+	if r == nil || r.Code != protocol.OK && r.Code != protocol.KeyNotFound {
 		op.Outcome = check.Failed
 		l.counts.ReadsFailed++
 		return
@@ -123,7 +124,7 @@ func (c *client) keep(kt *keyTruth, t *token) {
 }
 
 // pageFits reports whether rows are within the limit and the range of a list, and in its order.
-func pageFits(l *core.ListRequest, rows []core.ListRow) bool {
+func pageFits(l *step.ListRequest, rows []step.ListRow) bool {
 	last := string(l.After)
 	for i := range rows {
 		key := string(rows[i].Key)

@@ -13,7 +13,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 	"github.com/quoratedb/quorate/sim/check"
 )
@@ -73,15 +74,15 @@ func object(dot uint64, value string) *version.Object {
 func TestEngineLoads(t *testing.T) {
 	e := newEngine(2)
 	target := hashring.SID{1}
-	b := &core.Batch{}
+	b := &step.Batch{}
 	for i, k := range []string{"c", "a", "b", "ab"} {
-		b.Records = append(b.Records, core.RecordWrite{Partition: 1, Bucket: 7, Key: []byte(k), Object: object(uint64(i+1), k)})
-		b.Hints = append(b.Hints, core.HintWrite{Partition: 1, Bucket: 7, Key: []byte(k), Target: target, Gen: uint64(i), Object: object(uint64(i+1), k)})
+		b.Records = append(b.Records, step.RecordWrite{Partition: 1, Bucket: 7, Key: []byte(k), Object: object(uint64(i+1), k)})
+		b.Hints = append(b.Hints, step.HintWrite{Partition: 1, Bucket: 7, Key: []byte(k), Target: target, Gen: uint64(i), Object: object(uint64(i+1), k)})
 	}
-	b.Records = append(b.Records, core.RecordWrite{Partition: 1, Bucket: 8, Key: []byte("z"), Object: object(9, "z")})
-	b.Hints = append(b.Hints, core.HintWrite{Partition: 1, Bucket: 7, Key: []byte("no"), Target: hashring.SID{2}, Object: object(9, "z")})
+	b.Records = append(b.Records, step.RecordWrite{Partition: 1, Bucket: 8, Key: []byte("z"), Object: object(9, "z")})
+	b.Hints = append(b.Hints, step.HintWrite{Partition: 1, Bucket: 7, Key: []byte("no"), Target: hashring.SID{2}, Object: object(9, "z")})
 	e.apply(b)
-	walk := func(l core.Load, next func(core.Row) []byte) (keys []string) {
+	walk := func(l step.Load, next func(step.Row) []byte) (keys []string) {
 		for {
 			page := e.load(&l)
 			for _, r := range page.Rows {
@@ -93,8 +94,8 @@ func TestEngineLoads(t *testing.T) {
 			l.After = next(page.Rows[len(page.Rows)-1])
 		}
 	}
-	records := walk(core.Load{Kind: core.LoadRecords, Partition: 1, Bucket: 7, MaxRows: 3, MaxBytes: 1 << 20}, func(r core.Row) []byte { return r.Key })
-	hints := walk(core.Load{Kind: core.LoadHints, Partition: 1, Target: target, MaxRows: 1, MaxBytes: 1}, func(r core.Row) []byte { return r.Cursor })
+	records := walk(step.Load{Kind: step.LoadRecords, Partition: 1, Bucket: 7, MaxRows: 3, MaxBytes: 1 << 20}, func(r step.Row) []byte { return r.Key })
+	hints := walk(step.Load{Kind: step.LoadHints, Partition: 1, Target: target, MaxRows: 1, MaxBytes: 1}, func(r step.Row) []byte { return r.Cursor })
 	if got := strings.Join(records, " "); got != "a ab b c" {
 		t.Errorf("records %s", got)
 	}
@@ -115,9 +116,9 @@ func TestKillKeepsAPrefixOfTheCommit(t *testing.T) {
 		n.start()
 		s := n.shards[0]
 		for i := range uint64(3) {
-			s.inFlight = append(s.inFlight, &core.Batch{Seq: i + 1, HLCBound: version.HLC(i + 1)})
+			s.inFlight = append(s.inFlight, &step.Batch{Seq: i + 1, HLCBound: version.HLC(i + 1)})
 		}
-		s.pending = []*core.Batch{{Seq: 4, HLCBound: 4}}
+		s.pending = []*step.Batch{{Seq: 4, HLCBound: 4}}
 		n.kill(false)
 		seen[int(n.eng.bound)] = true
 	}
@@ -140,7 +141,7 @@ func TestConnections(t *testing.T) {
 		var eventLog strings.Builder
 		s := newScript(quiet(), Options{Story: &eventLog})
 		s.w.cutLink(s.a, s.b, 1)
-		call := s.ask(s.a, core.OpPut, "sloppy", "v1", wOf(core.All), within(30*time.Second))
+		call := s.ask(s.a, protocol.OpPut, "sloppy", "v1", wOf(protocol.All), within(30*time.Second))
 		s.run(c.cut)
 		s.w.cutLink(s.a, s.b, -1)
 		s.expect(s.wait(call), c.want)
@@ -272,17 +273,17 @@ func TestEventualIsNotLinearizable(t *testing.T) {
 // The loads of repair walk what is there in slices, each row once, in order.
 func TestRepairLoads(t *testing.T) {
 	e := newEngine(1)
-	batch := &core.Batch{}
-	var keys []core.Row
+	batch := &step.Batch{}
+	var keys []step.Row
 	for i := range 50 {
 		key := fmt.Appendf(nil, "k%02d", i)
 		o := &version.Object{Context: version.Vector{{Actor: 1, Counter: uint64(i + 1)}}, Siblings: []version.Sibling{{Dot: version.Dot{Actor: 1, Counter: uint64(i + 1)}, Tombstone: i%10 == 0}}}
-		batch.Records = append(batch.Records, core.RecordWrite{Bucket: 1, Key: key, Leaf: uint16(i * 7 % 5), Version: o.Hash(), Object: o})
-		keys = append(keys, core.Row{Bucket: 1, Key: key})
+		batch.Records = append(batch.Records, step.RecordWrite{Bucket: 1, Key: key, Leaf: uint16(i * 7 % 5), Version: o.Hash(), Object: o})
+		keys = append(keys, step.Row{Bucket: 1, Key: key})
 	}
 	e.apply(batch)
 	e.parts[0].corrupt = map[recordKey]bool{{1, "k10"}: true}
-	walk := func(l core.Load) (out []core.Row) {
+	walk := func(l step.Load) (out []step.Row) {
 		for range 100 {
 			got := e.load(&l)
 			out = append(out, got.Rows...)
@@ -290,27 +291,27 @@ func TestRepairLoads(t *testing.T) {
 				return out
 			}
 			l.LeafAfter = got.Last
-			if l.Kind == core.LoadObjects {
+			if l.Kind == step.LoadObjects {
 				l.Keys = l.Keys[len(got.Rows):]
 			}
 		}
 		t.Fatal("the walk does not end")
 		return nil
 	}
-	rows := walk(core.Load{Kind: core.LoadLeafRows, MaxRows: 7})
-	if len(rows) != 50 || !slices.IsSortedFunc(rows, func(a, b core.Row) int {
+	rows := walk(step.Load{Kind: step.LoadLeafRows, MaxRows: 7})
+	if len(rows) != 50 || !slices.IsSortedFunc(rows, func(a, b step.Row) int {
 		return int(e.parts[0].leaves[recordKey{1, string(a.Key)}].leaf) - int(e.parts[0].leaves[recordKey{1, string(b.Key)}].leaf)
 	}) {
 		t.Errorf("%d leaf rows", len(rows))
 	}
-	if rows := walk(core.Load{Kind: core.LoadLeafRows, Leaves: []uint16{1, 3}, MaxRows: 4}); len(rows) != 20 {
+	if rows := walk(step.Load{Kind: step.LoadLeafRows, Leaves: []uint16{1, 3}, MaxRows: 4}); len(rows) != 20 {
 		t.Errorf("%d rows of two leaves", len(rows))
 	}
-	objects := walk(core.Load{Kind: core.LoadObjects, Keys: keys, MaxRows: 9, Brief: true})
+	objects := walk(step.Load{Kind: step.LoadObjects, Keys: keys, MaxRows: 9, Brief: true})
 	if len(objects) != 50 || !objects[10].Damaged || objects[10].Object != nil || objects[11].Object == nil {
 		t.Errorf("%d objects, %+v", len(objects), objects[10])
 	}
-	if rows := walk(core.Load{Kind: core.LoadPurgeable, MaxRows: 2}); len(rows) != 4 {
+	if rows := walk(step.Load{Kind: step.LoadPurgeable, MaxRows: 2}); len(rows) != 4 {
 		t.Errorf("%d purgeable rows", len(rows))
 	}
 }

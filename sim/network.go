@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -85,7 +85,7 @@ func (p *pair) other(n *node) *node {
 }
 
 // send transmits a message from n to another node.
-func (w *World) send(n *node, m *core.Message) {
+func (w *World) send(n *node, m *step.Message) {
 	to := w.holder(m.To)
 	if to == nil {
 		return
@@ -164,7 +164,7 @@ func (w *World) carry(p *pair, d int, b []byte) {
 
 // once reports whether a message must not be duplicated. Only forwards are not idempotent. TCP does not
 // duplicate them, and a forwarder retries an owner only after that owner has declined.
-func once(b []byte) bool { return core.Kind(b[1]) == core.MsgForward }
+func once(b []byte) bool { return step.Kind(b[1]) == step.MsgForward }
 
 // arrive delivers a message to n, unless its connection broke in the meantime.
 func (w *World) arrive(n *node, c *packet) {
@@ -239,8 +239,8 @@ func (w *World) onDial(p *pair) {
 func (w *World) connect(p *pair) {
 	p.up, p.tries = true, 0
 	p.epoch++
-	p.lo.tell(core.Event{Up: p.hi.sid})
-	p.hi.tell(core.Event{Up: p.lo.sid})
+	p.lo.tell(step.Event{Up: p.hi.sid})
+	p.hi.tell(step.Event{Up: p.lo.sid})
 	w.flush(p)
 }
 

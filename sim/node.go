@@ -9,6 +9,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // node is one machine with its disk and, while up, one process with its shards.
@@ -74,8 +76,8 @@ func (w *World) newNode(i int) *node {
 
 func (n *node) running() bool { return n.up && n.paused == 0 }
 
-func (n *node) time() core.Now {
-	return core.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), Cluster: n.clusterTime(), Boot: n.clock.bootTime(n.w.now), RoundTrip: n.farthest}
+func (n *node) time() step.Now {
+	return step.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), Cluster: n.clusterTime(), Boot: n.clock.bootTime(n.w.now), RoundTrip: n.farthest}
 }
 
 func (n *node) wall() int64 { return n.clock.wallMS(n.w.now) }
@@ -118,10 +120,10 @@ func (n *node) start() {
 	w.probe.hitIf(waiting >= manyHints, pManyHints)
 	if r := w.auth.ringAt(n.eng.ring); r != nil {
 		n.ring = r
-		n.tell(core.Event{Ring: r})
+		n.tell(step.Event{Ring: r})
 	}
 	if n.disk.full > 0 {
-		n.tell(core.Event{Space: core.No})
+		n.tell(step.Event{Space: protocol.No})
 	}
 	n.later(evGossip, between(w.ctlRand, 100*time.Millisecond, time.Second))
 	n.boot()
@@ -253,13 +255,13 @@ func (n *node) linksChanged() {
 }
 
 // deliver routes a peer's message to its shard.
-func (n *node) deliver(m *core.Message) {
-	if m.Kind == core.MsgBeats {
+func (n *node) deliver(m *step.Message) {
+	if m.Kind == step.MsgBeats {
 		n.w.probe.comes(n, m)
 		n.w.truth.delivered(n, m)
 		for i, s := range n.shards {
 			if m.IsFor(i, len(n.shards)) && len(s.inbox) < maxMailbox {
-				s.take(core.Event{Message: m})
+				s.take(step.Event{Message: m})
 			}
 		}
 		return
@@ -271,15 +273,15 @@ func (n *node) deliver(m *core.Message) {
 	if i < len(n.shards) && len(n.shards[i].inbox) < maxMailbox {
 		n.w.probe.comes(n, m)
 		n.w.truth.delivered(n, m)
-		n.shards[i].take(core.Event{Message: m})
+		n.shards[i].take(step.Event{Message: m})
 	}
 }
 
 // tell sends an event to all shards.
-func (n *node) tell(e core.Event) {
+func (n *node) tell(e step.Event) {
 	for _, s := range n.shards {
 		s.take(e)
 	}
 }
 
-func (n *node) onDown(of *node) { n.tell(core.Event{Down: of.sid}) }
+func (n *node) onDown(of *node) { n.tell(step.Event{Down: of.sid}) }

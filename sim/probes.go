@@ -4,7 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -249,7 +250,7 @@ func (p *probes) handedOff(n *node, partition uint32) {
 }
 
 // refused updates the probes for a replica's refusal.
-func (p *probes) refused(m *core.Message) {
+func (p *probes) refused(m *step.Message) {
 	switch m.Reason {
 	case quorum.ReasonStarting:
 		p.hit(pRefusedStarting)
@@ -269,28 +270,28 @@ func (p *probes) refused(m *core.Message) {
 }
 
 // reply updates the probes for a reply to a client.
-func (p *probes) reply(w *World, c *call, r *core.Reply) {
-	isRead := c.req.Op == core.OpGet
+func (p *probes) reply(w *World, c *call, r *step.Reply) {
+	isRead := c.req.Op == protocol.OpGet
 	switch r.Code {
-	case core.QuorumUnavailable:
+	case protocol.QuorumUnavailable:
 		p.hit(pQuorumLost)
-	case core.SiblingLimit:
+	case protocol.SiblingLimit:
 		p.hit(pSiblingLimit)
-	case core.StaleReplica:
+	case protocol.StaleReplica:
 		p.hit(pSessionStale)
-	case core.InsufficientStorage:
+	case protocol.InsufficientStorage:
 		p.hit(pRefusedSpace)
-	case core.Overloaded:
+	case protocol.Overloaded:
 		p.hit(pRefusedOverload)
-	case core.Contention:
+	case protocol.Contention:
 		p.hit(pThrottled)
 	}
 	p.hitIf(r.Shared && r.Strong == nil, pSharedWrite)
-	p.hitIf(r.Outcome == core.Unknown, pUnknown)
+	p.hitIf(r.Outcome == protocol.Unknown, pUnknown)
 	p.hitIf(r.Receipt.AgeMS != 0, pCached)
 	p.hitIf(r.Strong != nil && r.Strong.Hot && c.strong != nil && r.Epoch != c.strong.epoch, pHotFailover)
-	p.hitIf(c.strict && isRead && r.Code == core.OK, pStrictRead)
-	if r.Outcome == core.Applied {
+	p.hitIf(c.strict && isRead && r.Code == protocol.OK, pStrictRead)
+	if r.Outcome == protocol.Applied {
 		p.lastAck = w.now
 		p.hitIf(r.Receipt.Fallbacks > 0, pAckedByHints)
 		p.hitIf(r.Receipt.Fallbacks > 1, pAckedByTwoHints)

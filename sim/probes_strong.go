@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -40,7 +40,7 @@ func (p *probes) dies(n *node) {
 	p.hitIf(led >= manyPrimaries, pManyPrimaries)
 	for _, s := range n.shards {
 		for _, b := range slices.Concat(s.inFlight, s.pending) {
-			p.hitIf(slices.ContainsFunc(b.Strong, func(w core.StrongWrite) bool {
+			p.hitIf(slices.ContainsFunc(b.Strong, func(w step.StrongWrite) bool {
 				return w.Kind == strong.PutEntry && n.w.auth.state.Partitions[w.Partition].Primary == n.sid
 			}), pPrimaryLostEntries)
 		}
@@ -48,13 +48,13 @@ func (p *probes) dies(n *node) {
 }
 
 // comes updates the probes for an incoming message.
-func (p *probes) comes(n *node, m *core.Message) {
+func (p *probes) comes(n *node, m *step.Message) {
 	if len(m.Strong) == 0 {
 		return
 	}
 	for _, s := range m.Strong {
 		id := m.Partition
-		if m.Kind == core.MsgBeats {
+		if m.Kind == step.MsgBeats {
 			id = s.Partition
 		}
 		r := n.eng.parts[id].strong

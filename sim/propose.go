@@ -5,18 +5,18 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // propose sends a shard's ring command to the Raft leader and delivers the result. The leader may change
 // or be unreachable, and the reply may be lost although the command was applied. A shard that has crashed
 // in the meantime gets no reply.
-func (s *shard) propose(p core.Proposal) {
+func (s *shard) propose(p step.Proposal) {
 	n, w, inc := s.n, s.n.w, s.n.inc
 	answer := func(applied bool) {
 		w.do(w.toMajority(n)/2+between(w.ctlRand, time.Millisecond, 50*time.Millisecond), func() {
 			if n.inc == inc {
-				s.take(core.Event{Decided: &core.Decided{Token: p.Token, Applied: applied}})
+				s.take(step.Event{Decided: &step.Decided{Token: p.Token, Applied: applied}})
 			}
 		})
 	}
@@ -44,7 +44,7 @@ func (s *shard) propose(p core.Proposal) {
 	})
 }
 
-func command(p *core.Proposal) hashring.Command {
+func command(p *step.Proposal) hashring.Command {
 	if p.Place != nil {
 		return hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{*p.Place}}}
 	}

@@ -6,7 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 	"github.com/quoratedb/quorate/sim/check"
 )
@@ -107,11 +108,11 @@ func (w *World) readAll(times int) {
 					continue
 				}
 				n := serving[w.load.rand.IntN(len(serving))]
-				calls = append(calls, w.load.ask(w, n, reader, &core.Request{Op: core.OpGet, Bucket: b.Name, Key: []byte(kt.key), R: core.All}, nil))
+				calls = append(calls, w.load.ask(w, n, reader, &step.Request{Op: protocol.OpGet, Bucket: b.Name, Key: []byte(kt.key), R: protocol.All}, nil))
 			}
 			w.runUntil(w.now+5*time.Second, func() bool { return !slices.ContainsFunc(calls, func(c *call) bool { return !c.done }) })
 			for _, c := range calls {
-				if c.reply == nil || c.reply.Code != core.OK && c.reply.Code != core.KeyNotFound {
+				if c.reply == nil || c.reply.Code != protocol.OK && c.reply.Code != protocol.KeyNotFound {
 					again = append(again, c.key)
 				}
 			}
@@ -146,8 +147,8 @@ func (w *World) verify() {
 		for _, s := range n.shards {
 			st := s.core.Stats()
 			w.probe.n[pReadRepair] += st.ReadRepairs
-			w.probe.n[pSharedRead] += st.Hot.Relieved[core.ReliefSharedReads]
-			w.probe.n[pHotReplica] += st.Hot.Relieved[core.ReliefReplicaReads]
+			w.probe.n[pSharedRead] += st.Hot.Relieved[step.ReliefSharedReads]
+			w.probe.n[pHotReplica] += st.Hot.Relieved[step.ReliefReplicaReads]
 			w.watch(s)
 		}
 		if err := n.eng.recount(); err != nil {

@@ -4,7 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -13,20 +14,20 @@ var theBank = []byte("{T}0")
 func account(i int) []byte { return accountOf(theBank, i) }
 
 // batch begins an atomic batch.
-func (s *script) batch(n *node, id strong.RequestID, steps ...core.Request) *call {
-	return s.ask(n, core.OpAtomic, strongBucket, "", keyed(id), func(r *core.Request) { r.Atomic(steps) })
+func (s *script) batch(n *node, id strong.RequestID, steps ...step.Request) *call {
+	return s.ask(n, protocol.OpAtomic, strongBucket, "", keyed(id), func(r *step.Request) { r.Atomic(steps) })
 }
 
 // pay returns the steps of a transfer between two accounts, as the script's client saw them last.
-func (s *script) pay(from, to int, amount int64) []core.Request {
-	return []core.Request{s.client.adjust(account(from), -amount), s.client.adjust(account(to), amount)}
+func (s *script) pay(from, to int, amount int64) []step.Request {
+	return []step.Request{s.client.adjust(account(from), -amount), s.client.adjust(account(to), amount)}
 }
 
 // balances expects the accounts to begin with want.
 func (s *script) balances(n *node, want ...int64) {
 	r := s.wait(s.batch(n, strong.RequestID{}, audit(theBank)...))
 	for i := range want {
-		if r == nil || r.Code != core.OK || balanceOf(r.Strong.Values[i]) != want[i] {
+		if r == nil || r.Code != protocol.OK || balanceOf(r.Strong.Values[i]) != want[i] {
 			s.fail("account %d does not hold %d: %+v", i, want[i], r)
 			return
 		}

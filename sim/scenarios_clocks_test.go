@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // lateTowards delays all messages to n, from before it measures any clock. It returns the function that ends that.
@@ -47,7 +47,7 @@ var delayedClocks = []scenario{
 		bugs: []plant.Bug{plant.DelayIsOffset, plant.StampFromMiddle}, steps: func(s *script) {
 			heal := s.lateTowards(s.a, 400*time.Millisecond)
 			s.acked(s.b, "lwwstrict", "first")
-			if r := s.wait(s.ask(s.a, core.OpPut, "lwwstrict", "last")); r == nil || r.Code != core.OK {
+			if r := s.wait(s.ask(s.a, protocol.OpPut, "lwwstrict", "last")); r == nil || r.Code != protocol.OK {
 				s.fail("the last write: %s", show(r))
 			}
 			heal()

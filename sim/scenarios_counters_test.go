@@ -4,13 +4,14 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // onCounter begins a request for the counter "n". Its increments add 1, 4, 16 and so on.
-func (s *script) onCounter(n *node, op core.Op, bucket string, opts ...func(*core.Request)) *call {
-	r := &core.Request{Op: op, Bucket: bucket, Key: []byte("n")}
-	if op == core.OpIncrement {
+func (s *script) onCounter(n *node, op protocol.Op, bucket string, opts ...func(*step.Request)) *call {
+	r := &step.Request{Op: op, Bucket: bucket, Key: []byte("n")}
+	if op == protocol.OpIncrement {
 		r.Delta = 1
 	}
 	for _, o := range opts {
@@ -19,18 +20,18 @@ func (s *script) onCounter(n *node, op core.Op, bucket string, opts ...func(*cor
 	return s.w.load.askCounter(s.w, n, s.client, r, s.w.counters.of(s.w, bucket, "n"))
 }
 
-func (s *script) withID(r *core.Request) { s.w.load.identifyIncrement(s.w, r) }
+func (s *script) withID(r *step.Request) { s.w.load.identifyIncrement(s.w, r) }
 
-func (s *script) add(n *node, bucket string, opts ...func(*core.Request)) {
-	s.expect(s.wait(s.onCounter(n, core.OpIncrement, bucket, opts...)), "applied")
+func (s *script) add(n *node, bucket string, opts ...func(*step.Request)) {
+	s.expect(s.wait(s.onCounter(n, protocol.OpIncrement, bucket, opts...)), "applied")
 }
 
-func (s *script) addAgain(n *node, c *call) *core.Reply {
+func (s *script) addAgain(n *node, c *call) *step.Reply {
 	return s.wait(s.w.load.sendCounter(s.w, n, s.client, c.req, c.counter, 0))
 }
 
-func (s *script) sum(n *node, bucket string) *core.Reply {
-	return s.wait(s.onCounter(n, core.OpGet, bucket, rOf(core.All)))
+func (s *script) sum(n *node, bucket string) *step.Reply {
+	return s.wait(s.onCounter(n, protocol.OpGet, bucket, rOf(protocol.All)))
 }
 
 var counterScenarios = []scenario{
@@ -53,7 +54,7 @@ var counterScenarios = []scenario{
 			s.cut(s.a, s.b, s.c)
 			s.add(s.a, "strict", wOf(1))
 			for _, n := range []*node{s.b, s.c} { // twice, which must not subtract twice
-				s.expect(s.wait(s.onCounter(n, core.OpDelete, "strict", func(r *core.Request) { r.HasContext, r.Context = true, seen.Context })), "applied")
+				s.expect(s.wait(s.onCounter(n, protocol.OpDelete, "strict", func(r *step.Request) { r.HasContext, r.Context = true, seen.Context })), "applied")
 			}
 			s.reconnect(s.a, s.b, s.c)
 			s.run(10 * time.Second)
@@ -61,7 +62,7 @@ var counterScenarios = []scenario{
 		}},
 	{name: "F69 an increment is retried at every node", about: "it counts once, and each retry succeeds", steps: func(s *script) {
 		s.cut(s.a, s.b, s.c, s.x, s.y) // so that the second owner counts it
-		first := s.onCounter(s.x, core.OpIncrement, "sloppy", s.withID)
+		first := s.onCounter(s.x, protocol.OpIncrement, "sloppy", s.withID)
 		s.expect(s.wait(first), "applied")
 		s.reconnect(s.a, s.b, s.c, s.x, s.y)
 		s.run(3 * time.Second)
@@ -73,13 +74,13 @@ var counterScenarios = []scenario{
 	}},
 	{name: "F69 an increment's actor is gone", about: "only a dead node has it: the retry is unknown, also after that node's restart, and new increments go on",
 		bugs: []plant.Bug{plant.CounterUnclaimed}, steps: func(s *script) {
-			s.w.onSend = func(from, _ *node, m *core.Message) verdict {
+			s.w.onSend = func(from, _ *node, m *step.Message) verdict {
 				if from == s.a && m.Object.Counter().Exists() {
 					return drop
 				}
 				return deliver
 			}
-			first := s.onCounter(s.a, core.OpIncrement, "strict", s.withID, within(200*time.Millisecond))
+			first := s.onCounter(s.a, protocol.OpIncrement, "strict", s.withID, within(200*time.Millisecond))
 			s.expect(s.wait(first), "write_quorum_timeout unknown")
 			s.down(s.a)
 			s.w.onSend = nil
@@ -93,8 +94,8 @@ var counterScenarios = []scenario{
 	{name: "F69 an increment without an id loses its answer", about: "the forwarder reports unknown and does not try another owner",
 		bugs: []plant.Bug{plant.CounterResent}, steps: func(s *script) {
 			s.add(s.x, "sloppy")
-			s.lose(s.a, core.MsgForwarded)
-			c := s.onCounter(s.x, core.OpIncrement, "sloppy")
+			s.lose(s.a, step.MsgForwarded)
+			c := s.onCounter(s.x, protocol.OpIncrement, "sloppy")
 			s.run(100 * time.Millisecond)
 			s.down(s.a)
 			s.expect(s.wait(c), "replica_failure unknown")
@@ -120,9 +121,9 @@ var counterScenarios = []scenario{
 		s.expect(s.sum(s.b, "strict"), "21")
 	}},
 	{name: "W11 a deleted counter is purged", about: "its record goes after a minute, and a late retry does not count again", steps: func(s *script) {
-		first := s.onCounter(s.b, core.OpIncrement, "strict", s.withID)
+		first := s.onCounter(s.b, protocol.OpIncrement, "strict", s.withID)
 		s.wait(first)
-		s.expect(s.wait(s.onCounter(s.x, core.OpDelete, "strict")), "applied")
+		s.expect(s.wait(s.onCounter(s.x, protocol.OpDelete, "strict")), "applied")
 		s.down(s.a)
 		s.a.start()
 		s.run(30 * time.Second)

@@ -7,7 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // apart draws a cluster with the default settings whose nodes all have the given round trip between them.
@@ -61,7 +62,7 @@ func everyRequestSucceeds(s *script) {
 func (s *script) putMany(bucket string, n int, key func(i int) string) {
 	var calls []*call
 	for i := range n {
-		calls = append(calls, s.ask(s.a, core.OpPut, bucket, "v"+key(i), onKey(key(i))))
+		calls = append(calls, s.ask(s.a, protocol.OpPut, bucket, "v"+key(i), onKey(key(i))))
 	}
 	for _, c := range calls {
 		s.expect(s.wait(c), "applied")
@@ -89,7 +90,7 @@ var distanceScenarios = []scenario{
 			primary := s.w.bySID[s.w.auth.state.Partitions[0].Primary]
 			for range 50 {
 				began := s.w.now
-				s.expect(s.get(primary, strongBucket, func(r *core.Request) { r.Level = core.LevelLease }), core.KeyNotFound.String())
+				s.expect(s.get(primary, strongBucket, func(r *step.Request) { r.Level = protocol.LevelLease }), protocol.KeyNotFound.String())
 				if took := s.w.now - began; took > 10*time.Millisecond {
 					s.fail("a lease read took %v", took)
 				}
@@ -105,7 +106,7 @@ var distanceScenarios = []scenario{
 			s.run(10 * time.Second)
 			s.putMany(strongBucket, keys, func(i int) string { return fmt.Sprintf("{tag}%03d", i) })
 			for _, n := range s.w.nodes {
-				r := s.wait(s.ask(n, core.OpList, strongBucket, "", func(r *core.Request) { r.Key, r.List.Limit = nil, keys }))
+				r := s.wait(s.ask(n, protocol.OpList, strongBucket, "", func(r *step.Request) { r.Key, r.List.Limit = nil, keys }))
 				if r == nil || r.List == nil || len(r.List.Rows) != keys {
 					s.fail("the listing at %s lacks some of the %d keys", n.name, keys)
 				}
@@ -116,7 +117,7 @@ var distanceScenarios = []scenario{
 			s.run(10 * time.Second)
 			before := s.w.auth.state.Partitions[0]
 			s.down(s.w.bySID[before.Primary])
-			s.expect(s.put(s.x, strongBucket, "v1", within(10*time.Second), func(r *core.Request) { r.StrongID = s.w.load.newID(s.w, s.x) }), "applied")
+			s.expect(s.put(s.x, strongBucket, "v1", within(10*time.Second), func(r *step.Request) { r.StrongID = s.w.load.newID(s.w, s.x) }), "applied")
 			s.run(20 * time.Second)
 			if changes := s.w.auth.state.Partitions[0].Strong.Epoch - before.Strong.Epoch; changes != 1 {
 				s.fail("got %d changes of primary, want 1", changes)

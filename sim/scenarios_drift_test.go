@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -27,7 +27,7 @@ var driftScenarios = []scenario{
 				return m
 			})
 			s.run(2 * time.Minute)
-			for _, l := range []core.Level{core.LevelReplica, core.LevelQuorum, core.LevelStale} {
+			for _, l := range []protocol.Level{protocol.LevelReplica, protocol.LevelQuorum, protocol.LevelStale} {
 				if got := show(s.sget(bad, at(l), within(time.Second))); got == "v1" {
 					s.fail("a read of level %d shows %s", l, got)
 				}
@@ -54,7 +54,7 @@ var driftScenarios = []scenario{
 		draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 }, bugs: []plant.Bug{plant.StrongStrayForgotten}, steps: func(s *script) {
 			right, bad, lag := s.wrongWhileOneLags()
 			s.run(time.Minute) // its scrub finds it, and it gives up
-			if r := s.sget(bad, within(time.Second)); r != nil && r.Code == core.OK {
+			if r := s.sget(bad, within(time.Second)); r != nil && r.Code == protocol.OK {
 				s.fail("%s serves still", bad.name)
 			}
 			s.moved(bad)

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -18,7 +18,7 @@ func (s *script) overdue() {
 // locked tries to take the lock, and expects that it is held or free.
 func (s *script) locked(n *node, held bool) {
 	r := s.sput(n, s.value(), ifNone, keyed(s.key()))
-	if r == nil || (r.Code == core.PreconditionFailed) != held || (r.Code == core.OK) == held {
+	if r == nil || (r.Code == protocol.PreconditionFailed) != held || (r.Code == protocol.OK) == held {
 		s.fail("taking the lock at %s: %s; it should be held: %v", n.name, show(r), held)
 	}
 }
@@ -28,9 +28,9 @@ var strongExpiries = []scenario{
 	{name: "W18 an overdue key is read before the sweep", about: "at every linearizable level, the primary commits the expiry and then reports the key absent", draw: strongly,
 		bugs: []plant.Bug{plant.StrongExpiryUnlogged, plant.StrongExpiryUncommitted, plant.StrongOverdueServed}, steps: func(s *script) {
 			s.served()
-			for _, l := range []core.Level{core.LevelLeader, core.LevelReplica, core.LevelQuorum} {
+			for _, l := range []protocol.Level{protocol.LevelLeader, protocol.LevelReplica, protocol.LevelQuorum} {
 				s.overdue()
-				if r := s.sget(s.follow()[0], at(l)); r == nil || r.Code != core.KeyNotFound {
+				if r := s.sget(s.follow()[0], at(l)); r == nil || r.Code != protocol.KeyNotFound {
 					s.fail("a read of level %d shows %q", l, show(r))
 				}
 			}
@@ -46,10 +46,10 @@ var strongExpiries = []scenario{
 			s.strongKeptTo(next, strong.MsgAppendAck) // they carry the clocks
 			s.name(next)
 			s.run(200 * time.Millisecond)
-			c := s.ask(next, core.OpPut, strongBucket, "a", ifNone, ttlOf(20*time.Second))
+			c := s.ask(next, protocol.OpPut, strongBucket, "a", ifNone, ttlOf(20*time.Second))
 			s.run(50 * time.Millisecond)
 			s.letGo()
-			if r := s.wait(c); r == nil || r.Code != core.OK {
+			if r := s.wait(c); r == nil || r.Code != protocol.OK {
 				s.fail("taking the lock: %s", show(r))
 			}
 			s.run(19 * time.Second)
@@ -63,13 +63,13 @@ var strongExpiries = []scenario{
 			v := s.made(s.lead(), "a", ifNone, ttlOf(5*time.Second))
 			s.lead().clock.offMS += 86_400_000
 			s.run(4 * time.Second)
-			if r := s.wait(s.ask(s.away(), core.OpExpire, strongBucket, "", ifMatch(v), ttlOf(10*time.Second), keyed(s.w.load.newID(s.w, s.away())))); r == nil || r.Code != core.OK {
+			if r := s.wait(s.ask(s.away(), protocol.OpExpire, strongBucket, "", ifMatch(v), ttlOf(10*time.Second), keyed(s.w.load.newID(s.w, s.away())))); r == nil || r.Code != protocol.OK {
 				s.fail("the renewal: %s", show(r))
 			}
 			s.run(9 * time.Second)
 			s.shows(s.away(), "a")
 			s.run(2 * time.Second)
-			if r := s.sget(s.away()); r == nil || r.Code != core.KeyNotFound {
+			if r := s.sget(s.away()); r == nil || r.Code != protocol.KeyNotFound {
 				s.fail("after the ttl a read shows %q", show(r))
 			}
 		}},

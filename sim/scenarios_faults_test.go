@@ -5,7 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // faultScenarios cover clocks, disks, processes and links.
@@ -22,7 +23,7 @@ var faultScenarios = []scenario{
 		for i := range 18 {
 			s.acked([]*node{s.a, s.b, s.c}[i%3], "lww", "v"+string(rune('a'+i)))
 		}
-		one, two := s.ask(s.a, core.OpPut, "lww", "at-once-1"), s.ask(s.c, core.OpPut, "lww", "at-once-2")
+		one, two := s.ask(s.a, protocol.OpPut, "lww", "at-once-1"), s.ask(s.c, protocol.OpPut, "lww", "at-once-2")
 		s.wait(one)
 		s.wait(two)
 	}},
@@ -86,8 +87,8 @@ var faultScenarios = []scenario{
 	}},
 	{name: "nobody answers", about: "the request still gets a reply by its deadline", bugs: []plant.Bug{plant.DeadlineForgotten}, steps: func(s *script) {
 		s.run(10 * time.Second)
-		s.w.onSend = func(_, _ *node, m *core.Message) verdict {
-			if m.Kind == core.MsgRead {
+		s.w.onSend = func(_, _ *node, m *step.Message) verdict {
+			if m.Kind == step.MsgRead {
 				return drop
 			}
 			return deliver
@@ -115,14 +116,14 @@ var faultScenarios = []scenario{
 		s.expect(s.put(s.x, "sloppy", "v1", with(t)), "applied")
 		s.acked(s.c, "sloppy", "v2", with(s.read(s.c, "sloppy")))
 		s.w.cutLink(s.x, s.a, -1)
-		s.run(core.DefaultDeadline)
-		s.expect(s.get(s.b, "sloppy", rOf(core.All)), "v2")
+		s.run(protocol.DefaultDeadline)
+		s.expect(s.get(s.b, "sloppy", rOf(protocol.All)), "v2")
 	}},
 	{name: "slow owners", about: "strict writes wait for them, and none is refused", bugs: []plant.Bug{plant.LateIsGone}, steps: func(s *script) {
 		var calls []*call
 		s.hang(900*time.Millisecond, s.b, s.c) // longer than it takes to be suspected
 		for i := range 24 {
-			calls = append(calls, s.ask([]*node{s.a, s.x}[i%2], core.OpPut, "strict", "v"+string(rune('a'+i)), onKey(string(rune('a'+i)))))
+			calls = append(calls, s.ask([]*node{s.a, s.x}[i%2], protocol.OpPut, "strict", "v"+string(rune('a'+i)), onKey(string(rune('a'+i)))))
 			s.run(50 * time.Millisecond)
 		}
 		for _, c := range calls {
@@ -131,18 +132,18 @@ var faultScenarios = []scenario{
 	}},
 	{name: "a pause that outlives the request", about: "a forward that is read too late does not overwrite a newer write", steps: func(s *script) {
 		s.a.pause(false)
-		c := s.ask(s.x, core.OpPut, "sloppy", "v1")
+		c := s.ask(s.x, protocol.OpPut, "sloppy", "v1")
 		s.expect(s.wait(c), "applied")
 		t := s.read(s.b, "sloppy")
 		s.acked(s.b, "sloppy", "v2", with(t))
-		s.run(core.DefaultDeadline)
+		s.run(protocol.DefaultDeadline)
 		s.a.resume()
 		s.run(10 * time.Second)
 		s.expect(s.get(s.b, "sloppy", rOf(3)), "v2")
 	}},
 	{name: "a sync that is reported late", about: "a synced batch survives a crash even if the process never learned of the sync", steps: func(s *script) {
 		s.a.disk.noticeDelay = time.Second
-		c := s.ask(s.a, core.OpPut, "sloppy", "v1", wOf(1))
+		c := s.ask(s.a, protocol.OpPut, "sloppy", "v1", wOf(1))
 		s.run(40 * time.Millisecond)
 		if !s.a.shards[0].onDisk || c.done {
 			s.fail("synced %v, acked %v", s.a.shards[0].onDisk, c.done)

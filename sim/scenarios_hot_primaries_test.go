@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // hotPrimaries cover the placement of hot partitions.
@@ -26,7 +26,7 @@ var hotPrimaries = []scenario{
 					for _, key := range keys {
 						writes++
 						s.made(s.a, fmt.Sprint("v", writes), onKey(key), keyed(s.key()))
-						s.ask(s.b, core.OpGet, strongBucket, "", onKey(key))
+						s.ask(s.b, protocol.OpGet, strongBucket, "", onKey(key))
 					}
 				}
 			}

@@ -4,7 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -22,7 +23,7 @@ func (s *script) heat(bucket string, nodes ...*node) {
 }
 
 // relieves fails the scenario unless the mechanism has handled requests at n.
-func (s *script) relieves(n *node, by core.Relief) {
+func (s *script) relieves(n *node, by step.Relief) {
 	if n.shards[0].core.Stats().Hot.Relieved[by] == 0 {
 		s.fail("%s has not used %v", n.name, by)
 	}
@@ -37,22 +38,22 @@ func (s *script) crowd(bucket string, nodes []*node, more func() bool) {
 			s.fail("it does not end")
 			return
 		}
-		s.ask(nodes[i%len(nodes)], core.OpPut, bucket, s.value())
+		s.ask(nodes[i%len(nodes)], protocol.OpPut, bucket, s.value())
 		for range 2 {
 			for _, n := range nodes {
-				reads = append(reads, s.ask(n, core.OpGet, bucket, "", within(20*time.Second)), s.ask(n, core.OpGet, bucket, "", within(20*time.Second)))
+				reads = append(reads, s.ask(n, protocol.OpGet, bucket, "", within(20*time.Second)), s.ask(n, protocol.OpGet, bucket, "", within(20*time.Second)))
 			}
 			s.run(12 * time.Millisecond)
 		}
 		s.run(400 * time.Millisecond)
 	}
 	for _, c := range reads {
-		if r := s.wait(c); r == nil || r.Code != core.OK {
+		if r := s.wait(c); r == nil || r.Code != protocol.OK {
 			s.fail("a read at %s: %s", c.node.name, show(r))
 		}
 	}
 	for _, n := range nodes {
-		s.relieves(n, core.ReliefSharedReads)
+		s.relieves(n, step.ReliefSharedReads)
 	}
 }
 
@@ -61,11 +62,11 @@ var hotReads = []scenario{
 		bugs: []plant.Bug{plant.SharedReadTooEarly}, steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(3))
 			s.heat("strict", s.x)
-			s.keep(s.a, s.x, core.MsgReadReply)
-			one := s.ask(s.x, core.OpGet, "strict", "", rOf(3))
+			s.keep(s.a, s.x, step.MsgReadReply)
+			one := s.ask(s.x, protocol.OpGet, "strict", "", rOf(3))
 			s.run(5 * time.Millisecond)
 			s.acked(s.a, "strict", "v2")
-			two := s.ask(s.x, core.OpGet, "strict", "", rOf(3))
+			two := s.ask(s.x, protocol.OpGet, "strict", "", rOf(3))
 			s.run(time.Millisecond)
 			s.letGo()
 			s.expect(s.wait(one), "v1")
@@ -75,9 +76,9 @@ var hotReads = []scenario{
 		bugs: []plant.Bug{plant.SharedReadNoSession}, steps: func(s *script) {
 			s.acked(s.a, "one", "v1", wOf(3))
 			s.heat("one", s.b)
-			s.lose(s.a, core.MsgWrite, core.MsgHint)
+			s.lose(s.a, step.MsgWrite, step.MsgHint)
 			seen := s.acked(s.a, "one", "v2")
-			plain, session := s.ask(s.b, core.OpGet, "one", ""), s.ask(s.b, core.OpGet, "one", "", after(seen))
+			plain, session := s.ask(s.b, protocol.OpGet, "one", ""), s.ask(s.b, protocol.OpGet, "one", "", after(seen))
 			s.expect(s.wait(plain), "v1")
 			s.expect(s.wait(session), "v2")
 		}},
@@ -87,7 +88,7 @@ var hotReads = []scenario{
 			p, lag := s.lead(), s.follow()[0]
 			s.made(p, "v1")
 			s.heat(strongBucket, lag)
-			if r := s.sget(lag); show(r) != "v1" || r.ServedBy != lag.sid || r.Strong.Level != core.LevelLeader || !r.Strong.Hot {
+			if r := s.sget(lag); show(r) != "v1" || r.ServedBy != lag.sid || r.Strong.Level != protocol.LevelLeader || !r.Strong.Hot {
 				s.fail("the replica has not served a leader read: %+v", r)
 			}
 			s.strongEdited(func(_, to *node, m *strong.Message) *strong.Message {
@@ -110,7 +111,7 @@ var hotReads = []scenario{
 		for range 12 {
 			by[s.w.bySID[s.sget(s.away()).ServedBy]] = true
 		}
-		if s.relieves(s.away(), core.ReliefReplicaReads); len(by) != 3 {
+		if s.relieves(s.away(), step.ReliefReplicaReads); len(by) != 3 {
 			s.fail("%d members have answered", len(by))
 		}
 	}},
@@ -150,8 +151,8 @@ var hotReads = []scenario{
 		bugs: []plant.Bug{plant.CacheFilledLate}, steps: func(s *script) {
 			s.acked(s.a, "one", "v1", wOf(3))
 			s.heat("one", s.x)
-			s.w.onSend = func(from, _ *node, m *core.Message) verdict {
-				if m.Kind != core.MsgReadReply {
+			s.w.onSend = func(from, _ *node, m *step.Message) verdict {
+				if m.Kind != step.MsgReadReply {
 					return deliver
 				}
 				if c := *m; len(s.kept) == 0 {
@@ -159,7 +160,7 @@ var hotReads = []scenario{
 				}
 				return hold
 			}
-			slow := s.ask(s.x, core.OpGet, "one", "")
+			slow := s.ask(s.x, protocol.OpGet, "one", "")
 			s.run(5 * time.Millisecond)
 			s.acked(s.x, "one", "v2", wOf(3))
 			s.letGo()

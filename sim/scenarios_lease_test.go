@@ -4,7 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // lending enables leases (S11).
@@ -19,7 +20,7 @@ func (s *script) leased() *node {
 	n := s.lead()
 	s.made(n, "a")
 	s.run(3 * time.Second)
-	if r := s.sget(n, at(core.LevelLease)); r == nil || r.Strong == nil || r.Strong.Level != core.LevelLease {
+	if r := s.sget(n, at(protocol.LevelLease)); r == nil || r.Strong == nil || r.Strong.Level != protocol.LevelLease {
 		s.fail("%s answers %q, not by a lease", n.name, show(r))
 	}
 	return n
@@ -32,13 +33,13 @@ var strongLeases = []scenario{
 			old, next := s.leased(), s.follow()[0]
 			s.cutOff(old)
 			s.name(next)
-			if r := s.sget(old, at(core.LevelLease)); show(r) != "a" {
+			if r := s.sget(old, at(protocol.LevelLease)); show(r) != "a" {
 				s.fail("a read by the lease shows %q", show(r))
 			}
 			old.pause(true)
 			s.served()
 			s.made(next, "b")
-			c := s.ask(old, core.OpGet, strongBucket, "", at(core.LevelLease))
+			c := s.ask(old, protocol.OpGet, strongBucket, "", at(protocol.LevelLease))
 			old.resume()
 			if r := s.wait(c); show(r) == "a" {
 				s.fail("a read shows the past")
@@ -55,10 +56,10 @@ var strongLeases = []scenario{
 			s.run(300 * time.Millisecond) // and is confirmed
 			s.name(next[0])
 			s.run(50 * time.Millisecond) // and has heard of it
-			c := s.ask(next[0], core.OpPut, strongBucket, "b")
-			written := func() bool { return c.done && c.reply != nil && c.reply.Outcome == core.Applied }
+			c := s.ask(next[0], protocol.OpPut, strongBucket, "b")
+			written := func() bool { return c.done && c.reply != nil && c.reply.Outcome == protocol.Applied }
 			s.w.runUntil(s.w.now+500*time.Millisecond, written)
-			if was := written(); was && show(s.sget(old, at(core.LevelLease))) == "a" {
+			if was := written(); was && show(s.sget(old, at(protocol.LevelLease))) == "a" {
 				s.fail("a read shows a, and b is written")
 			}
 			s.wait(c)
@@ -72,7 +73,7 @@ var strongLeases = []scenario{
 			old.ringBlocked++
 			away.ringBlocked++
 			for _, sh := range old.shards { // as in a clean shutdown
-				sh.take(core.Event{Drain: true})
+				sh.take(step.Event{Drain: true})
 			}
 			s.run(20 * time.Millisecond)
 			for _, n := range next {
@@ -86,7 +87,7 @@ var strongLeases = []scenario{
 				s.fail("the next primary serves %v later", s.w.now-before)
 			}
 			s.made(next[0], "b")
-			if got := show(s.sget(away, at(core.LevelLease), within(300*time.Millisecond))); got == "a" {
+			if got := show(s.sget(away, at(protocol.LevelLease), within(300*time.Millisecond))); got == "a" {
 				s.fail("the old primary shows the past")
 			}
 		}},

@@ -5,7 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // lossScenarios cover real loss: unreadable rows, and more lost stores than a partition tolerates.
@@ -26,7 +26,7 @@ var lossScenarios = []scenario{
 			bad.start()
 			s.run(10 * time.Second)
 			s.expect(s.sget(lag, within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
-			s.expect(s.sget(lag, at(core.LevelQuorum), within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
+			s.expect(s.sget(lag, at(protocol.LevelQuorum), within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
 			old.start()
 			s.served()
 			s.shows(s.away(), "v2")

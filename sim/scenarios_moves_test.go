@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // moveScenarios cover moves between live stores (PROTOCOLS.md, 2.2).
@@ -33,8 +34,8 @@ var moveScenarios = []scenario{
 	{name: "F67 clean-up before the fence", about: "a late write leaves nothing on a store that has left and dropped its data", steps: func(s *script) {
 		s.acked(s.y, "strict", "v1", wOf(3))
 		s.y.ringBlocked++
-		s.keep(s.y, s.a, core.MsgForward)
-		late := s.ask(s.y, core.OpPut, "strict", "v2", within(30*time.Second))
+		s.keep(s.y, s.a, step.MsgForward)
+		late := s.ask(s.y, protocol.OpPut, "strict", "v2", within(30*time.Second))
 		s.gives(0, s.a, s.x)
 		s.letGo()
 		s.wait(late)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // overloadScenarios cover stores that are alive but too slow.
@@ -65,7 +65,7 @@ func (s *script) press(long, every time.Duration) {
 		if p := s.w.auth.ringAt(s.w.auth.state.Version).PartitionOf(hashring.Hash(strongBucket, []byte(key))); i%4 > 0 {
 			n = s.w.bySID[s.w.auth.state.Partitions[p].Primary]
 		}
-		s.ask(n, core.OpPut, strongBucket, s.value(), onKey(key), within(2*time.Second))
+		s.ask(n, protocol.OpPut, strongBucket, s.value(), onKey(key), within(2*time.Second))
 		s.run(every)
 	}
 }

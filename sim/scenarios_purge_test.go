@@ -4,16 +4,17 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Scenarios for deletion: purge rounds, the purge clock and expiry.
 
 // copyOf keeps a copy of the first message of a kind between two nodes, and lets it pass.
-func (s *script) copyOf(from, to *node, k core.Kind) *kept {
+func (s *script) copyOf(from, to *node, k step.Kind) *kept {
 	out := &kept{}
 	before := s.w.onSend
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		if out.m == nil && a == from && b == to && m.Kind == k {
 			c := *m
 			out.from, out.m = a, &c
@@ -52,7 +53,7 @@ var purgeScenarios = []scenario{
 		s.expectMissing(s.get(s.c, "sloppy", rOf(3)))
 	}},
 	{name: "F52 a late copy after a purge", about: "a purged value is refused forever (E6)", bugs: []plant.Bug{plant.NoGuard}, steps: func(s *script) {
-		late := s.copyOf(s.a, s.c, core.MsgWrite)
+		late := s.copyOf(s.a, s.c, step.MsgWrite)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.expect(s.del(s.a, "sloppy", wOf(3)), "applied")
 		if !s.purged(2 * time.Minute) {
@@ -64,7 +65,7 @@ var purgeScenarios = []scenario{
 	}},
 	{name: "F52 a late hint after a purge", about: "no read returns a purged value that only a fallback still holds (E6)", bugs: []plant.Bug{plant.NoReadGuard}, steps: func(s *script) {
 		s.down(s.b)
-		late := s.copyOf(s.a, s.x, core.MsgHint)
+		late := s.copyOf(s.a, s.x, step.MsgHint)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
 		s.b.start()
 		s.run(10 * time.Second)
@@ -74,7 +75,7 @@ var purgeScenarios = []scenario{
 		}
 		s.down(s.b, s.c)
 		s.again(late)
-		if r := s.get(s.a, "sloppy", rOf(2)); r != nil && r.Code == core.OK {
+		if r := s.get(s.a, "sloppy", rOf(2)); r != nil && r.Code == protocol.OK {
 			s.fail("a read shows %s", show(r))
 		}
 	}},
@@ -108,7 +109,7 @@ var purgeScenarios = []scenario{
 		}
 		s.down(s.a, s.b, s.c)
 		s.acked(s.x, "sloppy", "v3", wOf(1), fresh)
-		if r := s.get(s.x, "sloppy", rOf(1), after(t), within(time.Second)); r != nil && r.Code == core.OK {
+		if r := s.get(s.x, "sloppy", rOf(1), after(t), within(time.Second)); r != nil && r.Code == protocol.OK {
 			s.fail("it shows %s to a session that has seen v1", show(r))
 		}
 		for _, n := range []*node{s.a, s.b, s.c} {

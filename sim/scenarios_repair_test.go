@@ -7,7 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -21,9 +22,9 @@ func (s *script) wipe(n *node) {
 }
 
 // block adds a rule that drops one kind of message between two nodes, in both directions.
-func (s *script) block(a, b *node, kinds ...core.Kind) (undo func()) {
+func (s *script) block(a, b *node, kinds ...step.Kind) (undo func()) {
 	before := s.w.onSend
-	s.w.onSend = func(from, to *node, m *core.Message) verdict {
+	s.w.onSend = func(from, to *node, m *step.Message) verdict {
 		for _, k := range kinds {
 			if m.Kind == k && (from == a && to == b || from == b && to == a) {
 				return drop
@@ -40,9 +41,9 @@ func (s *script) block(a, b *node, kinds ...core.Kind) (undo func()) {
 // hush drops background traffic: exchanges, purge rounds and marks.
 func (s *script) hush() {
 	before := s.w.onSend
-	s.w.onSend = func(from, to *node, m *core.Message) verdict {
+	s.w.onSend = func(from, to *node, m *step.Message) verdict {
 		switch m.Kind {
-		case core.MsgExchange, core.MsgRoundAsk, core.MsgRoundAnswer, core.MsgMark, core.MsgMarkMet:
+		case step.MsgExchange, step.MsgRoundAsk, step.MsgRoundAnswer, step.MsgMark, step.MsgMarkMet:
 			return drop
 		}
 		if before != nil {
@@ -93,8 +94,8 @@ var repairScenarios = []scenario{
 	{name: "a store that is being built", about: "its acks and replies do not count until it is full",
 		bugs: []plant.Bug{plant.BuildingCounts, plant.BuildingAnswers}, steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(3))
-			undo := s.block(s.a, s.b, core.MsgExchange)
-			also := s.block(s.b, s.c, core.MsgExchange)
+			undo := s.block(s.a, s.b, step.MsgExchange)
+			also := s.block(s.b, s.c, step.MsgExchange)
 			s.wipe(s.b)
 			s.expect(s.get(s.b, "strict", rOf(1)), "v1")
 			s.down(s.c)
@@ -106,8 +107,8 @@ var repairScenarios = []scenario{
 		bugs: []plant.Bug{plant.FillWithoutAccord}, steps: func(s *script) {
 			s.acked(s.b, "strict", "v0", wOf(3))
 			s.run(10 * time.Second)
-			undo := s.block(s.a, s.c, core.MsgExchange)
-			also := s.block(s.a, s.b, core.MsgWrite, core.MsgExchange)
+			undo := s.block(s.a, s.c, step.MsgExchange)
+			also := s.block(s.a, s.b, step.MsgWrite, step.MsgExchange)
 			t := s.read(s.b, "strict")
 			s.acked(s.b, "strict", "v1", with(t)) // at b and c
 			s.w.auth.unsettled()
@@ -125,8 +126,8 @@ var repairScenarios = []scenario{
 	{name: "a store that nothing has reached", about: "it becomes full only when its source's pass is complete (E13)",
 		bugs: []plant.Bug{plant.FilledUnproven}, steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(3))
-			undo := s.block(s.a, s.b, core.MsgExchange)
-			also := s.block(s.b, s.c, core.MsgExchange)
+			undo := s.block(s.a, s.b, step.MsgExchange)
+			also := s.block(s.b, s.c, step.MsgExchange)
 			s.wipe(s.b)
 			if s.full(s.b, 30*time.Second) {
 				s.fail("it is full, and nothing has reached it")
@@ -145,8 +146,8 @@ var repairScenarios = []scenario{
 			if !s.purged(time.Minute) {
 				s.fail("no purge")
 			}
-			undo := s.block(s.a, s.b, core.MsgExchange)
-			also := s.block(s.c, s.b, core.MsgExchange)
+			undo := s.block(s.a, s.b, step.MsgExchange)
+			also := s.block(s.c, s.b, step.MsgExchange)
 			s.wipe(s.b)
 			s.acked(s.a, "sloppy", "v3", fresh) // beside v1, which lies below the purge clock
 			also()
@@ -157,8 +158,8 @@ var repairScenarios = []scenario{
 			s.expect(s.get(s.c, "sloppy", rOf(3)), "v1 v3")
 		}},
 	{name: "a replica that missed writes", about: "it gets them without reads or hints (E12)", steps: func(s *script) {
-		undo := s.block(s.a, s.c, core.MsgWrite, core.MsgHintPage)
-		also := s.block(s.b, s.c, core.MsgWrite, core.MsgHintPage)
+		undo := s.block(s.a, s.c, step.MsgWrite, step.MsgHintPage)
+		also := s.block(s.b, s.c, step.MsgWrite, step.MsgHintPage)
 		for i := range 20 {
 			s.acked(s.a, "strict", fmt.Sprint("v", i), onKey(fmt.Sprint("k", i)))
 		}
@@ -199,7 +200,7 @@ var repairScenarios = []scenario{
 	{name: "F54 the stream of a restarted fill", about: "messages of a closed session are refused (E7)", steps: func(s *script) {
 		s.acked(s.a, "strict", "v1", wOf(3))
 		s.b.loseStore("wiped")
-		s.keep(s.a, s.b, core.MsgExchange)
+		s.keep(s.a, s.b, step.MsgExchange)
 		s.b.start()
 		s.run(8 * time.Second)
 		if len(s.kept) == 0 {
@@ -218,7 +219,7 @@ var repairScenarios = []scenario{
 	}},
 	{name: "F61 exchange during heavy writes", about: "writes in flight do not count as differences, so little data is sent (E12)", steps: func(s *script) {
 		for i := range 1500 {
-			s.ask(s.a, core.OpPut, "sloppy", fmt.Sprint("v", i), wOf(3), onKey(fmt.Sprint("k", i%20)))
+			s.ask(s.a, protocol.OpPut, "sloppy", fmt.Sprint("v", i), wOf(3), onKey(fmt.Sprint("k", i%20)))
 			s.run(10 * time.Millisecond)
 		}
 		shipped, led := uint64(0), uint64(0)
@@ -233,7 +234,7 @@ var repairScenarios = []scenario{
 	{name: "hints over their budget", about: "the oldest are dropped once the other owners have them and the target is marked (E3)",
 		bugs: []plant.Bug{plant.DroppedUnmarked, plant.SweptUnheld}, draw: func(d *Draw) { d.HintBytes = 2000 }, steps: func(s *script) {
 			s.down(s.b)
-			undo := s.block(s.a, s.c, core.MsgWrite)
+			undo := s.block(s.a, s.c, step.MsgWrite)
 			for i := range 25 { // with more, hints are refused, and that leaves marks too
 				s.put(s.a, "sloppy", fmt.Sprint("v", i), onKey(fmt.Sprint("k", i)))
 			}
@@ -256,7 +257,7 @@ var repairScenarios = []scenario{
 			s.run(time.Second)
 			s.acked(s.x, "solo", "v0")
 			s.hang(time.Minute, s.a)
-			c := s.ask(s.x, core.OpDelete, "solo", "", within(10*time.Second))
+			c := s.ask(s.x, protocol.OpDelete, "solo", "", within(10*time.Second))
 			s.run(50 * time.Millisecond)
 			s.cut(s.x, s.a)
 			s.expect(s.wait(c), "applied")
@@ -273,7 +274,7 @@ var repairScenarios = []scenario{
 		s.cut(s.x, s.a)
 		s.run(1500 * time.Millisecond) // x tries again
 		s.hush()
-		s.ask(s.x, core.OpPut, "solo", "v1", within(8*time.Second))
+		s.ask(s.x, protocol.OpPut, "solo", "v1", within(8*time.Second))
 		s.run(10 * time.Millisecond)
 		s.a.loseStore("wiped")
 		s.a.start()

@@ -4,7 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -14,7 +15,7 @@ var strongClients = []scenario{
 		bugs: []plant.Bug{plant.StrongDedupeApplied, plant.StrongIDDropped}, steps: func(s *script) {
 			s.hang(100*time.Millisecond, s.follow()...)
 			both := s.key()
-			one, two := s.ask(s.lead(), core.OpPut, strongBucket, "v0", keyed(both)), s.ask(s.lead(), core.OpPut, strongBucket, "v0", keyed(both))
+			one, two := s.ask(s.lead(), protocol.OpPut, strongBucket, "v0", keyed(both)), s.ask(s.lead(), protocol.OpPut, strongBucket, "v0", keyed(both))
 			s.wait(one)
 			s.wait(two)
 			v := s.made(s.lead(), "v1")
@@ -51,9 +52,9 @@ var strongClients = []scenario{
 		s.strongLost(s.follow()[0], strong.MsgAppendAck)
 		other := s.follow()[1]
 		s.cut(other, old)
-		put := s.ask(old, core.OpPut, strongBucket, "v2", within(time.Second))
+		put := s.ask(old, protocol.OpPut, strongBucket, "v2", within(time.Second))
 		s.run(20 * time.Millisecond)
-		if r := s.wait(put); r != nil && r.Outcome != core.Unknown {
+		if r := s.wait(put); r != nil && r.Outcome != protocol.Unknown {
 			s.fail("a write without acks is answered %s", show(r))
 		}
 		s.w.onSend = nil
@@ -63,7 +64,7 @@ var strongClients = []scenario{
 		old := s.lead()
 		s.made(old, "v1")
 		s.hang(time.Minute, old)
-		put := s.ask(old, core.OpPut, strongBucket, "v2", within(500*time.Millisecond))
+		put := s.ask(old, protocol.OpPut, strongBucket, "v2", within(500*time.Millisecond))
 		from := s.w.now
 		s.failsOver(old, 15*time.Second)
 		took, epoch := s.w.now-from, s.epoch()
@@ -116,7 +117,7 @@ var strongClients = []scenario{
 		bad.start()
 		s.run(5 * time.Second)
 		s.expect(s.sget(lag, within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
-		s.expect(s.sget(lag, at(core.LevelQuorum), within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
+		s.expect(s.sget(lag, at(protocol.LevelQuorum), within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
 		old.start()
 		s.served()
 		s.run(2 * time.Second)
@@ -125,7 +126,7 @@ var strongClients = []scenario{
 	{name: "F33 power cut after a strong ack", about: "acked writes survive", draw: strongly, bugs: []plant.Bug{plant.StrongAckUnsynced, plant.StrongGateIgnored}, steps: func(s *script) {
 		s.made(s.lead(), "v1")
 		s.hang(200*time.Millisecond, s.follow()...)
-		put := s.ask(s.lead(), core.OpPut, strongBucket, "v2", within(time.Second))
+		put := s.ask(s.lead(), protocol.OpPut, strongBucket, "v2", within(time.Second))
 		s.run(100 * time.Millisecond)
 		acked := put.done
 		for _, n := range s.w.nodes {
@@ -160,8 +161,8 @@ var strongClients = []scenario{
 		s.made(s.lead(), "v1")
 		o := object(1, "v2")
 		b := s.follow()[0]
-		for _, k := range []core.Kind{core.MsgWrite, core.MsgHint} {
-			s.w.send(s.away(), &core.Message{Kind: k, From: s.away().sid, To: b.sid, ID: 1, Bucket: s.w.strong.bucket, Key: []byte("k"), Object: o, Target: b.sid, Epoch: s.w.auth.state.Partitions[0].PlanEpoch(), RingVersion: s.w.auth.state.Version})
+		for _, k := range []step.Kind{step.MsgWrite, step.MsgHint} {
+			s.w.send(s.away(), &step.Message{Kind: k, From: s.away().sid, To: b.sid, ID: 1, Bucket: s.w.strong.bucket, Key: []byte("k"), Object: o, Target: b.sid, Epoch: s.w.auth.state.Partitions[0].PlanEpoch(), RingVersion: s.w.auth.state.Version})
 		}
 		s.run(time.Second)
 		for _, n := range s.w.nodes {
@@ -175,7 +176,7 @@ var strongClients = []scenario{
 		p := s.lead()
 		for i := range 40 { // a jump within every write and every read
 			by := int64(3600_000) * int64(1-2*(i%2))
-			put := s.ask(s.away(), core.OpPut, strongBucket, s.value())
+			put := s.ask(s.away(), protocol.OpPut, strongBucket, s.value())
 			s.run(time.Duration(i%5) * time.Millisecond)
 			p.clock.offMS += by
 			s.expect(s.wait(put), "applied")
@@ -193,16 +194,16 @@ var strongClients = []scenario{
 	}},
 	{name: "F44 deleted and re-created", about: "an old version never matches", draw: strongly, bugs: []plant.Bug{plant.StrongNoCondition}, steps: func(s *script) {
 		v := s.made(s.lead(), "v1")
-		s.wait(s.ask(s.away(), core.OpDelete, strongBucket, "", ifMatch(v)))
+		s.wait(s.ask(s.away(), protocol.OpDelete, strongBucket, "", ifMatch(v)))
 		s.made(s.away(), "v2", ifNone)
 		s.expect(s.sput(s.away(), "v3", ifMatch(v)), "precondition_failed not_applied")
-		s.expect(s.wait(s.ask(s.away(), core.OpDelete, strongBucket, "", ifMatch(v))), "precondition_failed not_applied")
+		s.expect(s.wait(s.ask(s.away(), protocol.OpDelete, strongBucket, "", ifMatch(v))), "precondition_failed not_applied")
 		s.shows(s.away(), "v2")
 	}},
 	{name: "F45 a primary paused for a minute", about: "safety does not depend on any timeout", draw: strongly, steps: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
-		put := s.ask(old, core.OpPut, strongBucket, "v2", within(30*time.Second))
+		put := s.ask(old, protocol.OpPut, strongBucket, "v2", within(30*time.Second))
 		old.pause(true)
 		s.failsOver(old, 15*time.Second)
 		s.made(s.lead(), "v3")
@@ -218,7 +219,7 @@ var strongClients = []scenario{
 			s.made(s.lead(), "v1")
 			s.run(time.Second)
 			s.cutOff(lag)
-			s.wait(s.ask(s.lead(), core.OpDelete, strongBucket, ""))
+			s.wait(s.ask(s.lead(), protocol.OpDelete, strongBucket, ""))
 			for _, v := range values(40) {
 				s.made(s.lead(), v, onKey("other"))
 			}
@@ -228,13 +229,13 @@ var strongClients = []scenario{
 			}
 			s.lead().kill(true)
 			s.rejoin(lag)
-			s.expect(s.sget(s.away(), at(core.LevelQuorum), within(3*time.Second)), "key_not_found", "read_quorum_timeout", "primary_unavailable")
+			s.expect(s.sget(s.away(), at(protocol.LevelQuorum), within(3*time.Second)), "key_not_found", "read_quorum_timeout", "primary_unavailable")
 		}},
 	{name: "F37 a crash between any two batches", about: "the applied values match the applied index", draw: strongly, steps: func(s *script) {
 		for i := range 12 {
 			n := s.w.nodes[i%len(s.w.nodes)]
 			s.hang(time.Duration(i%4)*5*time.Millisecond, n)
-			put := s.ask(s.lead(), core.OpPut, strongBucket, s.value(), within(300*time.Millisecond))
+			put := s.ask(s.lead(), protocol.OpPut, strongBucket, s.value(), within(300*time.Millisecond))
 			s.run(time.Duration(i) * time.Millisecond)
 			n.kill(i%2 == 0)
 			s.run(50 * time.Millisecond)
@@ -249,7 +250,7 @@ var strongClients = []scenario{
 		ms := append([]*node{s.lead()}, s.follow()...)
 		s.made(ms[0], "v0")
 		s.strongKeptTo(ms[0], strong.MsgAppendAck)
-		put := s.ask(s.away(), core.OpPut, strongBucket, "v1", within(5*time.Second))
+		put := s.ask(s.away(), protocol.OpPut, strongBucket, "v1", within(5*time.Second))
 		s.run(50 * time.Millisecond)
 		s.moved(ms[1])
 		s.letGo()
@@ -258,10 +259,10 @@ var strongClients = []scenario{
 	}},
 	{name: "strong increments", about: "every retry is sent twice, and each counts once", draw: strongly, steps: func(s *script) {
 		id := s.key()
-		add := func(r *core.Request) { r.Delta, r.StrongID, r.Key = 1, id, []byte(counterKeys+"1") }
+		add := func(r *step.Request) { r.Delta, r.StrongID, r.Key = 1, id, []byte(counterKeys+"1") }
 		for i := range 3 {
-			r := s.wait(s.ask(s.w.nodes[i], core.OpIncrement, strongBucket, "", add))
-			if r == nil || r.Outcome != core.Applied || r.Strong.Count != 1 || r.Strong.Again != (i > 0) {
+			r := s.wait(s.ask(s.w.nodes[i], protocol.OpIncrement, strongBucket, "", add))
+			if r == nil || r.Outcome != protocol.Applied || r.Strong.Count != 1 || r.Strong.Again != (i > 0) {
 				s.fail("increment %d is answered %s", i, show(r))
 			}
 		}

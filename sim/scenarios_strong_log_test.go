@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -26,7 +26,7 @@ var strongLogs = []scenario{
 			s.cut(next, both)
 			both.start()
 			s.until(10*time.Second, func() bool { return both.confirmed && s.w.link(old, both).up })
-			put := s.ask(old, core.OpPut, strongBucket, "v2", within(2*time.Second))
+			put := s.ask(old, protocol.OpPut, strongBucket, "v2", within(2*time.Second))
 			s.run(time.Second)
 			s.reconnect(next, both)
 			s.run(5 * time.Second)
@@ -90,8 +90,8 @@ func (s *script) tail(change func(m *strong.Message)) {
 		return &c
 	})
 	s.cut(old, s.w.nodes...)
-	lost := s.ask(old, core.OpPut, strongBucket, "v2", within(time.Second))
-	more := s.ask(old, core.OpPut, strongBucket, "v3", within(time.Second), onKey("other"))
+	lost := s.ask(old, protocol.OpPut, strongBucket, "v2", within(time.Second))
+	more := s.ask(old, protocol.OpPut, strongBucket, "v3", within(time.Second), onKey("other"))
 	s.run(100 * time.Millisecond)
 	s.moved(next)
 	for _, v := range values(4) {
@@ -105,5 +105,5 @@ func (s *script) tail(change func(m *strong.Message)) {
 	s.wait(lost)
 	s.wait(more)
 	s.shows(s.away(), "w3")
-	s.expect(s.sget(old, at(core.LevelReplica)), "w3")
+	s.expect(s.sget(old, at(protocol.LevelReplica)), "w3")
 }

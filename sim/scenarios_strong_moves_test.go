@@ -6,7 +6,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -20,10 +21,10 @@ var strongMoves = []scenario{
 			s.cutOff(ms[0], ms[1])
 			s.joins(ms[2], s.x, s.y)
 			s.run(2 * time.Second)
-			one := s.ask(ms[0], core.OpPut, strongBucket, "v2", within(2*time.Second))
-			two := s.ask(ms[2], core.OpPut, strongBucket, "v3", within(2*time.Second))
+			one := s.ask(ms[0], protocol.OpPut, strongBucket, "v2", within(2*time.Second))
+			two := s.ask(ms[2], protocol.OpPut, strongBucket, "v3", within(2*time.Second))
 			s.run(time.Second)
-			three := s.ask(s.x, core.OpGet, strongBucket, "", within(2*time.Second))
+			three := s.ask(s.x, protocol.OpGet, strongBucket, "", within(2*time.Second))
 			s.wait(one)
 			s.wait(two)
 			s.wait(three)
@@ -80,7 +81,7 @@ var strongMoves = []scenario{
 		s.leaves(hashring.StrongSettle, ms[0])
 		s.served()
 		s.made(ms[0], "v2")
-		s.expect(s.sget(ms[1], at(core.LevelQuorum), within(2*time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable", "v2")
+		s.expect(s.sget(ms[1], at(protocol.LevelQuorum), within(2*time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable", "v2")
 		ms[1].ringBlocked, ms[2].ringBlocked = 0, 0
 		s.reconnect(ms[1], ms[0], s.x, s.y)
 	}},
@@ -99,7 +100,7 @@ var strongMoves = []scenario{
 			s.leaves(hashring.StrongSettle, s.x)
 			s.served()
 			s.met(pSnapshot)
-			if r := s.sput(s.x, "v1", keyed(id)); r == nil || r.Outcome != core.Applied || r.Strong.Version != first {
+			if r := s.sput(s.x, "v1", keyed(id)); r == nil || r.Outcome != protocol.Applied || r.Strong.Version != first {
 				s.fail("the repeat is answered %s, the first try made %v", show(r), first)
 			}
 			s.shows(s.away(), "w59")
@@ -124,7 +125,7 @@ var strongMoves = []scenario{
 			s.made(s.lead(), v, onKey("k"+string(rune('a'+i))))
 		}
 		slices := 0
-		s.w.onSend = func(_, b *node, m *core.Message) verdict {
+		s.w.onSend = func(_, b *node, m *step.Message) verdict {
 			if b == lag && holdsKind(m, []strong.MessageKind{strong.MsgSnapReply}) {
 				slices++
 			}
@@ -151,7 +152,7 @@ var strongMoves = []scenario{
 		s.run(5 * time.Second)
 		s.met(pSnapshot)
 		for i := 33; i < 40; i++ {
-			s.expect(s.sget(lag, at(core.LevelReplica), onKey("k"+string(rune('a'+i%7)))), fmt.Sprintf("w%drh", i))
+			s.expect(s.sget(lag, at(protocol.LevelReplica), onKey("k"+string(rune('a'+i%7)))), fmt.Sprintf("w%drh", i))
 		}
 	}},
 	{name: "F39 RF 5, 3 and 5 again during partitions", about: "majorities are counted correctly throughout", draw: func(d *Draw) { strongly(d); d.Replicas = 5 }, steps: func(s *script) {
@@ -210,7 +211,7 @@ var strongMoves = []scenario{
 			old := s.lead()
 			var calls []*call
 			for range 10 {
-				calls = append(calls, s.ask(old, core.OpPut, strongBucket, s.value()), s.ask(s.away(), core.OpGet, strongBucket, ""))
+				calls = append(calls, s.ask(old, protocol.OpPut, strongBucket, s.value()), s.ask(s.away(), protocol.OpGet, strongBucket, ""))
 			}
 			s.run(time.Duration(i) * 3 * time.Millisecond)
 			s.name(s.follow()[i%2])

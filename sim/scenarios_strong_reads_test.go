@@ -4,7 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -18,14 +19,14 @@ var strongReads = []scenario{
 			s.run(time.Second)
 			s.strongLost(p, strong.MsgAppend)
 			lost := s.w.onSend
-			s.w.onSend = func(a, b *node, m *core.Message) verdict {
+			s.w.onSend = func(a, b *node, m *step.Message) verdict {
 				if b != lag {
 					return deliver
 				}
 				return lost(a, b, m)
 			}
 			s.made(p, "v2")
-			s.expect(s.sget(lag, at(core.LevelReplica), within(time.Second)), "v2", "read_quorum_timeout", "primary_unavailable")
+			s.expect(s.sget(lag, at(protocol.LevelReplica), within(time.Second)), "v2", "read_quorum_timeout", "primary_unavailable")
 		}},
 	{name: "an index of an old primary", about: "a primary confirms its role before it gives a replica a read index", draw: func(d *Draw) { strongly(d); d.Replicas = 5 },
 		bugs: []plant.Bug{plant.StrongIndexUnconfirmed}, steps: func(s *script) {
@@ -38,7 +39,7 @@ var strongReads = []scenario{
 			with.ringBlocked++
 			s.moved(s.follow()[1])
 			s.made(s.lead(), "v2")
-			s.expect(s.sget(with, at(core.LevelReplica), within(time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
+			s.expect(s.sget(with, at(protocol.LevelReplica), within(time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
 			old.ringBlocked--
 			with.ringBlocked--
 			s.rejoin(old, with)
@@ -55,9 +56,9 @@ var strongReads = []scenario{
 			s.run(time.Second)
 			s.cutOff(lag)
 			s.strongLost(has, strong.MsgAppendAck)
-			put := s.ask(p, core.OpPut, strongBucket, "v2", within(2*time.Second))
+			put := s.ask(p, protocol.OpPut, strongBucket, "v2", within(2*time.Second))
 			s.run(100 * time.Millisecond)
-			s.expect(s.sget(has, at(core.LevelQuorum), within(500*time.Millisecond)), "v1", "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
+			s.expect(s.sget(has, at(protocol.LevelQuorum), within(500*time.Millisecond)), "v1", "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
 			s.w.onSend = nil
 			s.rejoin(lag)
 			s.wait(put)
@@ -70,7 +71,7 @@ var strongReads = []scenario{
 			s.run(time.Second)
 			s.cutOff(lag)
 			s.made(s.lead(), "v2")
-			s.expect(s.sget(lag, at(core.LevelQuorum), within(time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
+			s.expect(s.sget(lag, at(protocol.LevelQuorum), within(time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
 			s.rejoin(lag)
 		}},
 	{name: "a read and the round under way", about: "a read is confirmed by a round that began after it came", draw: strongly,
@@ -80,9 +81,9 @@ var strongReads = []scenario{
 			s.made(old, "v1")
 			s.run(time.Second)
 			s.strongKeptTo(old, strong.MsgConfirmAck, strong.MsgAppendAck)
-			one := s.ask(old, core.OpGet, strongBucket, "", within(3*time.Second))
+			one := s.ask(old, protocol.OpGet, strongBucket, "", within(3*time.Second))
 			s.run(20 * time.Millisecond)
-			s.w.onSend = func(a, b *node, _ *core.Message) verdict {
+			s.w.onSend = func(a, b *node, _ *step.Message) verdict {
 				if a == old || b == old {
 					return drop
 				}
@@ -91,7 +92,7 @@ var strongReads = []scenario{
 			old.ringBlocked++
 			s.moved(next)
 			s.made(next, "v2")
-			two := s.ask(old, core.OpGet, strongBucket, "", within(time.Second))
+			two := s.ask(old, protocol.OpGet, strongBucket, "", within(time.Second))
 			s.run(time.Millisecond)
 			s.letGo()
 			s.cutOff(old)
@@ -121,7 +122,7 @@ var strongReads = []scenario{
 			s.activateOnly()
 			p := s.lead()
 			s.strongLost(p, strong.MsgAppend)
-			one := s.ask(p, core.OpPut, strongBucket, "v1", within(2*time.Second))
+			one := s.ask(p, protocol.OpPut, strongBucket, "v1", within(2*time.Second))
 			s.run(50 * time.Millisecond)
 			if got := show(s.sput(p, "v2", ifNone, within(300*time.Millisecond))); got == "precondition_failed not_applied" {
 				s.fail("it tells of what is not committed")
@@ -136,7 +137,7 @@ var strongReads = []scenario{
 		bugs: []plant.Bug{plant.StrongNoOverlay}, steps: func(s *script) {
 			v := s.made(s.lead(), "v1")
 			s.hang(100*time.Millisecond, s.follow()...)
-			one, two := s.ask(s.lead(), core.OpPut, strongBucket, "v2", ifMatch(v)), s.ask(s.lead(), core.OpPut, strongBucket, "v3", ifMatch(v))
+			one, two := s.ask(s.lead(), protocol.OpPut, strongBucket, "v2", ifMatch(v)), s.ask(s.lead(), protocol.OpPut, strongBucket, "v3", ifMatch(v))
 			s.expect(s.wait(one), "applied")
 			s.expect(s.wait(two), "precondition_failed not_applied")
 			s.shows(s.away(), "v2")
@@ -146,7 +147,7 @@ var strongReads = []scenario{
 			s.made(s.lead(), "v1")
 			id := s.key()
 			s.expect(s.sput(s.lead(), "v2", ifNone, keyed(id)), "precondition_failed not_applied")
-			s.expect(s.wait(s.ask(s.lead(), core.OpDelete, strongBucket, "")), "applied")
+			s.expect(s.wait(s.ask(s.lead(), protocol.OpDelete, strongBucket, "")), "applied")
 			s.expect(s.sput(s.lead(), "v2", ifNone, keyed(id)), "precondition_failed not_applied")
 		}},
 	{name: "a retry within its window", about: "it is recognized until the window ends", draw: func(d *Draw) { strongly(d); d.Strong.Window = time.Minute },
@@ -168,7 +169,7 @@ var strongReads = []scenario{
 			s.made(s.lead(), "v1")
 			s.run(time.Second)
 			bad.rotValue(s.w.load.rand)
-			s.expect(s.sget(bad, at(core.LevelReplica), within(time.Second)), "v1", "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
+			s.expect(s.sget(bad, at(protocol.LevelReplica), within(time.Second)), "v1", "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
 			s.run(5 * time.Second)
 			if n := bad.eng.damaged(); n > 0 {
 				s.fail("%d values are damaged five seconds after a read", n)
@@ -184,10 +185,10 @@ func (s *script) oldIndex(restart bool) {
 	s.made(p, "v1")
 	s.run(time.Second)
 	s.strongKept(p, lag, strong.MsgReadIndexReply)
-	one := s.ask(lag, core.OpGet, strongBucket, "", at(core.LevelReplica), within(2*time.Second))
+	one := s.ask(lag, protocol.OpGet, strongBucket, "", at(protocol.LevelReplica), within(2*time.Second))
 	s.run(5 * time.Millisecond)
 	kept := s.w.onSend
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		if a == p && b == lag && holdsKind(m, []strong.MessageKind{strong.MsgAppend}) {
 			return drop
 		}
@@ -204,7 +205,7 @@ func (s *script) oldIndex(restart bool) {
 		s.w.onSend = nil
 		s.strongLost(p, strong.MsgAppend, strong.MsgReadIndexReply)
 		lost := s.w.onSend
-		s.w.onSend = func(a, b *node, m *core.Message) verdict {
+		s.w.onSend = func(a, b *node, m *step.Message) verdict {
 			if b != lag {
 				return deliver
 			}
@@ -212,7 +213,7 @@ func (s *script) oldIndex(restart bool) {
 		}
 	}
 	s.made(p, "v2")
-	two := s.ask(lag, core.OpGet, strongBucket, "", at(core.LevelReplica), within(time.Second))
+	two := s.ask(lag, protocol.OpGet, strongBucket, "", at(protocol.LevelReplica), within(time.Second))
 	s.run(time.Millisecond)
 	still := s.w.onSend
 	s.letGo()

@@ -6,7 +6,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -18,14 +19,14 @@ var strongScenarios = []scenario{
 			s.made(old, "v1")
 			s.untold(old)
 			s.cut(old, s.w.nodes...)
-			put := s.ask(old, core.OpPut, strongBucket, "v2", within(time.Second))
+			put := s.ask(old, protocol.OpPut, strongBucket, "v2", within(time.Second))
 			s.run(20 * time.Millisecond)
 			old.pause(false)
 			s.failsOver(old, 15*time.Second)
 			s.made(s.lead(), "v3")
 			old.resume()
 			s.expect(s.sget(old, within(300*time.Millisecond)), "primary_unavailable", "read_quorum_timeout")
-			get := s.ask(old, core.OpGet, strongBucket, "", within(3*time.Second))
+			get := s.ask(old, protocol.OpGet, strongBucket, "", within(3*time.Second))
 			s.reconnect(old, s.w.nodes...)
 			s.expect(s.wait(get), "primary_unavailable", "read_quorum_timeout", "v3")
 			s.w.onSend = nil
@@ -48,7 +49,7 @@ var strongScenarios = []scenario{
 		s.made(ms[0], "v1")
 		s.cut(ms[0], ms[1])
 		s.name(ms[1])
-		one, two := s.ask(ms[0], core.OpPut, strongBucket, "v2", within(3*time.Second)), s.ask(ms[1], core.OpPut, strongBucket, "v3", within(3*time.Second))
+		one, two := s.ask(ms[0], protocol.OpPut, strongBucket, "v2", within(3*time.Second)), s.ask(ms[1], protocol.OpPut, strongBucket, "v3", within(3*time.Second))
 		s.wait(one)
 		s.wait(two)
 		s.reconnect(ms[0], ms[1])
@@ -77,7 +78,7 @@ var strongScenarios = []scenario{
 			s.cut(old, s.w.nodes...)
 			var lost []*call
 			for range 8 {
-				lost = append(lost, s.ask(old, core.OpPut, strongBucket, s.value(), within(time.Second)))
+				lost = append(lost, s.ask(old, protocol.OpPut, strongBucket, s.value(), within(time.Second)))
 			}
 			s.run(100 * time.Millisecond)
 			s.moved(next)
@@ -96,14 +97,14 @@ var strongScenarios = []scenario{
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v0")
 			s.cutOff(ms[1], ms[2])
-			lost := s.ask(ms[0], core.OpPut, strongBucket, "v1", within(time.Second)) // at a alone
+			lost := s.ask(ms[0], protocol.OpPut, strongBucket, "v1", within(time.Second)) // at a alone
 			s.run(100 * time.Millisecond)
 			ms[0].kill(true)
 			s.rejoin(ms[1], ms[2])
 			s.name(ms[2])
 			s.strongLost(ms[2], strong.MsgAppend) // b has sealed, and gets nothing of c's epoch
 			s.run(time.Second)
-			other := s.ask(ms[2], core.OpPut, strongBucket, "v2", within(time.Second))
+			other := s.ask(ms[2], protocol.OpPut, strongBucket, "v2", within(time.Second))
 			s.run(200 * time.Millisecond)
 			ms[2].kill(true)
 			s.w.onSend = nil
@@ -136,7 +137,7 @@ var strongScenarios = []scenario{
 			has, lacks := s.follow()[0], s.follow()[1]
 			s.hang(time.Minute, old)
 			s.cut(old, lacks)
-			put := s.ask(old, core.OpPut, strongBucket, "v1", within(500*time.Millisecond))
+			put := s.ask(old, protocol.OpPut, strongBucket, "v1", within(500*time.Millisecond))
 			s.run(300 * time.Millisecond)
 			s.cutPower(old)
 			s.cut(old, has)
@@ -144,7 +145,7 @@ var strongScenarios = []scenario{
 			old.start()
 			s.until(10*time.Second, func() bool { return s.w.link(old, lacks).up })
 			s.run(time.Second)
-			again := s.ask(old, core.OpPut, strongBucket, "v2", within(time.Second))
+			again := s.ask(old, protocol.OpPut, strongBucket, "v2", within(time.Second))
 			s.wait(again)
 			s.reconnect(old, has)
 			s.wait(put)
@@ -156,7 +157,7 @@ var strongScenarios = []scenario{
 			ms := append([]*node{s.lead()}, s.follow()...)
 			v := s.made(ms[0], "v0")
 			s.strongKept(ms[0], nil, strong.MsgAppend)
-			put := s.ask(ms[0], core.OpPut, strongBucket, "v1", ifMatch(v), within(5*time.Second))
+			put := s.ask(ms[0], protocol.OpPut, strongBucket, "v1", ifMatch(v), within(5*time.Second))
 			s.run(50 * time.Millisecond)
 			s.cutOff(ms[0])
 			s.moved(ms[1])
@@ -207,9 +208,9 @@ var strongScenarios = []scenario{
 		for range 10 {
 			s.run(time.Minute)
 			s.made(s.away(), s.value())
-			s.sget(s.away(), at(core.LevelLeader))
-			s.expect(s.sget(s.a, at(core.LevelQuorum)), s.last)
-			s.expect(s.sget(s.b, at(core.LevelReplica)), s.last)
+			s.sget(s.away(), at(protocol.LevelLeader))
+			s.expect(s.sget(s.a, at(protocol.LevelQuorum)), s.last)
+			s.expect(s.sget(s.b, at(protocol.LevelReplica)), s.last)
 		}
 		s.w.auth.outage--
 	}},
@@ -225,7 +226,7 @@ var strongScenarios = []scenario{
 			ms[0].kill(true)
 			s.strongLost(ms[1], strong.MsgAppend)
 			s.run(50 * time.Millisecond)
-			get := s.ask(ms[1], core.OpGet, strongBucket, "", within(2*time.Second))
+			get := s.ask(ms[1], protocol.OpGet, strongBucket, "", within(2*time.Second))
 			s.run(500 * time.Millisecond)
 			s.w.onSend = nil
 			s.expect(s.wait(get), "v2", "primary_unavailable", "read_quorum_timeout")
@@ -236,9 +237,9 @@ var strongScenarios = []scenario{
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v1")
 			s.strongLost(ms[0], strong.MsgAppend)
-			put := s.ask(ms[0], core.OpPut, strongBucket, "v2", within(time.Second))
+			put := s.ask(ms[0], protocol.OpPut, strongBucket, "v2", within(time.Second))
 			s.run(50 * time.Millisecond)
-			s.expect(s.sget(ms[0], within(300*time.Millisecond), at(core.LevelStale)), "v1")
+			s.expect(s.sget(ms[0], within(300*time.Millisecond), at(protocol.LevelStale)), "v1")
 			s.expect(s.sget(ms[0], within(300*time.Millisecond)), "v1", "read_quorum_timeout", "primary_unavailable")
 			ms[0].kill(true)
 			s.w.onSend = nil
@@ -274,7 +275,7 @@ var strongSmall = []scenario{
 				s.hang(30*time.Millisecond, s.w.nodes...)
 				var calls []*call
 				for range 8 { // some come while the batches of others are on their way
-					calls = append(calls, s.ask(s.lead(), core.OpPut, strongBucket, s.value(), onKey("k"+s.last)))
+					calls = append(calls, s.ask(s.lead(), protocol.OpPut, strongBucket, s.value(), onKey("k"+s.last)))
 					s.run(time.Duration(1+i) * time.Millisecond)
 				}
 				s.hang(30*time.Millisecond, s.w.nodes...)
@@ -286,7 +287,7 @@ var strongSmall = []scenario{
 	{name: "an answer that never comes", about: "a write without an id is not sent again", draw: strongly,
 		bugs: []plant.Bug{plant.StrongResends}, steps: func(s *script) {
 			s.made(s.lead(), "v1")
-			s.lose(s.lead(), core.MsgForwarded)
+			s.lose(s.lead(), step.MsgForwarded)
 			s.expect(s.sput(s.away(), "v2", within(3*time.Second)), "write_quorum_timeout unknown")
 			s.w.onSend = nil
 			s.shows(s.away(), "v2")
@@ -295,8 +296,8 @@ var strongSmall = []scenario{
 		bugs: []plant.Bug{plant.StrongCopyIsNo}, steps: func(s *script) {
 			p := s.lead()
 			s.made(p, "v1")
-			s.lose(p, core.MsgForwarded)
-			put := s.ask(s.away(), core.OpPut, strongBucket, "v2", keyed(s.key()), within(3*time.Second))
+			s.lose(p, step.MsgForwarded)
+			put := s.ask(s.away(), protocol.OpPut, strongBucket, "v2", keyed(s.key()), within(3*time.Second))
 			s.run(200 * time.Millisecond)
 			p.space(+1)
 			s.w.onSend = nil

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // scenario is one scripted test. It must pass normally, and fail with each of its bugs planted.
@@ -48,7 +49,7 @@ var basicScenarios = []scenario{
 	{name: "own disk hangs", about: "a coordinator's own copy counts only when it is on disk", bugs: []plant.Bug{plant.OwnAckBeforeSync}, steps: func(s *script) {
 		s.acked(s.a, "sloppy", "v0", onKey("other")) // moves the clock's bound, which the first stamp waits for
 		s.hang(time.Second, s.a)
-		c := s.ask(s.a, core.OpPut, "sloppy", "v1", wOf(core.All))
+		c := s.ask(s.a, protocol.OpPut, "sloppy", "v1", wOf(protocol.All))
 		s.run(300 * time.Millisecond)
 		if c.done {
 			s.fail("acked while a disk hangs")
@@ -59,7 +60,7 @@ var basicScenarios = []scenario{
 		s.acked(s.a, "sloppy", "v0")
 		var calls []*call
 		for i := range 12 {
-			calls = append(calls, s.ask(s.a, core.OpPut, "sloppy", "w"+string(rune('a'+i))))
+			calls = append(calls, s.ask(s.a, protocol.OpPut, "sloppy", "w"+string(rune('a'+i))))
 		}
 		for _, c := range calls {
 			s.expect(s.wait(c), "applied")
@@ -74,9 +75,9 @@ var basicScenarios = []scenario{
 		for i := range 5 {
 			s.acked(s.a, "sloppy", "u"+string(rune('a'+i)), onKey("bound"))
 			s.hang(50*time.Millisecond, s.a)
-			one := s.ask(s.a, core.OpPut, "sloppy", "v"+string(rune('a'+i)), wOf(core.All), onKey("one"))
+			one := s.ask(s.a, protocol.OpPut, "sloppy", "v"+string(rune('a'+i)), wOf(protocol.All), onKey("one"))
 			s.run(2 * time.Millisecond)
-			two := s.ask(s.a, core.OpPut, "sloppy", "w"+string(rune('a'+i)), wOf(core.All), onKey("two"))
+			two := s.ask(s.a, protocol.OpPut, "sloppy", "w"+string(rune('a'+i)), wOf(protocol.All), onKey("two"))
 			s.expect(s.wait(one), "applied")
 			s.expect(s.wait(two), "applied")
 		}
@@ -84,9 +85,9 @@ var basicScenarios = []scenario{
 	{name: "reads while disks hang", about: "no read returns a value that is not on any disk", bugs: []plant.Bug{plant.OwnReadBeforeSync, plant.ReadBeforeSync}, steps: func(s *script) {
 		s.acked(s.a, "sloppy", "v1")
 		s.hang(900*time.Millisecond, s.w.nodes...)
-		put := s.ask(s.a, core.OpPut, "sloppy", "v2")
+		put := s.ask(s.a, protocol.OpPut, "sloppy", "v2")
 		s.run(20 * time.Millisecond)
-		here, there := s.ask(s.a, core.OpGet, "sloppy", "", rOf(2)), s.ask(s.x, core.OpGet, "sloppy", "", rOf(1))
+		here, there := s.ask(s.a, protocol.OpGet, "sloppy", "", rOf(2)), s.ask(s.x, protocol.OpGet, "sloppy", "", rOf(1))
 		s.wait(here)
 		s.wait(there)
 		s.expect(s.wait(put), "applied", "write_quorum_timeout unknown")
@@ -97,8 +98,8 @@ var basicScenarios = []scenario{
 	}},
 	{name: "F72 one ack heard twice", about: "acks are counted per store", bugs: []plant.Bug{plant.AckTwice}, steps: func(s *script) {
 		s.hang(1900*time.Millisecond, s.c)
-		s.w.onSend = func(a, _ *node, m *core.Message) verdict {
-			if a == s.b && m.Kind == core.MsgWriteAck {
+		s.w.onSend = func(a, _ *node, m *step.Message) verdict {
+			if a == s.b && m.Kind == step.MsgWriteAck {
 				c := *m
 				s.w.do(20*time.Millisecond, func() { s.w.send(s.b, &c) })
 			}
@@ -129,7 +130,7 @@ var basicScenarios = []scenario{
 	{name: "F34 a sync fails once", about: "the process exits, and acked writes survive", steps: func(s *script) {
 		s.acked(s.a, "sloppy", "v1")
 		s.a.disk.eio = true
-		c := s.ask(s.a, core.OpPut, "sloppy", "v2")
+		c := s.ask(s.a, protocol.OpPut, "sloppy", "v2")
 		s.run(100 * time.Millisecond)
 		if s.a.up {
 			s.fail("the process lives on after its sync has failed")
@@ -160,7 +161,7 @@ var basicScenarios = []scenario{
 		s.a.ringBlocked++
 		s.w.auth.moveEpoch(0)
 		s.run(100 * time.Millisecond)
-		s.b.tell(core.Event{Ring: old})
+		s.b.tell(step.Event{Ring: old})
 		s.run(time.Millisecond)
 		s.put(s.a, "sloppy", "v1")
 	}},
@@ -225,7 +226,7 @@ var basicScenarios = []scenario{
 		s.expect(s.get(s.b, "sloppy", rOf(3)), "key_not_found")
 	}},
 	{name: "F71 a loop of writes with a stale context", about: "at the cap they are refused, and no sibling is dropped", bugs: []plant.Bug{plant.SiblingDropped}, steps: func(s *script) {
-		for i := range core.MaxSiblings {
+		for i := range protocol.MaxSiblings {
 			s.acked(s.a, "sloppy", "v"+string(rune('A'+i)), fresh)
 		}
 		s.expect(s.put(s.a, "sloppy", "more", fresh), "sibling_limit not_applied")
@@ -235,7 +236,7 @@ var basicScenarios = []scenario{
 		s.acked(s.a, "sloppy", "v1")
 		s.down(s.c)
 		s.expect(s.del(s.a, "sloppy"), "applied")
-		s.keep(s.c, s.x, core.MsgHintPull)
+		s.keep(s.c, s.x, step.MsgHintPull)
 		s.c.start()
 		s.run(2 * time.Second)
 		s.acked(s.a, "sloppy", "v2", wOf(3))
@@ -254,7 +255,7 @@ var basicScenarios = []scenario{
 	{name: "F78 a hint rewritten on its way", about: "completing the old hand-off does not drop the new hint", bugs: []plant.Bug{plant.HintGeneration}, steps: func(s *script) {
 		s.down(s.c)
 		s.acked(s.a, "sloppy", "v1", wOf(3))
-		s.keep(s.c, s.x, core.MsgHintDone)
+		s.keep(s.c, s.x, step.MsgHintDone)
 		s.c.start()
 		s.run(10 * time.Second)
 		if len(s.kept) == 0 {
@@ -306,7 +307,7 @@ var basicScenarios = []scenario{
 		draw: func(d *Draw) { d.HintBytes = 900 }, steps: func(s *script) {
 			s.cut(s.x, s.a, s.b, s.c, s.y)
 			s.cut(s.y, s.a, s.b, s.c)
-			s.acked(s.x, "sloppy", "v0", wOf(1), onKey("filler"), func(r *core.Request) { r.Value = make([]byte, 180) })
+			s.acked(s.x, "sloppy", "v0", wOf(1), onKey("filler"), func(r *step.Request) { r.Value = make([]byte, 180) })
 			s.reconnect(s.x, s.y)
 			s.run(5 * time.Second)
 			s.put(s.x, "sloppy", "v1", wOf(1))
@@ -327,7 +328,7 @@ var basicScenarios = []scenario{
 	}},
 	{name: "E11 a read of an unacked write", about: "later strict reads do not lose an unacked write that one has returned", bugs: []plant.Bug{plant.NoWriteBack}, steps: func(s *script) {
 		s.acked(s.a, "strict", "v1")
-		s.lose(s.a, core.MsgWrite, core.MsgHint)
+		s.lose(s.a, step.MsgWrite, step.MsgHint)
 		s.hush()
 		s.put(s.a, "strict", "v2", within(300*time.Millisecond))
 		s.run(5 * time.Second)
@@ -336,8 +337,8 @@ var basicScenarios = []scenario{
 		s.get(s.b, "strict")
 	}},
 	{name: "an owner that may have applied it", about: "the write is never reported as not_applied", bugs: []plant.Bug{plant.NotAppliedForgets}, steps: func(s *script) {
-		s.lose(s.a, core.MsgForwarded, core.MsgWrite, core.MsgHint)
-		c := s.ask(s.x, core.OpPut, "strict", "v1")
+		s.lose(s.a, step.MsgForwarded, step.MsgWrite, step.MsgHint)
+		c := s.ask(s.x, protocol.OpPut, "strict", "v1")
 		s.run(50 * time.Millisecond)
 		s.down(s.b, s.c)
 		s.expect(s.wait(c), "replica_failure unknown", "write_quorum_timeout unknown")
@@ -374,7 +375,7 @@ var basicScenarios = []scenario{
 		}},
 }
 
-func idempotent(r *core.Request) { r.Idempotent = true }
+func idempotent(r *step.Request) { r.Idempotent = true }
 
 // read reads and returns the token.
 func (s *script) read(n *node, bucket string) *token {
@@ -382,8 +383,8 @@ func (s *script) read(n *node, bucket string) *token {
 	return s.token(bucket)
 }
 
-func (s *script) expectMissing(r *core.Reply) {
-	if r == nil || r.Code != core.KeyNotFound {
+func (s *script) expectMissing(r *step.Reply) {
+	if r == nil || r.Code != protocol.KeyNotFound {
 		s.fail("%s, not key_not_found", show(r))
 	}
 }

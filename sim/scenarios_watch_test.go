@@ -8,7 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -36,7 +37,7 @@ func (s *script) sees(x *watcher, value string, resets int) {
 	got := ""
 	if !s.until(15*time.Second, func() bool {
 		row := x.view["k"]
-		got = show(&core.Reply{Object: row.Object, Strong: &core.StrongReply{Value: row.Strong}})
+		got = show(&step.Reply{Object: row.Object, Strong: &step.StrongReply{Value: row.Strong}})
 		return got == value
 	}) || x.resets != resets {
 		s.fail("the watcher has %q after %d resets, not %q after %d", got, x.resets, value, resets)
@@ -78,7 +79,7 @@ func (s *script) delayAll(by time.Duration) {
 // floods writes n other keys at once.
 func (s *script) floods(at *node, bucket string, n int) {
 	for i := range n {
-		if s.ask(at, core.OpPut, bucket, s.value(), onKey(fmt.Sprint("flood", i))); i%100 == 99 {
+		if s.ask(at, protocol.OpPut, bucket, s.value(), onKey(fmt.Sprint("flood", i))); i%100 == 99 {
 			s.run(100 * time.Millisecond)
 		}
 	}
@@ -152,8 +153,8 @@ var watchScenarios = []scenario{
 			s.cutOff(s.a)
 			s.run(10 * time.Second)
 			s.acked(s.b, "strict", "v1")
-			s.w.onSend = func(_, to *node, m *core.Message) verdict { // repair is slow
-				if to == s.a && slices.Contains([]core.Kind{core.MsgExchange, core.MsgHintNotice, core.MsgWrite}, m.Kind) {
+			s.w.onSend = func(_, to *node, m *step.Message) verdict { // repair is slow
+				if to == s.a && slices.Contains([]step.Kind{step.MsgExchange, step.MsgHintNotice, step.MsgWrite}, m.Kind) {
 					return drop
 				}
 				return deliver
@@ -232,7 +233,7 @@ var watchScenarios = []scenario{
 		old, x := s.lead(), s.watching(s.lead(), strongBucket)
 		s.made(old, "v1")
 		s.cutOff(old)
-		s.ask(old, core.OpPut, strongBucket, "v2")
+		s.ask(old, protocol.OpPut, strongBucket, "v2")
 		s.failsOver(old, 20*time.Second)
 		s.made(s.lead(), "v3")
 		s.sees(x, "v1", 0)
@@ -270,8 +271,8 @@ var watchScenarios = []scenario{
 		s.made(s.lead(), "v1")
 		x := s.w.newWatcher(stream(1, forWatchers), strongBucket, "")
 		x.req.Initial = true
-		s.w.onSend = func(a, _ *node, m *core.Message) verdict {
-			if m.Kind != core.MsgPoll || m.Poll != core.PollScan {
+		s.w.onSend = func(a, _ *node, m *step.Message) verdict {
+			if m.Kind != step.MsgPoll || m.Poll != step.PollScan {
 				return deliver
 			}
 			c := *m
@@ -305,8 +306,8 @@ var watchScenarios = []scenario{
 			s.acked(s.a, "strict", "v1", wOf(3))
 			s.acked(s.a, "strict", "other", wOf(3), onKey("gone"))
 			x := s.watching(s.x, "strict")
-			s.w.onSend = func(_, to *node, m *core.Message) verdict { // b stays behind until a read repairs it
-				if to == s.b && (m.Kind == core.MsgExchange || m.Kind == core.MsgHintNotice || m.Kind == core.MsgWrite && s.a.up) {
+			s.w.onSend = func(_, to *node, m *step.Message) verdict { // b stays behind until a read repairs it
+				if to == s.b && (m.Kind == step.MsgExchange || m.Kind == step.MsgHintNotice || m.Kind == step.MsgWrite && s.a.up) {
 					return drop
 				}
 				return deliver
@@ -395,8 +396,8 @@ var watchScenarios = []scenario{
 	}},
 	{name: "W19 a watcher that does not read", about: "its node stops polling, and forgets it; an idle one causes few messages", draw: strongly, steps: func(s *script) {
 		x, polls := s.watching(s.away(), strongBucket), 0
-		s.w.onSend = func(from, _ *node, m *core.Message) verdict {
-			if m.Kind == core.MsgPoll && from == x.node {
+		s.w.onSend = func(from, _ *node, m *step.Message) verdict {
+			if m.Kind == step.MsgPoll && from == x.node {
 				polls++
 			}
 			return deliver

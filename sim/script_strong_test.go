@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -36,31 +37,31 @@ func (s *script) away() *node {
 	return nil
 }
 
-func at(l core.Level) func(*core.Request) { return func(r *core.Request) { r.Level = l } }
-func ifMatch(v strong.Version) func(*core.Request) {
-	return func(r *core.Request) { r.If.IfMatch = v }
+func at(l protocol.Level) func(*step.Request) { return func(r *step.Request) { r.Level = l } }
+func ifMatch(v strong.Version) func(*step.Request) {
+	return func(r *step.Request) { r.If.IfMatch = v }
 }
-func ifNone(r *core.Request) { r.If.IfNoneMatch = true }
-func keyed(id strong.RequestID) func(*core.Request) {
-	return func(r *core.Request) { r.StrongID = id }
+func ifNone(r *step.Request) { r.If.IfNoneMatch = true }
+func keyed(id strong.RequestID) func(*step.Request) {
+	return func(r *step.Request) { r.StrongID = id }
 }
 
 // key is a new Idempotency-Key.
 func (s *script) key() strong.RequestID { return s.w.load.newID(s.w, s.a) }
 
 // sput, sget and sdel work on the strong bucket.
-func (s *script) sput(n *node, value string, opts ...func(*core.Request)) *core.Reply {
-	return s.wait(s.ask(n, core.OpPut, strongBucket, value, opts...))
+func (s *script) sput(n *node, value string, opts ...func(*step.Request)) *step.Reply {
+	return s.wait(s.ask(n, protocol.OpPut, strongBucket, value, opts...))
 }
 
-func (s *script) sget(n *node, opts ...func(*core.Request)) *core.Reply {
-	return s.wait(s.ask(n, core.OpGet, strongBucket, "", opts...))
+func (s *script) sget(n *node, opts ...func(*step.Request)) *step.Reply {
+	return s.wait(s.ask(n, protocol.OpGet, strongBucket, "", opts...))
 }
 
 // made is a write that must be acked; it returns its version.
-func (s *script) made(n *node, value string, opts ...func(*core.Request)) strong.Version {
+func (s *script) made(n *node, value string, opts ...func(*step.Request)) strong.Version {
 	r := s.sput(n, value, opts...)
-	if r == nil || r.Outcome != core.Applied {
+	if r == nil || r.Outcome != protocol.Applied {
 		s.fail("%s at %s: %s", value, n.name, show(r))
 		return strong.Version{}
 	}
@@ -134,7 +135,7 @@ func (s *script) divergent(by int, nodes []*node) {
 
 // strongLost drops one node's outgoing strong messages of the given kinds.
 func (s *script) strongLost(from *node, kinds ...strong.MessageKind) {
-	s.w.onSend = func(a, _ *node, m *core.Message) verdict {
+	s.w.onSend = func(a, _ *node, m *step.Message) verdict {
 		if a == from && holdsKind(m, kinds) {
 			return drop
 		}
@@ -144,7 +145,7 @@ func (s *script) strongLost(from *node, kinds ...strong.MessageKind) {
 
 // strongEdited replaces each strong message with f's result; nil drops it.
 func (s *script) strongEdited(f func(a, b *node, m *strong.Message) *strong.Message) {
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		if len(m.Strong) == 0 {
 			return deliver
 		}
@@ -154,7 +155,7 @@ func (s *script) strongEdited(f func(a, b *node, m *strong.Message) *strong.Mess
 				out = append(out, sm)
 			}
 		}
-		if m.Strong = out; len(out) == 0 && m.Kind >= core.MsgStrong {
+		if m.Strong = out; len(out) == 0 && m.Kind >= step.MsgStrong {
 			return drop
 		}
 		return deliver
@@ -171,10 +172,10 @@ func (s *script) untold(old *node) {
 		return m
 	})
 	edited := s.w.onSend
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		if b == old {
 			m.RingVersion = 0 // so that it does not fetch a newer ring
-			if m.Kind < core.MsgStrong {
+			if m.Kind < step.MsgStrong {
 				return drop
 			}
 		}
@@ -187,7 +188,7 @@ func (s *script) untold(old *node) {
 func (s *script) strongCopied(from, to *node) {
 	s.strongKept(from, to, strong.MsgAppend)
 	held := s.w.onSend
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		held(a, b, m)
 		return deliver
 	}
@@ -195,7 +196,7 @@ func (s *script) strongCopied(from, to *node) {
 
 // strongKept holds them back until letGo.
 func (s *script) strongKept(from, to *node, kinds ...strong.MessageKind) {
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		if a != from || to != nil && b != to || !holdsKind(m, kinds) {
 			return deliver
 		}
@@ -208,7 +209,7 @@ func (s *script) strongKept(from, to *node, kinds ...strong.MessageKind) {
 
 // strongKeptTo holds back what comes to one node.
 func (s *script) strongKeptTo(to *node, kinds ...strong.MessageKind) {
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		if b != to || !holdsKind(m, kinds) {
 			return deliver
 		}
@@ -219,13 +220,13 @@ func (s *script) strongKeptTo(to *node, kinds ...strong.MessageKind) {
 	}
 }
 
-func holdsKind(m *core.Message, kinds []strong.MessageKind) bool {
+func holdsKind(m *step.Message, kinds []strong.MessageKind) bool {
 	return slices.ContainsFunc(m.Strong, func(sm *strong.Message) bool { return slices.Contains(kinds, sm.Kind) })
 }
 
 // shows reads at every level through some node, and expects one value.
 func (s *script) shows(n *node, want string) {
-	for _, l := range []core.Level{core.LevelLeader, core.LevelQuorum, core.LevelReplica} {
+	for _, l := range []protocol.Level{protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelReplica} {
 		if got := show(s.sget(n, at(l))); got != want {
 			s.fail("a read of level %d at %s shows %q, not %q", l, n.name, got, want)
 		}
@@ -257,7 +258,7 @@ func (s *script) value() string {
 // nothing.
 func (s *script) strongLostAfter(from, to *node) {
 	passed := false
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		if a != from || b != to || !holdsKind(m, []strong.MessageKind{strong.MsgAppend}) {
 			return deliver
 		}

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -26,7 +27,7 @@ type script struct {
 
 type kept struct {
 	from *node
-	m    *core.Message
+	m    *step.Message
 }
 
 // quiet returns the default configuration of scenarios.
@@ -62,9 +63,9 @@ func (s *script) fail(format string, args ...any) {
 }
 
 // ask begins an operation; with names the token it carries.
-func (s *script) ask(n *node, op core.Op, bucket, value string, opts ...func(*core.Request)) *call {
-	r := &core.Request{Op: op, Bucket: bucket, Key: []byte("k")}
-	if op == core.OpPut {
+func (s *script) ask(n *node, op protocol.Op, bucket, value string, opts ...func(*step.Request)) *call {
+	r := &step.Request{Op: op, Bucket: bucket, Key: []byte("k")}
+	if op == protocol.OpPut {
 		r.Value = []byte(value)
 	}
 	for _, o := range opts {
@@ -80,27 +81,27 @@ func (s *script) ask(n *node, op core.Op, bucket, value string, opts ...func(*co
 }
 
 // wait runs until the client has its answer; nil: it has none.
-func (s *script) wait(c *call) *core.Reply {
+func (s *script) wait(c *call) *step.Reply {
 	s.w.runUntil(s.w.now+time.Minute, func() bool { return c.done })
 	return c.reply
 }
 
-func (s *script) put(n *node, bucket, value string, opts ...func(*core.Request)) *core.Reply {
-	return s.wait(s.ask(n, core.OpPut, bucket, value, opts...))
+func (s *script) put(n *node, bucket, value string, opts ...func(*step.Request)) *step.Reply {
+	return s.wait(s.ask(n, protocol.OpPut, bucket, value, opts...))
 }
 
-func (s *script) get(n *node, bucket string, opts ...func(*core.Request)) *core.Reply {
-	return s.wait(s.ask(n, core.OpGet, bucket, "", opts...))
+func (s *script) get(n *node, bucket string, opts ...func(*step.Request)) *step.Reply {
+	return s.wait(s.ask(n, protocol.OpGet, bucket, "", opts...))
 }
 
-func (s *script) del(n *node, bucket string, opts ...func(*core.Request)) *core.Reply {
-	return s.wait(s.ask(n, core.OpDelete, bucket, "", opts...))
+func (s *script) del(n *node, bucket string, opts ...func(*step.Request)) *step.Reply {
+	return s.wait(s.ask(n, protocol.OpDelete, bucket, "", opts...))
 }
 
 // acked is put that must be acknowledged; it returns the token of the answer.
-func (s *script) acked(n *node, bucket, value string, opts ...func(*core.Request)) *token {
+func (s *script) acked(n *node, bucket, value string, opts ...func(*step.Request)) *token {
 	r := s.put(n, bucket, value, opts...)
-	if r == nil || r.Outcome != core.Applied {
+	if r == nil || r.Outcome != protocol.Applied {
 		s.fail("%s of %s at %s: %s", value, bucket, n.name, show(r))
 		return &token{}
 	}
@@ -121,44 +122,44 @@ func (s *script) token(bucket string, key ...string) *token {
 	return &token{}
 }
 
-func wOf(n core.Count) func(*core.Request)      { return func(r *core.Request) { r.W = n } }
-func rOf(n core.Count) func(*core.Request)      { return func(r *core.Request) { r.R = n } }
-func pwOf(n core.Count) func(*core.Request)     { return func(r *core.Request) { r.PW = n } }
-func onKey(k string) func(*core.Request)        { return func(r *core.Request) { r.Key = []byte(k) } }
-func ttlOf(d time.Duration) func(*core.Request) { return func(r *core.Request) { r.TTL = d } }
-func idOf(id byte) func(*core.Request)          { return func(r *core.Request) { r.ID[0] = id } }
-func within(d time.Duration) func(*core.Request) {
-	return func(r *core.Request) { r.Timeout = d }
+func wOf(n protocol.Count) func(*step.Request)  { return func(r *step.Request) { r.W = n } }
+func rOf(n protocol.Count) func(*step.Request)  { return func(r *step.Request) { r.R = n } }
+func pwOf(n protocol.Count) func(*step.Request) { return func(r *step.Request) { r.PW = n } }
+func onKey(k string) func(*step.Request)        { return func(r *step.Request) { r.Key = []byte(k) } }
+func ttlOf(d time.Duration) func(*step.Request) { return func(r *step.Request) { r.TTL = d } }
+func idOf(id byte) func(*step.Request)          { return func(r *step.Request) { r.ID[0] = id } }
+func within(d time.Duration) func(*step.Request) {
+	return func(r *step.Request) { r.Timeout = d }
 }
 
 // fresh is a context that has seen nothing.
-func fresh(r *core.Request) { r.HasContext = true }
+func fresh(r *step.Request) { r.HasContext = true }
 
 // with carries a token as the write's context, after as the read's session.
-func with(t *token) func(*core.Request) {
-	return func(r *core.Request) {
+func with(t *token) func(*step.Request) {
+	return func(r *step.Request) {
 		r.HasContext, r.Waiter = true, t
 		r.Context, _ = version.ParseContext(t.text)
 	}
 }
 
-func after(t *token) func(*core.Request) {
-	return func(r *core.Request) {
+func after(t *token) func(*step.Request) {
+	return func(r *step.Request) {
 		r.HasAfter, r.Waiter = true, t
 		r.After, _ = version.ParseContext(t.text)
 	}
 }
 
 // show formats a reply: its code unless it is ok, its outcome and its values.
-func show(r *core.Reply) string {
+func show(r *step.Reply) string {
 	if r == nil {
 		return "no answer"
 	}
 	var out []string
-	if r.Code != core.OK {
+	if r.Code != protocol.OK {
 		out = append(out, r.Code.String())
 	}
-	if r.Outcome != core.OutcomeNone {
+	if r.Outcome != protocol.OutcomeNone {
 		return strings.Join(append(out, r.Outcome.String()), " ")
 	}
 	var values []string
@@ -172,7 +173,7 @@ func show(r *core.Reply) string {
 	return strings.Join(append(out, values...), " ")
 }
 
-func (s *script) expect(r *core.Reply, want ...string) {
+func (s *script) expect(r *step.Reply, want ...string) {
 	if got := show(r); !slices.Contains(want, got) {
 		s.fail("%s, not %s", got, strings.Join(want, " or "))
 	}
@@ -228,8 +229,8 @@ func (s *script) hang(d time.Duration, nodes ...*node) {
 }
 
 // keep holds back messages of a kind between two nodes until letGo; lose drops them.
-func (s *script) keep(from, to *node, k core.Kind) {
-	s.w.onSend = func(a, b *node, m *core.Message) verdict {
+func (s *script) keep(from, to *node, k step.Kind) {
+	s.w.onSend = func(a, b *node, m *step.Message) verdict {
 		if a != from || b != to || m.Kind != k {
 			return deliver
 		}
@@ -239,8 +240,8 @@ func (s *script) keep(from, to *node, k core.Kind) {
 	}
 }
 
-func (s *script) lose(from *node, kinds ...core.Kind) {
-	s.w.onSend = func(a, _ *node, m *core.Message) verdict {
+func (s *script) lose(from *node, kinds ...step.Kind) {
+	s.w.onSend = func(a, _ *node, m *step.Message) verdict {
 		if a == from && slices.Contains(kinds, m.Kind) {
 			return drop
 		}

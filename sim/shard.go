@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // shard drives one core as node/shard.go does.
@@ -12,18 +13,18 @@ type shard struct {
 	n       *node
 	idx     int
 	core    *core.Core
-	inbox   []core.Event
-	spare   []core.Event
+	inbox   []step.Event
+	spare   []step.Event
 	waking  bool
 	timerAt time.Duration // virtual time of the queued timer event; 0: none
 	due     time.Duration // the core's deadline in virtual time; 0: none
 
-	pending  []*core.Batch
-	inFlight []*core.Batch
+	pending  []*step.Batch
+	inFlight []*step.Batch
 	syncing  bool
 	finished bool // the commit completed while the process was paused
 	onDisk   bool // the commit is on disk, but the process does not know yet
-	gated    []core.Gated
+	gated    []step.Gated
 	lines    map[uint32][]antientropy.HintLine // last staged hint counters, by partition
 	durable  uint64
 	lastSeq  uint64
@@ -35,7 +36,7 @@ const (
 )
 
 // take queues an event. The shard processes it when the CPU is free.
-func (s *shard) take(e core.Event) {
+func (s *shard) take(e step.Event) {
 	n := s.n
 	s.inbox = append(s.inbox, e)
 	if !s.waking && n.paused == 0 {
@@ -87,9 +88,9 @@ func (s *shard) wake() {
 	}
 }
 
-func (s *shard) step(events []core.Event) {
+func (s *shard) step(events []step.Event) {
 	n, w := s.n, s.n.w
-	var r *core.Ready
+	var r *step.Ready
 	now := n.time()
 	if w.logging() {
 		for i := range events {
@@ -226,7 +227,7 @@ func (s *shard) onSynced() {
 	clear(s.inFlight)
 	s.inFlight = s.inFlight[:0]
 	s.syncing = false
-	s.take(core.Event{Synced: s.durable})
+	s.take(step.Event{Synced: s.durable})
 	kept := s.gated[:0]
 	for i := range s.gated {
 		if g := &s.gated[i]; g.Seq <= s.durable {
@@ -240,7 +241,7 @@ func (s *shard) onSynced() {
 	s.commit()
 }
 
-func (s *shard) emit(o *core.Out) {
+func (s *shard) emit(o *step.Out) {
 	n, w := s.n, s.n.w
 	if pull, ok := o.Waiter.(*watchPull); ok {
 		pull.replied(o.Reply)
@@ -263,11 +264,11 @@ func (s *shard) emit(o *core.Out) {
 	w.send(n, m)
 }
 
-func (s *shard) onLoaded(l *core.Load) {
+func (s *shard) onLoaded(l *step.Load) {
 	if s.n.paused > 0 {
 		s.n.w.after(time.Second, event{kind: evLoaded, n: s.n, inc: s.n.inc, x: uint32(s.idx), p: l})
 		return
 	}
 	loaded := s.n.eng.load(l)
-	s.take(core.Event{Loaded: &loaded})
+	s.take(step.Event{Loaded: &loaded})
 }

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -41,15 +42,15 @@ func leases(o *order) {
 		o.del()
 		o.match(seen)
 	default:
-		o.req.Op, o.req.TTL = core.OpExpire, ttl
+		o.req.Op, o.req.TTL = protocol.OpExpire, ttl
 		o.match(seen)
 	}
 	o.identify(true)
 }
 
 // promisedTTL returns check.Op.TTL for a request, assuming accurate clocks.
-func promisedTTL(req *core.Request) time.Duration {
-	if req.TTL == 0 || req.TTL == core.Forever {
+func promisedTTL(req *step.Request) time.Duration {
+	if req.TTL == 0 || req.TTL == step.Forever {
 		return 0
 	}
 	return max(req.TTL-expirySlack, 1)

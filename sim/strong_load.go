@@ -7,7 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/sim/check"
 )
@@ -24,20 +25,20 @@ type strongTry struct {
 	read      bool
 	renews    bool          // it changes only the ttl
 	ttl       time.Duration // as asked for
-	level     core.Level
+	level     protocol.Level
 	epoch     uint64 // the active epoch when it began; 0: none
 	id        strong.RequestID
 	copies    int // copies sent
 	waiting   int // copies not yet answered
 	refused   int // copies answered not_applied
 	decided   bool
-	code      core.Code
+	code      protocol.Code
 	at        strong.Position // the log position at which it took effect
 	lock      *lockOrder
 }
 
 // refusedAll reports whether the client got a final refusal.
-func (s *strongTry) refusedAll() bool { return s.decided && s.code != core.OK }
+func (s *strongTry) refusedAll() bool { return s.decided && s.code != protocol.OK }
 
 // strongSeen is what a client remembers of a key.
 type strongSeen struct {
@@ -47,13 +48,13 @@ type strongSeen struct {
 }
 
 // askStrong is ask for the strong bucket.
-func (l *load) askStrong(w *World, n *node, by *client, req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *call {
+func (l *load) askStrong(w *World, n *node, by *client, req *step.Request, b *hashring.Bucket, ring *hashring.Ring) *call {
 	c := &call{client: by, node: n, req: req, op: -1, began: w.now}
 	if len(req.Key) == 0 {
 		l.send(w, c)
 		return c
 	}
-	if req.Op == core.OpAtomic {
+	if req.Op == protocol.OpAtomic {
 		l.askAtomic(w, c, 0)
 		return c
 	}
@@ -68,23 +69,23 @@ func (l *load) askStrong(w *World, n *node, by *client, req *core.Request, b *ha
 	}
 	op := check.Op{Client: by.id, Bucket: b.Name, Key: s.key, Call: w.now, Node: n.name, Outcome: check.Unknown, Level: check.Strict}
 	switch req.Op {
-	case core.OpGet:
+	case protocol.OpGet:
 		s.read, s.name = true, "a read"
 		op.Kind, op.Outcome = check.Read, check.Failed
 		if strings.HasPrefix(s.key, counterKeys) {
 			op.Kind = check.Total
 		}
-		if req.Level == core.LevelStale {
+		if req.Level == protocol.LevelStale {
 			op.Level = check.Past
 		}
-	case core.OpPut, core.OpDelete, core.OpExpire:
+	case protocol.OpPut, protocol.OpDelete, protocol.OpExpire:
 		s.name = valueName(req.Value)
 		s.ttl = req.TTL
-		if s.renews = req.Op == core.OpExpire; s.renews {
+		if s.renews = req.Op == protocol.OpExpire; s.renews {
 			s.name = fmt.Sprint(renewalName, s.op)
 		}
 		op.Kind, op.Value, op.TTL = check.Write, s.name, promisedTTL(req)
-		if req.Op == core.OpDelete {
+		if req.Op == protocol.OpDelete {
 			op.Kind, s.name = check.Delete, "a deletion"
 		}
 		switch {
@@ -96,7 +97,7 @@ func (l *load) askStrong(w *World, n *node, by *client, req *core.Request, b *ha
 		if op.Value != "" {
 			w.strong.tries[op.Value] = s
 		}
-	case core.OpIncrement:
+	case protocol.OpIncrement:
 		s.name = fmt.Sprintf("an increment by %d", req.Delta)
 		op.Kind, op.Delta = check.Add, req.Delta
 	default:
@@ -120,7 +121,7 @@ func (l *load) copyStrong(w *World, c *call) {
 }
 
 // strongAnswered completes one copy of an operation. r is nil if no reply arrived.
-func (l *load) strongAnswered(w *World, c *call, r *core.Reply) {
+func (l *load) strongAnswered(w *World, c *call, r *step.Reply) {
 	s, op := c.strong, &l.history[c.op]
 	s.waiting--
 	if r != nil {
@@ -138,17 +139,17 @@ func (l *load) strongAnswered(w *World, c *call, r *core.Reply) {
 		return
 	}
 	switch {
-	case r != nil && r.Outcome == core.Applied:
+	case r != nil && r.Outcome == protocol.Applied:
 		op.Outcome, op.Version, op.Return = check.OK, versionText(r.Strong.Version), w.now
 		op.Count = r.Strong.Count
-		s.decided, s.code = true, core.OK
+		s.decided, s.code = true, protocol.OK
 		l.counts.Acked++
 		l.okOps++
 		w.probe.hitIf(r.Strong.Again, pDoneBefore)
 		w.strong.names[versionOf{s.key, r.Strong.Version}] = op.Value
 		c.client.saw(s.key, strongSeen{r.Strong.Version, op.Value, listOf(c.req.Value)})
 		s.lock.granted(c, r)
-	case r != nil && r.Code == core.PreconditionFailed && (s.copies == 1 || !s.id.IsZero()):
+	case r != nil && r.Code == protocol.PreconditionFailed && (s.copies == 1 || !s.id.IsZero()):
 		op.Outcome, op.Return = check.Mismatch, w.now
 		if r.Strong != nil {
 			op.Version = versionText(r.Strong.Version)
@@ -157,7 +158,7 @@ func (l *load) strongAnswered(w *World, c *call, r *core.Reply) {
 		l.counts.NotApplied++
 		w.probe.hit(pMismatch)
 		delete(c.client.strong, s.key)
-	case r != nil && r.Outcome == core.NotApplied:
+	case r != nil && r.Outcome == protocol.NotApplied:
 		if s.refused++; s.refused == s.copies {
 			op.Outcome, op.Return = check.NotApplied, w.now
 			s.code = r.Code
@@ -171,21 +172,21 @@ func (l *load) strongAnswered(w *World, c *call, r *core.Reply) {
 		op.Outcome, op.Return = check.Unknown, w.now
 		l.counts.Unknown++
 		w.probe.hitIf(r != nil, pStrongUnknown)
-		w.probe.hitIf(r != nil && r.Code == core.IdempotencyExpired, pIDExpired)
+		w.probe.hitIf(r != nil && r.Code == protocol.IdempotencyExpired, pIDExpired)
 		l.againStrong(w, c, true)
 	}
 }
 
 // lateAnswer checks that a reply agrees with the earlier reply to another copy of the request.
-func (l *load) lateAnswer(w *World, c *call, r *core.Reply) {
+func (l *load) lateAnswer(w *World, c *call, r *step.Reply) {
 	s, op := c.strong, &l.history[c.op]
 	switch {
-	case r == nil || r.Outcome == core.Unknown:
-	case r.Outcome == core.Applied && s.code != core.OK:
+	case r == nil || r.Outcome == protocol.Unknown:
+	case r.Outcome == protocol.Applied && s.code != protocol.OK:
 		w.violate(w.strong.about(s, "S12", "one copy returned %v, but another was applied as %v", s.code, r.Strong.Version))
-	case r.Outcome == core.Applied && versionText(r.Strong.Version) != op.Version:
+	case r.Outcome == protocol.Applied && versionText(r.Strong.Version) != op.Version:
 		w.violate(w.strong.about(s, "S12", "one copy was applied as %s, another as %v", op.Version, r.Strong.Version))
-	case r.Code == core.PreconditionFailed && s.code == core.OK:
+	case r.Code == protocol.PreconditionFailed && s.code == protocol.OK:
 		w.violate(w.strong.about(s, "S12", "it was applied as %s, but a copy was refused with %v (F22)", op.Version, r.Code))
 	}
 }
@@ -225,10 +226,10 @@ func (l *load) againStrong(w *World, c *call, open bool) {
 	}
 }
 
-func (l *load) strongRead(w *World, c *call, r *core.Reply) {
+func (l *load) strongRead(w *World, c *call, r *step.Reply) {
 	s, op := c.strong, &l.history[c.op]
 	op.Return = w.now
-	if r == nil || r.Code != core.OK && r.Code != core.KeyNotFound {
+	if r == nil || r.Code != protocol.OK && r.Code != protocol.KeyNotFound {
 		op.Outcome = check.Failed
 		l.counts.ReadsFailed++
 		return
@@ -242,11 +243,11 @@ func (l *load) strongRead(w *World, c *call, r *core.Reply) {
 		op.Version = versionText(r.Strong.Version)
 	}
 	level := s.level
-	if level == core.LevelLease && r.Strong != nil { // the level that was actually used
+	if level == protocol.LevelLease && r.Strong != nil { // the level that was actually used
 		level = r.Strong.Level
 	}
-	w.probe.n[pReadLeader+probe(min(max(level, core.LevelLeader)-core.LevelLeader, 4))]++
-	w.probe.hitIf(s.level != core.LevelStale && w.auth.outage > 0, pStrongInOutage)
+	w.probe.n[pReadLeader+probe(min(max(level, protocol.LevelLeader)-protocol.LevelLeader, 4))]++
+	w.probe.hitIf(s.level != protocol.LevelStale && w.auth.outage > 0, pStrongInOutage)
 	seen := strongSeen{}
 	if v.Live() {
 		seen = strongSeen{v.Version, valueName(v.Data), listOf(v.Data)}

@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A strong partition has settled when it has an active primary, one member set equal to its replica list,
@@ -121,7 +122,7 @@ func (w *World) readStrong() {
 	}
 	slices.Sort(keys)
 	reader := &client{id: len(w.load.clients), tokens: map[*keyTruth]*token{}}
-	levels := []core.Level{core.LevelLeader, core.LevelQuorum, core.LevelReplica, core.LevelStale}
+	levels := []protocol.Level{protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelStale}
 	for i := range keys {
 		keys[i] = fmt.Sprintf("%d%s", i%len(levels), keys[i])
 	}
@@ -131,11 +132,11 @@ func (w *World) readStrong() {
 		batch := keys[:min(len(keys), 200)]
 		for _, key := range batch {
 			n := w.nodes[w.load.rand.IntN(len(w.nodes))]
-			calls = append(calls, w.load.ask(w, n, reader, &core.Request{Op: core.OpGet, Bucket: strongBucket, Key: []byte(key[1:]), Level: levels[key[0]-'0']}, nil))
+			calls = append(calls, w.load.ask(w, n, reader, &step.Request{Op: protocol.OpGet, Bucket: strongBucket, Key: []byte(key[1:]), Level: levels[key[0]-'0']}, nil))
 		}
 		w.runUntil(w.now+5*time.Second, func() bool { return !slices.ContainsFunc(calls, func(c *call) bool { return !c.done }) })
 		for i, c := range calls {
-			if c.reply == nil || c.reply.Code != core.OK && c.reply.Code != core.KeyNotFound {
+			if c.reply == nil || c.reply.Code != protocol.OK && c.reply.Code != protocol.KeyNotFound {
 				again = append(again, batch[i])
 			}
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -143,9 +144,9 @@ func (r *strongRows) lastIndex() uint64 {
 
 // stepped checks what a step staged for strong partitions. It must run before the batch reaches the
 // engine, so that new views start from the previous state.
-func (t *strongTruth) stepped(n *node, c *core.Core, b *core.Batch) {
+func (t *strongTruth) stepped(n *node, c *core.Core, b *step.Batch) {
 	if b == nil {
-		b = &core.Batch{}
+		b = &step.Batch{}
 	}
 	for from := 0; from < len(b.Strong); {
 		p, to := b.Strong[from].Partition, from+1
@@ -163,7 +164,7 @@ func (t *strongTruth) stepped(n *node, c *core.Core, b *core.Batch) {
 	})
 }
 
-func (t *strongTruth) staged(n *node, p uint32, list []core.StrongWrite) {
+func (t *strongTruth) staged(n *node, p uint32, list []step.StrongWrite) {
 	v := t.view(n, p)
 	hard, had := false, uint64(0)
 	for i := range list {
@@ -214,13 +215,13 @@ func (t *strongTruth) staged(n *node, p uint32, list []core.StrongWrite) {
 	}
 }
 
-func cutsTail(list []core.StrongWrite) bool {
-	return slices.ContainsFunc(list, func(w core.StrongWrite) bool { return w.Kind == strong.CutTail })
+func cutsTail(list []step.StrongWrite) bool {
+	return slices.ContainsFunc(list, func(w step.StrongWrite) bool { return w.Kind == strong.CutTail })
 }
 
 // installs checks a truncation of committed entries. Only a store that installs a snapshot or leaves the
 // partition may do that (S8).
-func (t *strongTruth) installs(n *node, p uint32, index uint64, v *strongView, list []core.StrongWrite) {
+func (t *strongTruth) installs(n *node, p uint32, index uint64, v *strongView, list []step.StrongWrite) {
 	for i := range list {
 		if w := &list[i].Write; w.Kind == strong.PutHard && (w.Hard.Generation != v.hard.Generation || w.Hard.Base.Index >= index || w.Hard.Commit < index && w.Hard.Base.Index == 0) {
 			return

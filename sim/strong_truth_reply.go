@@ -4,16 +4,17 @@ import (
 	"fmt"
 	"math/bits"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // answered checks a reply against the committed log.
-func (t *strongTruth) answered(c *call, r *core.Reply) {
+func (t *strongTruth) answered(c *call, r *step.Reply) {
 	s, sp := c.strong, t.part(c.strong.partition)
 	switch {
 	case s.read:
-		if r.Code != core.OK && r.Code != core.KeyNotFound || r.Strong == nil || r.Strong.Applied == 0 {
+		if r.Code != protocol.OK && r.Code != protocol.KeyNotFound || r.Strong == nil || r.Strong.Applied == 0 {
 			return
 		}
 		at := r.Strong.Applied
@@ -28,11 +29,11 @@ func (t *strongTruth) answered(c *call, r *core.Reply) {
 			}
 			t.w.violate(t.about(s, "S10", "a read (level %d) at index %d returned %s, but the log says %s", s.level, at, formatValue(r.Strong.Value), formatValue(want)))
 		}
-	case r.Outcome == core.NotApplied && s.copies == 1 && s.at != (strong.Position{}):
+	case r.Outcome == protocol.NotApplied && s.copies == 1 && s.at != (strong.Position{}):
 		t.w.violate(t.about(s, "S14", "it returned %v but took effect at %v", r.Code, s.at))
-	case r.Outcome == core.Applied && r.Strong == nil:
+	case r.Outcome == protocol.Applied && r.Strong == nil:
 		t.w.violate(t.about(s, "FORM", "acked without a version"))
-	case r.Outcome == core.Applied:
+	case r.Outcome == protocol.Applied:
 		v := r.Strong.Version
 		if int(v.Index) > len(sp.log) || v.Index == 0 || sp.log[v.Index-1].Epoch != v.Epoch {
 			t.w.violate(t.about(s, "S9", "acked as %v, which is not committed (%d entries are)", v, len(sp.log)))
@@ -43,7 +44,7 @@ func (t *strongTruth) answered(c *call, r *core.Reply) {
 }
 
 // durable checks that an acked write is on a majority of the disks of each set (D1, S5).
-func (t *strongTruth) durable(s *strongTry, c *call, r *core.Reply, v strong.Version) {
+func (t *strongTruth) durable(s *strongTry, c *call, r *step.Reply, v strong.Version) {
 	at := strong.Position{Epoch: v.Epoch, Index: v.Index}
 	if !t.onMajority(s.partition, at) {
 		t.w.violate(t.about(s, "D1", "acked as %v, but no configuration has it on a majority of its disks", v))

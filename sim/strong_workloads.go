@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -49,12 +50,12 @@ func (o *order) onStrong(set string, keys int) strongSeen {
 
 // strongGet reads at a random level.
 func (o *order) strongGet() {
-	o.req.Op = core.OpGet
-	o.req.Level = []core.Level{core.LevelDefault, core.LevelLeader, core.LevelLeader, core.LevelQuorum, core.LevelQuorum, core.LevelReplica, core.LevelReplica, core.LevelStale}[o.r.IntN(8)]
-	if o.req.Level == core.LevelDefault && o.w.draw.Strong.Lease > 0 {
-		o.req.Level = core.LevelLease
+	o.req.Op = protocol.OpGet
+	o.req.Level = []protocol.Level{protocol.LevelDefault, protocol.LevelLeader, protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelReplica, protocol.LevelStale}[o.r.IntN(8)]
+	if o.req.Level == protocol.LevelDefault && o.w.draw.Strong.Lease > 0 {
+		o.req.Level = protocol.LevelLease
 	}
-	if o.req.Level != core.LevelDefault && o.r.IntN(2) == 0 {
+	if o.req.Level != protocol.LevelDefault && o.r.IntN(2) == 0 {
 		o.node = nil
 	}
 }
@@ -80,7 +81,7 @@ func (o *order) strongPut(seen strongSeen, match bool) {
 func (o *order) match(seen strongSeen) {
 	if seen.value != "" {
 		o.req.If.IfMatch = seen.version
-	} else if o.req.Op == core.OpPut {
+	} else if o.req.Op == protocol.OpPut {
 		o.req.If.IfNoneMatch = true
 	}
 }
@@ -116,7 +117,7 @@ func appends(o *order) {
 	if seen.value != "" {
 		list = seen.list + "," + name
 	}
-	o.req.Op, o.req.Value = core.OpPut, []byte(name+" "+list)
+	o.req.Op, o.req.Value = protocol.OpPut, []byte(name+" "+list)
 	o.match(seen)
 	o.identify(false)
 }
@@ -149,7 +150,7 @@ func counts(o *order) {
 		return
 	}
 	o.w.load.adds[string(o.req.Key)]++
-	o.req.Op, o.req.Delta = core.OpIncrement, 1<<adds
+	o.req.Op, o.req.Delta = protocol.OpIncrement, 1<<adds
 	o.identify(true)
 }
 
@@ -191,7 +192,7 @@ func locks(o *order) {
 }
 
 // granted records that the client now holds the lock.
-func (k *lockOrder) granted(c *call, r *core.Reply) {
+func (k *lockOrder) granted(c *call, r *step.Reply) {
 	if k == nil {
 		return
 	}

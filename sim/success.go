@@ -2,8 +2,8 @@ package sim
 
 import (
 	"fmt"
-
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // checkSuccess reports a request that has failed although nothing is wrong with the cluster. The other checks
@@ -22,14 +22,14 @@ func (l *load) checkSuccess(w *World, c *call) {
 }
 
 // succeeded reports whether a request was served, or refused because of what its key holds.
-func succeeded(r *core.Reply) bool {
+func succeeded(r *step.Reply) bool {
 	if r == nil {
 		return false
 	}
 	switch r.Code {
-	case core.OK:
+	case protocol.OK:
 		return r.List == nil || r.List.Complete
-	case core.KeyNotFound, core.PreconditionFailed, core.Conflict, core.SiblingLimit:
+	case protocol.KeyNotFound, protocol.PreconditionFailed, protocol.Conflict, protocol.SiblingLimit:
 		return true
 	}
 	return false

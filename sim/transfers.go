@@ -8,7 +8,8 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -52,28 +53,28 @@ func transfers(o *order) {
 		return
 	}
 	from, amount := o.r.IntN(accounts), int64(1+o.r.IntN(2))
-	steps := []core.Request{o.client.adjust(accountOf(bank, from), -amount), o.client.adjust(accountOf(bank, from+1), amount)}
+	steps := []step.Request{o.client.adjust(accountOf(bank, from), -amount), o.client.adjust(accountOf(bank, from+1), amount)}
 	if o.r.IntN(2) == 0 {
-		steps = append(steps, core.Request{Op: core.OpGet, Key: accountOf(bank, from+2)})
+		steps = append(steps, step.Request{Op: protocol.OpGet, Key: accountOf(bank, from+2)})
 	}
 	o.req.Atomic(steps)
 	o.identify(true)
 }
 
 // audit returns the steps that read all accounts of a bank.
-func audit(bank []byte) (steps []core.Request) {
+func audit(bank []byte) (steps []step.Request) {
 	for i := range accounts {
-		steps = append(steps, core.Request{Op: core.OpGet, Key: accountOf(bank, i)})
+		steps = append(steps, step.Request{Op: protocol.OpGet, Key: accountOf(bank, i)})
 	}
 	return steps
 }
 
 // adjust returns the step that changes an account, provided it is as the client saw it last.
-func (c *client) adjust(key []byte, by int64) core.Request {
+func (c *client) adjust(key []byte, by int64) step.Request {
 	seen := c.strong[string(key)]
-	step := core.Request{Op: core.OpDelete, Key: key, If: strong.Condition{IfMatch: seen.version, IfNoneMatch: seen.version.IsZero()}}
+	step := step.Request{Op: protocol.OpDelete, Key: key, If: strong.Condition{IfMatch: seen.version, IfNoneMatch: seen.version.IsZero()}}
 	if balance := parseCount([]byte(seen.value)) + by; balance != 0 {
-		step.Op, step.Value = core.OpPut, strconv.AppendInt(nil, balance, 10)
+		step.Op, step.Value = protocol.OpPut, strconv.AppendInt(nil, balance, 10)
 		step.Sum = crc32.Checksum(step.Value, castagnoli)
 	}
 	return step
@@ -99,15 +100,15 @@ func (b *batchCall) answered() {
 	w, l, r, sp := b.w, &b.w.load, b.reply, b.w.strong.part(b.p)
 	id, write := b.req.StrongID, b.req.IsWrite()
 	switch {
-	case r != nil && r.Code == core.OK && write:
+	case r != nil && r.Code == protocol.OK && write:
 		l.counts.Acked++
 		b.applied(sp, r.Strong)
-	case r != nil && r.Code == core.OK:
+	case r != nil && r.Code == protocol.OK:
 		l.counts.Reads++
 		b.read(sp, r.Strong.Values)
 	case !write:
 		l.counts.ReadsFailed++
-	case r != nil && (r.Code == core.PreconditionFailed || r.Outcome == core.NotApplied && b.copies == 0):
+	case r != nil && (r.Code == protocol.PreconditionFailed || r.Outcome == protocol.NotApplied && b.copies == 0):
 		l.counts.NotApplied++
 		if sp.refused[id] = true; sp.requests[id] != 0 {
 			w.strong.wrong(b.p, "S14", "a batch returned %v but took effect at %d", r.Code, sp.requests[id])
@@ -123,7 +124,7 @@ func (b *batchCall) answered() {
 
 // applied checks the answer to a batch that has written: its entry is committed, and it has read the state
 // before that entry.
-func (b *batchCall) applied(sp *strongPart, r *core.StrongReply) {
+func (b *batchCall) applied(sp *strongPart, r *step.StrongReply) {
 	at := r.Version.Index
 	if at == 0 || int(at) > len(sp.log) || !b.req.StrongID.IsZero() && sp.requests[b.req.StrongID] != at {
 		b.w.strong.wrong(b.p, "S9", "a batch was acked as %v, which is not its committed entry", r.Version)
@@ -133,7 +134,7 @@ func (b *batchCall) applied(sp *strongPart, r *core.StrongReply) {
 	for i := range b.req.Steps {
 		step := &b.req.Steps[i]
 		switch key := string(step.Key); {
-		case step.Op != core.OpGet:
+		case step.Op != protocol.OpGet:
 			b.saw(key, sp.valueAt(key, at))
 		case !sameValue(r.Values[i], sp.valueAt(key, at-1)) && !(r.Again && r.Values[i] == nil):
 			b.w.strong.wrong(b.p, "A5", "the batch at %d read %s, but the log says %s", at, formatValue(r.Values[i]), formatValue(sp.valueAt(key, at-1)))

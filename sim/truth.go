@@ -8,6 +8,8 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -64,7 +66,7 @@ type attempt struct {
 	sloppy   bool
 	waiting  int // copies that await a reply
 	answered bool
-	outcome  core.Outcome
+	outcome  protocol.Outcome
 	nothing  bool   // acked as having nothing to delete
 	late     bool   // a version was minted after the reply
 	forfeit  bool   // no longer guaranteed: W stores that held it were lost
@@ -104,7 +106,7 @@ type staleKey struct {
 	at, from int
 	part     uint32
 	id       uint64
-	reply    core.Kind
+	reply    step.Kind
 	target   hashring.SID
 }
 
@@ -206,7 +208,7 @@ func (kt *keyTruth) noteHintHeld(n *node, now time.Duration) {
 }
 
 // stepped checks what a step staged and sent. Any unknown dot was minted in this step.
-func (t *truth) stepped(s *shard, r *core.Ready) {
+func (t *truth) stepped(s *shard, r *step.Ready) {
 	vol := t.vol[s.n.idx]
 	if b := r.Batch; b != nil {
 		for i := range b.Counters {
@@ -247,7 +249,7 @@ func (t *truth) stepped(s *shard, r *core.Ready) {
 }
 
 // lookMessages looks at the objects that a step sent: those of one key, or all if only is nil.
-func (t *truth) lookMessages(s *shard, r *core.Ready, only *keyTruth) {
+func (t *truth) lookMessages(s *shard, r *step.Ready, only *keyTruth) {
 	for i := range r.Now {
 		t.lookMessage(s, r.Now[i].Message, only)
 	}
@@ -256,12 +258,12 @@ func (t *truth) lookMessages(s *shard, r *core.Ready, only *keyTruth) {
 	}
 }
 
-func (t *truth) lookMessage(s *shard, m *core.Message, only *keyTruth) {
-	if m == nil || m.Object == nil || m.Object == t.last || m.Kind != core.MsgWrite && m.Kind != core.MsgHint {
+func (t *truth) lookMessage(s *shard, m *step.Message, only *keyTruth) {
+	if m == nil || m.Object == nil || m.Object == t.last || m.Kind != step.MsgWrite && m.Kind != step.MsgHint {
 		return
 	}
 	if kt := t.keys[truthKey{m.Bucket, string(m.Key)}]; kt != nil && (only == nil || kt == only) {
-		t.look(s, kt, m.Object, m.Kind == core.MsgWrite)
+		t.look(s, kt, m.Object, m.Kind == step.MsgWrite)
 	}
 }
 
@@ -324,10 +326,10 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 	if sib.ExpiryMS != 0 && w.logging() {
 		w.note("%s: %v expires at %d", n.name, sib.Dot, sib.ExpiryMS)
 	}
-	if a.answered && a.outcome == core.NotApplied {
+	if a.answered && a.outcome == protocol.NotApplied {
 		w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s returned not_applied but was then minted as %v", a.value, m.dot).by(a.op))
 	}
-	if a.answered && a.outcome == core.Applied {
+	if a.answered && a.outcome == protocol.Applied {
 		t.mintedLate(n, kt, a, m)
 	}
 }

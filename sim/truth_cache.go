@@ -3,7 +3,8 @@ package sim
 import (
 	"slices"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -16,14 +17,14 @@ type cacheable struct {
 
 // checkCache checks that a reply from the cache repeats such a read, for a request that allows it (H3). It
 // must see all of a process's replies, in order. It uses no clock, so it cannot check that the age is true.
-func (t *truth) checkCache(n *node, c *call, r *core.Reply) {
+func (t *truth) checkCache(n *node, c *call, r *step.Reply) {
 	kt, seen := c.key, n.cacheable[c.key]
 	switch {
 	case kt == nil || t.w.draw.Cache == 0 && r.Receipt.AgeMS == 0:
-	case r.Outcome == core.Applied || r.Outcome == core.Unknown:
+	case r.Outcome == protocol.Applied || r.Outcome == protocol.Unknown:
 		delete(n.cacheable, kt)
 	case r.Receipt.AgeMS == 0:
-		if c.req.Op != core.OpGet || r.Receipt.Need != 1 || r.Context.IsZero() {
+		if c.req.Op != protocol.OpGet || r.Receipt.Need != 1 || r.Context.IsZero() {
 			return
 		}
 		if seen == nil || seen.ring != r.RingVersion {

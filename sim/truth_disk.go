@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -60,7 +60,7 @@ func (t *truth) row(n *node, kt *keyTruth, target hashring.SID) *version.Object 
 }
 
 // synced records that a batch has reached n's disk.
-func (t *truth) synced(n *node, b *core.Batch) {
+func (t *truth) synced(n *node, b *step.Batch) {
 	vol := t.vol[n.idx]
 	bit, machine := n.bit(), uint64(1)<<n.idx
 	for i := range b.Records {

@@ -7,6 +7,8 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -85,7 +87,7 @@ func (t *truth) inStore(kt *keyTruth, e *engine) *version.Object {
 
 // knows reports whether a reply covers must. An absent version at or below the newest purge clock counts
 // as deleted, even if the coordinator does not know that clock yet.
-func (t *truth) knows(c *call, r *core.Reply, must version.Vector) bool {
+func (t *truth) knows(c *call, r *step.Reply, must version.Vector) bool {
 	if r.Context.Seen.Dominates(must) {
 		return true
 	}
@@ -121,7 +123,7 @@ func (a *authority) agreed(p uint32) uint64 {
 // counting returns the number of acks that a write needed and the mask of stores whose acks count: the
 // full owners, if all nodes agreed on them throughout the request. joint is the mask of the two stores
 // that share a place.
-func (t *truth) counting(a *attempt, r *core.Reply) (need int, stores, joint uint64) {
+func (t *truth) counting(a *attempt, r *step.Reply) (need int, stores, joint uint64) {
 	p := a.key.partition
 	part := &t.w.auth.state.Partitions[p]
 	if a.epoch != part.PlanEpoch() {
@@ -161,7 +163,7 @@ func (t *truth) filled(pl hashring.Place) {
 		}
 		read, write := ring.Quorum(kt.partition, n)
 		for _, a := range kt.attempts {
-			if !a.answered || a.outcome != core.Applied || a.forfeit || a.nothing || a.sloppy || a.need < write {
+			if !a.answered || a.outcome != protocol.Applied || a.forfeit || a.nothing || a.sloppy || a.need < write {
 				continue
 			}
 			if t.lacking(kt, a, full) >= read {

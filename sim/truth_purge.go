@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -105,7 +105,7 @@ func (kt *keyTruth) purgedBy(m *mint, o *version.Object, clock hashring.Clock) *
 }
 
 // purgedShown checks that a read returns no value whose delete the coordinator knew to be purged.
-func (t *truth) purgedShown(kt *keyTruth, c *call, r *core.Reply) {
+func (t *truth) purgedShown(kt *keyTruth, c *call, r *step.Reply) {
 	if r.Object == nil || c.ring == nil || len(c.ring.PurgeClock(kt.partition)) == 0 {
 		return
 	}

@@ -4,7 +4,8 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -18,7 +19,7 @@ func (kt *keyTruth) mustSee(steady bool) version.Vector {
 }
 
 // read checks the reply to a read.
-func (t *truth) read(kt *keyTruth, c *call, r *core.Reply) {
+func (t *truth) read(kt *keyTruth, c *call, r *step.Reply) {
 	if r.Object != nil {
 		for i := range r.Object.Siblings {
 			d := r.Object.Siblings[i].Dot
@@ -34,7 +35,7 @@ func (t *truth) read(kt *keyTruth, c *call, r *core.Reply) {
 	t.checkFallbacks(kt, c, r)
 	t.midPurge(kt)
 	t.purgedShown(kt, c, r)
-	if r.Code == core.OK && !anyLive(r.Object, r.AtMS) {
+	if r.Code == protocol.OK && !anyLive(r.Object, r.AtMS) {
 		t.w.violate(t.wrong(kt, "reads", "EXPIRED", "a read at %s returned only expired or deleted values: %v", c.node.name, r.Object).by(c.op))
 	}
 	t.expiry(kt, c, r.Object, r.AtMS)
@@ -59,7 +60,7 @@ func anyLive(o *version.Object, wall int64) bool {
 }
 
 // checkFallbacks checks that a fallback counts as a reply only if it holds the key.
-func (t *truth) checkFallbacks(kt *keyTruth, c *call, r *core.Reply) {
+func (t *truth) checkFallbacks(kt *keyTruth, c *call, r *step.Reply) {
 	if r.Receipt.Fallbacks == 0 || r.Receipt.AgeMS != 0 { // a cached reply has the counts of an earlier read
 		return
 	}
@@ -114,7 +115,7 @@ func (t *truth) account(kt *keyTruth, last *version.Object, when string) {
 	look := search{func(m *mint) bool { return present(m) || purge.settled(m) }, t.w.load.ids()}
 	for i := len(kt.attempts) - 1; i >= 0; i-- { // the newest first: they explain the older ones
 		a := kt.attempts[i]
-		if !a.answered || a.outcome != core.Applied || a.nothing || a.forfeit {
+		if !a.answered || a.outcome != protocol.Applied || a.nothing || a.forfeit {
 			continue
 		}
 		kept := false
@@ -156,7 +157,7 @@ func (t *truth) accountLWW(kt *keyTruth, last *version.Object, when string) {
 		}
 	}
 	for _, a := range kt.attempts {
-		if !a.answered || a.outcome != core.Applied || a.nothing || a.forfeit {
+		if !a.answered || a.outcome != protocol.Applied || a.nothing || a.forfeit {
 			continue
 		}
 		for _, m := range a.mints {

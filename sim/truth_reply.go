@@ -6,34 +6,35 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // delivered records requests planned under an older epoch than n knows. n must refuse them.
-func (t *truth) delivered(n *node, m *core.Message) {
-	var reply core.Kind
+func (t *truth) delivered(n *node, m *step.Message) {
+	var reply step.Kind
 	switch m.Kind {
-	case core.MsgExchange:
+	case step.MsgExchange:
 		old := n.ring != nil && int(m.Partition) < len(n.ring.Partitions) && m.Epoch < n.ring.Partitions[m.Partition].PlanEpoch()
 		t.w.probe.hitIf(old, pOldExchange)
 		t.w.probe.hitIf(t.w.load.boost > 1, pExchangeBusy)
 		return
-	case core.MsgWrite, core.MsgHint:
-		reply = core.MsgWriteAck
-	case core.MsgRead:
-		reply = core.MsgReadReply
-	case core.MsgForward:
+	case step.MsgWrite, step.MsgHint:
+		reply = step.MsgWriteAck
+	case step.MsgRead:
+		reply = step.MsgReadReply
+	case step.MsgForward:
 		if m.Request != nil && t.w.auth.state.Buckets[m.Request.Bucket].Mode == hashring.Strong {
 			return // strong partitions have their own epochs
 		}
-		reply = core.MsgForwarded
-	case core.MsgScan:
+		reply = step.MsgForwarded
+	case step.MsgScan:
 		if m.Bucket == t.w.strong.bucket {
 			return // likewise
 		}
-		reply = core.MsgScanReply
+		reply = step.MsgScanReply
 	default:
 		return
 	}
@@ -64,7 +65,7 @@ func (t *truth) planned(k staleKey) (old, known bool) {
 const maxStale = 1 << 14
 
 // sent checks that n is entitled to send a successful reply.
-func (t *truth) sent(n *node, m *core.Message) {
+func (t *truth) sent(n *node, m *step.Message) {
 	if !m.Kind.IsReply() || m.Reason != quorum.ReasonNone {
 		if m.Kind.IsReply() {
 			t.w.probe.refused(m)
@@ -77,8 +78,8 @@ func (t *truth) sent(n *node, m *core.Message) {
 			t.w.violate(Violation{Check: "epoch", Kind: "OLD_EPOCH", Detail: fmt.Sprintf("%s serves a %s that was planned under an older epoch than it knows", n.name, m.Kind)})
 		}
 	}
-	asOwner := m.Kind == core.MsgWriteAck && m.Target.IsZero() || m.Kind == core.MsgReadReply && !m.Fallback
-	if m.Kind == core.MsgReadReply && !m.Fallback && n.ring != nil {
+	asOwner := m.Kind == step.MsgWriteAck && m.Target.IsZero() || m.Kind == step.MsgReadReply && !m.Fallback
+	if m.Kind == step.MsgReadReply && !m.Fallback && n.ring != nil {
 		if role, ok := n.ring.Role(m.Partition, n.sid); ok && role != hashring.Full && role != hashring.Joining {
 			t.w.violate(Violation{Check: "owner", Kind: "NOT_FULL", Detail: fmt.Sprintf("%s answers a read of p%d, where it is %v", n.name, m.Partition, role)})
 		}
@@ -103,24 +104,24 @@ func (v Violation) by(ops ...int) Violation {
 }
 
 // answered checks the reply to a write against what is on disk (D1, E2).
-func (t *truth) answered(a *attempt, r *core.Reply, began time.Duration) {
+func (t *truth) answered(a *attempt, r *step.Reply, began time.Duration) {
 	first := !a.answered
 	a.answered, a.outcome, a.nothing, a.seen = true, r.Outcome, r.NothingWritten, r.Context.Seen
 	kt := a.key
 	for _, m := range a.mints {
-		m.acked = r.Outcome == core.Applied && r.Context.Seen.Covers(m.dot)
+		m.acked = r.Outcome == protocol.Applied && r.Context.Seen.Covers(m.dot)
 	}
 	switch {
-	case r.Outcome == core.NotApplied && len(a.mints) > 0 && first:
+	case r.Outcome == protocol.NotApplied && len(a.mints) > 0 && first:
 		t.w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s returned not_applied (%v) but was minted as %v", a.value, r.Code, a.mints[0].dot).by(a.op))
-	case r.Outcome != core.Applied || r.NothingWritten:
+	case r.Outcome != protocol.Applied || r.NothingWritten:
 	default:
 		t.onDisk(a, r, began)
 	}
 	kt.has(&version.Object{}, 0, true) // prunes kt.open
 }
 
-func (t *truth) onDisk(a *attempt, r *core.Reply, began time.Duration) {
+func (t *truth) onDisk(a *attempt, r *step.Reply, began time.Duration) {
 	kt := a.key
 	var best *mint
 	for _, m := range a.mints {

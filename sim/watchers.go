@@ -7,8 +7,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Watchers (W19) follow buckets while the other clients write. Each is a front end together with its client: it
@@ -22,7 +23,7 @@ type watcher struct {
 	w      *World
 	rand   *rand.Rand
 	bucket hashring.Bucket
-	req    core.WatchRequest
+	req    step.WatchRequest
 	// restless is the chance, after each pull, of a pause and of a new connection.
 	restless float64
 	node     *node
@@ -39,7 +40,7 @@ type watcher struct {
 	synced  bool
 	resets  int
 	events  int
-	view    map[string]core.Row
+	view    map[string]step.Row
 	seen    map[uint32]uint64 // strong: the newest index by partition, as in the Go client
 	began   map[uint32]uint64 // strong: the first position
 }
@@ -75,7 +76,7 @@ func (w *World) startWatchers() {
 
 func (w *World) newWatcher(r *rand.Rand, bucket, prefix string) *watcher {
 	x := &watcher{w: w, rand: r, bucket: w.auth.state.Buckets[bucket]}
-	x.req = core.WatchRequest{Bucket: x.bucket.ID, Prefix: []byte(prefix)}
+	x.req = step.WatchRequest{Bucket: x.bucket.ID, Prefix: []byte(prefix)}
 	x.forget()
 	w.watchers = append(w.watchers, x)
 	return x
@@ -84,7 +85,7 @@ func (w *World) newWatcher(r *rand.Rand, bucket, prefix string) *watcher {
 // forget is what a client does at a reset.
 func (x *watcher) forget() {
 	x.req.From, x.cursor, x.synced = nil, nil, false
-	x.view, x.seen, x.began = map[string]core.Row{}, map[uint32]uint64{}, map[uint32]uint64{}
+	x.view, x.seen, x.began = map[string]step.Row{}, map[uint32]uint64{}, map[uint32]uint64{}
 }
 
 // reconnect continues from the client's cursor at a random node.
@@ -111,17 +112,17 @@ func (x *watcher) next() {
 	}
 	pull, req := &watchPull{x}, x.req
 	x.pull, req.From = pull, slices.Clone(req.From)
-	x.w.do(core.DefaultDeadline+replyGrace, func() {
+	x.w.do(protocol.DefaultDeadline+replyGrace, func() {
 		if x.pull == pull {
 			x.reconnect()
 		}
 	})
 	if n := x.node; n.up {
-		n.shards[req.ID%uint64(len(n.shards))].take(core.Event{Request: &core.Request{Op: core.OpWatch, Bucket: x.bucket.Name, Watch: &req, Waiter: pull}})
+		n.shards[req.ID%uint64(len(n.shards))].take(step.Event{Request: &step.Request{Op: protocol.OpWatch, Bucket: x.bucket.Name, Watch: &req, Waiter: pull}})
 	}
 }
 
-func (p *watchPull) replied(r *core.Reply) {
+func (p *watchPull) replied(r *step.Reply) {
 	x := p.of
 	if x.pull != p {
 		return
@@ -130,16 +131,16 @@ func (p *watchPull) replied(r *core.Reply) {
 	if x.w.logging() {
 		x.w.note("%s answers a watcher of %s/%s: %v %s", x.node.name, x.bucket.Name, x.req.Prefix, r.Code, formatChanges(r.Changes))
 	}
-	if r.Code == core.BucketNotFound {
+	if r.Code == protocol.BucketNotFound {
 		x.stopped = true
 		return
 	}
-	if r.Code == core.OK {
+	if r.Code == protocol.OK {
 		x.checkHeld(r.Changes)
 		x.take(r.Changes)
 	}
 	pause, next := time.Millisecond, x.next
-	if r.Code != core.OK {
+	if r.Code != protocol.OK {
 		pause, next = retryPause, x.reconnect
 	} else if !x.w.load.stopped && chance(x.rand, x.restless) {
 		pause, next = between(x.rand, 0, []time.Duration{time.Second, time.Second, 10 * time.Second, time.Minute}[x.rand.IntN(4)]), []func(){x.next, x.reconnect}[x.rand.IntN(2)]
@@ -155,7 +156,7 @@ func (p *watchPull) replied(r *core.Reply) {
 const retryPause = 300 * time.Millisecond
 
 // take does what the front end and the client do with a reply.
-func (x *watcher) take(ch *core.Changes) {
+func (x *watcher) take(ch *step.Changes) {
 	if ch.Reset {
 		x.forget()
 		x.resets++
@@ -164,7 +165,7 @@ func (x *watcher) take(ch *core.Changes) {
 	x.req.History = ch.History
 	for _, u := range ch.Updates {
 		if x.req.From == nil {
-			x.req.From = make([]core.Position, x.w.draw.Partitions)
+			x.req.From = make([]step.Position, x.w.draw.Partitions)
 		}
 		if len(u.Rows) > 0 && x.cursor == nil {
 			x.save()
@@ -173,7 +174,7 @@ func (x *watcher) take(ch *core.Changes) {
 		if !at.Open {
 			x.began[u.Partition] = u.To.Index
 		}
-		x.w.probe.hitIf(u.To.Scan&^at.Scan&core.ScanChanged != 0, pWatchGap)
+		x.w.probe.hitIf(u.To.Scan&^at.Scan&step.ScanChanged != 0, pWatchGap)
 		for i := range u.Rows {
 			x.event(u.Partition, &u.Rows[i])
 		}
@@ -188,14 +189,14 @@ func (x *watcher) take(ch *core.Changes) {
 
 // save gives the client a cursor.
 func (x *watcher) save() {
-	if slices.ContainsFunc(x.req.From, func(p core.Position) bool { return !p.Open }) {
+	if slices.ContainsFunc(x.req.From, func(p step.Position) bool { return !p.Open }) {
 		x.wrong("", "N1", "it has an event before all partitions have positions")
 	}
 	x.cursor = wire.AppendPositions(nil, x.req.From)
 	x.history = x.req.History
 }
 
-func formatChanges(ch *core.Changes) (s string) {
+func formatChanges(ch *step.Changes) (s string) {
 	if ch == nil {
 		return ""
 	}
@@ -209,7 +210,7 @@ func formatChanges(ch *core.Changes) (s string) {
 	return s
 }
 
-func formatRow(r *core.Row) string {
+func formatRow(r *step.Row) string {
 	if r.Strong != nil {
 		return formatValue(r.Strong)
 	}

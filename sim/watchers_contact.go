@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A watch must not take silence for health (N7). From the cuts and crashes alone, these checks work out which
@@ -38,7 +38,7 @@ func (w *World) periodFromNow() period {
 }
 
 // checkHeld checks a reply's count of unavailable partitions, and that it does not claim to have caught up with any of them.
-func (x *watcher) checkHeld(ch *core.Changes) {
+func (x *watcher) checkHeld(ch *step.Changes) {
 	w := x.w
 	if cut := x.cutOffPartitions(x.connected); cut > ch.Unavailable || cut > 0 && ch.Synced {
 		x.wrong("", "N7", "it is told of %d unavailable partitions (synced: %v), but %d have been cut off since it connected",

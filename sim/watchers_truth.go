@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -17,7 +17,7 @@ func (x *watcher) wrong(key, kind, format string, args ...any) {
 }
 
 // event checks a change against the last one of its key, and adds it to the view.
-func (x *watcher) event(p uint32, row *core.Row) {
+func (x *watcher) event(p uint32, row *step.Row) {
 	key := string(row.Key)
 	old := x.view[key]
 	switch {
@@ -36,7 +36,7 @@ func (x *watcher) event(p uint32, row *core.Row) {
 }
 
 // checkStrong checks that a change is committed, and that it is the key's next one.
-func (x *watcher) checkStrong(p uint32, old, row *core.Row) {
+func (x *watcher) checkStrong(p uint32, old, row *step.Row) {
 	key, sp := string(row.Key), x.w.strong.part(p)
 	index, last := row.Strong.Version.Index, uint64(0)
 	if old.Strong != nil {
@@ -55,7 +55,7 @@ func (x *watcher) checkStrong(p uint32, old, row *core.Row) {
 
 // checkEventual checks that a change includes what the watcher has been shown, unless that was purged, or lost
 // with the disks that had it.
-func (x *watcher) checkEventual(p uint32, old, row *core.Row) {
+func (x *watcher) checkEventual(p uint32, old, row *step.Row) {
 	if old.Object == nil {
 		return
 	}
@@ -135,23 +135,23 @@ func liveDots(o *version.Object, nowMS int64) (dots []version.Dot) {
 }
 
 // stored returns the watched keys, from the committed logs or the first owners' disks.
-func (x *watcher) stored() map[string]core.Row {
-	w, rows := x.w, map[string]core.Row{}
+func (x *watcher) stored() map[string]step.Row {
+	w, rows := x.w, map[string]step.Row{}
 	ring := w.auth.ringAt(w.auth.state.Version)
 	for p := range uint32(len(ring.Partitions)) {
 		if x.bucket.Mode == hashring.Strong {
 			sp := w.strong.part(p)
 			for key := range sp.effects { // order-free: it fills a map
-				rows[key] = core.Row{Strong: sp.valueAt(key, uint64(len(sp.log)))}
+				rows[key] = step.Row{Strong: sp.valueAt(key, uint64(len(sp.log)))}
 			}
 		} else if n := w.holder(ring.Owners(p, 1)[0]); n != nil {
 			for k, o := range n.eng.parts[p].records { // order-free: it fills a map
 				if k.bucket == x.bucket.ID {
-					rows[k.key] = core.Row{Object: o}
+					rows[k.key] = step.Row{Object: o}
 				}
 			}
 		}
 	}
-	maps.DeleteFunc(rows, func(key string, _ core.Row) bool { return !bytes.HasPrefix([]byte(key), x.req.Prefix) }) // order-free: entries are independent
+	maps.DeleteFunc(rows, func(key string, _ step.Row) bool { return !bytes.HasPrefix([]byte(key), x.req.Prefix) }) // order-free: entries are independent
 	return rows
 }

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -26,7 +27,7 @@ type order struct {
 	r       *rand.Rand
 	client  *client
 	node    *node // nil: any
-	req     core.Request
+	req     step.Request
 	token   *token
 	again   bool
 	lock    *lockOrder
@@ -113,10 +114,10 @@ func (o *order) at(bucket string, key []byte) *keyTruth {
 	return kt
 }
 
-func (o *order) get() { o.req.Op = core.OpGet }
+func (o *order) get() { o.req.Op = protocol.OpGet }
 
 func (o *order) put() {
-	o.req.Op = core.OpPut
+	o.req.Op = protocol.OpPut
 	o.w.load.valueSeq++
 	o.drawIdempotent()
 	v := fmt.Appendf(nil, "v%d", o.w.load.valueSeq)
@@ -127,7 +128,7 @@ func (o *order) put() {
 }
 
 func (o *order) del() {
-	o.req.Op = core.OpDelete
+	o.req.Op = protocol.OpDelete
 	o.drawIdempotent()
 }
 
@@ -204,7 +205,7 @@ func sets(o *order) {
 	switch k := o.r.IntN(20); {
 	case k < 7:
 		o.get()
-		o.req.R = core.Count(o.r.IntN(3))
+		o.req.R = protocol.Count(o.r.IntN(3))
 	case k < 13: // replace what the client last saw
 		o.put()
 		o.with(kt)
@@ -240,7 +241,7 @@ func ttl(o *order) {
 	switch k := o.r.IntN(10); {
 	case k < 5:
 		o.get()
-		o.req.R = core.Count(o.r.IntN(3))
+		o.req.R = protocol.Count(o.r.IntN(3))
 	case k < 9:
 		o.put()
 		o.req.TTL = between(o.r, time.Second, 40*time.Second).Truncate(time.Millisecond)
@@ -265,7 +266,7 @@ func sessions(o *order) {
 		}
 	default:
 		o.put()
-		o.req.W = core.Count(o.r.IntN(2))
+		o.req.W = protocol.Count(o.r.IntN(2))
 		if o.r.IntN(3) > 0 {
 			o.with(kt)
 		}
@@ -280,10 +281,10 @@ func durable(o *order) {
 	default:
 		o.put()
 		n := o.w.draw.Replicas
-		o.req.W = core.Count(min(n, 2+o.r.IntN(2)))
+		o.req.W = protocol.Count(min(n, 2+o.r.IntN(2)))
 		switch o.r.IntN(4) {
 		case 0:
-			o.req.W = core.All
+			o.req.W = protocol.All
 		case 1:
 			o.req.PW = 1
 		}
@@ -291,7 +292,7 @@ func durable(o *order) {
 			o.with(kt)
 		}
 		if o.r.IntN(4) == 0 {
-			o.req.Sloppy = core.No
+			o.req.Sloppy = protocol.No
 		}
 	}
 }
@@ -356,11 +357,11 @@ func retries(o *order) {
 func survey(o *order) {
 	o.on([]string{"sloppy", "strict", "lww"}[o.r.IntN(3)], []byte("rsqdw")[o.r.IntN(5)])
 	if o.r.IntN(3) > 0 {
-		o.req.Op = core.OpInspect
+		o.req.Op = protocol.OpInspect
 		return
 	}
-	o.req.Op = core.OpList
-	o.req.List = core.ListRequest{Limit: 1 + o.r.IntN(50), Values: o.r.IntN(2) == 0, Reverse: o.r.IntN(2) == 0}
+	o.req.Op = protocol.OpList
+	o.req.List = step.ListRequest{Limit: 1 + o.r.IntN(50), Values: o.r.IntN(2) == 0, Reverse: o.r.IntN(2) == 0}
 	for _, bound := range []*[]byte{&o.req.List.Start, &o.req.List.End, &o.req.List.After} {
 		if o.r.IntN(4) == 0 {
 			*bound = o.req.Key

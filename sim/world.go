@@ -11,7 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // World is a simulated cluster and its environment. It is not safe for concurrent use.
@@ -51,7 +51,7 @@ type World struct {
 	buf        []byte
 
 	// onSend lets a scenario deliver, drop or hold each message between nodes.
-	onSend func(from, to *node, m *core.Message) verdict
+	onSend func(from, to *node, m *step.Message) verdict
 }
 
 // newWorld creates the nodes without starting them.
@@ -124,7 +124,7 @@ func (w *World) happen(e *event) {
 	case evSynced:
 		e.n.shards[e.x].onSynced()
 	case evLoaded:
-		e.n.shards[e.x].onLoaded(e.p.(*core.Load))
+		e.n.shards[e.x].onLoaded(e.p.(*step.Load))
 	case evArrive:
 		w.arrive(e.n, e.p.(*packet))
 	case evDial:

@@ -10,8 +10,9 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -46,19 +47,19 @@ func newFramesBackend(t *testing.T) *framesBackend {
 func (b *framesBackend) Ring() *hashring.Ring        { return b.ring }
 func (b *framesBackend) RefreshRing(context.Context) {}
 
-func (b *framesBackend) Submit(_ *hashring.Ring, reqs []*core.Request) {
+func (b *framesBackend) Submit(_ *hashring.Ring, reqs []*step.Request) {
 	for _, r := range reqs {
 		r.Waiter.(frames.Waiter).Reply(b.answer(r))
 	}
 }
 
-func (b *framesBackend) answer(r *core.Request) *core.Reply {
+func (b *framesBackend) answer(r *step.Request) *step.Reply {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	rep := &core.Reply{Code: core.OK, RingVersion: b.ring.Version, Epoch: 1, Receipt: quorum.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1}}
-	if r.Op == core.OpPut {
+	rep := &step.Reply{Code: protocol.OK, RingVersion: b.ring.Version, Epoch: 1, Receipt: quorum.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1}}
+	if r.Op == protocol.OpPut {
 		if b.busy.Load() {
-			rep.Code = core.Overloaded
+			rep.Code = protocol.Overloaded
 			return rep
 		}
 		if r.W != 2 {
@@ -67,14 +68,14 @@ func (b *framesBackend) answer(r *core.Request) *core.Reply {
 		dot := version.Dot{Actor: 1, Counter: 1}
 		o := &version.Object{Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: bytes.Clone(r.Value), Sum: r.Sum}}}
 		b.kv[string(r.Key)] = o
-		rep.Object, rep.Outcome = o, core.Applied
+		rep.Object, rep.Outcome = o, protocol.Applied
 		return rep
 	}
 	if r.R == 1 || r.R == 2 {
 		b.counts[r.R-1]++
 	}
 	if rep.Object = b.kv[string(r.Key)]; rep.Object == nil {
-		rep.Code = core.KeyNotFound
+		rep.Code = protocol.KeyNotFound
 	}
 	return rep
 }

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	"github.com/quoratedb/quorate/node"
 )
 

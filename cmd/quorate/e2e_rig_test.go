@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/freeport"
+	"github.com/quoratedb/quorate/internal/testing/freeport"
 )
 
 // The end-to-end tests run real processes of the real binary on free loopback ports.

@@ -19,7 +19,7 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/measure"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/capacity"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const capacityHelp = `quorate plan --data 1TB --ops 20k --nodes 5 --n 3
@@ -164,7 +164,7 @@ func (o *capacityOptions) make(k capacity.Costs) (*capacity.Plan, error) {
 		if w.ValueBytes = o.data/w.Keys - w.KeyBytes; w.Keys == 0 || w.ValueBytes < 0 {
 			return nil, usagef("--data: %s cannot be %s keys of %s and their values", decimalBytes(o.data), countText(w.Keys), decimalBytes(w.KeyBytes))
 		}
-		if w.ValueBytes > core.MaxValue {
+		if w.ValueBytes > protocol.MaxValue {
 			return nil, usagef("--data: %s in %s keys means values of %s, and the limit is 4 MiB", decimalBytes(o.data), countText(w.Keys), decimalBytes(w.ValueBytes))
 		}
 	case o.given("data"):

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 // untilSynced collects output, and interrupts the command once the watch has caught up.

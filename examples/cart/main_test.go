@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/client"
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 const want = `both devices see [bread milk]

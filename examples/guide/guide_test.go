@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 // commands has the command that runs each language of the page. Its last word is the file's name.

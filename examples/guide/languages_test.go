@@ -5,7 +5,7 @@ package guide
 import (
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 func TestLanguages(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/client"
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 const want = `minute 0: 5 of 8 concurrent requests allowed

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 func TestLanguages(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/client"
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 const want = `1 h session after 0.5 s: user "alice"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 )
 
 func TestMain(m *testing.M) {

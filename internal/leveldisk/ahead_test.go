@@ -9,7 +9,7 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb/storage"
 
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
 )
 
 // Real journals are preallocated while open and trimmed when closed. A copy taken in between opens with

@@ -10,7 +10,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/storage"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
 )
 
 // TestEveryBitOfAJournal flips each bit of a small preallocated journal, as a killed node leaves it. A

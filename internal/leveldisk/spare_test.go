@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
 )
 
 // spareFor keeps bytes whose release makes room in fs.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/golden"
+	"github.com/quoratedb/quorate/internal/testing/golden"
 )
 
 const (

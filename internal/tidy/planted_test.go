@@ -23,19 +23,19 @@ func (p planted) source() string {
 
 var plants = []planted{
 	// The table of levels.
-	{"import upwards", "quorum/x.go", `import _ "` + module + `/node/core" // !`, "level 2 imports node/core of level 3"},
+	{"import upwards", "quorum/x.go", `import _ "` + module + `/node/core" // !`, "level 20 imports node/core of level 30"},
 	{"import downwards", "node/core/x.go", `import _ "` + module + `/quorum"`, ""},
 	{"import of a neighbour", "node/store/x.go", `import _ "` + module + `/node/peer" // !`, "its own level 5"},
 	{"import of a neighbour by gossip", "gossip/x.go", `import _ "` + module + `/hashring/ringraft" // !`, "its own level 5"},
-	{"root imports a composition", "hashring/x.go", `import _ "` + module + `/node" // !`, "level 1 imports node of level 7"},
+	{"root imports a composition", "hashring/x.go", `import _ "` + module + `/node" // !`, "level 10 imports node of level 70"},
 	{"a package of no row", "misc/x.go", ``, "in no row of the table"},
 	{"import of no row", "node/x.go", `import _ "` + module + `/misc" // !`, "in no row of the table"},
 	{"import of a test package", "node/x.go", `import _ "` + module + `/internal/tidy" // !`, "for tests only"},
 	{"import of the disk library", "node/x.go", `import _ "` + module + `/internal/leveldisk" // !`, "belongs to node/store and hashring/ringraft"},
 	{"import of the disk library by its owner", "node/store/x.go", `import _ "` + module + `/internal/leveldisk"`, ""},
-	{"the disk library stays below", "internal/leveldisk/x.go", `import _ "` + module + `/node/store" // !`, "level 3 imports node/store of level 5"},
+	{"the disk library stays below", "internal/leveldisk/x.go", `import _ "` + module + `/node/store" // !`, "level 30 imports node/store of level 50"},
 	{"packages of one tree", "cmd/quorate/internal/demo/x.go", `import _ "` + module + `/cmd/quorate/internal/bench"`, ""},
-	{"a composition imports a command", "node/x.go", `import _ "` + module + `/cmd/quorate/internal/bench" // !`, "level 7 imports"},
+	{"a composition imports a command", "node/x.go", `import _ "` + module + `/cmd/quorate/internal/bench" // !`, "level 70 imports"},
 	{"tests import what they need", "node/core/x_test.go", `import _ "` + module + `/node/wire"`, ""},
 
 	// Purity.

@@ -2,36 +2,37 @@ package api
 
 import (
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Permit returns nil if the rules allow a request. Every request for keys passes here with its decoded key,
 // whichever route or front end it came by.
-func Permit(rules access.Rules, req *core.Request) *access.Refusal {
+func Permit(rules access.Rules, req *step.Request) *access.Refusal {
 	verb, key := access.Admin, req.Key // an operation that is not listed is for administrators
 	switch req.Op {
-	case core.OpAtomic:
+	case protocol.OpAtomic:
 		for i := range req.Steps {
-			step := core.Request{Op: req.Steps[i].Op, Bucket: req.Bucket, Key: req.Steps[i].Key}
+			step := step.Request{Op: req.Steps[i].Op, Bucket: req.Bucket, Key: req.Steps[i].Key}
 			if no := Permit(rules, &step); no != nil {
 				return no
 			}
 		}
 		return nil
-	case core.OpGet, core.OpInspect, core.OpCheck:
+	case protocol.OpGet, protocol.OpInspect, protocol.OpCheck:
 		verb = access.Read
-	case core.OpPut, core.OpDelete, core.OpExpire:
+	case protocol.OpPut, protocol.OpDelete, protocol.OpExpire:
 		verb = access.Write
-	case core.OpIncrement:
+	case protocol.OpIncrement:
 		// It returns the number. Hiding that would not help: a caller could still find it by trying which
 		// increments overflow.
 		if !rules.Allow(access.Read, req.Bucket, key) {
 			return access.Deny(access.Read)
 		}
 		verb = access.Write
-	case core.OpWatch: // it shows what a list shows
-		return Permit(rules, &core.Request{Op: core.OpList, Bucket: req.Bucket, List: core.ListRequest{Prefix: req.Watch.Prefix, Values: req.Watch.Values}})
-	case core.OpList: // its start, end and cursor can only narrow the prefix
+	case protocol.OpWatch: // it shows what a list shows
+		return Permit(rules, &step.Request{Op: protocol.OpList, Bucket: req.Bucket, List: step.ListRequest{Prefix: req.Watch.Prefix, Values: req.Watch.Values}})
+	case protocol.OpList: // its start, end and cursor can only narrow the prefix
 		verb, key = access.List, req.List.Prefix
 		if req.List.Values && !rules.Allow(access.Read, req.Bucket, key) {
 			return access.Deny(access.Read)
@@ -45,7 +46,7 @@ func Permit(rules access.Rules, req *core.Request) *access.Refusal {
 
 // Withhold returns the reply to a permitted request without what the rules do not let the caller read. The
 // context of a counter holds the total of each share, and a delete returns a context. rep is not changed.
-func Withhold(rules access.Rules, req *core.Request, rep *core.Reply) *core.Reply {
+func Withhold(rules access.Rules, req *step.Request, rep *step.Reply) *step.Reply {
 	if rep.Context.Counter == nil || rules.Allow(access.Read, req.Bucket, req.Key) {
 		return rep
 	}

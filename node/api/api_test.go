@@ -6,7 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -19,12 +20,12 @@ func TestTableIsWhole(t *testing.T) {
 		}
 		names[row.Name] = true
 	}
-	for c := range core.CodeCount {
+	for c := range protocol.CodeCount {
 		if CodeOf(c).String() != c.String() {
 			t.Errorf("the core's %s is shown as %s", c, CodeOf(c))
 		}
 	}
-	if CodeOf(core.CodeCount) != Internal || Code(200).String() != "internal" {
+	if CodeOf(protocol.CodeCount) != Internal || Code(200).String() != "internal" {
 		t.Error("a code out of range")
 	}
 }
@@ -33,18 +34,18 @@ func TestFault(t *testing.T) {
 	for _, c := range []struct {
 		f     *Fault
 		write bool
-		fate  core.Outcome
+		fate  protocol.Outcome
 		retry time.Duration
 	}{
-		{Refuse(Overloaded, ""), true, core.NotApplied, ShedRetryAfter},
-		{Refuse(Overloaded, ""), false, core.NotApplied, ShedRetryAfter},
-		{Refuse(KeyNotFound, ""), false, core.OutcomeNone, 0},
-		{Refuse(BucketNotFound, ""), false, core.OutcomeNone, 0},
-		{Refuse(BucketNotFound, ""), true, core.NotApplied, 0},
-		{Refuse(Internal, ""), false, core.OutcomeNone, 0},
-		{Refuse(Starting, ""), true, core.NotApplied, DefaultRetryAfter},
-		{FromReply(&core.Reply{Code: core.ReplicaFailure, Outcome: core.Unknown, RetryAfter: 3 * time.Second}), true, core.Unknown, 3 * time.Second},
-		{FromReply(&core.Reply{Code: core.QuorumUnavailable, RetryAfter: time.Nanosecond}), true, core.NotApplied, time.Millisecond},
+		{Refuse(Overloaded, ""), true, protocol.NotApplied, ShedRetryAfter},
+		{Refuse(Overloaded, ""), false, protocol.NotApplied, ShedRetryAfter},
+		{Refuse(KeyNotFound, ""), false, protocol.OutcomeNone, 0},
+		{Refuse(BucketNotFound, ""), false, protocol.OutcomeNone, 0},
+		{Refuse(BucketNotFound, ""), true, protocol.NotApplied, 0},
+		{Refuse(Internal, ""), false, protocol.OutcomeNone, 0},
+		{Refuse(Starting, ""), true, protocol.NotApplied, DefaultRetryAfter},
+		{FromReply(&step.Reply{Code: protocol.ReplicaFailure, Outcome: protocol.Unknown, RetryAfter: 3 * time.Second}), true, protocol.Unknown, 3 * time.Second},
+		{FromReply(&step.Reply{Code: protocol.QuorumUnavailable, RetryAfter: time.Nanosecond}), true, protocol.NotApplied, time.Millisecond},
 	} {
 		if got := c.f.Outcome(c.write); got != c.fate {
 			t.Errorf("%v of a write=%v: %v", c.f, c.write, got)
@@ -53,7 +54,7 @@ func TestFault(t *testing.T) {
 			t.Errorf("%v: retry after %v", c.f, got)
 		}
 	}
-	if FromReply(&core.Reply{}) != nil {
+	if FromReply(&step.Reply{}) != nil {
 		t.Error("a success is a fault")
 	}
 }
@@ -61,8 +62,8 @@ func TestFault(t *testing.T) {
 // Valid parameters become the expected core request. The front ends' shared suite covers refusals.
 func TestRequest(t *testing.T) {
 	token := version.Context{Bucket: 1, Seen: version.Vector{{Actor: 1, Counter: 2}}}.Token()
-	p := Params{Op: core.OpPut, Bucket: "b", Key: []byte("k"), Context: token, W: 300, PW: 1, Sloppy: core.No, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true, IdempotencyKey: "1-a"}
-	var req core.Request
+	p := Params{Op: protocol.OpPut, Bucket: "b", Key: []byte("k"), Context: token, W: 300, PW: 1, Sloppy: protocol.No, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true, IdempotencyKey: "1-a"}
+	var req step.Request
 	eventual := &hashring.Bucket{Mode: hashring.Eventual}
 	if f := p.Request(&req, version.RequestID{1}); f != nil {
 		t.Fatal(f)
@@ -73,15 +74,15 @@ func TestRequest(t *testing.T) {
 	if f := PutValue(&req, nil, "", p.IdempotencyKey, 10); f != nil || req.Value == nil || req.ContentType != TypeOctets {
 		t.Errorf("%v: %+v", f, req)
 	}
-	if req.W != MaxCount || req.PW != 1 || req.Sloppy != core.No || !req.HasContext || req.Context.Token() != token || !req.OwnerOnly || req.ID == HashID("1-a") || req.ID[0] != HashID("1-a")[0] {
+	if req.W != MaxCount || req.PW != 1 || req.Sloppy != protocol.No || !req.HasContext || req.Context.Token() != token || !req.OwnerOnly || req.ID == HashID("1-a") || req.ID[0] != HashID("1-a")[0] {
 		t.Errorf("%+v", req)
 	}
-	get := Params{Op: core.OpGet, Bucket: "b", Key: []byte("k"), ReadAfter: token, Context: "not of a read", IdempotencyKey: "not of a read"}
-	req = core.Request{}
+	get := Params{Op: protocol.OpGet, Bucket: "b", Key: []byte("k"), ReadAfter: token, Context: "not of a read", IdempotencyKey: "not of a read"}
+	req = step.Request{}
 	if f := get.Request(&req, version.RequestID{1}); f != nil || get.For(&req, eventual, nil) != nil || !req.HasAfter || req.HasContext || req.ID != (version.RequestID{1}) {
 		t.Errorf("%v: %+v", f, req)
 	}
-	for _, bad := range []Params{{Op: core.OpList, Bucket: "b", Key: []byte("k")}, {Bucket: "b", Key: []byte("k")}} {
+	for _, bad := range []Params{{Op: protocol.OpList, Bucket: "b", Key: []byte("k")}, {Bucket: "b", Key: []byte("k")}} {
 		if f := bad.Request(&req, version.RequestID{}); f == nil || f.Code != NotSupported {
 			t.Errorf("op %d: %v", bad.Op, f)
 		}
@@ -139,7 +140,7 @@ func TestLook(t *testing.T) {
 		{"run out", object(at(1, "a", 50)), "", false, 0, "", KeyNotFound},
 	} {
 		var scratch Scratch
-		v, f := Present(&core.Reply{Object: c.o, Context: version.Context{Bucket: 1}}, 100, c.none, c.newest, &scratch)
+		v, f := Present(&step.Reply{Object: c.o, Context: version.Context{Bucket: 1}}, 100, c.none, c.newest, &scratch)
 		var shown strings.Builder
 		if v.Value != nil {
 			shown.Write(v.Value.Value)
@@ -156,7 +157,7 @@ func TestLook(t *testing.T) {
 			t.Errorf("%s: %d %q, %v", c.name, v.Status, shown.String(), f)
 		}
 	}
-	if _, f := Present(&core.Reply{Code: core.ReadTimeout}, 0, "", false, &Scratch{}); f == nil || f.Code != ReadQuorumTimeout {
+	if _, f := Present(&step.Reply{Code: protocol.ReadTimeout}, 0, "", false, &Scratch{}); f == nil || f.Code != ReadQuorumTimeout {
 		t.Error(f)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // CheckKey checks the length of a key.
@@ -13,7 +13,7 @@ func CheckKey(key []byte) *Fault {
 	if len(key) == 0 {
 		return Refuse(InvalidArgument, "the key is empty; it must be 1 to 1024 bytes long")
 	}
-	if len(key) > core.MaxKey {
+	if len(key) > protocol.MaxKey {
 		return TooLong(len(key))
 	}
 	return nil
@@ -21,7 +21,7 @@ func CheckKey(key []byte) *Fault {
 
 // TooLong returns the fault for a key that exceeds the limit.
 func TooLong(bytes int) *Fault {
-	return Refuse(KeyTooLong, "the key has "+itoa(bytes)+" bytes, the limit is "+itoa(core.MaxKey))
+	return Refuse(KeyTooLong, "the key has "+itoa(bytes)+" bytes, the limit is "+itoa(protocol.MaxKey))
 }
 
 // CheckBucket checks the syntax of a bucket name.
@@ -43,8 +43,8 @@ func TooLarge(announced int64, limit int) *Fault {
 
 // CheckTimeout checks that a request timeout is in range.
 func CheckTimeout(d time.Duration) *Fault {
-	if d <= 0 || d > core.MaxDeadline {
-		return Refuse(InvalidArgument, "Quorate-Timeout must be a duration such as 250ms, above 0 and at most "+core.MaxDeadline.String())
+	if d <= 0 || d > protocol.MaxDeadline {
+		return Refuse(InvalidArgument, "Quorate-Timeout must be a duration such as 250ms, above 0 and at most "+protocol.MaxDeadline.String())
 	}
 	return nil
 }
@@ -86,7 +86,7 @@ func ContentType(v string) (string, *Fault) {
 	switch {
 	case v == "":
 		return TypeOctets, nil
-	case len(v) > core.MaxContentType:
+	case len(v) > protocol.MaxContentType:
 		return "", Refuse(InvalidArgument, "the Content-Type is longer than 256 bytes")
 	}
 	return v, nil

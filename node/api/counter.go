@@ -1,14 +1,15 @@
 package api
 
 import (
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // EventualIncrement completes req if it is an increment in an eventual bucket. idempotencyKey is valid or
 // "".
-func EventualIncrement(req *core.Request, idempotencyKey string) *Fault {
+func EventualIncrement(req *step.Request, idempotencyKey string) *Fault {
 	switch {
-	case req.Op != core.OpIncrement:
+	case req.Op != protocol.OpIncrement:
 	case req.HasContext:
 		return Refuse(InvalidArgument, "an increment replaces nothing, so it takes no Quorate-Context")
 	case idempotencyKey != "":
@@ -20,8 +21,8 @@ func EventualIncrement(req *core.Request, idempotencyKey string) *Fault {
 // Stripes validates the stripes that an increment names. One stripe is the counter's own key, and gives 0.
 func Stripes(n int64) (uint8, *Fault) {
 	switch {
-	case n < 1 || n > core.MaxStripes:
-		return 0, Refuse(InvalidArgument, "stripes must be 1 to "+itoa(core.MaxStripes))
+	case n < 1 || n > step.MaxStripes:
+		return 0, Refuse(InvalidArgument, "stripes must be 1 to "+itoa(step.MaxStripes))
 	case n == 1:
 		return 0, nil
 	}
@@ -30,8 +31,8 @@ func Stripes(n int64) (uint8, *Fault) {
 
 // CounterOf returns the value of the counter in the successful reply to a read or an increment, in either
 // mode. The fault is a conflict if a read found another kind of value, or a sum beyond 64 bits.
-func CounterOf(rep *core.Reply) (int64, *Fault) {
-	write := rep.Outcome != core.OutcomeNone
+func CounterOf(rep *step.Reply) (int64, *Fault) {
+	write := rep.Outcome != protocol.OutcomeNone
 	switch state := rep.Object.Counter(); {
 	case rep.Strong != nil && write:
 		return rep.Strong.Count, nil

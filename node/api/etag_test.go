@@ -7,7 +7,8 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -75,24 +76,24 @@ func TestParamsOfStrongBuckets(t *testing.T) {
 		p    Params
 		code Code
 	}{
-		{Params{Op: core.OpGet, R: 1}, InvalidArgument},
-		{Params{Op: core.OpGet, Sloppy: core.No}, InvalidArgument},
-		{Params{Op: core.OpGet, Consistency: "one"}, InvalidArgument},
-		{Params{Op: core.OpGet, ReadAfter: token}, ContextInvalid},
-		{Params{Op: core.OpPut, W: 1}, InvalidArgument},
-		{Params{Op: core.OpPut, PW: 1}, InvalidArgument},
-		{Params{Op: core.OpPut, Consistency: "leader"}, InvalidArgument},
-		{Params{Op: core.OpPut, TTL: 1}, InvalidArgument},
-		{Params{Op: core.OpDelete, Context: token}, ContextInvalid},
-		{Params{Op: core.OpPut, IfMatch: "*", IfNoneMatch: "*"}, InvalidArgument},
-		{Params{Op: core.OpIncrement, W: 2}, InvalidArgument},
-		{Params{Op: core.OpGet, Consistency: "stale", Context: "not of a read", IdempotencyKey: "not of a read", Newest: true}, OK},
-		{Params{Op: core.OpPut, IfMatch: `"1.2.3"`, IdempotencyKey: "7-a"}, OK},
-		{Params{Op: core.OpPut, TTL: core.Forever, IdempotencyKey: "7-a"}, OK},
-		{Params{Op: core.OpIncrement, Delta: -4, IfNoneMatch: "*"}, OK},
+		{Params{Op: protocol.OpGet, R: 1}, InvalidArgument},
+		{Params{Op: protocol.OpGet, Sloppy: protocol.No}, InvalidArgument},
+		{Params{Op: protocol.OpGet, Consistency: "one"}, InvalidArgument},
+		{Params{Op: protocol.OpGet, ReadAfter: token}, ContextInvalid},
+		{Params{Op: protocol.OpPut, W: 1}, InvalidArgument},
+		{Params{Op: protocol.OpPut, PW: 1}, InvalidArgument},
+		{Params{Op: protocol.OpPut, Consistency: "leader"}, InvalidArgument},
+		{Params{Op: protocol.OpPut, TTL: 1}, InvalidArgument},
+		{Params{Op: protocol.OpDelete, Context: token}, ContextInvalid},
+		{Params{Op: protocol.OpPut, IfMatch: "*", IfNoneMatch: "*"}, InvalidArgument},
+		{Params{Op: protocol.OpIncrement, W: 2}, InvalidArgument},
+		{Params{Op: protocol.OpGet, Consistency: "stale", Context: "not of a read", IdempotencyKey: "not of a read", Newest: true}, OK},
+		{Params{Op: protocol.OpPut, IfMatch: `"1.2.3"`, IdempotencyKey: "7-a"}, OK},
+		{Params{Op: protocol.OpPut, TTL: step.Forever, IdempotencyKey: "7-a"}, OK},
+		{Params{Op: protocol.OpIncrement, Delta: -4, IfNoneMatch: "*"}, OK},
 	} {
 		c.p.Bucket, c.p.Key = "b", []byte("k")
-		var req core.Request
+		var req step.Request
 		f := c.p.Request(&req, version.RequestID{1})
 		if f == nil {
 			f = c.p.For(&req, b, nil)
@@ -103,13 +104,13 @@ func TestParamsOfStrongBuckets(t *testing.T) {
 		if f != nil {
 			continue
 		}
-		want := fmt.Sprint(c.p.Delta, c.p.Consistency == "stale", c.p.IfMatch != "", c.p.IfNoneMatch != "", c.p.Op == core.OpPut)
-		if got := fmt.Sprint(req.Delta, req.Level == core.LevelStale, !req.If.IfMatch.IsZero(), req.If.IfNoneMatch, !req.StrongID.IsZero()); got != want {
+		want := fmt.Sprint(c.p.Delta, c.p.Consistency == "stale", c.p.IfMatch != "", c.p.IfNoneMatch != "", c.p.Op == protocol.OpPut)
+		if got := fmt.Sprint(req.Delta, req.Level == protocol.LevelStale, !req.If.IfMatch.IsZero(), req.If.IfNoneMatch, !req.StrongID.IsZero()); got != want {
 			t.Errorf("%+v: %s, want %s", c.p, got, want)
 		}
 	}
-	p := Params{Op: core.OpIncrement, Bucket: "b", Key: []byte("k"), IdempotencyKey: "1700000000000-a"}
-	req := core.Request{Op: p.Op}
+	p := Params{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), IdempotencyKey: "1700000000000-a"}
+	req := step.Request{Op: p.Op}
 	if f := p.For(&req, &hashring.Bucket{Mode: hashring.Eventual}, nil); f != nil || req.StrongID.StampMS != 1700000000000 {
 		t.Error(f, req.StrongID)
 	}
@@ -145,15 +146,15 @@ func TestLookStrong(t *testing.T) {
 		{"deleted", &strong.Value{Tombstone: true}, "", "*", 0, KeyNotFound},
 		{"absent, and asked for", nil, "*", "", 0, PreconditionFailed},
 	} {
-		got, f := PresentStrong(&core.Reply{Strong: &core.StrongReply{Value: c.value}}, c.match, c.none)
+		got, f := PresentStrong(&step.Reply{Strong: &step.StrongReply{Value: c.value}}, c.match, c.none)
 		if (f == nil) != (c.code == OK) || f != nil && f.Code != c.code || f == nil && (got.Status != c.status || got.Version != v.Version || (got.Value == nil) != (c.status == 304)) {
 			t.Errorf("%s: %+v, %v", c.name, got, f)
 		}
 	}
-	if _, f := PresentStrong(&core.Reply{Code: core.ReadTimeout}, "", ""); f == nil || f.Code != ReadQuorumTimeout {
+	if _, f := PresentStrong(&step.Reply{Code: protocol.ReadTimeout}, "", ""); f == nil || f.Code != ReadQuorumTimeout {
 		t.Error(f)
 	}
-	if _, f := PresentStrong(&core.Reply{}, "", ""); f == nil || f.Code != KeyNotFound {
+	if _, f := PresentStrong(&step.Reply{}, "", ""); f == nil || f.Code != KeyNotFound {
 		t.Error(f)
 	}
 }

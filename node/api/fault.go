@@ -4,7 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -20,7 +21,7 @@ const (
 type Fault struct {
 	Code   Code
 	Detail string      // one sentence; never contains a key or a value
-	Reply  *core.Reply // set if the error came from the core: receipt, failures, owners
+	Reply  *step.Reply // set if the error came from the core: receipt, failures, owners
 	ETag   string      // the current version, quotes included
 	// Siblings are the values of a read that found several, newest first.
 	Siblings []*version.Sibling
@@ -35,12 +36,12 @@ func (f *Fault) Error() string { return f.Code.String() + ": " + f.Detail }
 func Refuse(c Code, detail string) *Fault { return &Fault{Code: c, Detail: detail} }
 
 // FromReply returns the fault in a reply, or nil if the request succeeded.
-func FromReply(rep *core.Reply) *Fault {
-	if rep.Code == core.OK {
+func FromReply(rep *step.Reply) *Fault {
+	if rep.Code == protocol.OK {
 		return nil
 	}
 	f := &Fault{Code: CodeOf(rep.Code), Detail: rep.Detail, Reply: rep}
-	if rep.Code == core.PreconditionFailed && rep.Strong != nil {
+	if rep.Code == protocol.PreconditionFailed && rep.Strong != nil {
 		f.ETag = VersionETag(rep.Strong.Version)
 	}
 	return f
@@ -48,13 +49,13 @@ func FromReply(rep *core.Reply) *Fault {
 
 // Outcome returns the fate of a write. Reads have none, except that a request refused before any work was
 // done is labelled not applied either way.
-func (f *Fault) Outcome(write bool) core.Outcome {
+func (f *Fault) Outcome(write bool) protocol.Outcome {
 	row := &Table[f.Code]
 	switch {
-	case f.Reply != nil && f.Reply.Outcome != core.OutcomeNone:
+	case f.Reply != nil && f.Reply.Outcome != protocol.OutcomeNone:
 		return f.Reply.Outcome
-	case !write && (row.Outcome == core.Unknown || row.Status == 404):
-		return core.OutcomeNone
+	case !write && (row.Outcome == protocol.Unknown || row.Status == 404):
+		return protocol.OutcomeNone
 	}
 	return row.Outcome
 }

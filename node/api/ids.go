@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -90,7 +90,7 @@ func BatchKey(header string, i int) string {
 // (E16b). It mixes the operation and the value's checksum into the id: a write with a known id is taken for
 // a retry, so reusing a key for different bytes would otherwise lose an acknowledged write.
 // Strong buckets do not need this: they record what each id was used for.
-func BindID(req *core.Request, idempotencyKey string) {
+func BindID(req *step.Request, idempotencyKey string) {
 	if idempotencyKey == "" || !req.StrongID.IsZero() {
 		return
 	}

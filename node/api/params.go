@@ -6,13 +6,14 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const (
 	// MaxTTL keeps expiry times (int64 Unix milliseconds) far from overflow.
-	MaxTTL = core.Forever
+	MaxTTL = step.Forever
 	// MaxCount is the largest core.Count, far above any n.
 	MaxCount = 127
 	// TypeOctets is the content type of a value that was written without one.
@@ -22,8 +23,8 @@ const (
 // Params holds the parsed but unvalidated parameters of a single-key request. A zero field means that the
 // parameter was not given.
 type Params struct {
-	Op             core.Op // OpGet, OpPut, OpDelete, OpIncrement or OpExpire
-	Bucket         string  // required
+	Op             protocol.Op // OpGet, OpPut, OpDelete, OpIncrement or OpExpire
+	Bucket         string      // required
 	Key            []byte
 	Value          []byte // put only
 	ContentType    string // put only
@@ -33,7 +34,7 @@ type Params struct {
 	Stripes        uint8  // increment only
 	Consistency    string // one, quorum or all; in strong buckets leader, quorum, replica or stale
 	R, W, PW       uint32
-	Sloppy         core.Tri
+	Sloppy         protocol.Tri
 	TTL            time.Duration // writes other than a delete
 	Timeout        time.Duration
 	OwnerOnly      bool
@@ -45,11 +46,11 @@ type Params struct {
 }
 
 // Write reports whether the operation is a write.
-func (p *Params) Write() bool { return p.Op != core.OpGet }
+func (p *Params) Write() bool { return p.Op != protocol.OpGet }
 
 // Request validates p and sets the fields of req that do not depend on the bucket. Call For next, then
 // PutValue. id is the request id unless there is an Idempotency-Key.
-func (p *Params) Request(req *core.Request, id version.RequestID) *Fault {
+func (p *Params) Request(req *step.Request, id version.RequestID) *Fault {
 	req.Op, req.Bucket, req.Key, req.ID = p.Op, p.Bucket, p.Key, id
 	if p.IdempotencyKey != "" && p.Write() {
 		if !ValidIdempotencyKey(p.IdempotencyKey) {
@@ -76,7 +77,7 @@ func (p *Params) Request(req *core.Request, id version.RequestID) *Fault {
 
 // For sets the fields of req that depend on the bucket. ring may be nil if the bucket has no default r or
 // w.
-func (p *Params) For(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *Fault {
+func (p *Params) For(req *step.Request, b *hashring.Bucket, ring *hashring.Ring) *Fault {
 	if b.Mode == hashring.Strong {
 		a := p.strongParams()
 		req.TTL = p.TTL
@@ -110,7 +111,7 @@ func (p *Params) strongParams() StrongParams {
 		a.Counts = "w"
 	case p.PW != 0:
 		a.Counts = "pw"
-	case p.Sloppy != core.Unset:
+	case p.Sloppy != protocol.Unset:
 		a.Counts = "sloppy"
 	}
 	switch {
@@ -131,7 +132,7 @@ func (p *Params) strongParams() StrongParams {
 func (p *Params) checkApplicable() *Fault {
 	var extra string
 	switch p.Op {
-	case core.OpGet:
+	case protocol.OpGet:
 		switch {
 		case p.W != 0:
 			extra = "w"
@@ -140,13 +141,13 @@ func (p *Params) checkApplicable() *Fault {
 		case p.TTL != 0:
 			extra = "ttl"
 		}
-	case core.OpPut, core.OpDelete, core.OpIncrement, core.OpExpire:
+	case protocol.OpPut, protocol.OpDelete, protocol.OpIncrement, protocol.OpExpire:
 		switch {
 		case p.R != 0:
 			extra = "r"
 		case p.Newest:
 			extra = "resolve"
-		case p.Op == core.OpDelete && p.TTL != 0:
+		case p.Op == protocol.OpDelete && p.TTL != 0:
 			extra = "ttl"
 		}
 	default:
@@ -155,8 +156,8 @@ func (p *Params) checkApplicable() *Fault {
 	if extra != "" {
 		return Refuse(UnknownParameter, "the operation has no parameter "+extra)
 	}
-	if p.Op != core.OpPut && len(p.Value) != 0 {
-		return Refuse(InvalidArgument, "a "+[...]string{core.OpGet: "GET", core.OpDelete: "DELETE", core.OpIncrement: "counter", core.OpExpire: "change of ttl"}[p.Op]+" must not have a body")
+	if p.Op != protocol.OpPut && len(p.Value) != 0 {
+		return Refuse(InvalidArgument, "a "+[...]string{protocol.OpGet: "GET", protocol.OpDelete: "DELETE", protocol.OpIncrement: "counter", protocol.OpExpire: "change of ttl"}[p.Op]+" must not have a body")
 	}
 	return nil
 }
@@ -176,7 +177,7 @@ func NeedsStrong() *Fault {
 
 // tokens parses the operation's causal token. The core checks that it belongs to this key, using its own
 // ring.
-func (p *Params) tokens(req *core.Request) (f *Fault) {
+func (p *Params) tokens(req *step.Request) (f *Fault) {
 	switch {
 	case p.Write() && p.Context != "":
 		req.Context, f = Token("Quorate-Context", p.Context)
@@ -197,7 +198,7 @@ func Token(name, text string) (version.Context, *Fault) {
 	return c, nil
 }
 
-func (p *Params) counts(req *core.Request) *Fault {
+func (p *Params) counts(req *step.Request) *Fault {
 	if p.Consistency != "" {
 		if f := CheckConsistency(p.Consistency); f != nil {
 			return f
@@ -211,28 +212,28 @@ func (p *Params) counts(req *core.Request) *Fault {
 }
 
 // Count converts a replica count for the core. The core rejects counts above n, since it knows n.
-func Count(n uint32) core.Count { return core.Count(min(n, MaxCount)) }
+func Count(n uint32) protocol.Count { return protocol.Count(min(n, MaxCount)) }
 
 // Resolve sets r or w from a consistency level that passed CheckConsistency. It does nothing for "".
-func Resolve(req *core.Request, consistency string, b *hashring.Bucket, ring *hashring.Ring) {
+func Resolve(req *step.Request, consistency string, b *hashring.Bucket, ring *hashring.Ring) {
 	if consistency == "" {
 		return
 	}
 	count, byDefault := &req.R, b.R
-	if req.Op != core.OpGet {
+	if req.Op != protocol.OpGet {
 		count, byDefault = &req.W, b.W
 	}
 	switch consistency {
 	case "one":
 		*count = 1
 	case "all":
-		*count = core.All
+		*count = protocol.All
 	case "quorum":
 		// Without a bucket default, 0 already means a majority, which the core computes from the ring it
 		// plans with.
 		if *count = 0; byDefault != 0 {
 			part := ring.PartitionOf(hashring.Hash(req.Bucket, req.Key))
-			*count = core.Count(hashring.Majority(ring.Counted(b, part)))
+			*count = protocol.Count(hashring.Majority(ring.Counted(b, part)))
 		}
 	default:
 		*count = Count(replicas(consistency))
@@ -257,7 +258,7 @@ func Bucket(ring *hashring.Ring, name string) (b *hashring.Bucket, retry bool, f
 
 // PutValue validates the value of a put and sets req's value, content type and checksum. idempotencyKey is
 // "" if the client sent none.
-func PutValue(req *core.Request, value []byte, contentType, idempotencyKey string, limit int) *Fault {
+func PutValue(req *step.Request, value []byte, contentType, idempotencyKey string, limit int) *Fault {
 	kind, f := ContentType(contentType)
 	if f != nil {
 		return f

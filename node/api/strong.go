@@ -3,7 +3,8 @@ package api
 import (
 	"crypto/sha256"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -20,7 +21,7 @@ type StrongParams struct {
 
 // Fill validates a and sets the strong fields of req. Parameters that do not apply to strong buckets are
 // rejected, never ignored.
-func (a *StrongParams) Fill(req *core.Request) (f *Fault) {
+func (a *StrongParams) Fill(req *step.Request) (f *Fault) {
 	write := req.Op.Writes()
 	switch {
 	case a.Counts != "":
@@ -47,7 +48,7 @@ func (a *StrongParams) Fill(req *core.Request) (f *Fault) {
 }
 
 // FillStep is Fill for a step of an atomic batch, where a read may have a condition too.
-func (a *StrongParams) FillStep(step *core.Request) (f *Fault) {
+func (a *StrongParams) FillStep(step *step.Request) (f *Fault) {
 	if f = a.Fill(step); f == nil {
 		step.If, f = condition(a.IfMatch, a.IfNoneMatch)
 	}
@@ -55,28 +56,28 @@ func (a *StrongParams) FillStep(step *core.Request) (f *Fault) {
 }
 
 // checkStrongTTL checks the time to live of a request to a strong bucket.
-func checkStrongTTL(req *core.Request) *Fault {
+func checkStrongTTL(req *step.Request) *Fault {
 	switch {
-	case req.TTL == 0 && req.Op == core.OpExpire:
+	case req.TTL == 0 && req.Op == protocol.OpExpire:
 		return Refuse(InvalidArgument, "ttl is missing; it must be a duration such as 30s, or 0 for no expiry")
-	case req.TTL == 0, req.TTL == core.KeepTTL && req.Op == core.OpPut:
+	case req.TTL == 0, req.TTL == step.KeepTTL && req.Op == protocol.OpPut:
 		return nil
 	}
 	return CheckTTL(req.TTL)
 }
 
 // levelNames are the consistency levels of strong buckets.
-var levelNames = [...]string{core.LevelDefault: "leader", core.LevelLeader: "leader", core.LevelQuorum: "quorum", core.LevelReplica: "replica", core.LevelStale: "stale", core.LevelLease: "lease"}
+var levelNames = [...]string{protocol.LevelDefault: "leader", protocol.LevelLeader: "leader", protocol.LevelQuorum: "quorum", protocol.LevelReplica: "replica", protocol.LevelStale: "stale", protocol.LevelLease: "lease"}
 
 // LevelName returns the name of a strong read's consistency level.
-func LevelName(l core.Level) string { return levelNames[min(int(l), len(levelNames)-1)] }
+func LevelName(l protocol.Level) string { return levelNames[min(int(l), len(levelNames)-1)] }
 
 // ParseLevel parses a consistency level; "" is the default.
-func ParseLevel(word string) (core.Level, *Fault) {
+func ParseLevel(word string) (protocol.Level, *Fault) {
 	if word == "" {
-		return core.LevelDefault, nil
+		return protocol.LevelDefault, nil
 	}
-	for l := core.LevelLeader; l <= core.LevelLease; l++ {
+	for l := protocol.LevelLeader; l <= protocol.LevelLease; l++ {
 		if word == levelNames[l] {
 			return l, nil
 		}
@@ -93,4 +94,4 @@ func StrongID(key string) (id strong.RequestID) {
 }
 
 // Created reports whether req, if it succeeded, created the key under If-None-Match: *.
-func Created(req *core.Request) bool { return req.Op == core.OpPut && req.If.IfNoneMatch }
+func Created(req *step.Request) bool { return req.Op == protocol.OpPut && req.If.IfNoneMatch }

@@ -3,7 +3,8 @@ package api
 import (
 	"strconv"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -16,8 +17,8 @@ type StrongResult struct {
 
 // PresentStrong turns the reply to a strong read into the client's view and verifies the value's checksum.
 // match and noneMatch are the raw If-Match and If-None-Match headers, "" if absent.
-func PresentStrong(rep *core.Reply, match, noneMatch string) (v StrongResult, f *Fault) {
-	if rep.Code != core.OK && rep.Code != core.KeyNotFound {
+func PresentStrong(rep *step.Reply, match, noneMatch string) (v StrongResult, f *Fault) {
+	if rep.Code != protocol.OK && rep.Code != protocol.KeyNotFound {
 		return v, FromReply(rep)
 	}
 	if s := rep.Strong; s != nil && s.Value.Live() {
@@ -46,7 +47,7 @@ func PresentStrong(rep *core.Reply, match, noneMatch string) (v StrongResult, f 
 func Intact(v *strong.Value) bool { return v.Counter || Checksum(v.Data) == v.Sum }
 
 // checkMatch rejects a read whose If-Match condition fails.
-func checkMatch(rep *core.Reply, match string, v *StrongResult) *Fault {
+func checkMatch(rep *step.Reply, match string, v *StrongResult) *Fault {
 	c, f := condition(match, "")
 	if f != nil || c.Holds(v.Value) {
 		return f
@@ -81,6 +82,6 @@ func Counter(v *strong.Value) (n int64, ok bool) {
 }
 
 // AppendStale appends the value of the Quorate-Stale header: the log index that a stale read reflects.
-func AppendStale(b []byte, s *core.StrongReply) []byte {
+func AppendStale(b []byte, s *step.StrongReply) []byte {
 	return strconv.AppendUint(append(b, "applied="...), s.Applied, 10)
 }

@@ -4,7 +4,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -19,7 +20,7 @@ type View struct {
 }
 
 // siblingsFault returns the fault for a read that found siblings.
-func siblingsFault(rep *core.Reply, hash uint64, seen []*version.Sibling) *Fault {
+func siblingsFault(rep *step.Reply, hash uint64, seen []*version.Sibling) *Fault {
 	return &Fault{Code: Siblings, Reply: rep, ETag: ETag(hash), Siblings: seen,
 		Detail: "the key has " + itoa(len(seen)) + " concurrent values: write the merged value with this context, or read with resolve=newest"}
 }
@@ -29,8 +30,8 @@ type Scratch = [1]*version.Sibling
 
 // Present turns the reply to a read into the client's view at wall time nowMS and verifies every value's
 // checksum. noneMatch is an If-None-Match list. Siblings are a fault unless newest is set.
-func Present(rep *core.Reply, nowMS int64, noneMatch string, newest bool, scratch *Scratch) (View, *Fault) {
-	if rep.Code != core.OK && rep.Code != core.KeyNotFound {
+func Present(rep *step.Reply, nowMS int64, noneMatch string, newest bool, scratch *Scratch) (View, *Fault) {
+	if rep.Code != protocol.OK && rep.Code != protocol.KeyNotFound {
 		return View{}, FromReply(rep)
 	}
 	seen := Live(rep.Object, nowMS, scratch)
@@ -57,7 +58,7 @@ func Present(rep *core.Reply, nowMS int64, noneMatch string, newest bool, scratc
 }
 
 // damaged omits the reply's context, since a write with it would replace values the client never saw.
-func damaged(rep *core.Reply) *Fault {
+func damaged(rep *step.Reply) *Fault {
 	bare := *rep
 	bare.Context = version.Context{}
 	return &Fault{Code: Internal, Detail: "the value failed its checksum and was not returned", Reply: &bare, Damaged: true}

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -53,20 +55,20 @@ func TestContextsAreExact(t *testing.T) {
 // each replaces just its own.
 func TestContextsAreExactForManyWriters(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	replies := make([]*Reply, MaxSiblings)
+	replies := make([]*step.Reply, protocol.MaxSiblings)
 	for i := range replies {
-		if replies[i] = w.put("a", "strict", "k", fmt.Sprintf("old%02d", i), emptyHanded); replies[i].Code != OK {
+		if replies[i] = w.put("a", "strict", "k", fmt.Sprintf("old%02d", i), emptyHanded); replies[i].Code != protocol.OK {
 			t.Fatalf("writer %d: %s", i, w.show(replies[i]))
 		}
 	}
 	for i := len(replies) - 1; i >= 0; i-- { // the later dots first: their contexts must not cover the earlier
 		w.put("abc"[i%3:][:1], "strict", "k", fmt.Sprintf("new%02d", i), having(replies[i]))
-		live := values(w.get("b", "strict", "k", rOf(All)).Object, w.wall())
-		if n := MaxSiblings - i; len(live) != MaxSiblings || live[0] != fmt.Sprintf("new%02d", i) || live[n-1] != fmt.Sprintf("new%02d", MaxSiblings-1) {
+		live := values(w.get("b", "strict", "k", rOf(protocol.All)).Object, w.wall())
+		if n := protocol.MaxSiblings - i; len(live) != protocol.MaxSiblings || live[0] != fmt.Sprintf("new%02d", i) || live[n-1] != fmt.Sprintf("new%02d", protocol.MaxSiblings-1) {
 			t.Fatalf("after writer %d: %v", i, live)
 		}
 	}
-	if n := len(w.node("a").core.part(0).actors); n > MaxSiblings {
+	if n := len(w.node("a").core.part(0).actors); n > protocol.MaxSiblings {
 		t.Errorf("%d actors", n)
 	}
 }
@@ -116,7 +118,7 @@ func TestACorruptRecordIsNeitherAbsentNorMintedOn(t *testing.T) {
 	a.disk.corrupt[row] = true
 	w.expect("r=1 at a", w.show(w.get("a", "strict", "k", rOf(1))), "v1")
 	w.expect("r=2 at a", w.show(w.get("a", "strict", "k")), "v1")
-	all := w.get("a", "strict", "k", rOf(All))
+	all := w.get("a", "strict", "k", rOf(protocol.All))
 	w.expect("r=3", w.show(all), "quorum_unavailable")
 	if len(all.Failed) != 1 || all.Failed[0].Reason.String() != "corrupt" {
 		t.Errorf("failed %v", all.Failed)
@@ -126,7 +128,7 @@ func TestACorruptRecordIsNeitherAbsentNorMintedOn(t *testing.T) {
 	w.expect("coordinated by", w.bySID(r.ServedBy).name, "b")
 	w.expect("a kept its hands off", fmt.Sprint(a.disk.records[row].Siblings[0].Value), fmt.Sprint([]byte("v1")))
 	w.expect("delete at a", w.show(w.del("a", "strict", "k")), "applied")
-	rows := w.do(w.node("b"), &Request{Op: OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect
+	rows := w.do(w.node("b"), &step.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect
 	w.expect("inspect", rows[0].State.String(), "suspect")
 	w.put("a", "strict", "other", "v2")
 	if now := w.get("a", "strict", "other").Object.Siblings[0].Dot.Actor; now == before {
@@ -195,7 +197,7 @@ func (w *world) maxStamp(names ...string) (h version.HLC) {
 // ... nor when the stamp that moved the bound was of a write that was refused.
 func TestARefusedWriteDoesNotEatTheBound(t *testing.T) {
 	w := newWorld(t, "a", 1)
-	for range MaxSiblings {
+	for range protocol.MaxSiblings {
 		w.put("a", "sloppy", "full", "v", emptyHanded)
 	}
 	w.run(time.Second) // the next stamp moves the bound
@@ -230,8 +232,8 @@ func TestStampsAreAboveWhatTheyReplace(t *testing.T) {
 	w.fate = cut(drop, "a", "b") // b does not have it and must read it elsewhere
 	v5 := w.put("a", "lww", "k2", "v5")
 	w.fate = nil
-	w.expect("deleted", w.show(w.del("b", "lww", "k2", rOf(All))), "applied")
-	gone := w.get("a", "lww", "k2", rOf(All))
+	w.expect("deleted", w.show(w.del("b", "lww", "k2", rOf(protocol.All))), "applied")
+	gone := w.get("a", "lww", "k2", rOf(protocol.All))
 	w.expect("gone", w.show(gone), "key_not_found")
 	if gone.Object.MaxHLC() <= v5.Context.HLC {
 		t.Errorf("the tombstone's stamp %d is not above %d", gone.Object.MaxHLC(), v5.Context.HLC)
@@ -242,7 +244,7 @@ func TestStampsAreAboveWhatTheyReplace(t *testing.T) {
 // same, and what is dropped is counted.
 func TestLWWKeepsOne(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.fate = cut(hold, everybody, everybody, MsgWrite)
+	w.fate = cut(hold, everybody, everybody, step.MsgWrite)
 	w.put("a", "lww", "k", "x", wOf(1))
 	w.run(5 * time.Millisecond)
 	w.put("b", "lww", "k", "y", wOf(1))
@@ -269,7 +271,7 @@ func TestADeleteThatReadIsNotOlderThanWhatItRead(t *testing.T) {
 	w.view("d", "de")
 	w.view("e", "de")
 	w.view("c", "c")
-	w.fate = all(cut(drop, "c", "de"), cut(drop, "e", "d", MsgHint)) // d has nothing of it
+	w.fate = all(cut(drop, "c", "de"), cut(drop, "e", "d", step.MsgHint)) // d has nothing of it
 	w.expect("older", w.show(w.put("c", "lww", "k", "older", wOf(1))), "applied")
 	w.expect("newer", w.show(w.put("e", "lww", "k", "newer", wOf(1))), "applied")
 	w.expect("deleted", w.show(w.del("d", "lww", "k", rOf(1), wOf(1))), "applied")

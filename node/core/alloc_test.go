@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -23,10 +25,10 @@ const (
 type bare struct {
 	core     *Core
 	disk     *disk
-	now      Now
+	now      step.Now
 	requests int
 	key      []byte
-	ev       [1]Event
+	ev       [1]step.Event
 
 	other  []byte
 	theirs *version.Object
@@ -34,16 +36,16 @@ type bare struct {
 }
 
 func newBare() *bare {
-	b := &bare{disk: newDisk(), now: Now{Mono: time.Second, WallMS: epochMS}, key: []byte("a-key-of-usual-length")}
+	b := &bare{disk: newDisk(), now: step.Now{Mono: time.Second, WallMS: epochMS}, key: []byte("a-key-of-usual-length")}
 	b.core = New(Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, b.disk)
-	b.step(Event{Ring: hashring.NewRing(ringState("abc", 1, 3))})
-	b.step(Event{Confirmed: true})
+	b.step(step.Event{Ring: hashring.NewRing(ringState("abc", 1, 3))})
+	b.step(step.Event{Confirmed: true})
 	b.other, b.count = []byte("another-key"), 1
 	b.theirs = version.Write(nil, nil, version.Sibling{Dot: version.Dot{Actor: 9, Counter: 1}, Value: b.key})
 	return b
 }
 
-func (b *bare) step(e Event) *Ready {
+func (b *bare) step(e step.Event) *step.Ready {
 	b.now.Mono += 10 * time.Microsecond
 	b.ev[0] = e
 	return b.core.Step(b.now, b.ev[:])
@@ -53,13 +55,13 @@ func (b *bare) step(e Event) *Ready {
 func (b *bare) expireTimers() {
 	if b.requests++; b.requests%100 == 0 {
 		b.now.Mono += finishFor
-		b.step(Event{})
+		b.step(step.Event{})
 	}
 }
 
 // put is a whole write: two peers answer after the own sync.
 func (b *bare) put(value []byte) {
-	r := b.step(Event{Request: &Request{Op: OpPut, Bucket: "strict", Key: b.key, Value: value}})
+	r := b.step(step.Event{Request: &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: b.key, Value: value}})
 	var id uint64
 	var seq uint64
 	for _, o := range r.Now {
@@ -72,33 +74,33 @@ func (b *bare) put(value []byte) {
 		seq = r.Batch.Seq
 		b.disk.records[rowKey{bucket: 3, key: string(b.key)}] = r.Batch.Records[0].Object
 	}
-	b.step(Event{Synced: seq})
+	b.step(step.Event{Synced: seq})
 	for _, peer := range "bc" {
-		b.step(Event{Message: &Message{Kind: MsgWriteAck, From: sidOf(string(peer)), ID: id, RingVersion: 10, Epoch: 5}})
+		b.step(step.Event{Message: &step.Message{Kind: step.MsgWriteAck, From: sidOf(string(peer)), ID: id, RingVersion: 10, Epoch: 5}})
 	}
 	b.expireTimers()
 }
 
-func (b *bare) get(need Count) {
-	r := b.step(Event{Request: &Request{Op: OpGet, Bucket: "strict", Key: b.key, R: need}})
+func (b *bare) get(need protocol.Count) {
+	r := b.step(step.Event{Request: &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: b.key, R: need}})
 	if need == 1 {
 		return
 	}
 	id := r.Now[0].Message.ID
-	b.step(Event{Message: &Message{Kind: MsgReadReply, From: sidOf("b"), ID: id, RingVersion: 10, Epoch: 5, Object: b.disk.records[rowKey{bucket: 3, key: string(b.key)}]}})
+	b.step(step.Event{Message: &step.Message{Kind: step.MsgReadReply, From: sidOf("b"), ID: id, RingVersion: 10, Epoch: 5, Object: b.disk.records[rowKey{bucket: 3, key: string(b.key)}]}})
 	b.expireTimers()
 }
 
 // merge is a write that another node coordinates, from its message to its ack.
 func (b *bare) merge() {
-	b.step(Event{Message: &Message{Kind: MsgWrite, From: sidOf("b"), ID: 1, RingVersion: 10, Epoch: 5, Bucket: 3, Key: b.other, Hash: 7, Object: b.theirs}})
+	b.step(step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("b"), ID: 1, RingVersion: 10, Epoch: 5, Bucket: 3, Key: b.other, Hash: 7, Object: b.theirs}})
 	b.count++
 	b.theirs = version.Write(b.theirs, b.theirs.Context, version.Sibling{Dot: version.Dot{Actor: 9, Counter: b.count}, Value: b.key})
-	b.step(Event{Synced: b.core.lastSeq})
+	b.step(step.Event{Synced: b.core.lastSeq})
 }
 
 func (b *bare) read() {
-	b.step(Event{Message: &Message{Kind: MsgRead, From: sidOf("b"), ID: 1, RingVersion: 10, Epoch: 5, Bucket: 3, Key: b.key}})
+	b.step(step.Event{Message: &step.Message{Kind: step.MsgRead, From: sidOf("b"), ID: 1, RingVersion: 10, Epoch: 5, Bucket: 3, Key: b.key}})
 }
 
 func TestAllocations(t *testing.T) {

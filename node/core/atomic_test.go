@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -20,14 +22,14 @@ func newTaggedWorld(t *testing.T, partitions int) *strongWorld {
 	return w
 }
 
-func (w *strongWorld) atomic(steps ...Request) *Reply {
-	r := &Request{Bucket: "s"}
+func (w *strongWorld) atomic(steps ...step.Request) *step.Reply {
+	r := &step.Request{Bucket: "s"}
 	r.Atomic(steps)
 	return w.do(w.node("c"), r)
 }
 
 // onKeys returns copies of step for n keys of one tag.
-func onKeys(n int, step Request) (steps []Request) {
+func onKeys(n int, step step.Request) (steps []step.Request) {
 	for i := range n {
 		step.Key = fmt.Append(nil, "{t}", i)
 		steps = append(steps, step)
@@ -38,21 +40,21 @@ func onKeys(n int, step Request) (steps []Request) {
 // Each batch comes after the expiry and before the next sweep, which a key that expired earlier has delayed.
 func TestAtomicExpiry(t *testing.T) {
 	for _, c := range []struct {
-		step Request
-		want Code
+		step step.Request
+		want protocol.Code
 	}{
-		{Request{Op: OpGet}, OK},
-		{Request{Op: OpPut, If: strong.Condition{IfNoneMatch: true}}, OK},
-		{Request{Op: OpCheck, If: strong.Condition{IfPresent: true}}, PreconditionFailed},
+		{step.Request{Op: protocol.OpGet}, protocol.OK},
+		{step.Request{Op: protocol.OpPut, If: strong.Condition{IfNoneMatch: true}}, protocol.OK},
+		{step.Request{Op: protocol.OpCheck, If: strong.Condition{IfPresent: true}}, protocol.PreconditionFailed},
 	} {
 		w := newTaggedWorld(t, 1)
-		w.askKey(Request{Op: OpPut, TTL: time.Second})
-		w.atomic(onKeys(3, Request{Op: OpPut, TTL: 1100 * time.Millisecond})...)
-		if r := w.atomic(onKeys(3, Request{Op: OpGet})...); r.Code != OK || r.Strong.Values[2].Expiry() == 0 {
+		w.askKey(step.Request{Op: protocol.OpPut, TTL: time.Second})
+		w.atomic(onKeys(3, step.Request{Op: protocol.OpPut, TTL: 1100 * time.Millisecond})...)
+		if r := w.atomic(onKeys(3, step.Request{Op: protocol.OpGet})...); r.Code != protocol.OK || r.Strong.Values[2].Expiry() == 0 {
 			t.Fatalf("before the expiry: %+v", r)
 		}
 		w.run(1200 * time.Millisecond)
-		if r := w.atomic(onKeys(3, c.step)...); r.Code != c.want || r.Code == OK && r.Strong.Values[2] != nil {
+		if r := w.atomic(onKeys(3, c.step)...); r.Code != c.want || r.Code == protocol.OK && r.Strong.Values[2] != nil {
 			t.Errorf("op %d: %v %+v, want %v", c.step.Op, r.Code, r.Strong, c.want)
 		}
 	}
@@ -60,10 +62,10 @@ func TestAtomicExpiry(t *testing.T) {
 
 func TestBytesOfABatchAreLimited(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	puts := onKeys(3, Request{Op: OpPut, Value: make([]byte, strong.MaxAtomicBytes/2)})
+	puts := onKeys(3, step.Request{Op: protocol.OpPut, Value: make([]byte, strong.MaxAtomicBytes/2)})
 	w.expect("too much", w.atomic(puts...).Code.String(), "value_too_large")
 	w.expect("the limit", fmt.Sprint(w.atomic(puts[:2]...).Code, w.atomic(puts[2]).Code), "ok ok")
-	gets := onKeys(3, Request{Op: OpGet})
+	gets := onKeys(3, step.Request{Op: protocol.OpGet})
 	w.expect("reading the limit", w.atomic(gets[:2]...).Code.String(), "ok")
 	r := w.atomic(gets...)
 	w.expect("reading too much", fmt.Sprint(r.Code, r.Strong.Count), "value_too_large 2")
@@ -72,27 +74,27 @@ func TestBytesOfABatchAreLimited(t *testing.T) {
 // Every step loads its key's value while the shard does nothing else, even a step that returns none.
 func TestWhatABatchLoadsIsLimited(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	steps := onKeys(5, Request{Op: OpGet})
-	w.atomic(Request{Op: OpPut, Key: steps[3].Key})
-	steps[4].Op = OpDelete
-	first := Request{Bucket: "s", StrongID: strong.RequestID{StampMS: w.node("c").core.now.Cluster.BestMS(), Nonce: [16]byte{1}}}
+	steps := onKeys(5, step.Request{Op: protocol.OpGet})
+	w.atomic(step.Request{Op: protocol.OpPut, Key: steps[3].Key})
+	steps[4].Op = protocol.OpDelete
+	first := step.Request{Bucket: "s", StrongID: strong.RequestID{StampMS: w.node("c").core.now.Cluster.BestMS(), Nonce: [16]byte{1}}}
 	first.Atomic(steps)
 	w.expect("small values", fmt.Sprint(w.do(w.node("c"), new(first)).Strong.Values[3].Live()), "true")
-	for _, put := range onKeys(3, Request{Op: OpPut, Value: make([]byte, strong.MaxAtomicBytes)}) {
+	for _, put := range onKeys(3, step.Request{Op: protocol.OpPut, Value: make([]byte, strong.MaxAtomicBytes)}) {
 		w.atomic(put)
 	}
 	r := w.do(w.node("c"), new(first))
 	w.expect("a retry stops reading", fmt.Sprint(r.Code, r.Strong.Again, r.Strong.Values[3].Live()), "ok true false")
-	for _, op := range []Op{OpCheck, OpPut, OpDelete} {
-		r := w.atomic(onKeys(4, Request{Op: op})...)
+	for _, op := range []protocol.Op{protocol.OpCheck, protocol.OpPut, protocol.OpDelete} {
+		r := w.atomic(onKeys(4, step.Request{Op: op})...)
 		w.expect(fmt.Sprint("op ", op), fmt.Sprint(r.Code, r.Strong.Count), "value_too_large 2")
 	}
-	w.expect("the limit", w.atomic(onKeys(2, Request{Op: OpDelete})...).Code.String(), "ok")
+	w.expect("the limit", w.atomic(onKeys(2, step.Request{Op: protocol.OpDelete})...).Code.String(), "ok")
 }
 
 func TestUntouchedKeysOfABatchExpire(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	steps := onKeys(3, Request{Op: OpPut, TTL: time.Second})
+	steps := onKeys(3, step.Request{Op: protocol.OpPut, TTL: time.Second})
 	steps[0].TTL = 0
 	w.run(time.Second) // the first sweep finds nothing
 	w.atomic(steps...)
@@ -102,11 +104,11 @@ func TestUntouchedKeysOfABatchExpire(t *testing.T) {
 
 func TestTombstonesOfABatchAreDropped(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	steps := onKeys(3, Request{Op: OpDelete})
-	steps[0].Op = OpPut
+	steps := onKeys(3, step.Request{Op: protocol.OpDelete})
+	steps[0].Op = protocol.OpPut
 	w.atomic(steps...)
 	for range 600 { // until the log is cut
-		w.askKey(Request{Op: OpPut})
+		w.askKey(step.Request{Op: protocol.OpPut})
 	}
 	w.run(maxDeferTime + time.Second)
 	for _, n := range w.nodes {
@@ -119,12 +121,12 @@ func TestTombstonesOfABatchAreDropped(t *testing.T) {
 func TestSliceKeepsBatchesWhole(t *testing.T) {
 	const batches = 9
 	w := newTaggedWorld(t, 1)
-	scan := func(since Cut) *Slice {
-		return w.do(w.node("c"), &Request{Op: OpScan, Bucket: "s", Backup: true, Scan: &ScanRequest{Since: since}}).Slice
+	scan := func(since step.Cut) *step.Slice {
+		return w.do(w.node("c"), &step.Request{Op: protocol.OpScan, Bucket: "s", Backup: true, Scan: &step.ScanRequest{Since: since}}).Slice
 	}
-	s := scan(Cut{})
+	s := scan(step.Cut{})
 	for range batches {
-		w.atomic(onKeys(strong.MaxSteps, Request{Op: OpPut})...)
+		w.atomic(onKeys(strong.MaxSteps, step.Request{Op: protocol.OpPut})...)
 	}
 	var rows []int
 	for behind := true; behind; behind = s.Behind {
@@ -140,16 +142,16 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 	c := w.node("a").core
 	tagged, _ := c.ring.Bucket("s")
 	plain, _ := c.ring.Bucket("t")
-	for _, step := range onKeys(8, Request{Op: OpPut, Bucket: "s"}) {
+	for _, req := range onKeys(8, step.Request{Op: protocol.OpPut, Bucket: "s"}) {
 		for p := range uint32(8) {
-			if got, want := c.placesAlike(&Message{Request: &step, Partition: p}, tagged), p == w.partition("s", "t"); got != want {
-				t.Errorf("%s in partition %d: %v", step.Key, p, got)
+			if got, want := c.placesAlike(&step.Message{Request: &req, Partition: p}, tagged), p == w.partition("s", "t"); got != want {
+				t.Errorf("%s in partition %d: %v", req.Key, p, got)
 			}
 		}
 	}
-	r := &Request{Bucket: "t"}
-	r.Atomic(onKeys(2, Request{Op: OpPut}))
-	if c.placesAlike(&Message{Request: r, Partition: w.partition("t", "{t}0")}, plain) {
+	r := &step.Request{Bucket: "t"}
+	r.Atomic(onKeys(2, step.Request{Op: protocol.OpPut}))
+	if c.placesAlike(&step.Message{Request: r, Partition: w.partition("t", "{t}0")}, plain) {
 		t.Error("a batch is accepted in a bucket without tags")
 	}
 }
@@ -159,26 +161,26 @@ func TestRequestAtAnotherShard(t *testing.T) {
 	w := newTaggedWorld(t, 8)
 	n := w.node("a")
 	n.core.cfg.Shards, n.core.cfg.Shard = 2, int(w.partition("sloppy", "{t}0")+1)%2
-	r := w.do(n, &Request{Op: OpPut, Bucket: "sloppy", Key: []byte("{t}0")})
+	r := w.do(n, &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("{t}0")})
 	w.expect("the write", fmt.Sprint(r.Code, r.Outcome), "quorum_unavailable not_applied")
 }
 
 func TestEveryKeyOfABatchCanBeHot(t *testing.T) {
 	w := newTaggedWorld(t, 1)
 	h := &w.node("c").core.hot
-	w.atomic(append(onKeys(2, Request{Op: OpPut}), Request{Op: OpGet, Key: []byte("{t}read")})...)
+	w.atomic(append(onKeys(2, step.Request{Op: protocol.OpPut}), step.Request{Op: protocol.OpGet, Key: []byte("{t}read")})...)
 	w.expect("keys written and read", fmt.Sprint(len(h.writes.Summary().Items), len(h.reads.Summary().Items)), "2 1")
 }
 
 // A batch holds what it has read until it is answered, whatever its other steps are.
 func TestBatchesThatReadTakeTurns(t *testing.T) {
 	const value, asked = 1 << 20, 100
-	for _, other := range []Op{OpCheck, OpPut} {
+	for _, other := range []protocol.Op{protocol.OpCheck, protocol.OpPut} {
 		w := newTaggedWorld(t, 1)
-		w.atomic(Request{Op: OpPut, Key: []byte("{t}large"), Value: make([]byte, value)})
+		w.atomic(step.Request{Op: protocol.OpPut, Key: []byte("{t}large"), Value: make([]byte, value)})
 		ask := func() *call {
-			r := &Request{Bucket: "s", Timeout: time.Minute}
-			r.Atomic(append([]Request{{Op: OpGet, Key: []byte("{t}large")}}, onKeys(40, Request{Op: other})...))
+			r := &step.Request{Bucket: "s", Timeout: time.Minute}
+			r.Atomic(append([]step.Request{{Op: protocol.OpGet, Key: []byte("{t}large")}}, onKeys(40, step.Request{Op: other})...))
 			return w.ask(w.node("a"), r)
 		}
 		for range 3 { // the shard learns how large the values are

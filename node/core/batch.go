@@ -4,18 +4,19 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // record returns a key's newest local object and the batch that makes it durable (0 if it already is). It
 // returns ErrCorrupt for a damaged record.
 func (k *kernel) record(p uint32, b hashring.BucketID, key []byte) (*version.Object, uint64, error) {
-	return k.readRecord(p, b, key, Engine.Record)
+	return k.readRecord(p, b, key, step.Engine.Record)
 }
 
 // summary is like record, but large values may be missing (E17).
 func (k *kernel) summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, uint64, error) {
-	return k.readRecord(p, b, key, Engine.Summary)
+	return k.readRecord(p, b, key, step.Engine.Summary)
 }
 
 // summaryIf returns a summary only if enough accepts it, and otherwise the record.
@@ -27,13 +28,13 @@ func (k *kernel) summaryIf(p uint32, b hashring.BucketID, key []byte, enough fun
 	return o, seq, err
 }
 
-func (k *kernel) readRecord(p uint32, b hashring.BucketID, key []byte, read func(Engine, uint32, hashring.BucketID, []byte) (*version.Object, error)) (*version.Object, uint64, error) {
+func (k *kernel) readRecord(p uint32, b hashring.BucketID, key []byte, read func(step.Engine, uint32, hashring.BucketID, []byte) (*version.Object, error)) (*version.Object, uint64, error) {
 	if s := k.overlay.record(p, b, key); s != nil {
 		return s.object, s.seq, nil
 	}
 	if k.quarantined(p, b, key) {
 		k.stats.Corrupt++
-		return nil, 0, ErrCorrupt
+		return nil, 0, step.ErrCorrupt
 	}
 	o, err := read(k.eng, p, b, key)
 	if plant.Is(plant.CorruptIsAbsent) {
@@ -57,12 +58,12 @@ func (k *kernel) hint(p uint32, b hashring.BucketID, key []byte, target hashring
 }
 
 // openBatch returns this step's batch, creating it if necessary.
-func (k *kernel) openBatch() *Batch {
+func (k *kernel) openBatch() *step.Batch {
 	if k.batch == nil {
 		k.lastSeq++
-		k.batch = &Batch{Seq: k.lastSeq}
+		k.batch = &step.Batch{Seq: k.lastSeq}
 		if k.lastRecords > 0 {
-			k.batch.Records = make([]RecordWrite, 0, min(k.lastRecords, maxSpare)+1)
+			k.batch.Records = make([]step.RecordWrite, 0, min(k.lastRecords, maxSpare)+1)
 		}
 	}
 	return k.batch
@@ -103,7 +104,7 @@ func (k *kernel) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint
 	}
 	batch := k.openBatch()
 	busy := k.overlay.putRecord(p.id, b, key, now, batch.Seq) && k.cfg.Hot == HotRelieve
-	batch.Records = append(batch.Records, RecordWrite{p.id, b, key, LeafOf(hash), now, k.treePut(p, b, hash, old, now, batch.Seq), busy})
+	batch.Records = append(batch.Records, step.RecordWrite{p.id, b, key, step.LeafOf(hash), now, k.treePut(p, b, hash, old, now, batch.Seq), busy})
 	k.hot.written(key)
 	p.staged++
 	k.noteChange(p, b, key, old, now)
@@ -118,14 +119,14 @@ func (k *kernel) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint
 // deleted. The caller updates the counters.
 func (k *kernel) stageGone(p *part, b hashring.BucketID, key []byte, leaf uint16) uint64 {
 	batch := k.openBatch()
-	batch.Records = append(batch.Records, RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: leaf})
+	batch.Records = append(batch.Records, step.RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: leaf})
 	k.overlay.putRecord(p.id, b, key, nil, batch.Seq)
 	p.staged++
 	return batch.Seq
 }
 
 // stageHint is like stageRecord, for a hint.
-func (k *kernel) stageHint(p *part, w HintWrite, old *version.Object) uint64 {
+func (k *kernel) stageHint(p *part, w step.HintWrite, old *version.Object) uint64 {
 	batch := k.openBatch()
 	batch.Hints = append(batch.Hints, w)
 	k.overlay.putHint(&w, batch.Seq)
@@ -137,7 +138,7 @@ func (k *kernel) stageHint(p *part, w HintWrite, old *version.Object) uint64 {
 }
 
 // stageDrop drops a hint. If it was not delivered, mark is the generation of the mark that covers it.
-func (k *kernel) stageDrop(p *part, w HintWrite, old *version.Object, mark uint64) {
+func (k *kernel) stageDrop(p *part, w step.HintWrite, old *version.Object, mark uint64) {
 	batch := k.openBatch()
 	batch.Hints = append(batch.Hints, w)
 	k.overlay.putHint(&w, batch.Seq)
@@ -150,7 +151,7 @@ func (k *kernel) stageDrop(p *part, w HintWrite, old *version.Object, mark uint6
 }
 
 // stageDamaged drops an unreadable hint, covered by the mark of the given generation.
-func (k *kernel) stageDamaged(p *part, w HintWrite, mark uint64) {
+func (k *kernel) stageDamaged(p *part, w step.HintWrite, mark uint64) {
 	batch := k.openBatch()
 	batch.Hints = append(batch.Hints, w)
 	k.overlay.putHint(&w, batch.Seq)
@@ -182,8 +183,8 @@ func (k *kernel) closeBatch() {
 		if p.hintsDirty {
 			p.counters.Hints, p.hintsDirty = k.hintIndex.Lines(p.id), false
 		}
-		if !p.counters.equal(&p.written) { // an overwrite of the same size changes no counter
-			k.batch.Counters = append(k.batch.Counters, CountersWrite{p.id, p.counters})
+		if !p.counters.Equal(&p.written) { // an overwrite of the same size changes no counter
+			k.batch.Counters = append(k.batch.Counters, step.CountersWrite{p.id, p.counters})
 			p.written = p.counters
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // rename deletes the keys old0, old1, ... and writes as many new ones through a. It returns those.
@@ -35,7 +37,7 @@ func (w *world) inSyncByItsWord(name string) bool {
 // wantListed checks complete listings in both directions, with pages shorter and longer than a slice.
 func (w *world) wantListed(at, bucket string, want []string) {
 	w.t.Helper()
-	for _, l := range []ListRequest{{Limit: 3}, {Limit: 100}, {Limit: 100, Reverse: true}} {
+	for _, l := range []step.ListRequest{{Limit: 3}, {Limit: 100}, {Limit: 100, Reverse: true}} {
 		got, _ := w.pages(at, l, bucket)
 		if l.Reverse {
 			slices.Reverse(got)
@@ -53,8 +55,8 @@ func newListWorld(t *testing.T) *world {
 }
 
 // noRepair keeps replicas from catching up, and from being told that they must.
-func noRepair(_, _ *wnode, m *Message) fate {
-	if m.Kind == MsgExchange || m.Kind == MsgMark {
+func noRepair(_, _ *wnode, m *step.Message) fate {
+	if m.Kind == step.MsgExchange || m.Kind == step.MsgMark {
 		return drop
 	}
 	return deliver
@@ -77,15 +79,15 @@ var absences = map[string]func(w *world, during func()){
 		w.step(c)
 	},
 	"cut": func(w *world, during func()) {
-		w.fate = func(from, to *wnode, _ *Message) fate {
+		w.fate = func(from, to *wnode, _ *step.Message) fate {
 			if from.name == "c" || to.name == "c" {
 				return drop
 			}
 			return deliver
 		}
-		w.step(w.node("c"), Event{Down: sidOf("a")}, Event{Down: sidOf("b")})
+		w.step(w.node("c"), step.Event{Down: sidOf("a")}, step.Event{Down: sidOf("b")})
 		during()
-		w.step(w.node("c"), Event{Up: sidOf("a")}, Event{Up: sidOf("b")})
+		w.step(w.node("c"), step.Event{Up: sidOf("a")}, step.Event{Up: sidOf("b")})
 	},
 }
 
@@ -122,7 +124,7 @@ func TestAReturnedReplicaIsNotListedOrInSync(t *testing.T) {
 func TestAMarkPutsAReplicaBehind(t *testing.T) {
 	w := newListWorld(t)
 	w.putOld("strict", 10)
-	w.deaf = func(_, _ *wnode, _ *Message) bool { return true }
+	w.deaf = func(_, _ *wnode, _ *step.Message) bool { return true }
 	w.fate = cut(drop, "a", "c")
 	keys := w.rename("strict", 10)
 	w.run(10 * time.Second)
@@ -147,7 +149,7 @@ func TestReplicasThatAreAllBehindAreListedTogether(t *testing.T) {
 	w.wantListed("c", "strict", keys)
 
 	w.view("c", "c")
-	page := w.do(w.node("c"), &Request{Op: OpList, Bucket: "strict", List: ListRequest{Limit: 100}}).List
+	page := w.do(w.node("c"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 100}}).List
 	if page.Complete || len(page.Rows) != 30 {
 		t.Errorf("c alone lists %d keys, complete: %v; want its 30 old keys, and not complete", len(page.Rows), page.Complete)
 	}
@@ -157,7 +159,7 @@ func TestReplicasThatAreAllBehindAreListedTogether(t *testing.T) {
 func TestAReplicaCatchesUpWithEveryOwnerInContact(t *testing.T) {
 	w := newListWorld(t)
 	w.putOld("strict", 5)
-	w.deaf = func(from, to *wnode, _ *Message) bool { return from.name == "a" || to.name == "a" }
+	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from.name == "a" || to.name == "a" }
 	for _, name := range []string{"b", "c"} {
 		w.crash(w.node(name), false)
 		w.start(w.node(name), true)
@@ -189,7 +191,7 @@ func TestAReturnedStrongReplicaIsNotListedOrInSync(t *testing.T) {
 			})
 			w.ring = current
 			w.frozen = true
-			w.fate = cut(drop, everybody, "c", MsgStrong, MsgBeats)
+			w.fate = cut(drop, everybody, "c", step.MsgStrong, step.MsgBeats)
 			w.run(5 * time.Second)
 			if w.inSyncByItsWord("c") {
 				t.Error("c is in sync, although it has received no entry")

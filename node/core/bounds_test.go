@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -37,15 +39,15 @@ func TestMaxLoads(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	a := w.node("a")
 	c := a.core
-	scan := Message{Kind: MsgScan, From: sidOf("b"), To: a.sid, RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Limit: 1}
-	events := make([]Event, MaxLoads)
+	scan := step.Message{Kind: step.MsgScan, From: sidOf("b"), To: a.sid, RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Limit: 1}
+	events := make([]step.Event, MaxLoads)
 	for i := range events {
 		events[i].Message = &scan
 	}
-	if r := c.Step(Now{Mono: w.now}, events); len(r.Loads) != MaxLoads || len(r.Now) != 0 {
+	if r := c.Step(step.Now{Mono: w.now}, events); len(r.Loads) != MaxLoads || len(r.Now) != 0 {
 		t.Fatalf("%d loads, %d answers", len(r.Loads), len(r.Now))
 	}
-	r := c.Step(Now{Mono: w.now}, []Event{{Message: &scan}})
+	r := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &scan}})
 	if len(r.Loads) != 0 || len(r.Now) != 1 || r.Now[0].Message.Reason != quorum.ReasonOverloaded {
 		t.Errorf("one more: %d loads, %+v", len(r.Loads), r.Now)
 	}
@@ -60,7 +62,7 @@ func TestMaxOverlay(t *testing.T) {
 	a.holdSync = true
 	big := make([]byte, 1<<20)
 	for i := 0; a.core.Stats().OverlayBytes <= MaxOverlay; i++ {
-		r := w.request(OpPut, "strict", fmt.Sprint("k", i%8), "", []opt{in(time.Millisecond)})
+		r := w.request(protocol.OpPut, "strict", fmt.Sprint("k", i%8), "", []opt{in(time.Millisecond)})
 		r.Value = big
 		w.ask(a, r)
 		if i > 100 {
@@ -85,8 +87,8 @@ func TestMaxOverlay(t *testing.T) {
 // for a delete; a write that has seen some goes through. Merges never drop any.
 func TestMaxSiblings(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	var first *Reply
-	for i := range MaxSiblings {
+	var first *step.Reply
+	for i := range protocol.MaxSiblings {
 		r := w.put("a", "strict", "k", fmt.Sprint("v", i), emptyHanded)
 		w.expect("put", w.show(r), "applied")
 		if i == 0 {
@@ -95,12 +97,12 @@ func TestMaxSiblings(t *testing.T) {
 	}
 	over := w.put("b", "strict", "k", "v", emptyHanded)
 	w.expect("one more", w.show(over), "sibling_limit not_applied")
-	if !strings.Contains(over.Detail, fmt.Sprint(MaxSiblings)) {
+	if !strings.Contains(over.Detail, fmt.Sprint(protocol.MaxSiblings)) {
 		t.Errorf("says %q", over.Detail)
 	}
 	w.expect("a delete that has seen nothing", w.show(w.del("b", "strict", "k", emptyHanded)), "sibling_limit not_applied")
 	w.expect("one that replaces one", w.show(w.put("b", "strict", "k", "new", having(first))), "applied")
-	if n := len(w.get("c", "strict", "k", rOf(All)).Object.Siblings); n != MaxSiblings {
+	if n := len(w.get("c", "strict", "k", rOf(protocol.All)).Object.Siblings); n != protocol.MaxSiblings {
 		t.Errorf("%d siblings", n)
 	}
 	w.expect("another key", w.show(w.put("b", "strict", "k2", "v", emptyHanded)), "applied")
@@ -114,14 +116,14 @@ func TestMaxSiblings(t *testing.T) {
 func TestJoinsMayExceedTheCap(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.fate = cut(drop, everybody, everybody)
-	for i := range MaxSiblings {
+	for i := range protocol.MaxSiblings {
 		w.put("a", "sloppy", "k", fmt.Sprint("a", i), emptyHanded, wOf(1))
 		w.put("b", "sloppy", "k", fmt.Sprint("b", i), emptyHanded, wOf(1))
 	}
 	w.fate = nil
 	w.run(10 * time.Second)
-	all := w.get("c", "sloppy", "k", rOf(All))
-	if n := len(all.Object.Siblings); n != 2*MaxSiblings {
+	all := w.get("c", "sloppy", "k", rOf(protocol.All))
+	if n := len(all.Object.Siblings); n != 2*protocol.MaxSiblings {
 		t.Fatalf("%d siblings", n)
 	}
 	w.run(time.Second)
@@ -144,7 +146,7 @@ func TestMaxObject(t *testing.T) {
 
 // Deadlines are bounded, and one that is not given is the default.
 func TestDeadlines(t *testing.T) {
-	for asked, want := range map[time.Duration]time.Duration{0: DefaultDeadline, 300 * time.Millisecond: 300 * time.Millisecond, time.Hour: MaxDeadline} {
+	for asked, want := range map[time.Duration]time.Duration{0: protocol.DefaultDeadline, 300 * time.Millisecond: 300 * time.Millisecond, time.Hour: protocol.MaxDeadline} {
 		w := newWorld(t, "abc", 1)
 		w.fate = cut(drop, everybody, everybody)
 		begin := w.now
@@ -180,13 +182,13 @@ func TestTimersAreInOrder(t *testing.T) {
 	var order []string
 	c.ops[1], c.ops[2] = recorder{&order, "one"}, recorder{&order, "two"}
 	c.timers = q
-	c.Step(Now{Mono: 4}, nil)
+	c.Step(step.Now{Mono: 4}, nil)
 	if got := fmt.Sprint(order); got != "[one1 one3 two2 one1 one1 one3 one3 two2 two2]" {
 		t.Errorf("fired %s", got)
 	}
 	delete(c.ops, 1)
 	order = nil
-	if r := c.Step(Now{Mono: 8}, nil); r.Deadline != 9 || fmt.Sprint(order) != "[two2]" {
+	if r := c.Step(step.Now{Mono: 8}, nil); r.Deadline != 9 || fmt.Sprint(order) != "[two2]" {
 		t.Errorf("fired %v, next at %v", order, r.Deadline)
 	}
 }
@@ -200,15 +202,15 @@ func TestFinishedOpsSetNoDeadline(t *testing.T) {
 	c.timers.add(5, 2, timerLate)
 	c.timers.add(6, 3, timerExchange) // exchanges are not ops
 	c.timers.add(7, 0, timerPace)
-	if r := c.Step(Now{Mono: 1}, nil); r.Deadline != 5 {
+	if r := c.Step(step.Now{Mono: 1}, nil); r.Deadline != 5 {
 		t.Errorf("next at %v", r.Deadline)
 	}
 	delete(c.ops, 2)
-	if r := c.Step(Now{Mono: 2}, nil); r.Deadline != 6 {
+	if r := c.Step(step.Now{Mono: 2}, nil); r.Deadline != 6 {
 		t.Errorf("next at %v", r.Deadline)
 	}
 	c.timers.due(6)
-	if r := c.Step(Now{Mono: 2}, nil); r.Deadline != 7 {
+	if r := c.Step(step.Now{Mono: 2}, nil); r.Deadline != 7 {
 		t.Errorf("next at %v", r.Deadline)
 	}
 }
@@ -220,6 +222,6 @@ type recorder struct {
 
 func (r recorder) onTimer(k timerKind) { *r.order = append(*r.order, fmt.Sprint(r.name, k)) }
 
-func (recorder) onMessage(*Message)  {}
-func (recorder) onDurable()          {}
-func (recorder) onDown(hashring.SID) {}
+func (recorder) onMessage(*step.Message) {}
+func (recorder) onDurable()              {}
+func (recorder) onDown(hashring.SID)     {}

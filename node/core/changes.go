@@ -5,6 +5,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -25,7 +27,7 @@ const (
 // changedKey is a key to report, with the position of an answer that ends before it.
 type changedKey struct {
 	key    []byte
-	before Position
+	before step.Position
 }
 
 // servePoll answers a poll or lets it wait. reads holds those begun since the last record was staged.
@@ -36,7 +38,7 @@ func (c *requests) servePoll(q *poll, reads changeReads) {
 	bucket, here := c.continuePoll(q)
 	switch {
 	case bucket == nil:
-	case q.kind == PollScan:
+	case q.kind == step.PollScan:
 		c.scanChanges(q)
 	default:
 		c.followJournal(q, bucket, here, reads)
@@ -45,15 +47,15 @@ func (c *requests) servePoll(q *poll, reads changeReads) {
 
 // continuePoll returns the poll's bucket and the journal's end if the journal continues the poll's position.
 // Otherwise it answers the poll and returns nil.
-func (c *requests) continuePoll(q *poll) (*hashring.Bucket, Position) {
+func (c *requests) continuePoll(q *poll) (*hashring.Bucket, step.Position) {
 	p, at := q.partition, &q.at
 	bucket := c.sourceOf(q.bucket, p)
 	if bucket == nil {
 		c.refusePoll(q, quorum.ReasonNotOwner)
-		return nil, Position{}
+		return nil, step.Position{}
 	}
 	q.lags = c.behind(p)
-	here := Position{Open: true, Era: c.ring.Partitions[p].Loss, Index: c.part(p).staged, Store: c.cfg.Self, Boot: c.cfg.Boot, Purged: c.ring.Purge(p).Generation, Scan: at.Scan}
+	here := step.Position{Open: true, Era: c.ring.Partitions[p].Loss, Index: c.part(p).staged, Store: c.cfg.Self, Boot: c.cfg.Boot, Purged: c.ring.Purge(p).Generation, Scan: at.Scan}
 	since := c.feed(p).journal.keep(q.bucket, here.Index, c.now.Mono)
 	gap := at.Store != here.Store || at.Boot != here.Boot || at.Index < since || at.Index > here.Index
 	switch {
@@ -61,18 +63,18 @@ func (c *requests) continuePoll(q *poll) (*hashring.Bucket, Position) {
 		c.answerPoll(q, nil, here, false)
 	case at.Era != here.Era, at.Store != here.Store && c.mayHaveLost(bucket, p, at.Store):
 		c.resetPoll(q)
-	case (gap || at.Scan&ScanChanged != 0) && at.Purged != here.Purged && !plant.Is(plant.WatchMissesPurge):
+	case (gap || at.Scan&step.ScanChanged != 0) && at.Purged != here.Purged && !plant.Is(plant.WatchMissesPurge):
 		c.resetPoll(q)
 	case gap:
 		if !plant.Is(plant.WatchSkipsGap) {
-			here.Scan |= ScanChanged
+			here.Scan |= step.ScanChanged
 		}
 		c.answerPoll(q, nil, here, false)
 	default:
 		here.After = at.After
 		return bucket, here
 	}
-	return nil, Position{}
+	return nil, step.Position{}
 }
 
 // mayHaveLost reports whether keys that another source has reported may have been lost with a store. A scan would
@@ -104,7 +106,7 @@ func (c *requests) checkFeeds(old *hashring.Ring) {
 }
 
 // followJournal reports the keys that have changed between the poll's position and end.
-func (c *requests) followJournal(q *poll, bucket *hashring.Bucket, end Position, reads changeReads) {
+func (c *requests) followJournal(q *poll, bucket *hashring.Bucket, end step.Position, reads changeReads) {
 	var keys []changedKey
 	taken := map[string]bool{}
 	for _, e := range c.feed(q.partition).journal.after(q.at.Index) {
@@ -130,9 +132,9 @@ func (c *requests) scanChanges(q *poll) {
 		c.refusePoll(q, quorum.ReasonOverloaded)
 		return
 	}
-	l := Load{Kind: LoadRecords, Partition: q.partition, Bucket: q.bucket, Prefix: q.prefix, After: q.at.After, MaxRows: pollScanRows, MaxBytes: LoadSliceBytes, Brief: true}
+	l := step.Load{Kind: step.LoadRecords, Partition: q.partition, Bucket: q.bucket, Prefix: q.prefix, After: q.at.After, MaxRows: pollScanRows, MaxBytes: step.LoadSliceBytes, Brief: true}
 	c.whenDurable(c.lastSeq, func() {
-		c.load(l, func(l *Loaded) {
+		c.load(l, func(l *step.Loaded) {
 			if l.Err != nil {
 				c.refusePoll(q, quorum.ReasonCorrupt)
 			} else if bucket, _ := c.continuePoll(q); bucket != nil { // a purge or a move may have dropped records
@@ -144,13 +146,13 @@ func (c *requests) scanChanges(q *poll) {
 }
 
 // scanned returns the keys of a slice that the poll's scan selects, and the position after the slice.
-func (c *requests) scanned(q *poll, l *Loaded) (keys []changedKey, end Position) {
+func (c *requests) scanned(q *poll, l *step.Loaded) (keys []changedKey, end step.Position) {
 	end = q.at
 	clock := c.purgeClock(q.partition)
 	for i := range l.Rows {
 		row := &l.Rows[i]
-		live := end.Scan&ScanLive != 0 && row.Object.IsLive(c.now.Cluster.EarliestMS)
-		if changed := end.Scan&ScanChanged != 0 && !clock.Dominates(row.Object.Context); (live || changed) && q.wants(q.bucket, row.Key) {
+		live := end.Scan&step.ScanLive != 0 && row.Object.IsLive(c.now.Cluster.EarliestMS)
+		if changed := end.Scan&step.ScanChanged != 0 && !clock.Dominates(row.Object.Context); (live || changed) && q.wants(q.bucket, row.Key) {
 			keys = append(keys, changedKey{row.Key, end})
 		}
 		end.After = row.Key
@@ -162,7 +164,7 @@ func (c *requests) scanned(q *poll, l *Loaded) (keys []changedKey, end Position)
 }
 
 // readChanged reads as many of the keys as fit an answer, and sends it. end is the position after all of them.
-func (c *requests) readChanged(q *poll, bucket *hashring.Bucket, keys []changedKey, end Position, reads changeReads) {
+func (c *requests) readChanged(q *poll, bucket *hashring.Bucket, keys []changedKey, end step.Position, reads changeReads) {
 	if len(c.ops) >= MaxOps/2 { // clients' own requests come first
 		c.refusePoll(q, quorum.ReasonOverloaded)
 		return
@@ -175,7 +177,7 @@ func (c *requests) readChanged(q *poll, bucket *hashring.Bucket, keys []changedK
 		}
 	}
 	most := pollReads
-	if q.kind == PollScan {
+	if q.kind == step.PollScan {
 		most = min(most, q.limit/scanReadBytes)
 	}
 	for _, k := range keys[:min(len(keys), most)] {
@@ -193,20 +195,20 @@ func (c *requests) readChanged(q *poll, bucket *hashring.Bucket, keys []changedK
 
 // answerChanged answers a poll with the reads of its first keys. Other owners may have had larger values than
 // this store, so the size is checked again.
-func (c *requests) answerChanged(q *poll, keys []changedKey, reads []*changeRead, end Position) {
+func (c *requests) answerChanged(q *poll, keys []changedKey, reads []*changeRead, end step.Position) {
 	if _, ok := c.ring.BucketByID(q.bucket); !ok { // reads find their bucket by name
 		c.refusePoll(q, quorum.ReasonNotOwner)
 		return
 	}
-	var rows []Row
+	var rows []step.Row
 	size := 0
 	for i, r := range reads {
 		if !r.reply.Answered() {
 			c.refusePoll(q, quorum.ReasonUnreachable)
 			return
 		}
-		row := Row{Key: keys[i].key, Object: r.reply.Object}
-		if size += row.size(); !q.fits(i, size) {
+		row := step.Row{Key: keys[i].key, Object: r.reply.Object}
+		if size += row.Size(); !q.fits(i, size) {
 			break
 		}
 		rows = append(rows, row)
@@ -219,7 +221,7 @@ func (c *requests) answerChanged(q *poll, keys []changedKey, reads []*changeRead
 
 // changeRead is a strict read of a changed key, for one or more polls.
 type changeRead struct {
-	reply   *Reply // nil until it has ended
+	reply   *step.Reply // nil until it has ended
 	waiters []func()
 }
 
@@ -239,11 +241,11 @@ func (reads changeReads) of(c *requests, bucket *hashring.Bucket, key []byte, lo
 	}
 	r, pl := &changeRead{}, c.plan(bucket, key)
 	reads[name] = r
-	req := &Request{Op: OpGet, Bucket: bucket.Name, Key: key, Sloppy: No, Backup: true, HasAfter: true, After: seenOf(&pl, local)}
+	req := &step.Request{Op: protocol.OpGet, Bucket: bucket.Name, Key: key, Sloppy: protocol.No, Backup: true, HasAfter: true, After: seenOf(&pl, local)}
 	if plant.Is(plant.WatchReadsOneCopy) {
 		req.R = 1
 	}
-	c.startGet(origin{done: func(reply *Reply) {
+	c.startGet(origin{done: func(reply *step.Reply) {
 		r.reply = reply
 		for _, done := range r.waiters {
 			done()

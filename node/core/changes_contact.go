@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -71,29 +72,29 @@ func (c *requests) ping(s hashring.SID, p uint32, since time.Duration) contact {
 	}
 	known.pinged = now
 	c.contacts[s] = known
-	c.send(&Message{Kind: MsgPoll, To: s, ID: c.cfg.Boot, Gen: uint64(now), Partition: p, Poll: PollPing, Position: &Position{}})
+	c.send(&step.Message{Kind: step.MsgPoll, To: s, ID: c.cfg.Boot, Gen: uint64(now), Partition: p, Poll: step.PollPing, Position: &step.Position{}})
 	return known
 }
 
 // onPing answers if this store could answer a read.
-func (c *requests) onPing(m *Message) {
+func (c *requests) onPing(m *step.Message) {
 	if c.out || !c.confirmed {
 		return
 	}
-	pong := &Message{Kind: MsgPoll, To: m.From, ID: m.ID, Gen: m.Gen, Partition: m.Partition, Poll: PollPong, Position: &Position{}}
+	pong := &step.Message{Kind: step.MsgPoll, To: m.From, ID: m.ID, Gen: m.Gen, Partition: m.Partition, Poll: step.PollPong, Position: &step.Position{}}
 	if c.lowSpace {
-		pong.Poll = PollPongLowSpace
+		pong.Poll = step.PollPongLowSpace
 	}
 	c.send(pong)
 }
 
 // onPong records an answer, and serves the polls that have waited for one.
-func (c *requests) onPong(m *Message) {
+func (c *requests) onPong(m *step.Message) {
 	known, sent := c.contacts[m.From], time.Duration(m.Gen)
 	if m.ID != c.cfg.Boot || sent > known.pinged || sent <= known.answered {
 		return
 	}
-	c.contacts[m.From] = contact{pinged: known.pinged, answered: sent, lowSpace: m.Poll == PollPongLowSpace}
+	c.contacts[m.From] = contact{pinged: known.pinged, answered: sent, lowSpace: m.Poll == step.PollPongLowSpace}
 	c.feeds.wakeConfirming()
 }
 
@@ -110,7 +111,7 @@ func (c *requests) receivesWrites(heard ownersHeard) bool {
 // the answers to pings. A watch that begins, resumes or recovers sends a PollNow, which needs pings that followed it.
 func (c *requests) confirmSource(q *poll, bucket *hashring.Bucket) bool {
 	since := c.now.Mono - contactFor
-	if q.kind == PollNow {
+	if q.kind == step.PollNow {
 		since = q.arrived
 	}
 	heard := c.hearOwners(bucket, q.partition, since)

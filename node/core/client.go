@@ -3,20 +3,22 @@ package core
 import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
 // requests serves eventual buckets, both as coordinator and as replica, and coordinates all listings.
 type requests struct {
 	*kernel
-	route      func(origin, *Request)      // restarts a request, whose bucket may have another mode by now
+	route      func(origin, *step.Request) // restarts a request, whose bucket may have another mode by now
 	overBudget func()                      // called when the hints exceed their budget
 	behind     func(partition uint32) bool // whether this store may lack writes of an eventual partition
 	hurry      func(uint32, hashring.SID)  // has a partition compared with another owner soon
 
-	fallbackOrder  *hashring.FallbackCache  // derived from the ring
-	echoes         map[hashring.SID]Echo    // the last clock reading from each store
-	contacts       map[hashring.SID]contact // with the other owners of watched partitions
+	fallbackOrder  *hashring.FallbackCache    // derived from the ring
+	echoes         map[hashring.SID]step.Echo // the last clock reading from each store
+	contacts       map[hashring.SID]contact   // with the other owners of watched partitions
 	kept           keptForwards
 	hedger         hedger
 	held           []*sharedPut // their messages are not sent yet
@@ -33,7 +35,7 @@ func (c *requests) resetPeers() {
 }
 
 // onForward coordinates a forwarded write. bucket is nil if it does not exist.
-func (c *requests) onForward(m *Message, bucket *hashring.Bucket) {
+func (c *requests) onForward(m *step.Message, bucket *hashring.Bucket) {
 	to := origin{from: m.From, id: m.ID, began: c.now.Mono} // a client is waiting, so its latency counts
 	r := m.Request
 	if isRepeat(m) {
@@ -42,7 +44,7 @@ func (c *requests) onForward(m *Message, bucket *hashring.Bucket) {
 	switch {
 	case r == nil: // there was no room for it, so the forwarder must send it again
 		c.decline(to, m.Partition, quorum.ReasonLate)
-	case r.Op == OpDelete && !r.HasContext: // the forwarder must first read what it deletes
+	case r.Op == protocol.OpDelete && !r.HasContext: // the forwarder must first read what it deletes
 		c.decline(to, m.Partition, quorum.ReasonNotOwner)
 	case bucket == nil || c.stale(m):
 		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
@@ -60,7 +62,7 @@ func (c *requests) onForward(m *Message, bucket *hashring.Bucket) {
 		if r.Timeout = m.Timeout; !c.enqueue(&to, r) {
 			return
 		}
-		if r.identified() {
+		if r.Identified() {
 			c.countOnce(to, r, pl)
 		} else {
 			c.coordinateWrite(to, r, pl, true)
@@ -80,29 +82,29 @@ func (c *requests) notLeading(pl *plan) quorum.Reason {
 }
 
 // begin plans a client's request and dispatches it by kind.
-func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
+func (c *requests) begin(to origin, r *step.Request, bucket *hashring.Bucket) {
 	pl := c.plan(bucket, r.Key)
 	owner := pl.leads(c.cfg.Self)
 	switch {
 	case r.HasContext && !fits(r.Context.Bucket, r.Context.KeyHash, &pl), r.HasAfter && !fits(r.After.Bucket, r.After.KeyHash, &pl):
-		c.refuse(to, r, pl.partition, ContextInvalid, "the context belongs to another bucket or key")
+		c.refuse(to, r, pl.partition, protocol.ContextInvalid, "the context belongs to another bucket or key")
 	case r.Context.Counter != nil && c.ring.Feature < hashring.FeatureHot: // older owners could not decode it
-		c.refuse(to, r, pl.partition, ContextInvalid, "the context is a counter's, and this node does not know of counters in eventual buckets yet")
-	case r.Op == OpExpire, r.TTL == KeepTTL, r.Op == OpIncrement && r.TTL != 0 && r.TTL != Forever:
-		c.refuse(to, r, pl.partition, NotSupported, "only a strong bucket can change or keep a key's ttl, or let a counter expire")
+		c.refuse(to, r, pl.partition, protocol.ContextInvalid, "the context is a counter's, and this node does not know of counters in eventual buckets yet")
+	case r.Op == protocol.OpExpire, r.TTL == step.KeepTTL, r.Op == protocol.OpIncrement && r.TTL != 0 && r.TTL != step.Forever:
+		c.refuse(to, r, pl.partition, protocol.NotSupported, "only a strong bucket can change or keep a key's ttl, or let a counter expire")
 	case r.OwnerOnly && !owner:
-		reply := refusal(r, pl.partition, NotOwner, "this node does not own the key's partition")
+		reply := refusal(r, pl.partition, protocol.NotOwner, "this node does not own the key's partition")
 		reply.Owners = pl.full
 		c.answer(to, reply)
-	case r.Op == OpGet:
+	case r.Op == protocol.OpGet:
 		c.startGet(to, r, pl)
-	case r.Op == OpIncrement:
+	case r.Op == protocol.OpIncrement:
 		c.beginIncrement(to, r, pl)
-	case r.Op == OpInspect:
+	case r.Op == protocol.OpInspect:
 		c.startInspect(to, r, pl)
 	case r.Restore != nil:
 		c.beginRestore(to, r, pl)
-	case r.Op == OpDelete && !r.HasContext:
+	case r.Op == protocol.OpDelete && !r.HasContext:
 		c.readThenWrite(to, r, pl)
 	default:
 		c.beginWrite(to, r, pl)
@@ -110,7 +112,7 @@ func (c *requests) begin(to origin, r *Request, bucket *hashring.Bucket) {
 }
 
 // beginWrite coordinates a write if this store is a full owner, and forwards it otherwise.
-func (c *requests) beginWrite(to origin, r *Request, pl plan) {
+func (c *requests) beginWrite(to origin, r *step.Request, pl plan) {
 	if pl.leads(c.cfg.Self) {
 		c.coordinateWrite(to, r, pl, true)
 		return
@@ -123,7 +125,7 @@ func fits(bucket, hash uint64, pl *plan) bool {
 }
 
 // stale reports whether m was planned under an older epoch of its partition.
-func (c *requests) stale(m *Message) bool {
+func (c *requests) stale(m *step.Message) bool {
 	return m.Epoch < c.ring.Partitions[m.Partition].PlanEpoch() && !plant.Is(plant.OldEpoch)
 }
 

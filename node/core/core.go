@@ -5,6 +5,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"time"
 )
 
@@ -29,11 +31,11 @@ type Core struct {
 }
 
 // New returns a shard that has no ring yet and is not confirmed as an owner.
-func New(cfg Config, eng Engine) *Core {
+func New(cfg Config, eng step.Engine) *Core {
 	cfg.setDefaults()
 	c := &Core{kernel: newKernel(cfg, eng)}
 	k := &c.kernel
-	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]Echo{}, hedger: newHedger(), claims: newClaims()}
+	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]step.Echo{}, hedger: newHedger(), claims: newClaims()}
 	c.requests.contacts = map[hashring.SID]contact{}
 	c.strong = newStrongDriver(k)
 	c.sharer = readSharer{kernel: k, route: c.route, newest: map[readKind]*readRound{}}
@@ -52,13 +54,13 @@ func New(cfg Config, eng Engine) *Core {
 
 // Step processes events and returns the work for the driver. The Ready is valid until the next Step; its
 // Batch stays valid.
-func (c *Core) Step(now Now, events []Event) *Ready {
+func (c *Core) Step(now step.Now, events []step.Event) *step.Ready {
 	if now.Cluster.Best == 0 || plant.Is(plant.ExpiryByOneClock) {
 		now.Cluster = clustertime.Alone(time.Duration(now.WallMS) * time.Millisecond)
 	}
 	paused := c.lag.pausedUntil(now.Mono)
 	c.now = now
-	c.ready = Ready{Now: c.ready.Now[:0], AfterSync: c.ready.AfterSync[:0], Loads: c.ready.Loads[:0], Proposals: c.ready.Proposals[:0], Reports: c.ready.Reports[:0]}
+	c.ready = step.Ready{Now: c.ready.Now[:0], AfterSync: c.ready.AfterSync[:0], Loads: c.ready.Loads[:0], Proposals: c.ready.Proposals[:0], Reports: c.ready.Reports[:0]}
 	c.turns.begin(now.Mono)
 	if paused {
 		c.lag.fallBehindEverywhere()
@@ -95,7 +97,7 @@ func (c *Core) inFlight() int {
 	return len(c.ops) - len(c.watches.byID) + c.strong.running + c.sharer.readers
 }
 
-func (c *Core) event(e *Event) {
+func (c *Core) event(e *step.Event) {
 	switch {
 	case e.Message != nil:
 		c.onMessage(e.Message)
@@ -124,8 +126,8 @@ func (c *Core) event(e *Event) {
 		c.lag.review()
 		c.leave.startNext()
 		c.strong.onRing(nil)
-	case e.Space != Unset:
-		c.lowSpace = e.Space == No
+	case e.Space != protocol.Unset:
+		c.lowSpace = e.Space == protocol.No
 	case e.Drain:
 		c.draining = true
 		c.strong.drain()

@@ -1,62 +1,11 @@
 package core
 
 import (
-	"bytes"
-	"time"
-
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-// Counters in eventual buckets (E14, docs/design/2026-12-25-counters.md). An increment is a write like any
-// other, whose sibling carries the counter's new state.
-
-const (
-	// MaxStripes limits the stripes of a counter in either mode.
-	MaxStripes = version.MaxStripes
-	// StripePrefix begins the keys of stripes, which listings omit.
-	StripePrefix = hashring.StripePrefix
-	// counterKeptFor is how long a deleted counter outlasts its claims. Request ids that are older than
-	// that are not counted once a purge round has passed.
-	counterKeptFor = time.Minute
-)
-
-// StripeKey returns the key that holds one stripe of a counter.
-func StripeKey(counter []byte, stripe uint8) []byte {
-	return append(append([]byte(StripePrefix), stripe), counter...)
-}
-
-// IsStripe reports whether a key is in the range that is reserved for stripes.
-func IsStripe(key []byte) bool { return bytes.HasPrefix(key, []byte(StripePrefix)) }
-
-// SplitStripeKey undoes StripeKey. ok is false for a key that StripeKey cannot have made.
-func SplitStripeKey(key []byte) (counter []byte, stripe uint8, ok bool) {
-	const n = len(StripePrefix)
-	if !IsStripe(key) || len(key) < n+2 || key[n] >= MaxStripes {
-		return nil, 0, false
-	}
-	return key[n+1:], key[n], true
-}
-
-// Stripes returns the number of stripes of the row's counter, or 0 if it is no striped counter.
-func (r ListRow) Stripes() uint8 {
-	if r.Strong.Live() {
-		return r.Strong.Stripes
-	}
-	if state := r.Object.Counter(); state.Exists() {
-		return state.Stripes
-	}
-	return 0
-}
-
-// opClaim writes a claim up to the timestamp of the request's StrongID (E14b). It never leaves the shard.
-const opClaim Op = 0xff
-
-// onCounter reports whether a write changes the key's counter, given the local object.
-func (r *Request) onCounter(local *version.Object) bool {
-	return r.Op == OpIncrement || r.Op == opClaim || r.Op == OpDelete && (r.Context.Counter != nil || local.Counter() != nil)
-}
 
 const (
 	notCounterDetail = "the key holds a value that is not a counter"
@@ -76,7 +25,7 @@ func (k *kernel) purgeable(p uint32, o *version.Object) bool {
 
 // claimsPurged returns the timestamp up to which a partition's claims may have been purged.
 func (k *kernel) claimsPurged(p uint32) int64 {
-	return k.ring.Purge(p).TimeMS - counterKeptFor.Milliseconds()
+	return k.ring.Purge(p).TimeMS - step.CounterKeptFor.Milliseconds()
 }
 
 // tooNew reports whether o must not be stored yet: this store's ring, and so the format of its directory,

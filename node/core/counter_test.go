@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -25,19 +27,19 @@ func counterWorld(t *testing.T, feature uint16) *world {
 
 // add increments a counter and returns the new value, or the code and outcome.
 func (w *world) add(at, bucket string, delta int64, opts ...opt) string {
-	r := w.do(w.node(at), w.request(OpIncrement, bucket, "n", "", append(opts, by(delta))))
-	if r.Code != OK {
+	r := w.do(w.node(at), w.request(protocol.OpIncrement, bucket, "n", "", append(opts, by(delta))))
+	if r.Code != protocol.OK {
 		return r.Code.String() + " " + r.Outcome.String()
 	}
 	return r.Object.Counter().Sum().String()
 }
 
 func stamped(ms int64, nonce byte) opt {
-	return func(r *Request) { r.StrongID = strong.RequestID{StampMS: ms}; r.StrongID.Nonce[0] = nonce }
+	return func(r *step.Request) { r.StrongID = strong.RequestID{StampMS: ms}; r.StrongID.Nonce[0] = nonce }
 }
 
-func isolate(name string) func(from, to *wnode, m *Message) fate {
-	return func(from, to *wnode, _ *Message) fate {
+func isolate(name string) func(from, to *wnode, m *step.Message) fate {
+	return func(from, to *wnode, _ *step.Message) fate {
 		if (from.name == name) != (to.name == name) {
 			return drop
 		}
@@ -104,7 +106,7 @@ func TestSharesAreLimited(t *testing.T) {
 	a.forgetActors()
 	w.expect("a new actor", w.add("a", "strict", 1), "sibling_limit not_applied")
 	seen := w.get("b", "strict", "n")
-	if _, err := version.ParseContext(seen.Context.Token()); err != nil || w.del("b", "strict", "n", having(seen)).Code != OK {
+	if _, err := version.ParseContext(seen.Context.Token()); err != nil || w.del("b", "strict", "n", having(seen)).Code != protocol.OK {
 		t.Errorf("it cannot be deleted (%v)", err)
 	}
 }
@@ -120,7 +122,7 @@ func TestIDsOfIncrements(t *testing.T) {
 
 	m, pl := &w.node("a").core.requests.claims, plan{bucket: &hashring.Bucket{}}
 	for i := range int64(maxIDs) {
-		m.remember(&pl, &Request{Op: OpIncrement, StrongID: strong.RequestID{StampMS: now + 1 + i}}, version.Dot{})
+		m.remember(&pl, &step.Request{Op: protocol.OpIncrement, StrongID: strong.RequestID{StampMS: now + 1 + i}}, version.Dot{})
 	}
 	w.expect("forgotten", w.add("a", "strict", 1, stamped(now, 1)), "idempotency_expired unknown")
 	if len(m.ids) != maxIDs {
@@ -135,7 +137,7 @@ func TestIDsOfIncrements(t *testing.T) {
 // E14b: a claim holds only after its read.
 func TestTwoOwnersClaimOneID(t *testing.T) {
 	w := counterWorld(t, hashring.FeatureHot)
-	w.fate = func(from, to *wnode, _ *Message) fate {
+	w.fate = func(from, to *wnode, _ *step.Message) fate {
 		if names := from.name + to.name; names == "ab" || names == "ba" {
 			return drop
 		}
@@ -144,7 +146,7 @@ func TestTwoOwnersClaimOneID(t *testing.T) {
 	w.view("a", "acx")
 	w.view("b", "bcx")
 	key := stamped(w.wall(), 1)
-	first := w.ask(w.node("a"), w.request(OpIncrement, "strict", "n", "", []opt{key, by(1)}))
+	first := w.ask(w.node("a"), w.request(protocol.OpIncrement, "strict", "n", "", []opt{key, by(1)}))
 	w.add("b", "strict", 1, key)
 	w.wait(first)
 	if sum := w.get("c", "strict", "n", rOf(3)).Object.Counter().Sum(); sum.Low > 1 {
@@ -156,7 +158,7 @@ func TestABusyCounterRarelyClaims(t *testing.T) {
 	w := counterWorld(t, hashring.FeatureHot)
 	var calls []*call
 	for i := range 200 {
-		calls = append(calls, w.ask(w.node("a"), w.request(OpIncrement, "strict", "n", "", []opt{stamped(w.wall(), byte(i)), by(1)})))
+		calls = append(calls, w.ask(w.node("a"), w.request(protocol.OpIncrement, "strict", "n", "", []opt{stamped(w.wall(), byte(i)), by(1)})))
 		w.run(time.Millisecond)
 	}
 	for _, c := range calls {
@@ -183,8 +185,8 @@ func TestACountersContextIsNotForwardedBeforeTheFeatureLevel(t *testing.T) {
 	w := counterWorld(t, hashring.FeatureLog)
 	seen, dot := *w.put("a", "strict", "n", "v"), version.Dot{Actor: 1, Counter: 1}
 	seen.Context.Counter = new(version.Counter).Add(dot, 1, 0)
-	w.fate = func(_, _ *wnode, m *Message) fate {
-		if m.Kind == MsgForward {
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgForward {
 			t.Error("it was forwarded")
 		}
 		return deliver
@@ -219,6 +221,6 @@ func TestAForgedContextCannotRuinACounter(t *testing.T) {
 // The head admits a striped counter. Its stripes come into being later, perhaps after the bucket got a ttl.
 func TestAStripeMayBeNewInABucketWithATTL(t *testing.T) {
 	w := counterWorld(t, hashring.FeatureHot)
-	r := w.do(w.node("a"), w.request(OpIncrement, "ttl", StripePrefix+"\x00n", "", []opt{by(1)}))
+	r := w.do(w.node("a"), w.request(protocol.OpIncrement, "ttl", step.StripePrefix+"\x00n", "", []opt{by(1)}))
 	w.expect("increment", r.Code.String(), "ok")
 }

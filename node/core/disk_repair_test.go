@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // leafRow is what the leaf index has of a record.
@@ -14,22 +15,22 @@ type leafRow struct {
 }
 
 // loadRepair serves the loads that repair uses.
-func (d *disk) loadRepair(l Load) Loaded {
+func (d *disk) loadRepair(l step.Load) step.Loaded {
 	switch l.Kind {
-	case LoadLeafRows:
+	case step.LoadLeafRows:
 		return d.loadLeafRows(l)
-	case LoadObjects:
+	case step.LoadObjects:
 		return d.loadObjects(l)
-	case LoadScrubLeaves:
+	case step.LoadScrubLeaves:
 		l.Leaves, l.LeafUpto, l.MaxRows, l.MaxBytes = nil, antientropy.End, 100, 1<<20
 		out := d.loadLeafRows(l)
-		out.Walked, out.Rows = uint64(len(out.Rows)), slices.DeleteFunc(out.Rows, func(r Row) bool { return !d.wrong(l.Partition, r) })
+		out.Walked, out.Rows = uint64(len(out.Rows)), slices.DeleteFunc(out.Rows, func(r step.Row) bool { return !d.wrong(l.Partition, r) })
 		return out
 	}
 	return d.loadWalk(l)
 }
 
-func (d *disk) loadLeafRows(l Load) (out Loaded) {
+func (d *disk) loadLeafRows(l step.Load) (out step.Loaded) {
 	out.Token = l.Token
 	var places []antientropy.Pos
 	for k, r := range d.leaves {
@@ -48,12 +49,12 @@ func (d *disk) loadLeafRows(l Load) (out Loaded) {
 		}
 		size += 23 + len(at.Key)
 		out.Last = at
-		out.Rows = append(out.Rows, Row{Bucket: at.Bucket, Key: at.Key, Leaf: at.Leaf, Version: d.leaves[rowKey{partition: l.Partition, bucket: at.Bucket, key: string(at.Key)}].version})
+		out.Rows = append(out.Rows, step.Row{Bucket: at.Bucket, Key: at.Key, Leaf: at.Leaf, Version: d.leaves[rowKey{partition: l.Partition, bucket: at.Bucket, key: string(at.Key)}].version})
 	}
 	return out
 }
 
-func (d *disk) loadObjects(l Load) (out Loaded) {
+func (d *disk) loadObjects(l step.Load) (out step.Loaded) {
 	out.Token = l.Token
 	size := 0
 	for _, k := range l.Keys {
@@ -66,28 +67,28 @@ func (d *disk) loadObjects(l Load) (out Loaded) {
 		}
 		o, err := d.Record(l.Partition, k.Bucket, k.Key)
 		size += o.Size()
-		out.Rows = append(out.Rows, Row{Bucket: k.Bucket, Key: k.Key, Object: o, Damaged: err != nil})
+		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: k.Key, Object: o, Damaged: err != nil})
 	}
 	return out
 }
 
 // wrong reports whether a record is corrupt or not what its leaf row says.
-func (d *disk) wrong(p uint32, r Row) bool {
+func (d *disk) wrong(p uint32, r step.Row) bool {
 	k := rowKey{partition: p, bucket: r.Bucket, key: string(r.Key)}
 	return d.corrupt[k] || d.records[k].Hash() != d.leaves[k].version
 }
 
 // loadWalk serves the loads that scan all records, for purge rounds and the scrub.
-func (d *disk) loadWalk(l Load) (out Loaded) {
+func (d *disk) loadWalk(l step.Load) (out step.Loaded) {
 	out.Token = l.Token
-	var rows []Row
+	var rows []step.Row
 	for k, o := range d.records {
-		r := Row{Bucket: k.bucket, Key: []byte(k.key), Object: o}
+		r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o}
 		if k.partition == l.Partition && (antientropy.Pos{Bucket: r.Bucket, Key: r.Key}).Compare(l.LeafAfter) > 0 {
 			rows = append(rows, r)
 		}
 	}
-	slices.SortFunc(rows, func(a, b Row) int {
+	slices.SortFunc(rows, func(a, b step.Row) int {
 		return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), slices.Compare(a.Key, b.Key))
 	})
 	for _, r := range rows {
@@ -98,7 +99,7 @@ func (d *disk) loadWalk(l Load) (out Loaded) {
 		out.Walked++
 		out.Last = antientropy.Pos{Bucket: r.Bucket, Key: r.Key}
 		wrong := d.wrong(l.Partition, r)
-		if l.Kind == LoadScrubRecords {
+		if l.Kind == step.LoadScrubRecords {
 			if !wrong {
 				out.Counted.Count(r.Object)
 			}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -82,7 +83,7 @@ func (d *disk) StrongEntry(p uint32, i uint64) (*strong.Entry, error) {
 func (d *disk) StrongValue(p uint32, g uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	s := d.strongPart(p)
 	if s.corrupt != "" && s.corrupt == string(key) {
-		return nil, ErrCorrupt
+		return nil, step.ErrCorrupt
 	}
 	return s.gen(g).values[strongKey(b, key)].Value, nil
 }
@@ -92,7 +93,7 @@ func (d *disk) StrongCompletion(p uint32, g uint64, id strong.RequestID) (*stron
 }
 
 // loadStrong reads a slice of a generation in the order of its keys.
-func (d *disk) loadStrong(l Load) Loaded {
+func (d *disk) loadStrong(l step.Load) step.Loaded {
 	type place struct {
 		at  []byte
 		row strong.Row
@@ -116,7 +117,7 @@ func (d *disk) loadStrong(l Load) Loaded {
 		}
 	}
 	slices.SortFunc(all, func(a, b place) int { return bytes.Compare(a.at, b.at) })
-	out := Loaded{Token: l.Token}
+	out := step.Loaded{Token: l.Token}
 	for _, p := range all {
 		switch {
 		case l.After != nil && bytes.Compare(p.at, l.After) <= 0:
@@ -131,11 +132,11 @@ func (d *disk) loadStrong(l Load) Loaded {
 }
 
 // loadStrongLive lists live values of a bucket.
-func (d *disk) loadStrongLive(l Load) Loaded {
-	out := Loaded{Token: l.Token}
+func (d *disk) loadStrongLive(l step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	for _, row := range d.strongPart(l.Partition).gen(l.Generation).values {
 		if row.Bucket == l.Bucket && row.Value.Live() && l.Selects(string(row.Key)) {
-			out.Rows = append(out.Rows, Row{Bucket: row.Bucket, Key: row.Key, Strong: row.Value})
+			out.Rows = append(out.Rows, step.Row{Bucket: row.Bucket, Key: row.Key, Strong: row.Value})
 		}
 	}
 	slices.SortFunc(out.Rows, l.Compare)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -21,7 +22,7 @@ type disk struct {
 	records  map[rowKey]*version.Object
 	leaves   map[rowKey]leafRow
 	hints    map[rowKey]storedHint
-	counters map[uint32]Counters
+	counters map[uint32]step.Counters
 	bound    version.HLC
 	corrupt  map[rowKey]bool // rows that cannot be trusted
 	strong   map[uint32]*strongDisk
@@ -37,7 +38,7 @@ type storedHint struct {
 }
 
 func newDisk() *disk {
-	return &disk{records: map[rowKey]*version.Object{}, leaves: map[rowKey]leafRow{}, hints: map[rowKey]storedHint{}, counters: map[uint32]Counters{}, corrupt: map[rowKey]bool{}, strong: map[uint32]*strongDisk{}}
+	return &disk{records: map[rowKey]*version.Object{}, leaves: map[rowKey]leafRow{}, hints: map[rowKey]storedHint{}, counters: map[uint32]step.Counters{}, corrupt: map[rowKey]bool{}, strong: map[uint32]*strongDisk{}}
 }
 
 // largeRecord is the size from which the disk has summaries.
@@ -65,7 +66,7 @@ func (d *disk) read(p uint32, b hashring.BucketID, key []byte) (*version.Object,
 		d.cold++
 	}
 	if d.corrupt[k] {
-		return nil, ErrCorrupt
+		return nil, step.ErrCorrupt
 	}
 	return d.records[k], nil
 }
@@ -73,14 +74,14 @@ func (d *disk) read(p uint32, b hashring.BucketID, key []byte) (*version.Object,
 func (d *disk) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error) {
 	k := rowKey{p, b, target, string(key)}
 	if d.corrupt[k] {
-		return nil, 0, ErrCorrupt
+		return nil, 0, step.ErrCorrupt
 	}
 	return d.hints[k].object, d.hints[k].gen, nil
 }
 
-func (d *disk) Counters(p uint32) (Counters, error) { return d.counters[p], nil }
+func (d *disk) Counters(p uint32) (step.Counters, error) { return d.counters[p], nil }
 
-func (d *disk) apply(batches []*Batch) {
+func (d *disk) apply(batches []*step.Batch) {
 	for _, b := range batches {
 		for _, r := range b.Records {
 			k := rowKey{partition: r.Partition, bucket: r.Bucket, key: string(r.Key)}
@@ -111,35 +112,35 @@ func (d *disk) apply(batches []*Batch) {
 }
 
 // load walks a slice. A hint's cursor is its bucket, then its key.
-func (d *disk) load(l Load) Loaded {
-	var rows []Row
-	if l.Kind == LoadPurgeable {
+func (d *disk) load(l step.Load) step.Loaded {
+	var rows []step.Row
+	if l.Kind == step.LoadPurgeable {
 		return d.purgeable(l)
 	}
 	switch l.Kind {
-	case LoadStrong:
+	case step.LoadStrong:
 		return d.loadStrong(l)
-	case LoadStrongLive:
+	case step.LoadStrongLive:
 		return d.loadStrongLive(l)
 	}
-	if l.Kind >= LoadLeafRows {
+	if l.Kind >= step.LoadLeafRows {
 		return d.loadRepair(l)
 	}
-	if l.Kind == LoadRecords {
+	if l.Kind == step.LoadRecords {
 		for k, o := range d.records {
 			if k.partition != l.Partition || k.bucket != l.Bucket || !l.Selects(k.key) {
 				continue
 			}
 			if d.corrupt[k] {
-				return Loaded{Token: l.Token, Err: ErrCorrupt}
+				return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
 			}
-			rows = append(rows, Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
+			rows = append(rows, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 		}
 	} else {
 		for k, h := range d.hints {
 			cursor := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
 			if k.partition == l.Partition && k.target == l.Target && bytes.Compare(cursor, l.After) > 0 {
-				r := Row{Bucket: k.bucket, Key: []byte(k.key), Object: h.object, Target: k.target, Gen: h.gen, Cursor: cursor}
+				r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: h.object, Target: k.target, Gen: h.gen, Cursor: cursor}
 				if d.corrupt[k] {
 					r.Object, r.Gen, r.Damaged = nil, 0, true
 				}
@@ -147,8 +148,8 @@ func (d *disk) load(l Load) Loaded {
 			}
 		}
 	}
-	slices.SortFunc(rows, func(a, b Row) int {
-		if l.Kind == LoadHints {
+	slices.SortFunc(rows, func(a, b step.Row) int {
+		if l.Kind == step.LoadHints {
 			return bytes.Compare(a.Cursor, b.Cursor)
 		}
 		return l.Compare(a, b)
@@ -157,20 +158,20 @@ func (d *disk) load(l Load) Loaded {
 	for size := 0; n < len(rows) && n < l.MaxRows && (n == 0 || size < l.MaxBytes); n++ {
 		size += rows[n].Object.Size()
 	}
-	return Loaded{Token: l.Token, Rows: rows[:n], More: n < len(rows)}
+	return step.Loaded{Token: l.Token, Rows: rows[:n], More: n < len(rows)}
 }
 
 // purgeable walks a few records at a time, as the store does.
-func (d *disk) purgeable(l Load) Loaded {
-	var all []Row
+func (d *disk) purgeable(l step.Load) step.Loaded {
+	var all []step.Row
 	for k, o := range d.records {
-		r := Row{Bucket: k.bucket, Key: []byte(k.key), Object: o}
+		r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o}
 		if k.partition == l.Partition && cmp.Or(cmp.Compare(k.bucket, l.LeafAfter.Bucket), strings.Compare(k.key, string(l.LeafAfter.Key))) > 0 && !d.corrupt[k] {
 			all = append(all, r)
 		}
 	}
-	slices.SortFunc(all, func(a, b Row) int { return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), bytes.Compare(a.Key, b.Key)) })
-	out := Loaded{Token: l.Token}
+	slices.SortFunc(all, func(a, b step.Row) int { return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), bytes.Compare(a.Key, b.Key)) })
+	out := step.Loaded{Token: l.Token}
 	for i, r := range all {
 		if i == 3 || len(out.Rows) == l.MaxRows {
 			out.More = true
@@ -185,8 +186,8 @@ func (d *disk) purgeable(l Load) Loaded {
 }
 
 // count computes the expected counters.
-func (d *disk) count() map[uint32]Counters {
-	out := map[uint32]Counters{}
+func (d *disk) count() map[uint32]step.Counters {
+	out := map[uint32]step.Counters{}
 	for k, o := range d.records {
 		c := out[k.partition]
 		c.Bytes += uint64(o.Size())

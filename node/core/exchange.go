@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A healthy cluster compares about idlePartitions partitions in each turn of the schedule, and
@@ -138,11 +139,11 @@ func (c *repairer) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
 	if plant.Is(plant.ExchangeBeforeSync) {
 		seq = 0
 	}
-	c.sendAfter(seq, &Message{Kind: MsgExchange, To: pair.Peer, Partition: pair.Partition, N: uint8(pair.N), ID: m.Exchange, Exchange: m})
+	c.sendAfter(seq, &step.Message{Kind: step.MsgExchange, To: pair.Peer, Partition: pair.Partition, N: uint8(pair.N), ID: m.Exchange, Exchange: m})
 }
 
 // onExchange handles an exchange message, whichever side leads.
-func (c *repairer) onExchange(m *Message) {
+func (c *repairer) onExchange(m *step.Message) {
 	x := m.Exchange
 	pair := antientropy.Pair{Partition: m.Partition, N: int(m.N), Peer: m.From}
 	c.stats.Repair.InBytes += x.Size()

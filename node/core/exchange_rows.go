@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -32,7 +33,7 @@ func (c *repairer) exchangeLoad(pair antientropy.Pair, class antientropy.Class, 
 			if !alive() {
 				return
 			}
-			c.load(Load{Kind: LoadLeafRows, Partition: pair.Partition, Leaves: l.Leaves, LeafAfter: l.After, LeafUpto: l.Upto, MaxRows: l.MaxRows, MaxBytes: l.MaxBytes}, func(in *Loaded) {
+			c.load(step.Load{Kind: step.LoadLeafRows, Partition: pair.Partition, Leaves: l.Leaves, LeafAfter: l.After, LeafUpto: l.Upto, MaxRows: l.MaxRows, MaxBytes: l.MaxBytes}, func(in *step.Loaded) {
 				rows, size := c.leafRows(pair.Partition, pair.N, in.Rows)
 				c.pace.charge(class, size-cost)
 				if alive() {
@@ -48,7 +49,7 @@ func (c *repairer) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 	p := c.part(pair.Partition)
 	if l.Kind == antientropy.LoadObjects {
 		each := int64(p.counters.Bytes/max(1, p.counters.Keys+p.counters.Tombstones)) + leafRowBytes
-		return min(int64(len(l.Keys))*each, int64(l.MaxBytes)) + int64(len(l.Keys))*RowCost
+		return min(int64(len(l.Keys))*each, int64(l.MaxBytes)) + int64(len(l.Keys))*step.RowCost
 	}
 	cost := int64(0)
 	if t := p.treeOf(pair.N); t != nil {
@@ -60,19 +61,19 @@ func (c *repairer) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 }
 
 func (c *repairer) loadObjects(pair antientropy.Pair, class antientropy.Class, cost int64, l *antientropy.Load, alive func() bool, then func(*antientropy.Loaded)) {
-	keys := make([]Row, len(l.Keys))
+	keys := make([]step.Row, len(l.Keys))
 	staged := make([]bool, len(l.Keys))
 	for i := range l.Keys {
 		k := &l.Keys[i]
-		keys[i] = Row{Bucket: k.Bucket, Key: k.Key}
+		keys[i] = step.Row{Bucket: k.Bucket, Key: k.Key}
 		staged[i] = c.overlay.record(pair.Partition, k.Bucket, k.Key) != nil
 	}
-	c.load(Load{Kind: LoadObjects, Partition: pair.Partition, Keys: keys, MaxRows: l.MaxRows, MaxBytes: l.MaxBytes}, func(in *Loaded) {
+	c.load(step.Load{Kind: step.LoadObjects, Partition: pair.Partition, Keys: keys, MaxRows: l.MaxRows, MaxBytes: l.MaxBytes}, func(in *step.Loaded) {
 		rows := make([]antientropy.Row, len(in.Rows))
 		size := int64(0)
 		for i := range rows {
 			rows[i] = c.newest(pair.Partition, &l.Keys[i], &in.Rows[i], staged[i])
-			size += int64(rows[i].RecordSize()) + RowCost
+			size += int64(rows[i].RecordSize()) + step.RowCost
 		}
 		c.pace.charge(class, size-cost)
 		if alive() {
@@ -82,7 +83,7 @@ func (c *repairer) loadObjects(pair antientropy.Pair, class antientropy.Class, c
 }
 
 // newest returns a key's current object, given the row that was loaded for it.
-func (c *repairer) newest(p uint32, key *antientropy.Row, read *Row, wasStaged bool) antientropy.Row {
+func (c *repairer) newest(p uint32, key *antientropy.Row, read *step.Row, wasStaged bool) antientropy.Row {
 	out := antientropy.Row{Bucket: key.Bucket, Key: key.Key, Hash: key.Hash, Object: read.Object, Damaged: read.Damaged}
 	if s := c.overlay.record(p, key.Bucket, key.Key); s != nil || wasStaged || c.quarantined(p, key.Bucket, key.Key) {
 		o, _, err := c.record(p, key.Bucket, key.Key)
@@ -96,10 +97,10 @@ func (c *repairer) newest(p uint32, key *antientropy.Row, read *Row, wasStaged b
 
 // exchangeApply merges rows received in an exchange and calls then when they are durable.
 func (c *repairer) exchangeApply(pair antientropy.Pair, class antientropy.Class, rows []antientropy.Row, alive func() bool, then func(antientropy.Reason)) {
-	cost, keys := int64(0), make([]Row, len(rows))
+	cost, keys := int64(0), make([]step.Row, len(rows))
 	for i := range rows {
-		cost += int64(rows[i].RecordSize()) + RowCost
-		keys[i] = Row{Bucket: rows[i].Bucket, Key: rows[i].Key}
+		cost += int64(rows[i].RecordSize()) + step.RowCost
+		keys[i] = step.Row{Bucket: rows[i].Bucket, Key: rows[i].Key}
 	}
 	epoch, generation := c.ring.Partitions[pair.Partition].PlanEpoch(), c.ring.Purge(pair.Partition).Generation
 	c.pay(class, cost, func() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -14,7 +15,7 @@ import (
 
 const (
 	// pollBytes is the largest limit of a poll. An answer to such a poll has at least one change, whatever its size.
-	pollBytes = LoadSliceBytes
+	pollBytes = step.LoadSliceBytes
 	// briefBytes is the smallest limit, and that of every PollWait: all partitions may answer such a poll at once.
 	briefBytes = 8 << 10
 	// pollSkips is how many writes of other keys a waiting poll passes before it is answered, so that the
@@ -31,59 +32,19 @@ const (
 	contactFor = 3 * time.Second
 )
 
-// Position is how far a watch has followed one partition. Only sources change it.
-type Position struct {
-	Open bool // false: the watch has not begun here, and only Scan is set
-	// Era changes when the partition may have lost writes. It is eraAt for a strong partition, and
-	// hashring.Partition.Loss for an eventual one.
-	Era   uint64
-	Index uint64 // in the strong log, or in the journal of Store and Boot
-
-	// Eventual buckets only.
-	Store  hashring.SID
-	Boot   uint64
-	Purged uint64 // a purge generation all of whose tombstones the watch has seen
-
-	Scan  ScanSet // the keys that a scan has yet to send
-	After []byte  // the last key that it has examined
-}
-
-// ScanSet selects the keys that a scan sends.
-type ScanSet uint8
-
-const (
-	ScanLive    ScanSet = 1 << iota // those with a value
-	ScanChanged                     // those that the purge clock does not cover, with or without a value (N4)
-)
-
-// PollKind says what a MsgPoll asks for.
-type PollKind uint8
-
-const (
-	PollNow    PollKind = iota // the changes after Position, even if there are none
-	PollWait                   // the same, once there are any or Timeout has passed
-	PollScan                   // the next slice of Position.Scan
-	PollRetain                 // from a primary to its members: the log is watched. It is not answered
-
-	// Between the owners of a watched eventual partition (changes_contact.go). The answers repeat ID and Gen.
-	PollPing
-	PollPong
-	PollPongLowSpace // from a store that refuses writes
-)
-
 // poll is a MsgPoll at its source.
 type poll struct {
 	from      hashring.SID
 	id, seq   uint64
 	partition uint32
-	kind      PollKind
+	kind      step.PollKind
 	bucket    hashring.BucketID
 	prefix    []byte
-	at        Position // it advances while the poll waits
-	asked     uint64   // the index in the message
-	limit     int      // of the answer, in bytes
-	sinceMS   int64    // see WatchRequest.SinceMS
-	lags      bool     // this store is behind in the eventual partition (E18)
+	at        step.Position // it advances while the poll waits
+	asked     uint64        // the index in the message
+	limit     int           // of the answer, in bytes
+	sinceMS   int64         // see WatchRequest.SinceMS
+	lags      bool          // this store is behind in the eventual partition (E18)
 	arrived   time.Duration
 	until     time.Duration // PollWait
 }
@@ -93,7 +54,7 @@ func (q *poll) size() int { return 256 + len(q.prefix) }
 
 // wants reports whether a change of this key belongs to the watch.
 func (q *poll) wants(b hashring.BucketID, key []byte) bool {
-	return b == q.bucket && bytes.HasPrefix(key, q.prefix) && !IsStripe(key)
+	return b == q.bucket && bytes.HasPrefix(key, q.prefix) && !step.IsStripe(key)
 }
 
 // fits reports whether an answer that has n changes, of size bytes with the next one, has room for that one.
@@ -120,7 +81,7 @@ type feeds struct {
 }
 
 // onPoll queues a poll for the end of the step.
-func (k *kernel) onPoll(m *Message) {
+func (k *kernel) onPoll(m *step.Message) {
 	q := &poll{
 		from: m.From, id: m.ID, seq: m.Gen,
 		partition: m.Partition, kind: m.Poll, bucket: m.Bucket, prefix: bytes.Clone(m.Prefix),
@@ -187,9 +148,9 @@ func (fs *feeds) tick(now time.Duration) {
 }
 
 // nothingNew handles a poll for which nothing has changed up to position to.
-func (k *kernel) nothingNew(q *poll, to Position) {
+func (k *kernel) nothingNew(q *poll, to step.Position) {
 	switch {
-	case q.kind != PollWait, q.lags, k.now.Mono >= q.until, to.Index-q.asked >= pollSkips, to.Purged != q.at.Purged:
+	case q.kind != step.PollWait, q.lags, k.now.Mono >= q.until, to.Index-q.asked >= pollSkips, to.Purged != q.at.Purged:
 		k.answerPoll(q, nil, to, false)
 	case k.feeds.waiting >= maxWaitingBytes/k.cfg.Shards:
 		k.refusePoll(q, quorum.ReasonOverloaded)
@@ -201,14 +162,14 @@ func (k *kernel) nothingNew(q *poll, to Position) {
 }
 
 // answerPoll sends the changes up to position to. more means that the source has further ones.
-func (k *kernel) answerPoll(q *poll, rows []Row, to Position, more bool) {
-	k.send(&Message{Kind: MsgPollReply, To: q.from, ID: q.id, Gen: q.seq, Partition: q.partition, Rows: rows, Position: &to,
+func (k *kernel) answerPoll(q *poll, rows []step.Row, to step.Position, more bool) {
+	k.send(&step.Message{Kind: step.MsgPollReply, To: q.from, ID: q.id, Gen: q.seq, Partition: q.partition, Rows: rows, Position: &to,
 		More: more, Behind: q.lags})
 }
 
 // refusePoll says that this store cannot serve the poll now.
 func (k *kernel) refusePoll(q *poll, why quorum.Reason) {
-	k.send(&Message{Kind: MsgPollReply, To: q.from, ID: q.id, Gen: q.seq, Partition: q.partition, Reason: why})
+	k.send(&step.Message{Kind: step.MsgPollReply, To: q.from, ID: q.id, Gen: q.seq, Partition: q.partition, Reason: why})
 }
 
 // resetPoll says that the changes after the poll's position are no longer known (N5).

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A building store is filled by its source (E13): the first live full owner in the shortest owner list
@@ -227,18 +228,18 @@ func (r *fill) unproven() bool {
 }
 
 // proposal returns the ring change that completes the fill.
-func (r *fill) proposal(self hashring.SID) Proposal {
+func (r *fill) proposal(self hashring.SID) step.Proposal {
 	place := r.place
 	change := &hashring.PlaceChange{Partition: place.Partition, Epoch: place.Epoch, Kind: r.kind, From: self, To: place.SID, Session: place.Session}
 	switch r.kind {
 	case "":
-		return Proposal{Token: r.token, Filled: &place}
+		return step.Proposal{Token: r.token, Filled: &place}
 	case hashring.PlaceReturned:
 		change.From, change.To, change.Session = place.SID, hashring.SID{}, 0
 	case hashring.PlaceShorter, hashring.PlaceResized:
 		change.From, change.To = place.SID, hashring.SID{}
 	}
-	return Proposal{Token: r.token, Place: change}
+	return step.Proposal{Token: r.token, Place: change}
 }
 
 // agreed reports whether this store holds every write that the full owners have acked.
@@ -327,7 +328,7 @@ func (c *filler) exchanged(w *wantedExchange, p uint32, peer hashring.SID) bool 
 
 // onDecided handles a proposal's result and reports whether it belonged to a fill. An applied proposal
 // arrives as a new ring. Any other is repeated, because its exchanges remain valid.
-func (c *filler) onDecided(d *Decided) bool {
+func (c *filler) onDecided(d *step.Decided) bool {
 	for _, r := range c.running { // order-free: tokens are unique
 		if r.token != d.Token {
 			continue

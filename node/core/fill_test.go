@@ -8,13 +8,15 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // fillWorld has a ring state that takes commands, and a node whose store may take the
 // place of another one's.
 type fillWorld struct {
 	*world
-	decide   func(p Proposal) verdict // nil: what the ring state says
+	decide   func(p step.Proposal) verdict // nil: what the ring state says
 	onFilled func(*hashring.Place)
 	lag      func() time.Duration // of a new ring state, to each node by itself; nil: none
 	purges   bool                 // rounds are committed
@@ -39,7 +41,7 @@ func newFillWorld(t testing.TB, names string, partitions, n int) *fillWorld {
 	for _, n := range w.nodes {
 		w.start(n, true)
 	}
-	w.deaf = func(from, to *wnode, m *Message) bool {
+	w.deaf = func(from, to *wnode, m *step.Message) bool {
 		if m.Exchange.Kind == antientropy.MsgOpen && m.Exchange.Thorough {
 			w.passes = append(w.passes, from.name+to.name)
 		}
@@ -48,7 +50,7 @@ func newFillWorld(t testing.TB, names string, partitions, n int) *fillWorld {
 	return w
 }
 
-func (w *fillWorld) onPropose(n *wnode, p Proposal) {
+func (w *fillWorld) onPropose(n *wnode, p step.Proposal) {
 	boot := n.boot
 	w.at(w.now+5*time.Millisecond, func() {
 		v, applied := asItIs, false
@@ -78,7 +80,7 @@ func (w *fillWorld) onPropose(n *wnode, p Proposal) {
 		}
 		w.at(w.now+5*time.Millisecond, func() {
 			if n.boot == boot {
-				w.step(n, Event{Decided: &Decided{Token: p.Token, Applied: applied && v == asItIs}})
+				w.step(n, step.Event{Decided: &step.Decided{Token: p.Token, Applied: applied && v == asItIs}})
 			}
 		})
 	})
@@ -93,10 +95,10 @@ func (w *fillWorld) command(c hashring.Command) error {
 	ring := w.ring
 	for _, n := range w.nodes {
 		if w.lag == nil {
-			w.step(n, Event{Ring: ring})
+			w.step(n, step.Event{Ring: ring})
 			continue
 		}
-		w.at(w.now+w.lag(), func() { w.step(n, Event{Ring: ring}) })
+		w.at(w.now+w.lag(), func() { w.step(n, step.Event{Ring: ring}) })
 	}
 	return nil
 }
@@ -140,7 +142,7 @@ func TestAReplacedStoreIsFilled(t *testing.T) {
 		keys = append(keys, fmt.Sprint("key", i))
 		w.fate = nil
 		if i%3 == 0 {
-			w.fate = cut(drop, "ac", "b", MsgWrite, MsgRead) // b misses these
+			w.fate = cut(drop, "ac", "b", step.MsgWrite, step.MsgRead) // b misses these
 		}
 		w.expect("put", w.show(w.put("a", "strict", keys[i], "v")), "applied")
 	}
@@ -165,7 +167,7 @@ func TestAReplacedStoreIsFilled(t *testing.T) {
 // the source lacks, is there when the store is full; without the survivor it waits.
 func TestTheSourceAgreesFirst(t *testing.T) {
 	w := newFillWorld(t, "abc", 1, 3)
-	w.fate = cut(drop, "bc", "a", MsgWrite)
+	w.fate = cut(drop, "bc", "a", step.MsgWrite)
 	w.expect("put", w.show(w.put("b", "strict", "k", "v")), "applied") // b and c have it
 	w.fate = nil
 	w.expect("a lacks it", w.has("a", "strict", "k"), "-")
@@ -184,7 +186,7 @@ func TestTheSourceAgreesFirst(t *testing.T) {
 // With five owners a read quorum's agreement is enough when one more cannot be compared.
 func TestAReadQuorumsAgreementIsEnough(t *testing.T) {
 	w := newFillWorld(t, "abcde", 1, 5)
-	w.put("b", "strict", "k", "v", wOf(All))
+	w.put("b", "strict", "k", "v", wOf(protocol.All))
 	w.replace("e")
 	w.apart["ad"] = true
 	began := w.now
@@ -215,7 +217,7 @@ func TestTwoReplacedAtOnce(t *testing.T) {
 // E7: a change of stage begins a fill again; the proof of the older stage is not used.
 func TestAStageBeginsTheFillAnew(t *testing.T) {
 	w := newFillWorld(t, "abcde", 1, 5)
-	w.put("a", "strict", "k", "v", wOf(All))
+	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.replace("e")
 	epoch := w.ring.Partitions[0].Epoch
 	w.until("a pass of z has begun", func() bool {
@@ -241,7 +243,7 @@ func TestProposalsAreMadeAgain(t *testing.T) {
 	for name, v := range map[string]verdict{"lost": lost, "unknown": unknown} {
 		w := newFillWorld(t, "abc", 1, 3)
 		tries := 0
-		w.decide = func(Proposal) verdict {
+		w.decide = func(step.Proposal) verdict {
 			if tries++; tries <= 3 {
 				return v
 			}
@@ -254,7 +256,7 @@ func TestProposalsAreMadeAgain(t *testing.T) {
 		}
 	}
 	w := newFillWorld(t, "abc", 1, 3)
-	w.decide = func(Proposal) verdict { return lost }
+	w.decide = func(step.Proposal) verdict { return lost }
 	w.replace("c")
 	w.run(10 * time.Second)
 	w.decide = nil
@@ -286,7 +288,7 @@ func TestWhenNothingIsFilled(t *testing.T) {
 	if w.settled() {
 		t.Fatal("filled by a start that nobody has confirmed")
 	}
-	w.step(w.node("a"), Event{Confirmed: true})
+	w.step(w.node("a"), step.Event{Confirmed: true})
 	w.until("full", w.settled)
 }
 
@@ -303,7 +305,7 @@ func TestTheSourceOwnsWhatItFills(t *testing.T) {
 	}
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 	if err := w.command(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: sidOf("d"), State: hashring.StoreDraining}}); err != nil {
 		t.Fatal(err)

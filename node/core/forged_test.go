@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -16,7 +18,7 @@ func TestForgedContexts(t *testing.T) {
 		forged := first.Context
 		forged.Seen = version.Vector{{Actor: first.Context.Seen[0].Actor, Counter: counter}}
 		forged.HLC = math.MaxUint64
-		w.expect("a write with it", w.show(w.put("a", "strict", "k", "1", having(&Reply{Context: forged}))), w.show(first))
+		w.expect("a write with it", w.show(w.put("a", "strict", "k", "1", having(&step.Reply{Context: forged}))), w.show(first))
 		for _, n := range []string{"a", "b", "c", "a"} {
 			w.expect("a later write", w.show(w.put(n, "strict", "k", n)), w.show(first))
 			w.expect("is read", w.show(w.get("b", "strict", "k")), n)
@@ -38,7 +40,7 @@ func TestForgedActorsAreFew(t *testing.T) {
 		for j := range uint64(maxSeenActors / 4) {
 			forged.Seen = append(forged.Seen, version.Dot{Actor: version.Actor(i<<32 + j + 1), Counter: 1})
 		}
-		if r := w.put("b", "strict", "k", "1", having(&Reply{Context: forged})); r.Code != OK && r.Code != ContextInvalid {
+		if r := w.put("b", "strict", "k", "1", having(&step.Reply{Context: forged})); r.Code != protocol.OK && r.Code != protocol.ContextInvalid {
 			t.Fatal(w.show(r))
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -21,13 +23,13 @@ type forwardOp struct {
 	c         *requests
 	id        uint64
 	origin    origin
-	req       *Request
+	req       *step.Request
 	plan      plan
 	untried   []hashring.SID // owners not tried
 	to        hashring.SID   // the current owner; zero: waiting for outstanding copies to expire
 	copies    []forwardCopy  // at most one for each owner
-	reply     *Reply         // an owner's reply, held until no copy is outstanding
-	unclaimed *Reply         // an owner's reply that it may not count the increment
+	reply     *step.Reply    // an owner's reply, held until no copy is outstanding
+	unclaimed *step.Reply    // an owner's reply that it may not count the increment
 	deadline  time.Duration
 	// patientUntil is when the current owner has had enough time to answer.
 	patientUntil time.Duration
@@ -37,11 +39,11 @@ type forwardOp struct {
 	stalled      bool // waiting for a newer ring; no copy is outstanding
 }
 
-func (c *requests) startForward(to origin, r *Request, pl plan) {
+func (c *requests) startForward(to origin, r *step.Request, pl plan) {
 	c.stats.Forwards++
 	o := &forwardOp{c: c, origin: to, maybeApplied: to.maybeApplied, req: r, plan: pl, deadline: c.deadlineOf(r)}
 	for _, s := range pl.full {
-		if s != c.cfg.Self || r.identified() { // this store may hold the claim (E14b)
+		if s != c.cfg.Self || r.Identified() { // this store may hold the claim (E14b)
 			o.untried = append(o.untried, s)
 		}
 	}
@@ -53,8 +55,8 @@ func (c *requests) startForward(to origin, r *Request, pl plan) {
 // next tries the next owner.
 func (o *forwardOp) next() {
 	assert.That(o.over(), "E16", "a forwarded write goes on while a copy of it may still be minted: %v", o.copies)
-	if o.req.sentOnce() && o.maybeApplied {
-		o.fail(QuorumUnavailable, "the connection to the owner was lost before it answered")
+	if o.req.SentOnce() && o.maybeApplied {
+		o.fail(protocol.QuorumUnavailable, "the connection to the owner was lost before it answered")
 		return
 	}
 	if i := o.c.pickStore(o.untried); i >= 0 {
@@ -80,11 +82,11 @@ func (o *forwardOp) send(f *forwardCopy, repeat bool) {
 	o.to, f.sent, f.echo, f.done, f.lost = f.to, o.c.now.Mono, o.c.echoes[f.to], false, false
 	r := *o.req
 	r.Hops++
-	m := &Message{Kind: MsgForward, To: f.to, ID: o.id, Partition: o.plan.partition, Request: &r, Timeout: o.deadline - o.c.now.Mono, Echo: f.echo}
+	m := &step.Message{Kind: step.MsgForward, To: f.to, ID: o.id, Partition: o.plan.partition, Request: &r, Timeout: o.deadline - o.c.now.Mono, Echo: f.echo}
 	f.repeat = repeat
 	if repeat {
 		m.Same = true
-		m.Request = r.withoutValues()
+		m.Request = withoutValues(&r)
 	}
 	o.c.send(m)
 	o.patientUntil = o.c.now.Mono + o.c.forwardAfter(o.req)
@@ -120,7 +122,7 @@ func (o *forwardOp) exhausted() {
 		o.c.impossible(o.origin, o.req, &o.plan, err)
 		return
 	}
-	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(o.c.cfg.Self) || o.c.out || o.req.Op == OpIncrement {
+	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(o.c.cfg.Self) || o.c.out || o.req.Op == protocol.OpIncrement {
 		o.retryOwners()
 		return
 	}
@@ -144,16 +146,16 @@ func (o *forwardOp) retryOwners() {
 	}
 	switch {
 	case plant.Is(plant.LateIsGone):
-		o.fail(QuorumUnavailable, noOwner)
+		o.fail(protocol.QuorumUnavailable, noOwner)
 	case len(o.untried) > 0:
 		o.next()
 	case !waits:
-		o.fail(QuorumUnavailable, noOwner)
+		o.fail(protocol.QuorumUnavailable, noOwner)
 	}
 }
 
-func (o *forwardOp) onMessage(m *Message) {
-	if m.Kind != MsgForwarded {
+func (o *forwardOp) onMessage(m *step.Message) {
+	if m.Kind != step.MsgForwarded {
 		return
 	}
 	o.c.echoes[m.From] = m.Echo
@@ -163,12 +165,12 @@ func (o *forwardOp) onMessage(m *Message) {
 	case m.Reply != nil && predatesBucket(m, o.plan.bucket.ID):
 		f.done = true
 		o.giveUp(f.to, quorum.ReasonStaleEpoch)
-	case m.Reply != nil && m.Reply.Code == IdempotencyExpired: // another owner may hold the claim (E14b)
+	case m.Reply != nil && m.Reply.Code == protocol.IdempotencyExpired: // another owner may hold the claim (E14b)
 		f.done, o.maybeApplied, o.unclaimed = true, true, m.Reply
 		o.giveUp(f.to, quorum.ReasonNotOwner)
 	case m.Reply != nil: // any owner's reply counts, even after giving up on it
 		f.done = true
-		if o.reply == nil || m.Reply.Outcome == Applied {
+		if o.reply == nil || m.Reply.Outcome == protocol.Applied {
 			o.reply = m.Reply
 			o.reply.ServedBy = m.From
 		}
@@ -176,7 +178,7 @@ func (o *forwardOp) onMessage(m *Message) {
 	case f.done, f.before(m.Echo):
 	case m.Reason == quorum.ReasonLate && !f.lateOnce && o.to == f.to:
 		f.lateOnce = true
-		o.send(f, o.req.worthKeeping())
+		o.send(f, worthKeeping(o.req))
 	case m.Reason == quorum.ReasonLate && f.repeat && o.to == f.to: // the owner may have had no room for the value
 		o.send(f, false)
 	default:
@@ -234,37 +236,37 @@ func (o *forwardOp) onTimer(k timerKind) {
 		o.copies = nil
 		o.finish()
 	case k == timerDeadline && o.stalled:
-		o.fail(QuorumUnavailable, noOwner)
+		o.fail(protocol.QuorumUnavailable, noOwner)
 	case k == timerDeadline:
 		o.maybeApplied = true
-		o.fail(WriteTimeout, "the owner had not answered by the deadline")
+		o.fail(protocol.WriteTimeout, "the owner had not answered by the deadline")
 	case k == timerOver:
 		o.finish()
-	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !o.req.sentOnce() && o.c.now.Mono >= o.patientUntil:
+	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !o.req.SentOnce() && o.c.now.Mono >= o.patientUntil:
 		o.maybeApplied = true
 		o.c.suspect(o.to)
 		o.giveUp(o.to, quorum.ReasonTimeout)
 	}
 }
 
-func (o *forwardOp) fail(code Code, detail string) {
+func (o *forwardOp) fail(code protocol.Code, detail string) {
 	delete(o.c.ops, o.id)
 	o.origin.maybeApplied = o.maybeApplied
-	if o.unclaimed != nil && code == QuorumUnavailable {
+	if o.unclaimed != nil && code == protocol.QuorumUnavailable {
 		o.c.answer(o.origin, o.unclaimed)
 		return
 	}
-	o.c.answer(o.origin, &Reply{Code: code, Outcome: NotApplied, Detail: detail, Partition: o.plan.partition, Failed: o.why,
+	o.c.answer(o.origin, &step.Reply{Code: code, Outcome: protocol.NotApplied, Detail: detail, Partition: o.plan.partition, Failed: o.why,
 		Receipt: quorum.Receipt{N: len(o.plan.full)}, RetryAfter: retryAfter})
 }
 
 func (o *forwardOp) onDurable() {}
 
 // forwardAfter returns how long an owner has to answer a forwarded write before the next one is tried.
-func (c *requests) forwardAfter(r *Request) time.Duration {
-	if r.identified() { // it may wait for a running claim and then for its own, and two owners would spoil each other's
+func (c *requests) forwardAfter(r *step.Request) time.Duration {
+	if r.Identified() { // it may wait for a running claim and then for its own, and two owners would spoil each other's
 		return c.now.RoundTrip.Stretch(forwardAfter, 10)
 	}
 	// Its own round trip, lateAfter, and one to a fallback. The value travels to the owner, and from there on.
-	return c.now.RoundTrip.Stretch(forwardAfter, 6+2*distance.TripsToSend(r.carried()))
+	return c.now.RoundTrip.Stretch(forwardAfter, 6+2*distance.TripsToSend(r.Carried()))
 }

@@ -6,16 +6,18 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The owner that took a forwarded write loses its connection: the next one gets it,
 // with the same request id (E16). Both mint in the end, a reader sees one value.
 func TestForwardGoesOnWhenTheOwnerIsDown(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
-	w.fate = cut(hold, "d", "a", MsgForward)
+	w.fate = cut(hold, "d", "a", step.MsgForward)
 	c := w.startPut("d", "sloppy", "k", "v")
 	w.run(10 * time.Millisecond)
-	w.step(w.node("d"), Event{Down: sidOf("a")})
+	w.step(w.node("d"), step.Event{Down: sidOf("a")})
 	w.expect("put", w.show(w.wait(c)), "applied")
 	if by := w.bySID(c.reply.ServedBy).name; by != "b" {
 		t.Errorf("coordinated by %s", by)
@@ -25,7 +27,7 @@ func TestForwardGoesOnWhenTheOwnerIsDown(t *testing.T) {
 	}
 	w.letGo() // now the first owner gets it too
 	w.run(100 * time.Millisecond)
-	r := w.get("e", "sloppy", "k", rOf(All))
+	r := w.get("e", "sloppy", "k", rOf(protocol.All))
 	w.expect("get", w.show(r), "v")
 	w.expect("one mint", r.Object.String()[strings.Index(r.Object.String(), "]"):], "] "+r.Object.Siblings[0].Dot.String()+`="v"`)
 }
@@ -35,20 +37,20 @@ func TestForwardGoesOnWhenTheOwnerIsDown(t *testing.T) {
 func TestALateForwardUndoesNothing(t *testing.T) {
 	for _, test := range []struct {
 		name string
-		op   Op
+		op   protocol.Op
 		with bool
-	}{{"put", OpPut, false}, {"put with a context", OpPut, true}, {"delete", OpDelete, false}} {
+	}{{"put", protocol.OpPut, false}, {"put with a context", protocol.OpPut, true}, {"delete", protocol.OpDelete, false}} {
 		t.Run(test.name, func(t *testing.T) {
 			w := newWorld(t, "abcde", 1)
 			zero := w.put("b", "strict", "k", "v0", wOf(3))
 			w.heard("d")
-			w.fate = cut(hold, "d", "a", MsgForward)
+			w.fate = cut(hold, "d", "a", step.MsgForward)
 			opts := []opt{in(5 * time.Second)}
 			if test.with {
 				opts = append(opts, having(zero))
 			}
 			value := "v1"
-			if test.op == OpDelete {
+			if test.op == protocol.OpDelete {
 				value = ""
 			}
 			c := w.ask(w.node("d"), w.request(test.op, "strict", "k", value, opts))
@@ -66,8 +68,8 @@ func TestALateForwardUndoesNothing(t *testing.T) {
 func TestAForwardProvesItsAge(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	sent := 0
-	w.fate = func(_, _ *wnode, m *Message) fate {
-		if m.Kind == MsgForward {
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgForward {
 			sent++
 		}
 		return deliver
@@ -86,11 +88,11 @@ func TestAForwardProvesItsAge(t *testing.T) {
 // The first try's decline comes twice: it says nothing of the second try.
 func TestADeclineCountsForItsTry(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
-	w.fate = func(from, to *wnode, m *Message) fate {
-		if m.Kind == MsgForwarded && m.Reply != nil {
+	w.fate = func(from, to *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgForwarded && m.Reply != nil {
 			return drop
 		}
-		if m.Kind == MsgForwarded {
+		if m.Kind == step.MsgForwarded {
 			w.carry(from, to, m)
 		}
 		return deliver
@@ -123,14 +125,14 @@ func TestAnAnswerWaitsForTheOtherCopies(t *testing.T) {
 func TestMintedTwicePresentedOnce(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.heard("d")
-	w.fate = all(cut(drop, "a", "d"), cut(drop, "ab", "abc", MsgWrite))
+	w.fate = all(cut(drop, "a", "d"), cut(drop, "ab", "abc", step.MsgWrite))
 	c := w.startPut("d", "strict", "k", "v", wOf(1))
 	w.expect("put", w.show(w.wait(c)), "applied")
 	if took := w.now - time.Second; took < forwardAfter || took > forwardAfter+100*time.Millisecond {
 		t.Errorf("the silent owner was given up after %v", took)
 	}
 	w.fate = nil
-	r := w.get("e", "strict", "k", rOf(All))
+	r := w.get("e", "strict", "k", rOf(protocol.All))
 	if len(r.Object.Siblings) != 2 || r.Object.Siblings[0].Request != r.Object.Siblings[1].Request {
 		t.Fatalf("the write was to be minted twice: %v", r.Object)
 	}
@@ -146,14 +148,14 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 	t.Run("others decline", func(t *testing.T) {
 		w := newWorld(t, "abcde", 1)
 		silence(w)
-		w.step(w.node("b"), Event{Drain: true})
-		w.step(w.node("c"), Event{Drain: true})
+		w.step(w.node("b"), step.Event{Drain: true})
+		w.step(w.node("c"), step.Event{Drain: true})
 		w.expect("put", w.show(w.put("d", "strict", "k", "v", in(5*time.Second))), "write_quorum_timeout unknown") // a might still have said so
 	})
 	t.Run("another owner refuses", func(t *testing.T) {
 		w := newWorld(t, "abcde", 1)
 		silence(w)
-		w.step(w.node("b"), Event{Space: No})
+		w.step(w.node("b"), step.Event{Space: protocol.No})
 		r := w.put("d", "sloppy", "k", "v", in(5*time.Second))
 		w.expect("put", r.Outcome.String(), "unknown")
 	})
@@ -167,18 +169,18 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 		w.heard("d")
 		c := w.startPut("d", "sloppy", "k", "v2", in(5*time.Second), wOf(2))
 		w.run(10 * time.Millisecond)
-		w.step(w.node("d"), Event{Down: sidOf("a")})
+		w.step(w.node("d"), step.Event{Down: sidOf("a")})
 		w.expect("put, then down", w.show(w.wait(c)), "replica_failure unknown")
 		w.expect("it was applied", w.has("a", "sloppy", "k"), "v2")
 	})
 	t.Run("the fallback has no space", func(t *testing.T) {
 		w := newWorld(t, "abcde", 1)
 		silence(w)
-		w.step(w.node("d"), Event{Space: No})
+		w.step(w.node("d"), step.Event{Space: protocol.No})
 		w.view("d", "ade")
 		c := w.startPut("d", "sloppy", "k", "v", in(5*time.Second), wOf(1))
 		w.run(10 * time.Millisecond)
-		w.step(w.node("d"), Event{Down: sidOf("a")})
+		w.step(w.node("d"), step.Event{Down: sidOf("a")})
 		w.expect("put", w.wait(c).Outcome.String(), "unknown")
 	})
 	t.Run("the deadline", func(t *testing.T) {
@@ -195,7 +197,7 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 func TestDeclinesAreDefinite(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	for _, n := range "abc" {
-		w.step(w.node(string(n)), Event{Drain: true})
+		w.step(w.node(string(n)), step.Event{Drain: true})
 	}
 	r := w.put("d", "sloppy", "k", "v", strictly)
 	w.expect("put", w.show(r), "quorum_unavailable not_applied")
@@ -221,8 +223,8 @@ func TestAResentDeleteClaimsOnlyWhatItDeleted(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	zero := w.put("a", "strict", "k", "v0", wOf(3))
 	w.heard("d")
-	w.fate = cut(drop, "a", "d", MsgForwarded)
-	gone := w.ask(w.node("d"), w.request(OpDelete, "strict", "k", "", []opt{in(10 * time.Second)}))
+	w.fate = cut(drop, "a", "d", step.MsgForwarded)
+	gone := w.ask(w.node("d"), w.request(protocol.OpDelete, "strict", "k", "", []opt{in(10 * time.Second)}))
 	w.run(100 * time.Millisecond)
 	w.expect("deleted at c", w.has("c", "strict", "k"), "x")
 	w.expect("beside it", w.show(w.put("c", "strict", "k", "v1", having(zero))), "applied")
@@ -298,14 +300,14 @@ func TestALateReplyToThePreviousProcessIsNobodys(t *testing.T) {
 	a := w.node("a")
 	w.fate = cut(hold, "bc", "a")
 	w.startPut("a", "strict", "k", "old")
-	w.startGet("a", "strict", "k", rOf(All))
+	w.startGet("a", "strict", "k", rOf(protocol.All))
 	w.run(50 * time.Millisecond)
 	w.crash(a, false)
 	w.start(a, true)
 	late := w.held
 	w.held, w.fate = nil, cut(drop, "a", "bc")
 	c := w.startPut("a", "strict", "new", "v", in(time.Second))
-	g := w.startGet("a", "strict", "new", rOf(All), in(time.Second))
+	g := w.startGet("a", "strict", "new", rOf(protocol.All), in(time.Second))
 	for _, p := range late {
 		w.carry(w.bySID(p.m.From), p.to, p.m)
 	}
@@ -318,13 +320,13 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	c := w.node("a").core
 	id := byte(0)
-	forward := func(timeout time.Duration, e Echo) string {
+	forward := func(timeout time.Duration, e step.Echo) string {
 		id++
-		r := Request{Op: OpPut, Bucket: "strict", Key: []byte{id}, Value: []byte("v"), ID: [16]byte{id}}
-		m := Message{Kind: MsgForward, From: sidOf("d"), ID: uint64(id), RingVersion: w.ring.Version, Epoch: 5, Request: &r, Timeout: timeout, Echo: e}
-		for _, out := range c.Step(Now{Mono: w.now}, []Event{{Message: &m}}).Now {
-			if out.Message.Kind == MsgForwarded && out.Message.ID == uint64(id) && out.Message.Reply == nil {
-				if out.Message.Echo != (Echo{c.cfg.Boot, w.now}) {
+		r := step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte{id}, Value: []byte("v"), ID: [16]byte{id}}
+		m := step.Message{Kind: step.MsgForward, From: sidOf("d"), ID: uint64(id), RingVersion: w.ring.Version, Epoch: 5, Request: &r, Timeout: timeout, Echo: e}
+		for _, out := range c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}}).Now {
+			if out.Message.Kind == step.MsgForwarded && out.Message.ID == uint64(id) && out.Message.Reply == nil {
+				if out.Message.Echo != (step.Echo{c.cfg.Boot, w.now}) {
 					t.Errorf("echoes %v", out.Message.Echo)
 				}
 				return out.Message.Reason.String()
@@ -332,16 +334,16 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 		}
 		return "taken"
 	}
-	heard := func(ago time.Duration) Echo { return Echo{c.cfg.Boot, w.now - ago} }
+	heard := func(ago time.Duration) step.Echo { return step.Echo{c.cfg.Boot, w.now - ago} }
 	w.expect("just heard", forward(2*time.Second, heard(0)), "taken")
 	w.expect("at the bound", forward(2*time.Second, heard(forwardFor)), "taken")
 	w.expect("over it", forward(2*time.Second, heard(forwardFor+1)), "late")
 	w.expect("two thirds of the deadline", forward(60*time.Millisecond, heard(40*time.Millisecond)), "taken")
 	w.expect("more of the deadline", forward(60*time.Millisecond, heard(40*time.Millisecond+1)), "late")
 	w.expect("no time left", forward(0, heard(1)), "late")
-	w.expect("of the process before", forward(2*time.Second, Echo{c.cfg.Boot + 1, w.now}), "late")
+	w.expect("of the process before", forward(2*time.Second, step.Echo{c.cfg.Boot + 1, w.now}), "late")
 	w.expect("of the future", forward(2*time.Second, heard(-1)), "late")
-	w.expect("never heard", forward(2*time.Second, Echo{}), "late")
+	w.expect("never heard", forward(2*time.Second, step.Echo{}), "late")
 }
 
 // heard gives a node a current echo from every other node.
@@ -349,7 +351,7 @@ func (w *world) heard(name string) {
 	at := w.node(name)
 	for _, n := range w.nodes {
 		if n != at {
-			at.core.requests.echoes[n.sid] = Echo{n.core.cfg.Boot, w.now}
+			at.core.requests.echoes[n.sid] = step.Echo{n.core.cfg.Boot, w.now}
 		}
 	}
 }
@@ -358,10 +360,10 @@ func (w *world) heard(name string) {
 func TestALateOwnerIsAskedTwice(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	sent := map[string]int{}
-	w.fate = func(_, to *wnode, m *Message) fate {
-		if m.Kind == MsgForward {
+	w.fate = func(_, to *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgForward {
 			if sent[to.name]++; to.name == "a" {
-				m.Echo = Echo{}
+				m.Echo = step.Echo{}
 			}
 		}
 		return deliver
@@ -378,9 +380,9 @@ func TestAForwardedDeleteHasAContext(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.put("a", "strict", "k", "v", wOf(3))
 	c := w.node("a").core
-	m := Message{Kind: MsgForward, From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5, Timeout: time.Second, Echo: Echo{c.cfg.Boot, w.now},
-		Request: &Request{Op: OpDelete, Bucket: "strict", Key: []byte("k"), ID: [16]byte{1}}}
-	out := c.Step(Now{Mono: w.now}, []Event{{Message: &m}})
+	m := step.Message{Kind: step.MsgForward, From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5, Timeout: time.Second, Echo: step.Echo{c.cfg.Boot, w.now},
+		Request: &step.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("k"), ID: [16]byte{1}}}
+	out := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}})
 	if len(out.Now) != 1 || out.Now[0].Message.Reply != nil || out.Batch != nil {
 		t.Errorf("it was taken: %+v", out)
 	}
@@ -392,7 +394,7 @@ func TestEchoesAreBoundByTheRing(t *testing.T) {
 	w.heard("d")
 	next := *w.ring.State
 	next.Version++
-	w.step(w.node("d"), Event{Ring: hashring.NewRing(&next)})
+	w.step(w.node("d"), step.Event{Ring: hashring.NewRing(&next)})
 	if n := len(w.node("d").core.requests.echoes); n != 0 {
 		t.Errorf("%d clocks are remembered", n)
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -17,7 +19,7 @@ type getOp struct {
 	id         uint64
 	origin     origin
 	plan       plan
-	req        *Request
+	req        *step.Request
 	key        []byte
 	policy     quorum.Policy
 	tally      *quorum.Get
@@ -34,10 +36,10 @@ type getOp struct {
 	repair     *quorum.Put  // E11: the write-back that the answer waits for
 	repairAt   uint64       // the batch that holds the local write-back
 	object     *version.Object
-	done       func(g *getOp, code Code)
+	done       func(g *getOp, code protocol.Code)
 }
 
-func (c *requests) startGet(to origin, r *Request, pl plan) {
+func (c *requests) startGet(to origin, r *step.Request, pl plan) {
 	policy, err := c.readPolicy(&pl, r)
 	if err != nil {
 		c.impossible(to, r, &pl, err)
@@ -51,7 +53,7 @@ func (c *requests) startGet(to origin, r *Request, pl plan) {
 }
 
 // readLocal is the fast path for R=1 at an owner whose copy is durable. It reports whether it answered.
-func (c *requests) readLocal(to origin, r *Request, pl *plan, policy quorum.Policy) bool {
+func (c *requests) readLocal(to origin, r *step.Request, pl *plan, policy quorum.Policy) bool {
 	if !c.confirmed || len(pl.missing) > 0 || !pl.leads(c.cfg.Self) || pl.joint.From == c.cfg.Self && !plant.Is(plant.JointHalfAnswers) {
 		return false
 	}
@@ -68,13 +70,13 @@ func (c *requests) readLocal(to origin, r *Request, pl *plan, policy quorum.Poli
 
 // read starts a quorum read. It calls done once, with an error code or with OK and the joined object in
 // the op. If done is nil, it answers the client instead.
-func (c *requests) read(to origin, r *Request, pl plan, policy quorum.Policy, done func(*getOp, Code)) {
+func (c *requests) read(to origin, r *step.Request, pl plan, policy quorum.Policy, done func(*getOp, protocol.Code)) {
 	g := &getOp{c: c, origin: to, plan: pl, req: r, key: r.Key, policy: policy, deadline: c.deadlineOf(r), done: done}
 	w := pl.bucket.W
 	if w == 0 {
 		w = pl.write
 	}
-	g.strict = !policy.Sloppy && policy.Need+w > policy.N || to.done != nil || r.needsMajority()
+	g.strict = !policy.Sloppy && policy.Need+w > policy.N || to.done != nil || r.NeedsMajority()
 	c.hedger.began()
 	to.startedAs(g)
 	g.gather()
@@ -150,7 +152,7 @@ func (g *getOp) ask(a quorum.Ask) {
 	case !g.c.mayAsk(a.To, g.patient):
 		g.tally.Fail(a.To, quorum.ReasonUnreachable)
 	default:
-		g.c.send(&Message{Kind: MsgRead, To: a.To, ID: g.id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Fallback: fallback, Unless: g.unless(fallback)})
+		g.c.send(&step.Message{Kind: step.MsgRead, To: a.To, ID: g.id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Fallback: fallback, Unless: g.unless(fallback)})
 	}
 }
 
@@ -187,15 +189,15 @@ func (g *getOp) onDurable() {
 	g.pump()
 }
 
-func (g *getOp) onMessage(m *Message) {
+func (g *getOp) onMessage(m *step.Message) {
 	switch {
-	case m.Kind == MsgWriteAck && g.repair != nil:
+	case m.Kind == step.MsgWriteAck && g.repair != nil:
 		if m.Reason == quorum.ReasonNone {
 			g.repair.Ack(m.From, hashring.SID{})
 		} else {
 			g.repair.Fail(m.From, hashring.SID{}, m.Reason)
 		}
-	case m.Kind != MsgReadReply:
+	case m.Kind != step.MsgReadReply:
 		return
 	case m.Reason != quorum.ReasonNone:
 		g.tally.Fail(m.From, m.Reason)
@@ -253,17 +255,17 @@ func (g *getOp) onTimer(k timerKind) {
 	}
 }
 
-func (g *getOp) timeoutCode() Code {
+func (g *getOp) timeoutCode() protocol.Code {
 	switch {
 	case g.tally.Stale():
-		return StaleReplica
+		return protocol.StaleReplica
 	case g.stalled:
-		return QuorumUnavailable
+		return protocol.QuorumUnavailable
 	}
-	return ReadTimeout
+	return protocol.ReadTimeout
 }
 
-func (g *getOp) timeoutReply() *Reply { return g.reply(g.timeoutCode()) }
+func (g *getOp) timeoutReply() *step.Reply { return g.reply(g.timeoutCode()) }
 
 // hedge asks one more store because a reply is slow.
 func (g *getOp) hedge() {
@@ -296,9 +298,9 @@ func (g *getOp) settle() {
 	if g.repair != nil {
 		switch g.repair.Verdict() {
 		case quorum.Won:
-			g.finish(OK)
+			g.finish(protocol.OK)
 		case quorum.Lost:
-			g.lost(QuorumUnavailable, g.repair.Failures())
+			g.lost(protocol.QuorumUnavailable, g.repair.Failures())
 		}
 		return
 	}
@@ -306,9 +308,9 @@ func (g *getOp) settle() {
 	case quorum.Won:
 		g.won()
 	case quorum.Lost:
-		code := QuorumUnavailable
+		code := protocol.QuorumUnavailable
 		if g.tally.Stale() {
-			code = StaleReplica
+			code = protocol.StaleReplica
 		}
 		g.lost(code, g.tally.Failures())
 	}
@@ -316,7 +318,7 @@ func (g *getOp) settle() {
 
 // lost handles a read that cannot reach its quorum. If its plan was refused as stale, it is planned again.
 // If late stores could complete the quorum, all stores are asked again.
-func (g *getOp) lost(code Code, failed []quorum.Failure) {
+func (g *getOp) lost(code protocol.Code, failed []quorum.Failure) {
 	switch {
 	case g.stalled:
 	case refusedAsStale(failed):
@@ -354,7 +356,7 @@ func (g *getOp) won() {
 	}
 	behind := g.tally.Behind(g.object)
 	if len(behind) == 0 {
-		g.finish(OK)
+		g.finish(protocol.OK)
 		return
 	}
 	g.c.stats.ReadRepairs += uint64(len(behind))
@@ -367,7 +369,7 @@ func (g *getOp) won() {
 				g.repairOne(g.plan.owners[i], 0)
 			}
 		}
-		g.finish(OK)
+		g.finish(protocol.OK)
 		return
 	}
 	n := len(g.plan.full)
@@ -385,7 +387,7 @@ func (g *getOp) won() {
 // repairOne sends the joined object to one owner. An id of 0 requests no ack.
 func (g *getOp) repairOne(s hashring.SID, id uint64) {
 	if s != g.c.cfg.Self {
-		g.c.send(&Message{Kind: MsgWrite, To: s, ID: id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Object: g.object})
+		g.c.send(&step.Message{Kind: step.MsgWrite, To: s, ID: id, Partition: g.plan.partition, Bucket: g.plan.bucket.ID, Key: g.key, Hash: g.plan.hash, Object: g.object})
 		return
 	}
 	seq, why := g.c.mergeRecord(g.plan.partition, g.plan.bucket, g.key, g.plan.hash, g.object)
@@ -401,9 +403,9 @@ func (g *getOp) repairOne(s hashring.SID, id uint64) {
 	}
 }
 
-func (g *getOp) finish(code Code) {
-	if code == OK && len(g.plan.missing) > 0 && !g.object.IsLive(g.c.now.Cluster.EarliestMS) {
-		code = QuorumUnavailable // the absent store may still hold the key
+func (g *getOp) finish(code protocol.Code) {
+	if code == protocol.OK && len(g.plan.missing) > 0 && !g.object.IsLive(g.c.now.Cluster.EarliestMS) {
+		code = protocol.QuorumUnavailable // the absent store may still hold the key
 	}
 	delete(g.c.ops, g.id)
 	if g.done == nil {
@@ -414,19 +416,19 @@ func (g *getOp) finish(code Code) {
 }
 
 // reply builds the answer to a client's read.
-func (g *getOp) reply(code Code) *Reply {
-	if code == OK {
+func (g *getOp) reply(code protocol.Code) *step.Reply {
+	if code == protocol.OK {
 		r := g.c.readReply(&g.plan, g.object)
 		r.Receipt, r.Failed = g.tally.Receipt(), g.tally.Failures()
 		return r
 	}
-	r := &Reply{Code: code, Partition: g.plan.partition, Receipt: g.tally.Receipt(), Failed: g.tally.Failures(), RetryAfter: retryAfter}
+	r := &step.Reply{Code: code, Partition: g.plan.partition, Receipt: g.tally.Receipt(), Failed: g.tally.Failures(), RetryAfter: retryAfter}
 	switch {
 	case len(g.plan.missing) > 0:
 		r.Detail = g.c.missing(&g.plan).Error()
-	case code == ReadTimeout:
+	case code == protocol.ReadTimeout:
 		r.Detail = "not enough replicas had answered by the deadline"
-	case code == StaleReplica:
+	case code == protocol.StaleReplica:
 		r.Detail = "no replica that answered has what Quorate-Read-After asks for"
 	default:
 		r.Detail = "too few eligible replicas can be reached"
@@ -435,10 +437,10 @@ func (g *getOp) reply(code Code) *Reply {
 }
 
 // readReply builds the reply for object o at the current time.
-func (c *requests) readReply(pl *plan, o *version.Object) *Reply {
-	r := &Reply{Code: OK, Object: o, Partition: pl.partition}
+func (c *requests) readReply(pl *plan, o *version.Object) *step.Reply {
+	r := &step.Reply{Code: protocol.OK, Object: o, Partition: pl.partition}
 	if !o.IsLive(c.now.Cluster.EarliestMS) {
-		r.Code, r.Detail = KeyNotFound, "the key does not exist"
+		r.Code, r.Detail = protocol.KeyNotFound, "the key does not exist"
 	}
 	r.Context = seenOf(pl, o)
 	return r
@@ -459,7 +461,7 @@ func seenOf(pl *plan, o *version.Object) version.Context {
 // In a last-write-wins bucket it writes too, because it must win over an earlier write that its read has missed (E9).
 // A restore that merges does the opposite: it writes nothing if they hold a value.
 // The client's node does the read, so that a forwarded write can always be minted immediately (late.go).
-func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
+func (c *requests) readThenWrite(to origin, r *step.Request, pl plan) {
 	policy, err := c.readPolicy(&pl, r)
 	if err == nil {
 		_, err = c.writePolicy(&pl, r)
@@ -469,25 +471,25 @@ func (c *requests) readThenWrite(to origin, r *Request, pl plan) {
 		return
 	}
 	deadline := c.deadlineOf(r)
-	c.read(to, r, pl, policy, func(g *getOp, code Code) {
-		needsTombstone := r.Idempotent || pl.bucket.Conflict == hashring.LWW && !IsStripe(r.Key)
+	c.read(to, r, pl, policy, func(g *getOp, code protocol.Code) {
+		needsTombstone := r.Idempotent || pl.bucket.Conflict == hashring.LWW && !step.IsStripe(r.Key)
 		switch {
-		case code != OK:
+		case code != protocol.OK:
 			reply := g.reply(code)
-			reply.Outcome = NotApplied
-			if code == ReadTimeout {
-				reply.Code = QuorumUnavailable
+			reply.Outcome = protocol.NotApplied
+			if code == protocol.ReadTimeout {
+				reply.Code = protocol.QuorumUnavailable
 			}
 			c.answer(to, reply)
 		case r.Restore == nil && g.object == nil && !needsTombstone, r.Restore != nil && g.object.IsLive(c.now.Cluster.EarliestMS):
-			reply := g.reply(OK)
-			reply.Code, reply.Detail, reply.Outcome, reply.NothingWritten = OK, "", Applied, true
+			reply := g.reply(protocol.OK)
+			reply.Code, reply.Detail, reply.Outcome, reply.NothingWritten = protocol.OK, "", protocol.Applied, true
 			c.answer(to, reply)
 		default:
 			rest := *r
 			// E9: the tombstone is newer than what it deletes.
 			rest.HasContext, rest.ReadFirst, rest.Context = true, true, seenOf(&pl, g.object)
-			if _, retry := r.earlierAttempt(g.object); retry { // the coordinator may not have been among those that were read
+			if _, retry := r.EarlierAttempt(g.object); retry { // the coordinator may not have been among those that were read
 				rest.Earlier = g.object
 			}
 			rest.Timeout = max(deadline-c.now.Mono, time.Millisecond)

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // only makes a write that just these nodes get: the others miss it.
-func (w *world) onlyAt(at, bucket, key, value, misses string, opts ...opt) *Reply {
+func (w *world) onlyAt(at, bucket, key, value, misses string, opts ...opt) *step.Reply {
 	w.t.Helper()
-	w.fate = cut(drop, at, misses, MsgWrite, MsgHint)
+	w.fate = cut(drop, at, misses, step.MsgWrite, step.MsgHint)
 	r := w.put(at, bucket, key, value, append(opts, wOf(1))...)
 	w.run(10 * time.Second) // the write is given up
 	w.fate = nil
@@ -23,7 +25,7 @@ func TestReadRepair(t *testing.T) {
 	w.onlyAt("a", "sloppy", "k", "v", "bc")
 	w.expect("before", w.has("a", "sloppy", "k")+w.has("b", "sloppy", "k")+w.has("c", "sloppy", "k"), "v--")
 	w.node("b").holdSync = true
-	w.expect("get", w.show(w.get("b", "sloppy", "k", rOf(All))), "v")
+	w.expect("get", w.show(w.get("b", "sloppy", "k", rOf(protocol.All))), "v")
 	w.run(time.Second)
 	w.expect("c is repaired", w.has("c", "sloppy", "k"), "v")
 	w.release(w.node("b"))
@@ -35,7 +37,7 @@ func TestReadRepair(t *testing.T) {
 func TestAStrictReadWritesBackFirst(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.onlyAt("a", "strict", "k", "v", "bc")
-	w.fate = cut(hold, "ab", "bc", MsgWrite)
+	w.fate = cut(hold, "ab", "bc", step.MsgWrite)
 	c := w.startGet("a", "strict", "k", in(5*time.Second))
 	w.run(400 * time.Millisecond)
 	if c.reply != nil {
@@ -64,17 +66,17 @@ func TestStrictReadsNeverGoBackwards(t *testing.T) {
 func TestAWriteBackWithoutQuorum(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.onlyAt("a", "strict", "k", "v", "bc")
-	w.step(w.node("b"), Event{Space: No})
-	w.step(w.node("c"), Event{Space: No})
+	w.step(w.node("b"), step.Event{Space: protocol.No})
+	w.step(w.node("c"), step.Event{Space: protocol.No})
 	w.expect("refused", w.show(w.get("a", "strict", "k")), "quorum_unavailable")
-	w.step(w.node("b"), Event{Space: Yes})
-	w.step(w.node("c"), Event{Space: Yes})
-	w.fate = cut(drop, "a", "bc", MsgWrite)
+	w.step(w.node("b"), step.Event{Space: protocol.Yes})
+	w.step(w.node("c"), step.Event{Space: protocol.Yes})
+	w.fate = cut(drop, "a", "bc", step.MsgWrite)
 	w.expect("lost", w.show(w.get("a", "strict", "k")), "read_quorum_timeout")
 	c := w.startGet("a", "strict", "k")
 	w.run(10 * time.Millisecond)
-	w.step(w.node("a"), Event{Down: sidOf("b")})
-	w.step(w.node("a"), Event{Down: sidOf("c")})
+	w.step(w.node("a"), step.Event{Down: sidOf("b")})
+	w.step(w.node("a"), step.Event{Down: sidOf("c")})
 	w.expect("down", w.show(c.reply), "quorum_unavailable")
 }
 
@@ -86,9 +88,9 @@ func TestTheOwnCopyCountsInAWriteBackAfterItsSync(t *testing.T) {
 	a := w.node("a")
 	w.put("a", "strict", "before", "v")
 	a.holdSync = true
-	w.fate = cut(drop, "a", "bc", MsgWrite)
+	w.fate = cut(drop, "a", "bc", step.MsgWrite)
 	w.startPut("a", "strict", "k", "old", emptyHanded, wOf(1)) // staged at a alone
-	w.fate = cut(drop, "a", "c", MsgWrite)
+	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	c := w.startGet("a", "strict", "k", in(20*time.Second)) // its own copy waits for the disk; b and c reply
 	w.run(30 * time.Millisecond)
 	if c.reply != nil {
@@ -100,7 +102,7 @@ func TestTheOwnCopyCountsInAWriteBackAfterItsSync(t *testing.T) {
 	}
 	a.disk.apply(first) // the older copy becomes durable, the joined one does not
 	a.pending = a.pending[1:]
-	w.step(a, Event{Synced: first[0].Seq})
+	w.step(a, step.Event{Synced: first[0].Seq})
 	w.run(30 * time.Millisecond)
 	if c.reply != nil {
 		t.Fatalf("the joined object is on no second disk: %s", w.show(c.reply))
@@ -162,7 +164,7 @@ func TestReadAfterASloppyWrite(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.view("", "de")
 	token := w.put("d", "sloppy", "k", "v")
-	w.fate = cut(drop, "abc", "de", MsgHintPull)
+	w.fate = cut(drop, "abc", "de", step.MsgHintPull)
 	w.view("", "acde")
 	g := w.get("a", "sloppy", "k", rOf(1), readAfter(token))
 	w.expect("get", w.show(g), "v")
@@ -173,13 +175,13 @@ func TestReadAfterASloppyWrite(t *testing.T) {
 func TestHedgeAndSuspicion(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.put("a", "strict", "k", "v", wOf(3))
-	w.fate = cut(drop, "b", "a", MsgReadReply)
+	w.fate = cut(drop, "b", "a", step.MsgReadReply)
 	begin := w.now
 	w.expect("hedged", w.show(w.get("a", "strict", "k")), "v")
 	if took := w.now - begin; took < hedgeMin || took > 10*time.Millisecond {
 		t.Errorf("took %v", took)
 	}
-	w.fate = cut(drop, "bc", "a", MsgReadReply)
+	w.fate = cut(drop, "bc", "a", step.MsgReadReply)
 	w.expect("nobody", w.show(w.get("a", "strict", "k", in(time.Second))), "read_quorum_timeout")
 	if s := w.node("a").core.Stats(); s.Suspicions != 2 || s.Hedges != 2 {
 		t.Errorf("%+v", s)
@@ -193,9 +195,9 @@ func TestHedgeAndSuspicion(t *testing.T) {
 func TestFirstWritesAreAllKept(t *testing.T) {
 	for bucket, want := range map[string]string{"strict": "va vb vd", "sloppy": "va vb vd", "lww": "vd"} {
 		w := newWorld(t, "abcde", 1)
-		seen := map[string]*Reply{}
+		seen := map[string]*step.Reply{}
 		for _, at := range []string{"a", "b", "d"} { // two owners, and a node that forwards
-			for _, r := range []Count{0, 1} {
+			for _, r := range []protocol.Count{0, 1} {
 				seen[at] = w.get(at, bucket, "k", rOf(r))
 				w.expect("nothing", w.show(seen[at]), "key_not_found")
 				if c := seen[at].Context; c.IsZero() || len(c.Seen) != 0 {
@@ -230,7 +232,7 @@ func TestDeletes(t *testing.T) {
 		old := w.put(at, "strict", "k", "v")
 		newer := w.put(at, "strict", "k", "v2", having(old))
 		w.expect("with a stale context", w.show(w.del(at, "strict", "k", having(old))), "applied")
-		g := w.get(at, "strict", "k", rOf(All))
+		g := w.get(at, "strict", "k", rOf(protocol.All))
 		w.expect("one live sibling beside a tombstone is the value", w.show(g), "v2")
 		if len(g.Object.Siblings) != 2 {
 			t.Errorf("holds %v", g.Object)
@@ -246,7 +248,7 @@ func TestDeletes(t *testing.T) {
 
 		w.put("a", "strict", "k", "x", emptyHanded)
 		w.put("b", "strict", "k", "y", emptyHanded)
-		w.expect("three", w.show(w.get(at, "strict", "k", rOf(All))), "v3 x y")
+		w.expect("three", w.show(w.get(at, "strict", "k", rOf(protocol.All))), "v3 x y")
 		w.expect("without a context", w.show(w.del(at, "strict", "k")), "applied")
 		w.expect("all are gone", w.settle("strict", "k"), "key_not_found")
 	}
@@ -256,7 +258,7 @@ func TestDeletes(t *testing.T) {
 func TestADeleteCoversWhatItRead(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.onlyAt("b", "strict", "k", "v", "ac")
-	w.expect("delete", w.show(w.del("a", "strict", "k", rOf(All))), "applied")
+	w.expect("delete", w.show(w.del("a", "strict", "k", rOf(protocol.All))), "applied")
 	w.expect("in the end", w.settle("strict", "k"), "key_not_found")
 }
 
@@ -276,13 +278,13 @@ func TestADeleteThatCannotRead(t *testing.T) {
 
 // A value that was deleted does not come back with a late hint of it (before any purge).
 func TestALateHintResurrectsNothing(t *testing.T) {
-	for _, op := range []Op{OpDelete, OpPut} {
+	for _, op := range []protocol.Op{protocol.OpDelete, protocol.OpPut} {
 		w := newWorld(t, "abcd", 1)
 		w.view("", "abd")
 		old := w.put("a", "sloppy", "k", "old", wOf(3))
-		w.fate = cut(drop, "c", "d", MsgHintPull) // c is back, its hints are not yet
+		w.fate = cut(drop, "c", "d", step.MsgHintPull) // c is back, its hints are not yet
 		w.view("", "abcd")
-		if op == OpDelete {
+		if op == protocol.OpDelete {
 			w.expect("delete", w.show(w.del("b", "sloppy", "k", having(old), wOf(3))), "applied")
 		} else {
 			w.expect("put", w.show(w.put("b", "sloppy", "k", "new", having(old), wOf(3))), "applied")
@@ -292,7 +294,7 @@ func TestALateHintResurrectsNothing(t *testing.T) {
 		w.fate = nil
 		w.run(5 * time.Second)
 		w.expect("d handed off", w.keeps("d"), "")
-		w.expect("c", w.has("c", "sloppy", "k"), map[Op]string{OpDelete: "x", OpPut: "new"}[op])
-		w.expect("in the end", w.settle("sloppy", "k"), map[Op]string{OpDelete: "key_not_found", OpPut: "new"}[op])
+		w.expect("c", w.has("c", "sloppy", "k"), map[protocol.Op]string{protocol.OpDelete: "x", protocol.OpPut: "new"}[op])
+		w.expect("in the end", w.settle("sloppy", "k"), map[protocol.Op]string{protocol.OpDelete: "key_not_found", protocol.OpPut: "new"}[op])
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -33,7 +35,7 @@ func (w *world) purge() {
 	}
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 	for _, n := range w.nodes {
 		for k, o := range n.disk.records { // order-free: each by itself
@@ -51,10 +53,10 @@ func (w *world) purge() {
 func (w *world) late(to, bucket, key string, o *version.Object) quorum.Reason {
 	w.t.Helper()
 	b, _ := w.ring.Bucket(bucket)
-	var got *Message
+	var got *step.Message
 	was := w.fate
-	w.fate = func(_, _ *wnode, m *Message) fate {
-		if m.Kind == MsgWriteAck && m.ID == 77 {
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgWriteAck && m.ID == 77 {
 			got = m
 			return drop
 		}
@@ -64,7 +66,7 @@ func (w *world) late(to, bucket, key string, o *version.Object) quorum.Reason {
 	if to == "a" {
 		from = sidOf("b")
 	}
-	w.step(w.node(to), Event{Message: &Message{Kind: MsgWrite, From: from, To: sidOf(to), ID: 77, RingVersion: w.ring.Version,
+	w.step(w.node(to), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: from, To: sidOf(to), ID: 77, RingVersion: w.ring.Version,
 		Epoch: w.ring.Partitions[0].Epoch, Bucket: b.ID, Key: []byte(key), Hash: hash, Object: o}})
 	w.until("an ack", func() bool { return got != nil })
 	w.fate = was
@@ -103,7 +105,7 @@ func TestPurgedStaysGone(t *testing.T) {
 			t.Errorf("%s has counted %d", n, w.node(n).core.Stats().Guarded)
 		}
 	}
-	w.expect("read", w.show(w.get("b", "sloppy", "k", rOf(All))), "key_not_found")
+	w.expect("read", w.show(w.get("b", "sloppy", "k", rOf(protocol.All))), "key_not_found")
 	w.expect("in the end", w.settle("sloppy", "k")+w.settle("sloppy", "live"), "key_not_foundv")
 }
 
@@ -115,7 +117,7 @@ func TestALateHintStaysDead(t *testing.T) {
 	old := w.stored("a", "sloppy", "k")
 	w.del("a", "sloppy", "k", wOf(3), rOf(3))
 	w.purge()
-	w.step(w.node("d"), Event{Message: &Message{Kind: MsgHint, From: sidOf("a"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"),
+	w.step(w.node("d"), step.Event{Message: &step.Message{Kind: step.MsgHint, From: sidOf("a"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"),
 		Hash: hashring.Hash("sloppy", []byte("k")), Target: sidOf("b"), Object: old}})
 	w.run(100 * time.Millisecond)
 	w.expect("d keeps it", w.keeps("d"), "b=v")
@@ -133,11 +135,11 @@ func TestALateHintStaysDead(t *testing.T) {
 // the context of its delete, and one whose context is from before; then the old objects
 // arrive. The new values stay.
 func TestAPurgedKeyIsMadeAnew(t *testing.T) {
-	for what, opts := range map[string]func(put, del *Reply) []opt{
-		"without a context":              func(_, _ *Reply) []opt { return nil },
-		"with the context of the delete": func(_, del *Reply) []opt { return []opt{having(del)} },
-		"with the context of the value":  func(put, _ *Reply) []opt { return []opt{having(put)} },
-		"with one that has seen nothing": func(_, _ *Reply) []opt { return []opt{emptyHanded} },
+	for what, opts := range map[string]func(put, del *step.Reply) []opt{
+		"without a context":              func(_, _ *step.Reply) []opt { return nil },
+		"with the context of the delete": func(_, del *step.Reply) []opt { return []opt{having(del)} },
+		"with the context of the value":  func(put, _ *step.Reply) []opt { return []opt{having(put)} },
+		"with one that has seen nothing": func(_, _ *step.Reply) []opt { return []opt{emptyHanded} },
 	} {
 		for _, at := range []string{"a", "b", "d"} {
 			w := newWorld(t, "abcd", 1)
@@ -166,7 +168,7 @@ func TestASessionOutlivesAPurge(t *testing.T) {
 	first := w.put("a", "strict", "k", "v", wOf(3))
 	gone := w.del("a", "strict", "k", wOf(3), having(first))
 	w.purge()
-	for _, need := range []Count{1, 2, All} {
+	for _, need := range []protocol.Count{1, 2, protocol.All} {
 		w.expect("after the delete", w.show(w.get("b", "strict", "k", readAfter(gone), rOf(need))), "key_not_found")
 	}
 	other := w.put("a", "strict", "k", "new", wOf(1))

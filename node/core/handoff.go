@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -56,7 +57,7 @@ func (c *handoff) offer(p uint32, l *antientropy.HintLine) {
 		c.sendMark(p, l)
 	}
 	if role, _ := c.ring.Role(p, recipient); l.Hints > 0 && role != hashring.Out && c.reachable(recipient) && !c.mayDrop(p, recipient) {
-		c.send(&Message{Kind: MsgHintNotice, To: recipient, Partition: p})
+		c.send(&step.Message{Kind: step.MsgHintNotice, To: recipient, Partition: p})
 	}
 }
 
@@ -97,7 +98,7 @@ type pullOp struct {
 	waits bool // for the pacer, or for the disk
 }
 
-func (c *handoff) onHintNotice(m *Message) {
+func (c *handoff) onHintNotice(m *step.Message) {
 	if !c.confirmed || c.lowSpace || plant.Is(plant.HintsNeverOffered) {
 		return // the holder asks again
 	}
@@ -142,7 +143,7 @@ func (p *pullOp) pull(cursor []byte) {
 		}
 		p.waits, p.since = false, p.c.now.Mono
 		p.c.timers.add(p.c.now.Mono+pullTimeout, p.id, timerDeadline)
-		p.c.send(&Message{Kind: MsgHintPull, To: p.holder, ID: p.id, Partition: p.partition, Cursor: cursor, Limit: pullRows})
+		p.c.send(&step.Message{Kind: step.MsgHintPull, To: p.holder, ID: p.id, Partition: p.partition, Cursor: cursor, Limit: pullRows})
 	})
 }
 
@@ -164,7 +165,7 @@ func (c *handoff) settleOwed(p uint32) {
 // onHintPull sends a slice of durable hints to their target. The cursor holds the line's target and a
 // position in the line. The holder paces this too, because a target that has just returned may have no
 // client load to slow its own pacer.
-func (c *handoff) onHintPull(m *Message) {
+func (c *handoff) onHintPull(m *step.Message) {
 	var target hashring.SID
 	var after []byte
 	if n := copy(target[:], m.Cursor); n == len(target) {
@@ -173,7 +174,7 @@ func (c *handoff) onHintPull(m *Message) {
 	c.pay(antientropy.ClassHandOff, pullCost, func() { c.sendHints(m, target, after) })
 }
 
-func (c *handoff) sendHints(m *Message, target hashring.SID, after []byte) {
+func (c *handoff) sendHints(m *step.Message, target hashring.SID, after []byte) {
 	if len(c.loads) >= MaxLoads {
 		return // the target asks again
 	}
@@ -181,13 +182,13 @@ func (c *handoff) sendHints(m *Message, target hashring.SID, after []byte) {
 	from, id, p, limit := m.From, m.ID, m.Partition, int(min(m.Limit, pullRows))
 	line, more := c.lineFor(p, from, target)
 	if line.IsZero() {
-		c.send(&Message{Kind: MsgHintPage, To: from, ID: id, Partition: p})
+		c.send(&step.Message{Kind: step.MsgHintPage, To: from, ID: id, Partition: p})
 		return
 	}
 	if line != target {
 		after = nil
 	}
-	c.load(Load{Kind: LoadHints, Partition: p, Target: line, After: after, MaxRows: limit, MaxBytes: LoadSliceBytes}, func(l *Loaded) {
+	c.load(step.Load{Kind: step.LoadHints, Partition: p, Target: line, After: after, MaxRows: limit, MaxBytes: step.LoadSliceBytes}, func(l *step.Loaded) {
 		var cursor []byte
 		if n := len(l.Rows); n > 0 {
 			cursor = l.Rows[n-1].Cursor
@@ -203,10 +204,10 @@ func (c *handoff) sendHints(m *Message, target hashring.SID, after []byte) {
 			if n > 0 {
 				l.Rows[n-1].Cursor = append(slices.Clone(line[:]), cursor...)
 			}
-			c.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)+int64(n)*RowCost-pullCost)
-			c.send(&Message{Kind: MsgHintPage, To: from, ID: id, Partition: p, Rows: l.Rows, More: l.More || more})
+			c.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)+int64(n)*step.RowCost-pullCost)
+			c.send(&step.Message{Kind: step.MsgHintPage, To: from, ID: id, Partition: p, Rows: l.Rows, More: l.More || more})
 			if plant.Is(plant.HintDroppedOnSend) {
-				c.onHintDone(&Message{From: from, Partition: p, Rows: l.Rows})
+				c.onHintDone(&step.Message{From: from, Partition: p, Rows: l.Rows})
 			}
 		}
 	})
@@ -214,8 +215,8 @@ func (c *handoff) sendHints(m *Message, target hashring.SID, after []byte) {
 
 // ownHints returns the hints whose keys the pulling store owns. It may now hold a place that some buckets
 // do not use. Hints of those buckets are pushed to the current owners, like orphaned hints.
-func (c *handoff) ownHints(p uint32, from, line hashring.SID, rows []Row) []Row {
-	var strays []Row
+func (c *handoff) ownHints(p uint32, from, line hashring.SID, rows []step.Row) []step.Row {
+	var strays []step.Row
 	own := rows[:0]
 	for i := range rows {
 		if b, ok := c.ring.BucketByID(rows[i].Bucket); ok && !c.ring.Owns(p, c.ring.N(b, p), from) {
@@ -259,11 +260,11 @@ func nextSID(s hashring.SID) hashring.SID {
 }
 
 // onMessage merges a slice of hints. The holder may drop them once they are synced.
-func (p *pullOp) onMessage(m *Message) {
-	if m.Kind != MsgHintPage || m.From != p.holder || p.waits {
+func (p *pullOp) onMessage(m *step.Message) {
+	if m.Kind != step.MsgHintPage || m.From != p.holder || p.waits {
 		return
 	}
-	p.c.pace.charge(antientropy.ClassHandOff, sizeOf(m.Rows)+int64(len(m.Rows))*RowCost-pullCost)
+	p.c.pace.charge(antientropy.ClassHandOff, sizeOf(m.Rows)+int64(len(m.Rows))*step.RowCost-pullCost)
 	p.waits = true
 	p.c.warm(p.partition, m.Rows, func() {
 		if p.c.ops[p.id] != nil {
@@ -272,13 +273,13 @@ func (p *pullOp) onMessage(m *Message) {
 	})
 }
 
-func (p *pullOp) merge(m *Message) {
+func (p *pullOp) merge(m *step.Message) {
 	if p.c.mayDrop(p.partition, p.c.cfg.Self) {
 		p.end()
 		return
 	}
 	var seq uint64
-	done := make([]Row, 0, len(m.Rows))
+	done := make([]step.Row, 0, len(m.Rows))
 	for i := range m.Rows {
 		r := &m.Rows[i]
 		bucket, gone := p.c.bucketOf(r)
@@ -297,14 +298,14 @@ func (p *pullOp) merge(m *Message) {
 		if target.IsZero() {
 			target = p.c.cfg.Self
 		}
-		done = append(done, Row{Bucket: r.Bucket, Key: r.Key, Target: target, Gen: r.Gen})
+		done = append(done, step.Row{Bucket: r.Bucket, Key: r.Key, Target: target, Gen: r.Gen})
 	}
 	p.c.stats.HintsDelivered += uint64(len(done))
 	if plant.Is(plant.HintDoneBeforeSync) {
 		seq = 0
 	}
 	if len(done) > 0 {
-		p.c.sendAfter(seq, &Message{Kind: MsgHintDone, To: p.holder, Partition: p.partition, Rows: done})
+		p.c.sendAfter(seq, &step.Message{Kind: step.MsgHintDone, To: p.holder, Partition: p.partition, Rows: done})
 	}
 	if m.More && len(m.Rows) > 0 {
 		p.pull(m.Rows[len(m.Rows)-1].Cursor)
@@ -315,7 +316,7 @@ func (p *pullOp) merge(m *Message) {
 
 // bucketOf returns a hint's bucket, or nil if the ring lacks it. In that case gone distinguishes a deleted
 // bucket from one that is newer than the ring.
-func (c *handoff) bucketOf(r *Row) (b *hashring.Bucket, gone bool) {
+func (c *handoff) bucketOf(r *step.Row) (b *hashring.Bucket, gone bool) {
 	if b, ok := c.ring.BucketByID(r.Bucket); ok {
 		return b, false
 	}
@@ -323,7 +324,7 @@ func (c *handoff) bucketOf(r *Row) (b *hashring.Bucket, gone bool) {
 }
 
 // onHintDone drops the hints that the target or its successor has synced, unless they were rewritten.
-func (c *handoff) onHintDone(m *Message) {
+func (c *handoff) onHintDone(m *step.Message) {
 	p := c.part(m.Partition)
 	for i := range m.Rows {
 		r := &m.Rows[i]
@@ -349,7 +350,7 @@ func (p *pullOp) onDurable() {}
 
 // dropHint removes a hint unless it was rewritten after generation r.Gen, which other stores have synced.
 // If lost is set, the target is not one of them and gets a mark (E3).
-func (c *handoff) dropHint(p *part, r *Row, lost bool) bool {
+func (c *handoff) dropHint(p *part, r *step.Row, lost bool) bool {
 	old, gen, _, err := c.hint(p.id, r.Bucket, r.Key, r.Target)
 	if err != nil || old == nil || gen != r.Gen && !plant.Is(plant.HintGeneration) {
 		return false
@@ -359,7 +360,7 @@ func (c *handoff) dropHint(p *part, r *Row, lost bool) bool {
 		mark = c.markGen(p.id, r.Target)
 		c.stats.HintsDropped++
 	}
-	c.stageDrop(p, HintWrite{p.id, r.Bucket, r.Key, r.Target, gen, nil}, old, mark)
+	c.stageDrop(p, step.HintWrite{p.id, r.Bucket, r.Key, r.Target, gen, nil}, old, mark)
 	if p.wasFallback && !plant.Is(plant.FallbackKeepsActor) {
 		p.forgetActors() // E1b: in the batch that drops what they may have minted
 	}
@@ -368,7 +369,7 @@ func (c *handoff) dropHint(p *part, r *Row, lost bool) bool {
 
 // intactHints returns the intact hints among rows. It drops damaged hints and marks their targets, because
 // they can never be delivered and their line would never empty (D4, E3).
-func (c *handoff) intactHints(p *part, rows []Row) (intact []Row) {
+func (c *handoff) intactHints(p *part, rows []step.Row) (intact []step.Row) {
 	intact = rows[:0]
 	for i := range rows {
 		r := &rows[i]
@@ -380,7 +381,7 @@ func (c *handoff) intactHints(p *part, rows []Row) (intact []Row) {
 			continue // already dropped
 		}
 		c.stats.Corrupt++
-		c.stageDamaged(p, HintWrite{Partition: p.id, Bucket: r.Bucket, Key: r.Key, Target: r.Target}, c.markGen(p.id, r.Target))
+		c.stageDamaged(p, step.HintWrite{Partition: p.id, Bucket: r.Bucket, Key: r.Key, Target: r.Target}, c.markGen(p.id, r.Target))
 		p.forgetActors() // E1: their dots for the key are lost
 	}
 	return intact

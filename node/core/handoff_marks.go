@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A mark records that a target missed writes for which no hint exists (E3). The holder notifies the
@@ -57,7 +58,7 @@ func (c *handoff) sendMark(p uint32, l *antientropy.HintLine) {
 		return
 	}
 	c.hintIndex.Told(p, l.Target)
-	c.send(&Message{Kind: MsgMark, To: l.Target, Partition: p, Gen: l.Dirty})
+	c.send(&step.Message{Kind: step.MsgMark, To: l.Target, Partition: p, Gen: l.Dirty})
 }
 
 // catchUp tracks the exchanges that this store, as a mark's target, must complete.
@@ -70,7 +71,7 @@ type catchUp struct {
 }
 
 // onMark starts catching up. The missed writes are at another full owner, or in hints for one.
-func (c *handoff) onMark(m *Message) {
+func (c *handoff) onMark(m *step.Message) {
 	key := pullKey{m.Partition, m.From}
 	o := c.catchUps[key]
 	_, known := c.ring.Store(m.From)
@@ -115,13 +116,13 @@ func (c *handoff) checkCatchUps() {
 			c.beginCatchUp(key, o)
 		case c.repair.exchangesMet(o.tickets):
 			delete(c.catchUps, key)
-			c.send(&Message{Kind: MsgMarkMet, To: key.holder, Partition: key.partition, Gen: o.gen})
+			c.send(&step.Message{Kind: step.MsgMarkMet, To: key.holder, Partition: key.partition, Gen: o.gen})
 		}
 	}
 }
 
 // onMarkMet clears the mark, unless it has been renewed.
-func (c *handoff) onMarkMet(m *Message) {
+func (c *handoff) onMarkMet(m *step.Message) {
 	p := c.part(m.Partition)
 	if c.hintIndex.Clear(m.Partition, m.From, m.Gen) {
 		c.stats.MarksCleared++

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // line is what a node's disk says that it keeps for, or owes to, a target.
@@ -36,12 +37,12 @@ func (w *world) marks() string {
 // sent counts messages of a kind between two nodes, and keeps the last.
 type sent struct {
 	n    int
-	last Message
+	last step.Message
 }
 
-func (w *world) count(from, to string, kind Kind) *sent {
+func (w *world) count(from, to string, kind step.Kind) *sent {
 	s, next := &sent{}, w.fate
-	w.fate = func(a, b *wnode, m *Message) fate {
+	w.fate = func(a, b *wnode, m *step.Message) fate {
 		if a.name == from && b.name == to && m.Kind == kind {
 			s.n++
 			s.last = *m
@@ -59,8 +60,8 @@ func (w *world) count(from, to string, kind Kind) *sent {
 func TestNobodyStandsInSoAMark(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.view("", "ab")
-	var batches []*Batch
-	w.onSync = func(n *wnode, b []*Batch) {
+	var batches []*step.Batch
+	w.onSync = func(n *wnode, b []*step.Batch) {
 		if n.name == "a" {
 			batches = append(batches, b...)
 		}
@@ -100,8 +101,8 @@ func TestAMarkIsClearedByItsOwnGenerationOnly(t *testing.T) {
 	w.view("", "ab")
 	w.put("a", "sloppy", "k1", "v")
 	w.run(time.Second)
-	w.fate = all(cut(drop, "a", "c", MsgWrite), cut(drop, "abc", "abc", MsgExchange, MsgMarkMet))
-	told := w.count("a", "c", MsgMark)
+	w.fate = all(cut(drop, "a", "c", step.MsgWrite), cut(drop, "abc", "abc", step.MsgExchange, step.MsgMarkMet))
+	told := w.count("a", "c", step.MsgMark)
 	w.view("", "abc")
 	w.until("told", func() bool { return told.n > 0 })
 	first := told.last.Gen
@@ -112,7 +113,7 @@ func TestAMarkIsClearedByItsOwnGenerationOnly(t *testing.T) {
 		t.Fatalf("told of mark %d; after another miss it is %d, told of %d", first, second, told.last.Gen)
 	}
 	met := func(from string, gen uint64) {
-		w.step(w.node("a"), Event{Message: &Message{Kind: MsgMarkMet, From: sidOf(from), RingVersion: 10, Epoch: 5, Gen: gen}})
+		w.step(w.node("a"), step.Event{Message: &step.Message{Kind: step.MsgMarkMet, From: sidOf(from), RingVersion: 10, Epoch: 5, Gen: gen}})
 		w.run(100 * time.Millisecond)
 	}
 	for _, late := range []struct {
@@ -150,7 +151,7 @@ func TestWhoIsToldOfMarks(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
-			w.fate = cut(drop, "abc", "abc", MsgExchange)
+			w.fate = cut(drop, "abc", "abc", step.MsgExchange)
 			w.view("", "ab")
 			w.put("a", "sloppy", "k1", "v")
 			s := repairState("abc", 1)
@@ -160,9 +161,9 @@ func TestWhoIsToldOfMarks(t *testing.T) {
 			}
 			w.ring = hashring.NewRing(s)
 			for _, n := range w.nodes {
-				w.step(n, Event{Ring: w.ring})
+				w.step(n, step.Event{Ring: w.ring})
 			}
-			told := w.count("a", "c", MsgMark)
+			told := w.count("a", "c", step.MsgMark)
 			w.view("", c.alive)
 			w.run(5 * time.Second)
 			if (told.n > 0) != c.told {
@@ -180,10 +181,10 @@ func TestATargetMakesUpForMarks(t *testing.T) {
 	w.run(100 * time.Millisecond)
 	c := w.node("c")
 	mark := func(gen uint64) {
-		w.step(c, Event{Message: &Message{Kind: MsgMark, From: sidOf("a"), RingVersion: 10, Epoch: 5, Gen: gen}})
+		w.step(c, step.Event{Message: &step.Message{Kind: step.MsgMark, From: sidOf("a"), RingVersion: 10, Epoch: 5, Gen: gen}})
 	}
-	w.fate = cut(drop, "abc", "abc", MsgExchange)
-	met := w.count("c", "a", MsgMarkMet)
+	w.fate = cut(drop, "abc", "abc", step.MsgExchange)
+	met := w.count("c", "a", step.MsgMarkMet)
 	mark(0)
 	if len(c.core.handoff.catchUps) != 0 {
 		t.Fatal("a mark without a generation")
@@ -209,7 +210,7 @@ func TestATargetMakesUpForMarks(t *testing.T) {
 	if now := c.core.handoff.catchUps[key]; now == o || now.gen != 9 {
 		t.Error("not asked anew for a renewed mark")
 	}
-	w.step(c, Event{Message: &Message{Kind: MsgMark, From: sidOf("z"), RingVersion: 10, Epoch: 5, Gen: 3}})
+	w.step(c, step.Event{Message: &step.Message{Kind: step.MsgMark, From: sidOf("z"), RingVersion: 10, Epoch: 5, Gen: 3}})
 	if len(c.core.handoff.catchUps) != 1 {
 		t.Error("a mark of a store that is none of the cluster")
 	}
@@ -241,7 +242,7 @@ func TestARefusedHintIsMarked(t *testing.T) {
 // An owner that took the request and never answers is given up when the write is over.
 func TestASilentOwnerIsMarked(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.fate = cut(drop, "a", "c", MsgWrite)
+	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	w.expect("put", w.show(w.put("a", "sloppy", "k", "v")), "applied")
 	w.run(finishFor - time.Second)
 	w.expect("it may still answer", w.marks(), "")

@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -35,8 +36,8 @@ type hintWalk struct {
 	id      uint64
 	sweep   bool
 	picker  *antientropy.Picker
-	rows    []Row // hints still to push
-	more    bool  // more slices follow
+	rows    []step.Row // hints still to push
+	more    bool       // more slices follow
 	cursor  []byte
 	open    int // pushes in flight
 	pushing bool
@@ -111,12 +112,12 @@ func (o *hintWalk) load() {
 		return
 	}
 	o.c.pay(antientropy.ClassHandOff, pullCost, func() {
-		o.c.load(Load{Kind: LoadHints, Partition: o.Partition, Target: o.Target, After: o.cursor, MaxRows: pullRows, MaxBytes: LoadSliceBytes}, o.loaded())
+		o.c.load(step.Load{Kind: step.LoadHints, Partition: o.Partition, Target: o.Target, After: o.cursor, MaxRows: pullRows, MaxBytes: step.LoadSliceBytes}, o.loaded())
 	})
 }
 
-func (o *hintWalk) loaded() func(l *Loaded) {
-	return func(l *Loaded) {
+func (o *hintWalk) loaded() func(l *step.Loaded) {
+	return func(l *step.Loaded) {
 		o.c.pace.charge(antientropy.ClassHandOff, sizeOf(l.Rows)-pullCost)
 		if o.more = l.More; len(l.Rows) > 0 {
 			o.cursor = l.Rows[len(l.Rows)-1].Cursor
@@ -135,7 +136,7 @@ func (o *hintWalk) loaded() func(l *Loaded) {
 	}
 }
 
-func (o *hintWalk) pick(rows []Row) {
+func (o *hintWalk) pick(rows []step.Row) {
 	for i := range rows {
 		r := &rows[i]
 		o.picker.Offer(antientropy.Hint{Bucket: r.Bucket, Key: r.Key, Gen: r.Gen, Size: uint64(r.Object.Size()), KeptMS: version.HLC(r.Gen).MS()})
@@ -148,7 +149,7 @@ func (o *hintWalk) pick(rows []Row) {
 	drop, o.oldest = o.picker.Picked()
 	o.more, o.picker = false, nil
 	for _, h := range drop {
-		o.rows = append(o.rows, Row{Bucket: h.Bucket, Key: h.Key, Gen: h.Gen, Target: o.Target})
+		o.rows = append(o.rows, step.Row{Bucket: h.Bucket, Key: h.Key, Gen: h.Gen, Target: o.Target})
 	}
 	o.push()
 }
@@ -175,7 +176,7 @@ func (o *hintWalk) push() {
 }
 
 // give sends one hint to the owners that must hold it.
-func (o *hintWalk) give(r *Row) {
+func (o *hintWalk) give(r *step.Row) {
 	p := o.c.part(o.Partition)
 	bucket, gone := o.c.bucketOf(r)
 	if gone || plant.Is(plant.OrphansDropped) && !o.sweep || plant.Is(plant.SweptUnheld) && o.sweep {
@@ -199,7 +200,7 @@ func (o *hintWalk) give(r *Row) {
 		o.stays(r)
 		return
 	}
-	o.c.pace.charge(antientropy.ClassHandOff, int64(len(to))*sizeOf([]Row{{Key: r.Key, Object: object}}))
+	o.c.pace.charge(antientropy.ClassHandOff, int64(len(to))*sizeOf([]step.Row{{Key: r.Key, Object: object}}))
 	h := &pushOp{c: o.c, walk: o, row: *r, wait: to}
 	h.id = o.c.addOp(h)
 	o.open++
@@ -207,7 +208,7 @@ func (o *hintWalk) give(r *Row) {
 	hash := hashring.Hash(bucket.Name, r.Key)
 	for _, s := range slices.Clone(to) {
 		if s != o.c.cfg.Self {
-			o.c.send(&Message{Kind: MsgWrite, To: s, ID: h.id, Partition: p.id, Bucket: bucket.ID, Key: r.Key, Hash: hash, Object: object})
+			o.c.send(&step.Message{Kind: step.MsgWrite, To: s, ID: h.id, Partition: p.id, Bucket: bucket.ID, Key: r.Key, Hash: hash, Object: object})
 			continue
 		}
 		seq, why := o.c.mergeRecord(p.id, bucket, r.Key, hash, object)
@@ -221,7 +222,7 @@ func (o *hintWalk) give(r *Row) {
 }
 
 // stays records that a hint could not be moved.
-func (o *hintWalk) stays(r *Row) {
+func (o *hintWalk) stays(r *step.Row) {
 	o.failed++
 	if at := version.HLC(r.Gen).MS(); o.oldest == 0 || at < o.oldest {
 		o.oldest = at
@@ -243,24 +244,24 @@ func (o *hintWalk) end() {
 	o.c.sweep()
 }
 
-func (o *hintWalk) onMessage(*Message)  {}
-func (o *hintWalk) onTimer(timerKind)   {}
-func (o *hintWalk) onDown(hashring.SID) {}
-func (o *hintWalk) onDurable()          {}
+func (o *hintWalk) onMessage(*step.Message) {}
+func (o *hintWalk) onTimer(timerKind)       {}
+func (o *hintWalk) onDown(hashring.SID)     {}
+func (o *hintWalk) onDurable()              {}
 
 // pushOp is one hint being pushed to owners.
 type pushOp struct {
 	c    *handoff
 	id   uint64
 	walk *hintWalk
-	row  Row
+	row  step.Row
 	wait []hashring.SID // owners that have not synced it yet
 	seq  uint64         // the batch that holds the local copy
 }
 
-func (h *pushOp) onMessage(m *Message) {
+func (h *pushOp) onMessage(m *step.Message) {
 	switch {
-	case m.Kind != MsgWriteAck || !slices.Contains(h.wait, m.From):
+	case m.Kind != step.MsgWriteAck || !slices.Contains(h.wait, m.From):
 	case m.Reason != quorum.ReasonNone:
 		h.fail()
 	default:

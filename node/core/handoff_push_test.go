@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // crowded is a world of four whose d has room for so many bytes of hints.
@@ -39,7 +40,7 @@ func TestTheOldestHintsGoUnderAMark(t *testing.T) {
 	w := crowded(t, "abcd", 3000, 0)
 	w.view("", "abd")
 	bare := false
-	w.onSync = func(n *wnode, batches []*Batch) {
+	w.onSync = func(n *wnode, batches []*step.Batch) {
 		for _, b := range batches {
 			for _, h := range b.Hints {
 				marked := len(b.Counters) == 1 && len(b.Counters[0].Counters.Hints) == 1 && b.Counters[0].Counters.Hints[0].Dirty != 0
@@ -47,7 +48,7 @@ func TestTheOldestHintsGoUnderAMark(t *testing.T) {
 			}
 		}
 	}
-	toA, toB := w.count("d", "a", MsgWrite), w.count("d", "b", MsgWrite)
+	toA, toB := w.count("d", "a", step.MsgWrite), w.count("d", "b", step.MsgWrite)
 	for i := range 4 {
 		w.expect("put", w.show(w.put("a", "sloppy", fmt.Sprint("k", i), "", sized(700), wOf(3))), "applied")
 	}
@@ -73,7 +74,7 @@ func TestAHintThatMayBeTheOnlyCopyStays(t *testing.T) {
 	}
 	before := w.keys("d")
 	w.view("", "ad")
-	w.fate = cut(drop, "d", "a", MsgHintNotice)
+	w.fate = cut(drop, "d", "a", step.MsgHintNotice)
 	w.run(time.Minute)
 	w.expect("d keeps", w.keys("d"), before)
 	if s := w.node("d").core.Stats(); s.HintsDropped != 0 || s.HintsRefused == 0 {
@@ -86,7 +87,7 @@ func TestAHintThatMayBeTheOnlyCopyStays(t *testing.T) {
 func TestASweepThatFailsIsMadeAgain(t *testing.T) {
 	w := crowded(t, "abcd", 3000, 0)
 	w.view("", "abd")
-	w.fate = cut(drop, "d", "b", MsgWrite)
+	w.fate = cut(drop, "d", "b", step.MsgWrite)
 	for i := range 4 {
 		w.put("a", "sloppy", fmt.Sprint("k", i), "", sized(700), wOf(2))
 	}
@@ -133,7 +134,7 @@ func replaced(names string, successor bool) *hashring.Ring {
 func (w *world) turn(r *hashring.Ring) {
 	w.ring = r
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: r})
+		w.step(n, step.Event{Ring: r})
 	}
 }
 
@@ -180,8 +181,8 @@ func TestAPullGoesOnIntoTheNextLine(t *testing.T) {
 	if c, e := w.line("d", "c"), w.line("d", "e"); c.Hints != 130 || e.Hints != 140 {
 		t.Fatalf("d keeps %+v and %+v", c, e)
 	}
-	pages := w.count("d", "e", MsgHintPage)
-	notices := w.count("d", "e", MsgHintNotice)
+	pages := w.count("d", "e", step.MsgHintPage)
+	notices := w.count("d", "e", step.MsgHintNotice)
 	w.view("", "abde")
 	w.until("all is pulled", func() bool { return len(w.node("d").disk.hints) == 0 })
 	if pages.n != 4 || notices.n > 2 {
@@ -197,7 +198,7 @@ func orphans(t testing.TB) {
 	w := newWorld(t, "abcde", 1)
 	w.view("", "de")
 	w.expect("v1", w.show(w.put("d", "sloppy", "k", "v1", wOf(1))), "applied") // hints are all there is of it
-	w.fate = cut(drop, "d", "ab", MsgHintNotice)
+	w.fate = cut(drop, "d", "ab", step.MsgHintNotice)
 	d := w.node("d")
 	d.core.markMissed(d.core.part(0), sidOf("c"))
 	w.node("e").holdSync = true

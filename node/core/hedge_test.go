@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // The hedge delay follows the latency of the store that was asked.
@@ -20,7 +21,7 @@ func TestHedgeFollowsTheStoreThatIsAsked(t *testing.T) {
 		t.Fatalf("b's answers took 10 ms, the estimate is %v", p)
 	}
 	w.run(time.Second)
-	w.fate = cut(drop, "b", "a", MsgReadReply)
+	w.fate = cut(drop, "b", "a", step.MsgReadReply)
 	began := w.now
 	w.expect("hedged", w.show(w.get("a", "strict", "k")), "v")
 	if took := w.now - began; took < 19*time.Millisecond || took > 24*time.Millisecond {
@@ -37,7 +38,7 @@ func TestLateAnswersAreLearnt(t *testing.T) {
 	}
 	c := w.node("a").core
 	before := c.requests.hedger.of(sidOf("b"))
-	w.fate = cut(drop, "b", "a", MsgReadReply)
+	w.fate = cut(drop, "b", "a", step.MsgReadReply)
 	for range hedgeBurst {
 		w.expect("hedged", w.show(w.get("a", "strict", "k")), "v")
 	}
@@ -68,8 +69,8 @@ func TestSlowStoreIsAskedLast(t *testing.T) {
 	b, c := w.node("b"), w.node("c")
 	asked, lag := map[*wnode]int{}, time.Duration(0)
 	next := time.Duration(0)
-	w.fate = func(_, to *wnode, m *Message) fate {
-		if next = time.Millisecond; m.Kind == MsgRead {
+	w.fate = func(_, to *wnode, m *step.Message) fate {
+		if next = time.Millisecond; m.Kind == step.MsgRead {
 			if asked[to]++; to == b {
 				next += lag
 			}

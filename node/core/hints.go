@@ -4,12 +4,13 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // onHint keeps an object for an owner that cannot be reached, and acks once it is synced.
-func (c *requests) onHint(m *Message) {
+func (c *requests) onHint(m *step.Message) {
 	bucket, why := c.admit(m)
 	var seq uint64
 	if why == quorum.ReasonNone {
@@ -52,7 +53,7 @@ func (c *requests) mergeHint(p uint32, b *hashring.Bucket, key []byte, target ha
 		return seq, quorum.ReasonNone
 	}
 	c.stats.HintsKept++
-	return c.stageHint(c.part(p), HintWrite{p, b.ID, key, target, c.generation(), merged}, old), quorum.ReasonNone
+	return c.stageHint(c.part(p), step.HintWrite{p, b.ID, key, target, c.generation(), merged}, old), quorum.ReasonNone
 }
 
 // hintsOf returns the join of all hints that this store holds for a key.

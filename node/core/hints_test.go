@@ -9,6 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -57,7 +58,7 @@ func TestARewrittenHintIsNotDropped(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.view("", "abd")
 	first := w.put("a", "sloppy", "k", "v1", wOf(3))
-	w.fate = cut(hold, "c", "d", MsgHintDone)
+	w.fate = cut(hold, "c", "d", step.MsgHintDone)
 	w.view("d", "abcd")
 	w.run(3 * time.Second)
 	w.expect("c has it", w.has("c", "sloppy", "k"), "v1")
@@ -81,7 +82,7 @@ func TestAHintRewrittenButNotSyncedIsNotDropped(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.view("", "abd")
 	first := w.put("a", "sloppy", "k", "v1", wOf(3))
-	w.fate = cut(hold, "c", "d", MsgHintDone)
+	w.fate = cut(hold, "c", "d", step.MsgHintDone)
 	w.view("d", "abcd")
 	w.run(3 * time.Second)
 	w.node("d").holdSync = true
@@ -106,11 +107,11 @@ func TestNobodyElseDropsAHint(t *testing.T) {
 	for _, h := range d.disk.hints {
 		gen = h.gen
 	}
-	row := Row{Bucket: 2, Key: []byte("k"), Target: sidOf("c"), Gen: gen}
-	w.step(d, Event{Message: &Message{Kind: MsgHintDone, From: sidOf("b"), RingVersion: 10, Epoch: 5, Rows: []Row{row}}})
+	row := step.Row{Bucket: 2, Key: []byte("k"), Target: sidOf("c"), Gen: gen}
+	w.step(d, step.Event{Message: &step.Message{Kind: step.MsgHintDone, From: sidOf("b"), RingVersion: 10, Epoch: 5, Rows: []step.Row{row}}})
 	w.run(100 * time.Millisecond)
 	w.expect("d keeps", w.keeps("d"), "c=v")
-	w.step(d, Event{Message: &Message{Kind: MsgHintDone, From: sidOf("c"), RingVersion: 10, Epoch: 5, Rows: []Row{row, row}}})
+	w.step(d, step.Event{Message: &step.Message{Kind: step.MsgHintDone, From: sidOf("c"), RingVersion: 10, Epoch: 5, Rows: []step.Row{row, row}}})
 	w.run(100 * time.Millisecond)
 	w.expect("until c says so", w.keeps("d"), "")
 	d.disk.checkCounters(t, "d")
@@ -148,7 +149,7 @@ func TestPullsEndAndAreBounded(t *testing.T) {
 	for i := range 200 {
 		w.put("a", "sloppy", fmt.Sprint("k", i), "v", wOf(3))
 	}
-	w.fate = cut(drop, "abd", "c", MsgHintPage)
+	w.fate = cut(drop, "abd", "c", step.MsgHintPage)
 	w.view("", "abcd")
 	c := w.node("c")
 	w.until("pulls", func() bool { return c.core.handoff.pulls == maxPulls })
@@ -163,7 +164,7 @@ func TestPullsEndAndAreBounded(t *testing.T) {
 		return c.core.handoff.pulls == maxPulls && !slices.ContainsFunc(first, func(id uint64) bool { return c.core.ops[id] != nil })
 	})
 	for _, h := range "abd" {
-		w.step(c, Event{Down: sidOf(string(h))})
+		w.step(c, step.Event{Down: sidOf(string(h))})
 	}
 	if c.core.handoff.pulls != 0 || c.core.Stats().Ops != 0 || len(c.core.handoff.noticed) != 0 {
 		t.Errorf("%d pulls from holders that are gone", c.core.handoff.pulls)
@@ -278,7 +279,7 @@ func TestHintsOfADeletedBucketGo(t *testing.T) {
 	delete(s.Buckets, "sloppy")
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 	w.view("", "abcd")
 	w.run(5 * time.Second)
@@ -292,22 +293,22 @@ func TestHintsOfADeletedBucketGo(t *testing.T) {
 func TestRolesAreChecked(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	object := w.put("a", "sloppy", "k", "v").Object
-	ask := func(to string, m Message) quorum.Reason {
+	ask := func(to string, m step.Message) quorum.Reason {
 		m.From, m.To, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key, m.Object = sidOf("b"), sidOf(to), 1, 10, 5, 2, []byte("q"), object
 		var got quorum.Reason = 255
-		w.fate = func(_, _ *wnode, r *Message) fate { got = r.Reason; return drop }
-		w.step(w.node(to), Event{Message: &m})
+		w.fate = func(_, _ *wnode, r *step.Message) fate { got = r.Reason; return drop }
+		w.step(w.node(to), step.Event{Message: &m})
 		w.run(10 * time.Millisecond)
 		w.fate = nil
 		return got
 	}
 	for what, c := range map[string]struct{ got, want quorum.Reason }{
-		"write to a fallback":         {ask("d", Message{Kind: MsgWrite}), quorum.ReasonNotOwner},
-		"hint to an owner":            {ask("c", Message{Kind: MsgHint, Target: sidOf("a")}), quorum.ReasonNotOwner},
-		"read of a fallback as owner": {ask("d", Message{Kind: MsgRead}), quorum.ReasonNotOwner},
-		"read of an owner's hints":    {ask("c", Message{Kind: MsgRead, Fallback: true}), quorum.ReasonNotOwner},
-		"write to an owner":           {ask("c", Message{Kind: MsgWrite}), quorum.ReasonNone},
-		"hint to a fallback":          {ask("d", Message{Kind: MsgHint, Target: sidOf("a")}), quorum.ReasonNone},
+		"write to a fallback":         {ask("d", step.Message{Kind: step.MsgWrite}), quorum.ReasonNotOwner},
+		"hint to an owner":            {ask("c", step.Message{Kind: step.MsgHint, Target: sidOf("a")}), quorum.ReasonNotOwner},
+		"read of a fallback as owner": {ask("d", step.Message{Kind: step.MsgRead}), quorum.ReasonNotOwner},
+		"read of an owner's hints":    {ask("c", step.Message{Kind: step.MsgRead, Fallback: true}), quorum.ReasonNotOwner},
+		"write to an owner":           {ask("c", step.Message{Kind: step.MsgWrite}), quorum.ReasonNone},
+		"hint to a fallback":          {ask("d", step.Message{Kind: step.MsgHint, Target: sidOf("a")}), quorum.ReasonNone},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: %v", what, c.got)
@@ -323,16 +324,16 @@ func TestAHintOfABucketNotKnownYetIsKept(t *testing.T) {
 	w.run(100 * time.Millisecond)
 	c := w.node("a").core
 	answer := func(bucket hashring.BucketID) string {
-		notice := &Message{Kind: MsgHintNotice, From: sidOf("d"), RingVersion: 10, Epoch: 5}
-		out := c.Step(Now{Mono: w.now}, []Event{{Message: notice}}).Now
-		if len(out) != 1 || out[0].Message.Kind != MsgHintPull {
+		notice := &step.Message{Kind: step.MsgHintNotice, From: sidOf("d"), RingVersion: 10, Epoch: 5}
+		out := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: notice}}).Now
+		if len(out) != 1 || out[0].Message.Kind != step.MsgHintPull {
 			t.Fatalf("no pull: %v", out)
 		}
-		page := &Message{Kind: MsgHintPage, From: sidOf("d"), ID: out[0].Message.ID, RingVersion: 10, Epoch: 5,
-			Rows: []Row{{Bucket: bucket, Key: []byte("k"), Gen: 1, Object: &version.Object{}}}}
-		read := c.Step(Now{Mono: w.now}, []Event{{Message: page}}).Loads
-		for _, o := range c.Step(Now{Mono: w.now}, []Event{{Loaded: &Loaded{Token: read[0].Token}}}).Now {
-			if o.Message.Kind == MsgHintDone {
+		page := &step.Message{Kind: step.MsgHintPage, From: sidOf("d"), ID: out[0].Message.ID, RingVersion: 10, Epoch: 5,
+			Rows: []step.Row{{Bucket: bucket, Key: []byte("k"), Gen: 1, Object: &version.Object{}}}}
+		read := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: page}}).Loads
+		for _, o := range c.Step(step.Now{Mono: w.now}, []step.Event{{Loaded: &step.Loaded{Token: read[0].Token}}}).Now {
+			if o.Message.Kind == step.MsgHintDone {
 				return "dropped"
 			}
 		}
@@ -355,7 +356,7 @@ func TestADamagedHintGoesUnderAMark(t *testing.T) {
 			d.disk.corrupt[k] = true
 		}
 	}
-	w.fate = cut(drop, "abcd", "abcd", MsgExchange)
+	w.fate = cut(drop, "abcd", "abcd", step.MsgExchange)
 	w.view("", "abcd")
 	w.run(5 * time.Second)
 	w.expect("d keeps", w.keeps("d"), "")
@@ -380,7 +381,7 @@ func TestBothEndsPayForAHandOff(t *testing.T) {
 	w.until("handed off", func() bool { return w.keeps("d") == "" })
 	w.run(time.Second)
 	for _, n := range []*wnode{w.node("c"), w.node("d")} {
-		if got := n.core.Stats().Repair.Granted[antientropy.ClassHandOff]; got < 20*RowCost || got > 20*RowCost+2*pullCost {
+		if got := n.core.Stats().Repair.Granted[antientropy.ClassHandOff]; got < 20*step.RowCost || got > 20*step.RowCost+2*pullCost {
 			t.Errorf("%s paid for %d bytes", n.name, got)
 		}
 	}
@@ -404,7 +405,7 @@ func TestAHintWhoseTargetHasAnotherPlace(t *testing.T) {
 		s.Partitions = []hashring.Partition{p}
 		w.ring = hashring.NewRing(&s)
 		for _, n := range w.nodes {
-			w.step(n, Event{Ring: w.ring})
+			w.step(n, step.Event{Ring: w.ring})
 		}
 	}
 	order("abc")

@@ -2,11 +2,12 @@ package core
 
 import (
 	"bytes"
-	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/topk"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Hot keys. A shard counts the requests of this node's clients by key. A key above the threshold is hot
@@ -31,36 +32,6 @@ const (
 	cooledFor = 30
 )
 
-// Relief is a mechanism that takes load off a hot key.
-type Relief uint8
-
-const (
-	ReliefSharedReads  Relief = iota // reads shared one round
-	ReliefReplicaReads               // validated replicas answered leader reads
-	ReliefCache                      // reads were answered from memory
-	ReliefSharedWrites               // writes shared one sync and one message
-	ReliefThrottle                   // writes were refused with hot_key_throttled
-	ReliefCount
-)
-
-func (r Relief) String() string {
-	return [...]string{"shared_reads", "replica_reads", "cache", "shared_writes", "throttled"}[r]
-}
-
-// Client identifies the host that sent a request. Front ends make one for each connection.
-type Client struct {
-	host string
-	hash uint64
-}
-
-// ClientAt returns the client at a network address such as "10.0.0.7:5112" or "[::1]:5112".
-func ClientAt(addr string) *Client {
-	if i := strings.LastIndexByte(addr, ':'); i >= 0 {
-		addr = strings.Trim(addr[:i], "[]")
-	}
-	return &Client{host: addr, hash: hashring.Hash(addr, nil)}
-}
-
 // HotKey is a key that is hot at this shard.
 type HotKey struct {
 	Bucket string
@@ -71,7 +42,7 @@ type HotKey struct {
 	// AnyReplica and Increments are the reads that one replica may answer, and the increments, per second.
 	AnyReplica, Increments float64
 	// Relieved is the requests per second that each mechanism has handled, averaged like the key's rate.
-	Relieved [ReliefCount]float64
+	Relieved [step.ReliefCount]float64
 
 	primaryUntil time.Duration // until then, no replica answers leader reads (hot_replicas.go)
 	rounds       uint64        // counts rounds, to ask the replicas in turn
@@ -86,11 +57,11 @@ type HotStats struct {
 	Clients              topk.Summary // requests by host, which is the items' Group
 	Buckets              topk.Summary // reads and writes by bucket, which is the items' Group
 	Keys                 []HotKey
-	Recent               []HotKey            // cooled within cooledFor, newest first; at most hotSketchSize
-	Busiest              float64             // a lower bound on the reads or writes of the busiest key
-	Partitions           int                 // hot partitions that this shard leads (strong_hot.go)
-	Heated, Cooled       uint64              // how often a key became hot, and cold again
-	Relieved             [ReliefCount]uint64 // requests, since the process started
+	Recent               []HotKey                 // cooled within cooledFor, newest first; at most hotSketchSize
+	Busiest              float64                  // a lower bound on the reads or writes of the busiest key
+	Partitions           int                      // hot partitions that this shard leads (strong_hot.go)
+	Heated, Cooled       uint64                   // how often a key became hot, and cold again
+	Relieved             [step.ReliefCount]uint64 // requests, since the process started
 }
 
 type hotKeys struct {
@@ -108,32 +79,32 @@ func newHotKeys() hotKeys {
 }
 
 // count records a local client's request when it is answered, since only then a read's size is known.
-func (h *hotKeys) count(r *Request, reply *Reply) {
+func (h *hotKeys) count(r *step.Request, reply *step.Reply) {
 	if r.Client != nil {
-		h.clients.Add(r.Client.hash, r.Client.host, nil, 1)
+		h.clients.Add(r.Client.Hash, r.Client.Host, nil, 1)
 	}
-	if reply.Code == Starting { // without a ring, the request may not have come to its key's shard
+	if reply.Code == protocol.Starting { // without a ring, the request may not have come to its key's shard
 		return
 	}
 	h.countKey(r.Bucket, r, reply)
 	for i := range r.Steps {
-		var read StrongReply
+		var read step.StrongReply
 		if s := reply.Strong; s != nil && i < len(s.Values) {
 			read.Value = s.Values[i]
 		}
-		h.countKey(r.Bucket, &r.Steps[i], &Reply{Strong: &read})
+		h.countKey(r.Bucket, &r.Steps[i], &step.Reply{Strong: &read})
 	}
 }
 
 // countKey counts a request for one key, or a step of a batch.
-func (h *hotKeys) countKey(bucket string, r *Request, reply *Reply) {
+func (h *hotKeys) countKey(bucket string, r *step.Request, reply *step.Reply) {
 	sketch, size := h.writes, len(r.Value)
 	switch {
-	case r.Op == OpGet && reply.Strong != nil:
-		sketch, size = h.reads, bytesOf(nil, reply.Strong.Value)
-	case r.Op == OpGet:
+	case r.Op == protocol.OpGet && reply.Strong != nil:
+		sketch, size = h.reads, step.BytesOf(nil, reply.Strong.Value)
+	case r.Op == protocol.OpGet:
 		sketch, size = h.reads, reply.Object.Size()
-	case !r.isWrite(), r.Op == OpAtomic:
+	case !r.IsWrite(), r.Op == protocol.OpAtomic:
 		return
 	}
 	hash := hashring.Hash(bucket, r.Key)
@@ -151,11 +122,11 @@ func (h *hotKeys) countKey(bucket string, r *Request, reply *Reply) {
 }
 
 // classify counts the kinds of request for which an operator could get more relief.
-func (key *HotKey) classify(r *Request) {
+func (key *HotKey) classify(r *step.Request) {
 	switch {
-	case r.Op == OpIncrement:
+	case r.Op == protocol.OpIncrement:
 		key.Increments++
-	case r.Op == OpGet && (r.R == 1 || r.Level == LevelReplica || r.Level == LevelStale):
+	case r.Op == protocol.OpGet && (r.R == 1 || r.Level == protocol.LevelReplica || r.Level == protocol.LevelStale):
 		key.AnyReplica++
 	}
 }
@@ -226,7 +197,7 @@ func findHot(keys []*HotKey, bucket string, key []byte) *HotKey {
 }
 
 // relievable returns the request's key if it is hot and relief is on, and nil otherwise.
-func (k *kernel) relievable(r *Request) *HotKey {
+func (k *kernel) relievable(r *step.Request) *HotKey {
 	if k.cfg.Hot != HotRelieve {
 		return nil
 	}
@@ -234,7 +205,7 @@ func (k *kernel) relievable(r *Request) *HotKey {
 }
 
 // relieved records that a mechanism has handled n requests. key is nil if the key is not hot at this shard.
-func (k *kernel) relieved(key *HotKey, by Relief, n int) {
+func (k *kernel) relieved(key *HotKey, by step.Relief, n int) {
 	k.hot.stats.Relieved[by] += uint64(n)
 	if key != nil {
 		key.Relieved[by] += float64(n)

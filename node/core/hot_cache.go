@@ -7,6 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // In a bucket that allows it, a round's reply also answers later R=1 reads (H3). The reply is kept in its
@@ -25,7 +27,7 @@ type cacheBasis struct {
 type cachedRead struct {
 	cacheBasis
 	kind     readKind
-	reply    Reply
+	reply    step.Reply
 	maxAge   time.Duration
 	expiryMS int64 // cluster time at which the first live sibling expires
 }
@@ -45,7 +47,7 @@ func (h *hotKeys) written(key []byte) {
 }
 
 // cache keeps the result of a round, if the bucket and the budget allow it.
-func (s *readSharer) cache(o *readRound, r *Reply) {
+func (s *readSharer) cache(o *readRound, r *step.Reply) {
 	key := o.kind.key
 	bucket, ok := s.ring.Bucket(key.Bucket)
 	if !ok || !cacheable(bucket, o.kind, r) || o.basis.writes != key.writes && !plant.Is(plant.CacheFilledLate) {
@@ -67,9 +69,9 @@ func (s *readSharer) cache(o *readRound, r *Reply) {
 
 // cacheable reports whether a read asked for one replica and was promised no freshness. A strict read is
 // promised it even at R=1 if writes need all replicas.
-func cacheable(b *hashring.Bucket, kind readKind, r *Reply) bool {
+func cacheable(b *hashring.Bucket, kind readKind, r *step.Reply) bool {
 	one := kind.r == 1 || kind.r == 0 && b.R == 1
-	sloppy := kind.sloppy == Yes || kind.sloppy == Unset && b.Sloppy
+	sloppy := kind.sloppy == protocol.Yes || kind.sloppy == protocol.Unset && b.Sloppy
 	w := b.W
 	if w == 0 {
 		w = r.Receipt.N/2 + 1
@@ -100,7 +102,7 @@ func (s *readSharer) answerFromCache(to origin, kind readKind) bool {
 	r := c.reply
 	r.Receipt.AgeMS = max(1, int((age+time.Millisecond-1)/time.Millisecond))
 	s.stats.Reads++
-	s.relieved(kind.key, ReliefCache, 1)
+	s.relieved(kind.key, step.ReliefCache, 1)
 	s.answer(to, &r)
 	return true
 }

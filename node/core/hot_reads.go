@@ -5,6 +5,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Reads of a hot key share rounds (H1). A round is one ordinary read, made on behalf of several readers and
@@ -21,7 +23,7 @@ const (
 // readSharer runs the rounds of local clients' reads, in both modes.
 type readSharer struct {
 	*kernel
-	route func(origin, *Request)
+	route func(origin, *step.Request)
 
 	newest    map[readKind]*readRound // only rounds that have not ended
 	gathering []*readRound            // the rounds that have not begun, oldest first
@@ -32,9 +34,9 @@ type readSharer struct {
 // readKind is what reads must have in common to share a round.
 type readKind struct {
 	key       *HotKey
-	r         Count
-	sloppy    Tri
-	level     Level
+	r         protocol.Count
+	sloppy    protocol.Tri
+	level     protocol.Level
 	ownerOnly bool
 }
 
@@ -52,7 +54,7 @@ type readRound struct {
 	beginBy time.Duration
 	ended   bool
 
-	req      Request
+	req      step.Request
 	weight   int           // the number of readers when it began
 	deadline time.Duration // the latest of its readers'
 	read     timeoutReplier
@@ -61,11 +63,11 @@ type readRound struct {
 }
 
 // timeoutReplier is a read in progress. timeoutReply returns its reply if its deadline were now.
-type timeoutReplier interface{ timeoutReply() *Reply }
+type timeoutReplier interface{ timeoutReply() *step.Reply }
 
 // take reports whether it has taken over a client's request, which it does for reads of hot keys.
-func (s *readSharer) take(to origin, r *Request) bool {
-	if r.Op != OpGet || r.Backup {
+func (s *readSharer) take(to origin, r *step.Request) bool {
+	if r.Op != protocol.OpGet || r.Backup {
 		return false
 	}
 	key := s.relievable(r)
@@ -73,8 +75,8 @@ func (s *readSharer) take(to origin, r *Request) bool {
 		return false
 	}
 	kind := readKind{key, r.R, r.Sloppy, r.Level, r.OwnerOnly}
-	if kind.level == LevelLeader {
-		kind.level = LevelDefault
+	if kind.level == protocol.LevelLeader {
+		kind.level = protocol.LevelDefault
 	}
 	if !r.HasAfter && s.answerFromCache(to, kind) {
 		return true
@@ -125,7 +127,7 @@ func (s *readSharer) deadline() time.Duration {
 }
 
 // start starts a read like any other, within the memory budget.
-func (s *readSharer) start(to origin, r Request, deadline time.Duration) {
+func (s *readSharer) start(to origin, r step.Request, deadline time.Duration) {
 	r.Timeout = max(deadline-s.now.Mono, time.Millisecond)
 	if s.takeTurn(&to, &r) {
 		s.route(to, &r)
@@ -153,7 +155,7 @@ func (o *readRound) begin() {
 }
 
 // answered hands the reply to the readers. They share its value, which nobody modifies.
-func (o *readRound) answered(r *Reply) {
+func (o *readRound) answered(r *step.Reply) {
 	s, key := o.s, o.kind.key
 	if o.read = nil; o.replicas && !o.replicaAnswered(r) {
 		return
@@ -162,12 +164,12 @@ func (o *readRound) answered(r *Reply) {
 	if o.ended = true; s.newest[o.kind] == o {
 		delete(s.newest, o.kind)
 	}
-	if r.Strong != nil && o.kind.level == LevelDefault {
+	if r.Strong != nil && o.kind.level == protocol.LevelDefault {
 		r.Strong.Hot = true
 	}
-	replies := make([]Reply, 0, len(o.readers))
+	replies := make([]step.Reply, 0, len(o.readers))
 	for _, rd := range o.readers {
-		if req := rd.origin.req; req.HasAfter && !r.includes(req) {
+		if req := rd.origin.req; req.HasAfter && !r.Includes(req) {
 			s.alone = append(s.alone, rd)
 			continue
 		}
@@ -179,18 +181,9 @@ func (o *readRound) answered(r *Reply) {
 		s.stats.Reads += uint64(n - 1)
 		s.cache(o, r)
 		if n > 1 {
-			s.relieved(key, ReliefSharedReads, n)
+			s.relieved(key, step.ReliefSharedReads, n)
 		}
 	}
-}
-
-// Answered reports whether a request has succeeded. A read that finds no value has.
-func (r *Reply) Answered() bool { return r.Code == OK || r.Code == KeyNotFound }
-
-// includes reports whether the reply meets a request's Quorate-Read-After.
-func (r *Reply) includes(req *Request) bool {
-	c, after := &r.Context, &req.After
-	return !c.IsZero() && c.Bucket == after.Bucket && c.KeyHash == after.KeyHash && (c.Seen.Dominates(after.Seen) || plant.Is(plant.SharedReadNoSession))
 }
 
 // onTimer answers the readers whose deadlines come before the round's.
@@ -211,16 +204,16 @@ func (o *readRound) onTimer(timerKind) {
 	}
 }
 
-func (o *readRound) timeoutReply() *Reply {
+func (o *readRound) timeoutReply() *step.Reply {
 	p := o.s.ring.Locate(o.req.Bucket, o.req.Key)
 	if o.read == nil { // it has not had its turn yet
-		return refusal(&o.req, p, Overloaded, noTurn)
+		return refusal(&o.req, p, protocol.Overloaded, noTurn)
 	}
 	r := o.read.timeoutReply()
 	r.Partition = p
 	return r
 }
 
-func (o *readRound) onMessage(*Message)  {}
-func (o *readRound) onDurable()          {}
-func (o *readRound) onDown(hashring.SID) {}
+func (o *readRound) onMessage(*step.Message) {}
+func (o *readRound) onDurable()              {}
+func (o *readRound) onDown(hashring.SID)     {}

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // heat makes keys hot at a node for half a minute.
 func (w *world) heat(at, bucket string, keys ...string) {
 	w.node(at).core.cfg.HotRate = 1e-9
 	for _, key := range keys {
-		w.get(at, bucket, key, rOf(All))
+		w.get(at, bucket, key, rOf(protocol.All))
 	}
 	w.run(tickEvery)
 }
@@ -25,7 +27,7 @@ func (w *world) changeBuckets(change func(s *hashring.State)) {
 	change(&s)
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 }
 
@@ -38,9 +40,9 @@ func (w *world) allowCache(bucket string, age time.Duration, writes int) {
 }
 
 // countSent counts the messages of a kind from now on, and gives them a fate.
-func (w *world) countSent(kind Kind, f fate) *int {
+func (w *world) countSent(kind step.Kind, f fate) *int {
 	n := new(int)
-	w.fate = func(_, _ *wnode, m *Message) fate {
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
 		if m.Kind != kind {
 			return deliver
 		}
@@ -62,11 +64,11 @@ func TestReadsOfAHotKeyShareRounds(t *testing.T) {
 	for mode, want := range map[HotMode]int{HotRelieve: 4, HotWatch: 200} {
 		w := newWorld(t, "abc", 1)
 		w.node("a").core.cfg.Hot = mode
-		w.put("a", "strict", "k", "v", wOf(All))
+		w.put("a", "strict", "k", "v", wOf(protocol.All))
 		w.heat("a", "strict", "k")
-		sent, seen := w.countSent(MsgRead, deliver), map[*Reply]bool{}
+		sent, seen := w.countSent(step.MsgRead, deliver), map[*step.Reply]bool{}
 		before := w.node("a").core.stats.Reads
-		for _, c := range w.startGets(100, "a", "strict", rOf(All)) {
+		for _, c := range w.startGets(100, "a", "strict", rOf(protocol.All)) {
 			w.expect("get", w.show(w.wait(c)), "v")
 			seen[c.reply] = true
 		}
@@ -79,9 +81,9 @@ func TestReadsOfAHotKeyShareRounds(t *testing.T) {
 
 func TestOnlyReadsOfOneKindShare(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
-	w.put("a", "sloppy", "k", "v", wOf(All))
+	w.put("a", "sloppy", "k", "v", wOf(protocol.All))
 	w.heat("d", "sloppy", "k")
-	for _, r := range []Count{1, 2, 3} {
+	for _, r := range []protocol.Count{1, 2, 3} {
 		w.startGets(2, "d", "sloppy", rOf(r))
 	}
 	two, three, owner := w.startGet("d", "sloppy", "k", rOf(2)), w.startGet("d", "sloppy", "k", rOf(3)), w.startGet("d", "sloppy", "k", rOf(3), ownerOnly)
@@ -89,19 +91,19 @@ func TestOnlyReadsOfOneKindShare(t *testing.T) {
 	if kinds := len(w.node("d").core.sharer.newest); kinds != 4 {
 		t.Errorf("%d kinds of read are in progress, want 4", kinds)
 	}
-	if w.wait(two).Receipt.Acks != 2 || w.wait(three).Receipt.Acks != 3 || w.wait(owner).Code != NotOwner {
+	if w.wait(two).Receipt.Acks != 2 || w.wait(three).Receipt.Acks != 3 || w.wait(owner).Code != protocol.NotOwner {
 		t.Errorf("r=2: %v; r=3: %v; owner only: %v", two.reply.Receipt, three.reply.Receipt, owner.reply.Code)
 	}
 }
 
 func TestAStuckRoundDoesNotHoldUpLaterReaders(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.put("a", "strict", "k", "v", wOf(All))
+	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.heat("a", "strict", "k")
-	w.countSent(MsgRead, drop)
-	w.startGet("a", "strict", "k", rOf(All))
+	w.countSent(step.MsgRead, drop)
+	w.startGet("a", "strict", "k", rOf(protocol.All))
 	w.fate = nil
-	c := w.startGet("a", "strict", "k", rOf(All))
+	c := w.startGet("a", "strict", "k", rOf(protocol.All))
 	if w.expect("get", w.show(w.wait(c)), "v"); c.ended-c.began > gatherFor+2*w.delay() {
 		t.Errorf("it took %v", c.ended-c.began)
 	}
@@ -109,9 +111,9 @@ func TestAStuckRoundDoesNotHoldUpLaterReaders(t *testing.T) {
 
 func TestEachReaderKeepsItsDeadline(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.put("a", "strict", "k", "v", wOf(All))
+	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.heat("a", "strict", "k")
-	w.countSent(MsgRead, hold)
+	w.countSent(step.MsgRead, hold)
 	var hasty []*call
 	for _, ms := range []time.Duration{30, 200, 1, 100} {
 		hasty = append(hasty, w.startGet("a", "strict", "k", in(ms*time.Millisecond)))
@@ -119,7 +121,7 @@ func TestEachReaderKeepsItsDeadline(t *testing.T) {
 	patient := w.startGet("a", "strict", "k")
 	w.run(300 * time.Millisecond)
 	for _, c := range hasty {
-		if c.reply == nil || c.reply.Code != ReadTimeout || c.ended-c.began != c.req.Timeout {
+		if c.reply == nil || c.reply.Code != protocol.ReadTimeout || c.ended-c.began != c.req.Timeout {
 			t.Errorf("a timeout of %v: %+v after %v", c.req.Timeout, c.reply, c.ended-c.began)
 		}
 	}
@@ -131,7 +133,7 @@ func TestSharedReadersCountAgainstMaxOps(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.heat("a", "strict", "k")
 	calls := w.startGets(MaxOps+1, "a", "strict")
-	if r := calls[MaxOps].reply; r == nil || r.Code != Overloaded {
+	if r := calls[MaxOps].reply; r == nil || r.Code != protocol.Overloaded {
 		t.Errorf("read %d: %+v", MaxOps+1, r)
 	}
 }
@@ -139,7 +141,7 @@ func TestSharedReadersCountAgainstMaxOps(t *testing.T) {
 func TestARoundTakesOneTurn(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.heat("a", "strict", "k")
-	w.countSent(MsgRead, hold)
+	w.countSent(step.MsgRead, hold)
 	w.startGets(100, "a", "strict")
 	w.run(2 * gatherFor)
 	turns := &w.node("a").core.turns
@@ -154,7 +156,7 @@ func TestARoundTakesOneTurn(t *testing.T) {
 
 func TestARoundReadsTheBucketThatExistsWhenItBegins(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.put("a", "strict", "k", "v", wOf(All))
+	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.heat("a", "strict", "k")
 	w.startGet("a", "strict", "k")
 	w.changeBuckets(func(s *hashring.State) {
@@ -162,7 +164,7 @@ func TestARoundReadsTheBucketThatExistsWhenItBegins(t *testing.T) {
 		b.ID = hashring.BucketID(s.Version)
 		s.Buckets["strict"] = b
 	})
-	if r := w.get("a", "strict", "k"); r.Code != KeyNotFound {
+	if r := w.get("a", "strict", "k"); r.Code != protocol.KeyNotFound {
 		t.Errorf("the new bucket: %s", w.show(r))
 	}
 }
@@ -175,7 +177,7 @@ func TestSharedReadersThatWaitForAPrimaryAreShed(t *testing.T) {
 	d.core.cfg.HotRate, d.core.cfg.WaitCount = 1e-9, 10
 	w.get("d", "s", "k")
 	w.run(tickEvery)
-	sent := w.countSent(MsgForward, drop)
+	sent := w.countSent(step.MsgForward, drop)
 	calls := w.startGets(50, "d", "s", in(time.Minute))
 	if w.run(2 * gatherFor); *sent != 2 {
 		t.Errorf("%d forwards for two rounds", *sent)
@@ -189,26 +191,26 @@ func TestWhatTheCacheAnswers(t *testing.T) {
 	const age = 5 * time.Second
 	for _, c := range []struct {
 		name    string
-		between func(w *world, first *Reply) []opt
+		between func(w *world, first *step.Reply) []opt
 		cached  bool
 	}{
-		{"the same read", func(*world, *Reply) []opt { return nil }, true},
-		{"at its greatest age", func(w *world, _ *Reply) []opt { w.run(age - 2*w.delay()); return nil }, true},
-		{"beyond it", func(w *world, _ *Reply) []opt { w.run(age - 2*w.delay() + 1); return nil }, false},
-		{"r=2", func(w *world, _ *Reply) []opt { w.get("d", "sloppy", "k", rOf(2)); return []opt{rOf(2)} }, false},
-		{"the default r", func(w *world, _ *Reply) []opt { w.get("d", "sloppy", "k"); return []opt{rOf(0)} }, false},
-		{"a session", func(_ *world, first *Reply) []opt { return []opt{readAfter(first)} }, false},
-		{"a new ring", func(w *world, _ *Reply) []opt { w.changeBuckets(func(*hashring.State) {}); return nil }, false},
-		{"expired", func(w *world, _ *Reply) []opt { w.node("d").skewMS = time.Hour.Milliseconds(); return nil }, false},
-		{"a write elsewhere", func(w *world, _ *Reply) []opt { w.put("a", "sloppy", "k", "w"); return nil }, true},
-		{"a write of another key", func(w *world, _ *Reply) []opt { w.put("d", "sloppy", "l", "w"); return nil }, true},
-		{"a delete here", func(w *world, _ *Reply) []opt { w.del("d", "sloppy", "k"); return nil }, false},
-		{"a hint here", func(w *world, _ *Reply) []opt {
+		{"the same read", func(*world, *step.Reply) []opt { return nil }, true},
+		{"at its greatest age", func(w *world, _ *step.Reply) []opt { w.run(age - 2*w.delay()); return nil }, true},
+		{"beyond it", func(w *world, _ *step.Reply) []opt { w.run(age - 2*w.delay() + 1); return nil }, false},
+		{"r=2", func(w *world, _ *step.Reply) []opt { w.get("d", "sloppy", "k", rOf(2)); return []opt{rOf(2)} }, false},
+		{"the default r", func(w *world, _ *step.Reply) []opt { w.get("d", "sloppy", "k"); return []opt{rOf(0)} }, false},
+		{"a session", func(_ *world, first *step.Reply) []opt { return []opt{readAfter(first)} }, false},
+		{"a new ring", func(w *world, _ *step.Reply) []opt { w.changeBuckets(func(*hashring.State) {}); return nil }, false},
+		{"expired", func(w *world, _ *step.Reply) []opt { w.node("d").skewMS = time.Hour.Milliseconds(); return nil }, false},
+		{"a write elsewhere", func(w *world, _ *step.Reply) []opt { w.put("a", "sloppy", "k", "w"); return nil }, true},
+		{"a write of another key", func(w *world, _ *step.Reply) []opt { w.put("d", "sloppy", "l", "w"); return nil }, true},
+		{"a delete here", func(w *world, _ *step.Reply) []opt { w.del("d", "sloppy", "k"); return nil }, false},
+		{"a hint here", func(w *world, _ *step.Reply) []opt {
 			w.view("a", "abd")
 			w.put("a", "sloppy", "k", "w", wOf(3))
 			return nil
 		}, false},
-		{"cold and hot again", func(w *world, _ *Reply) []opt {
+		{"cold and hot again", func(w *world, _ *step.Reply) []opt {
 			w.node("d").core.cfg.HotRate = 1e9
 			w.run(tickEvery)
 			w.heat("d", "sloppy", "k")
@@ -217,7 +219,7 @@ func TestWhatTheCacheAnswers(t *testing.T) {
 	} {
 		w := newWorld(t, "abcd", 1)
 		w.allowCache("sloppy", age, 0)
-		w.put("a", "sloppy", "k", "v", wOf(All), ttl(time.Hour))
+		w.put("a", "sloppy", "k", "v", wOf(protocol.All), ttl(time.Hour))
 		w.heat("d", "sloppy", "k")
 		began := w.now
 		first := w.get("d", "sloppy", "k", rOf(1))
@@ -244,7 +246,7 @@ func TestWhichBucketsCache(t *testing.T) {
 		w.allowCache(c.bucket, c.age, c.w)
 		w.heat("a", c.bucket, "k")
 		w.get("a", c.bucket, "k", rOf(1))
-		if r := w.get("a", c.bucket, "k", rOf(1)); r.Code != KeyNotFound || (r.Receipt.AgeMS != 0) != c.cached {
+		if r := w.get("a", c.bucket, "k", rOf(1)); r.Code != protocol.KeyNotFound || (r.Receipt.AgeMS != 0) != c.cached {
 			t.Errorf("%+v: %v, %v", c, r.Code, r.Receipt)
 		}
 	}

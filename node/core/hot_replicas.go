@@ -5,6 +5,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A round of leader reads asks a validated replica in place of the primary (H2). Both levels are
@@ -18,8 +20,8 @@ const (
 )
 
 // replicasMayServe reports whether a round should ask a replica first.
-func (s *readSharer) replicasMayServe(kind readKind, r *Request) bool {
-	if kind.level != LevelDefault || kind.ownerOnly || s.now.Mono < kind.key.primaryUntil {
+func (s *readSharer) replicasMayServe(kind readKind, r *step.Request) bool {
+	if kind.level != protocol.LevelDefault || kind.ownerOnly || s.now.Mono < kind.key.primaryUntil {
 		return false
 	}
 	bucket, ok := s.ring.Bucket(r.Bucket)
@@ -29,8 +31,8 @@ func (s *readSharer) replicasMayServe(kind readKind, r *Request) bool {
 // askReplica leaves most of the time until the readers' first deadline for the primary.
 func (o *readRound) askReplica(first time.Duration) {
 	r, now := o.req, o.s.now.Mono
-	if r.Level = LevelReplica; plant.Is(plant.HotReplicaStale) {
-		r.Level = LevelStale
+	if r.Level = protocol.LevelReplica; plant.Is(plant.HotReplicaStale) {
+		r.Level = protocol.LevelStale
 	}
 	// One round trip to a member, one from there to the primary, two for the primary's confirmation, and one to spare.
 	patience := o.s.now.RoundTrip.Stretch(replicaPatience, 5)
@@ -38,7 +40,7 @@ func (o *readRound) askReplica(first time.Duration) {
 }
 
 // replicaAnswered reports whether r answers the round. If not, it asks the primary.
-func (o *readRound) replicaAnswered(r *Reply) bool {
+func (o *readRound) replicaAnswered(r *step.Reply) bool {
 	s := o.s
 	o.replicas = false
 	if !r.Answered() || r.Strong == nil { // without Strong, the bucket was recreated in the other mode
@@ -46,9 +48,9 @@ func (o *readRound) replicaAnswered(r *Reply) bool {
 		s.start(origin{round: o}, o.req, o.deadline)
 		return false
 	}
-	r.Strong.Level = LevelLeader // the level that was asked for, and whose promise holds
+	r.Strong.Level = protocol.LevelLeader // the level that was asked for, and whose promise holds
 	if r.ServedBy != s.ring.StrongPrimary(r.Partition) {
-		s.relieved(o.kind.key, ReliefReplicaReads, len(o.readers))
+		s.relieved(o.kind.key, step.ReliefReplicaReads, len(o.readers))
 	}
 	return true
 }

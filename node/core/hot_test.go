@@ -2,18 +2,20 @@ package core
 
 import (
 	"encoding/binary"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"strconv"
 	"testing"
 )
 
 // second counts one second of requests and returns the hot keys after it.
-func (h *hotKeys) second(op Op, rates map[string]int, uniform int) (hot string) {
+func (h *hotKeys) second(op protocol.Op, rates map[string]int, uniform int) (hot string) {
 	for i := range uniform {
-		h.count(&Request{Op: op, Bucket: "b", Key: []byte(strconv.Itoa(i))}, &Reply{})
+		h.count(&step.Request{Op: op, Bucket: "b", Key: []byte(strconv.Itoa(i))}, &step.Reply{})
 	}
 	for _, key := range sortedKeys(rates) {
 		for range rates[key] {
-			h.count(&Request{Op: op, Bucket: "b", Key: []byte(key)}, &Reply{})
+			h.count(&step.Request{Op: op, Bucket: "b", Key: []byte(key)}, &step.Reply{})
 		}
 	}
 	h.tick(200)
@@ -24,7 +26,7 @@ func (h *hotKeys) second(op Op, rates map[string]int, uniform int) (hot string) 
 }
 
 func TestAKeyIsHotUntilItsRateHasHalved(t *testing.T) {
-	for _, op := range []Op{OpGet, OpPut, OpIncrement} {
+	for _, op := range []protocol.Op{protocol.OpGet, protocol.OpPut, protocol.OpIncrement} {
 		h := newHotKeys()
 		for i, c := range []struct {
 			rate int
@@ -44,25 +46,25 @@ func TestAKeyIsHotUntilItsRateHasHalved(t *testing.T) {
 func TestAUniformLoadHasNoHotKeys(t *testing.T) {
 	h := newHotKeys()
 	for range 3 {
-		if got := h.second(OpGet, nil, 50_000); got != "" {
+		if got := h.second(protocol.OpGet, nil, 50_000); got != "" {
 			t.Fatalf("hot keys %q", got)
 		}
 	}
-	if got := h.second(OpGet, map[string]int{"x": 1000}, 50_000); got != "x" {
+	if got := h.second(protocol.OpGet, map[string]int{"x": 1000}, 50_000); got != "x" {
 		t.Fatalf("hot keys %q, want x", got)
 	}
 }
 
 func TestACooledKeyStaysListedForAWhile(t *testing.T) {
 	h := newHotKeys()
-	h.second(OpGet, map[string]int{"x": 400}, 0)
-	for h.second(OpGet, nil, 0) != "" {
+	h.second(protocol.OpGet, map[string]int{"x": 400}, 0)
+	for h.second(protocol.OpGet, nil, 0) != "" {
 	}
 	for s := 1; s <= cooledFor; s++ {
 		if r := h.stats.Recent; len(r) != 1 || string(r[0].Key) != "x" || r[0].Seconds != s {
 			t.Fatalf("after %d s: %+v", s, r)
 		}
-		h.second(OpGet, nil, 0)
+		h.second(protocol.OpGet, nil, 0)
 	}
 	if len(h.stats.Recent) != 0 {
 		t.Fatalf("still listed: %+v", h.stats.Recent)
@@ -72,7 +74,7 @@ func TestACooledKeyStaysListedForAWhile(t *testing.T) {
 func TestRequestsAreCountedByBucket(t *testing.T) {
 	h := newHotKeys()
 	for i := range 400 {
-		h.count(&Request{Op: OpGet, Bucket: []string{"a", "a", "b", "a"}[i%4], Key: []byte(strconv.Itoa(i))}, &Reply{})
+		h.count(&step.Request{Op: protocol.OpGet, Bucket: []string{"a", "a", "b", "a"}[i%4], Key: []byte(strconv.Itoa(i))}, &step.Reply{})
 	}
 	h.tick(200)
 	if got := h.stats.Buckets.Items; len(got) != 2 || got[0].Group != "a" || got[0].Least() != 150 || got[1].Group != "b" || got[1].Least() != 50 {
@@ -82,7 +84,7 @@ func TestRequestsAreCountedByBucket(t *testing.T) {
 
 func TestClientAt(t *testing.T) {
 	for addr, want := range map[string]string{"10.0.0.7:5112": "10.0.0.7", "[fe80::1%eth0]:80": "fe80::1%eth0", "pipe": "pipe"} {
-		if got := ClientAt(addr); got.host != want {
+		if got := step.ClientAt(addr); got.Host != want {
 			t.Errorf("%s: %+v", addr, got)
 		}
 	}
@@ -90,8 +92,8 @@ func TestClientAt(t *testing.T) {
 
 // What seeing adds to a request. With uniform keys every request evicts one from two sketches.
 func BenchmarkHotCount(b *testing.B) {
-	h, reply := newHotKeys(), &Reply{}
-	r := &Request{Op: OpGet, Bucket: "default", Key: []byte("user:12345678"), Client: ClientAt("10.0.0.7:5112")}
+	h, reply := newHotKeys(), &step.Reply{}
+	r := &step.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("user:12345678"), Client: step.ClientAt("10.0.0.7:5112")}
 	for i := uint32(0); b.Loop(); i++ {
 		binary.BigEndian.PutUint32(r.Key[5:], i)
 		h.count(r, reply)
@@ -100,10 +102,10 @@ func BenchmarkHotCount(b *testing.B) {
 
 func TestKindsOfRequestForAHotKeyAreCounted(t *testing.T) {
 	h := newHotKeys()
-	h.second(OpGet, map[string]int{"x": 1000}, 0)
-	for _, r := range []Request{{Op: OpGet}, {Op: OpGet, R: 2}, {Op: OpGet, R: 1}, {Op: OpGet, Level: LevelStale}, {Op: OpPut}, {Op: OpIncrement}} {
+	h.second(protocol.OpGet, map[string]int{"x": 1000}, 0)
+	for _, r := range []step.Request{{Op: protocol.OpGet}, {Op: protocol.OpGet, R: 2}, {Op: protocol.OpGet, R: 1}, {Op: protocol.OpGet, Level: protocol.LevelStale}, {Op: protocol.OpPut}, {Op: protocol.OpIncrement}} {
 		r.Bucket, r.Key = "b", []byte("x")
-		h.count(&r, &Reply{})
+		h.count(&r, &step.Reply{})
 	}
 	if h.tick(200); h.stats.Keys[0].AnyReplica != 1 || h.stats.Keys[0].Increments != 0.5 { // halved by the tick
 		t.Fatalf("%+v", h.stats.Keys[0])

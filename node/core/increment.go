@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -13,28 +15,28 @@ import (
 const MaxShares = maxSeenActors
 
 // checkCounter returns why a write does not fit the kind of value that the key holds, or OK.
-func (c *requests) checkCounter(pl *plan, r *Request, local *version.Object) (Code, string) {
+func (c *requests) checkCounter(pl *plan, r *step.Request, local *version.Object) (protocol.Code, string) {
 	state := local.Counter().Join(r.Context.Counter)
 	exists := state.Exists()
 	switch {
 	case r.Context.Counter != nil && c.forged(state, local.Counter()):
-		return ContextInvalid, "the context describes a counter that this cluster cannot have written"
+		return protocol.ContextInvalid, "the context describes a counter that this cluster cannot have written"
 	case r.Restore != nil: // it replaces nothing
-	case r.Op == OpPut && exists:
-		return Conflict, "the key holds a counter; delete it first"
-	case r.Op == OpDelete && exists && state.Stripes > r.Stripes:
-		return Conflict, stripedDetail
-	case r.Op != OpIncrement || c.claims.counted(pl, r) != nil:
+	case r.Op == protocol.OpPut && exists:
+		return protocol.Conflict, "the key holds a counter; delete it first"
+	case r.Op == protocol.OpDelete && exists && state.Stripes > r.Stripes:
+		return protocol.Conflict, stripedDetail
+	case r.Op != protocol.OpIncrement || c.claims.counted(pl, r) != nil:
 	case !exists && local.IsLive(c.now.Cluster.EarliestMS):
-		return Conflict, notCounterDetail
-	case !exists && pl.bucket.TTL != 0 && !IsStripe(r.Key): // a stripe belongs to a counter that exists
-		return NotSupported, "counters do not expire, so a bucket with a ttl cannot hold them"
+		return protocol.Conflict, notCounterDetail
+	case !exists && pl.bucket.TTL != 0 && !step.IsStripe(r.Key): // a stripe belongs to a counter that exists
+		return protocol.NotSupported, "counters do not expire, so a bucket with a ttl cannot hold them"
 	case !state.Sum().Add(r.Delta).Fits():
-		return Conflict, overflowDetail
+		return protocol.Conflict, overflowDetail
 	case state != nil && len(state.Shares) >= MaxShares && state.ShareFor(c.part(pl.partition).nextDot(local), r.Delta) < 0:
-		return SiblingLimit, fmt.Sprintf("the counter was incremented by %d processes, which is the limit; continue with another key", MaxShares)
+		return protocol.SiblingLimit, fmt.Sprintf("the counter was incremented by %d processes, which is the limit; continue with another key", MaxShares)
 	}
-	return OK, ""
+	return protocol.OK, ""
 }
 
 // forged reports whether a client's context has taken a counter from its local state to one that increments
@@ -46,7 +48,7 @@ func (c *requests) forged(state, local *version.Counter) bool {
 		local = new(version.Counter)
 	}
 	return len(state.Shares) > max(2*MaxShares, len(local.Shares)) ||
-		state.Claims[0].UpToMS > max(c.now.Cluster.LatestMS+counterKeptFor.Milliseconds(), local.Claims[0].UpToMS)
+		state.Claims[0].UpToMS > max(c.now.Cluster.LatestMS+step.CounterKeptFor.Milliseconds(), local.Claims[0].UpToMS)
 }
 
 // nextDot returns the dot that mint will give to a write that has seen all of local, or the zero Dot if
@@ -61,21 +63,21 @@ func (p *part) nextDot(local *version.Object) version.Dot {
 }
 
 // mintCounter is mintWrite for a write of the key's counter.
-func (c *requests) mintCounter(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
-	if r.Op == OpIncrement && c.claims.counted(pl, r) != nil { // a retry replicates what the first attempt did
-		return local, counterContext(pl, r, local), OK
+func (c *requests) mintCounter(pl *plan, r *step.Request, local *version.Object) (*version.Object, version.Context, protocol.Code) {
+	if r.Op == protocol.OpIncrement && c.claims.counted(pl, r) != nil { // a retry replicates what the first attempt did
+		return local, counterContext(pl, r, local), protocol.OK
 	}
 	seen := seenOf(pl, local)
 	all := seen.Seen.Join(r.Context.Seen)
 	if len(all) > maxSeenActors && !seen.Seen.Dominates(r.Context.Seen) {
-		return nil, version.Context{}, ContextInvalid
+		return nil, version.Context{}, protocol.ContextInvalid
 	}
 	s := version.Sibling{HLC: c.stamp(max(seen.HLC, r.Context.HLC)), Dot: c.mint(c.part(pl.partition), local, all)}
 	switch r.Op {
-	case OpIncrement:
+	case protocol.OpIncrement:
 		s.Counter = seen.Counter.Add(s.Dot, r.Delta, r.Stripes)
 		c.claims.remember(pl, r, s.Dot)
-	case opClaim:
+	case step.OpClaim:
 		s.Counter = seen.Counter.Claim(version.Claim{Holder: c.claims.holder, UpToMS: r.StrongID.StampMS})
 	default:
 		s.Request = r.ID
@@ -85,13 +87,13 @@ func (c *requests) mintCounter(pl *plan, r *Request, local *version.Object) (*ve
 		}
 	}
 	object := c.forgetOld(version.WriteCounter(local, r.Context.Seen, s))
-	return object, counterContext(pl, r, object), OK
+	return object, counterContext(pl, r, object), protocol.OK
 }
 
 // counterContext returns the context for the reply to a counter's write. It covers the object only if the
 // reply shows all that is live in it.
-func counterContext(pl *plan, r *Request, o *version.Object) version.Context {
-	unseen := func(s version.Sibling) bool { return !s.Tombstone && (s.Counter == nil || r.Op == OpDelete) }
+func counterContext(pl *plan, r *step.Request, o *version.Object) version.Context {
+	unseen := func(s version.Sibling) bool { return !s.Tombstone && (s.Counter == nil || r.Op == protocol.OpDelete) }
 	if !slices.ContainsFunc(o.Siblings, unseen) {
 		return seenOf(pl, o)
 	}

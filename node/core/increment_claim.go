@@ -6,6 +6,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -30,14 +32,6 @@ const (
 	// maxGrants limits the counters whose claims a shard remembers. Forgetting one costs only a new claim.
 	maxGrants = 4096
 )
-
-// identified reports whether r is an increment that can safely be sent more than once.
-func (r *Request) identified() bool { return r.Op == OpIncrement && !r.StrongID.IsZero() }
-
-// sentOnce reports whether r is a write that must not be resent if a copy may have been applied.
-func (r *Request) sentOnce() bool {
-	return r.Op == OpIncrement && r.StrongID.IsZero() && !plant.Is(plant.CounterResent)
-}
 
 // claims is what a shard knows about the request ids of increments.
 type claims struct {
@@ -88,12 +82,12 @@ func newClaims() claims {
 }
 
 // counted returns how this process has counted an increment before, or nil.
-func (m *claims) counted(pl *plan, r *Request) *countedAs {
+func (m *claims) counted(pl *plan, r *step.Request) *countedAs {
 	return m.ids[countedID{r.StrongID, pl.bucket.ID, pl.hash}]
 }
 
-func (m *claims) remember(pl *plan, r *Request, dot version.Dot) {
-	if !r.identified() {
+func (m *claims) remember(pl *plan, r *step.Request, dot version.Dot) {
+	if !r.Identified() {
 		return
 	}
 	as := &countedAs{countedID{r.StrongID, pl.bucket.ID, pl.hash}, r.Delta, dot}
@@ -107,11 +101,11 @@ func (m *claims) remember(pl *plan, r *Request, dot version.Dot) {
 
 // beginIncrement starts a client's increment. Those with an id all go to the first owner that can be
 // reached, so that the owners do not take each other's claims.
-func (c *requests) beginIncrement(to origin, r *Request, pl plan) {
+func (c *requests) beginIncrement(to origin, r *step.Request, pl plan) {
 	switch first := c.pickStore(pl.full); {
 	case c.ring.Feature < hashring.FeatureHot:
-		c.refuse(to, r, pl.partition, NotSupported, "counters require a strong bucket until all nodes are upgraded")
-	case !r.identified():
+		c.refuse(to, r, pl.partition, protocol.NotSupported, "counters require a strong bucket until all nodes are upgraded")
+	case !r.Identified():
 		c.beginWrite(to, r, pl)
 	case pl.leads(c.cfg.Self) && pl.full[first] == c.cfg.Self:
 		c.countOnce(to, r, pl)
@@ -121,7 +115,7 @@ func (c *requests) beginIncrement(to origin, r *Request, pl plan) {
 }
 
 // countOnce coordinates an increment with an id at a full owner.
-func (c *requests) countOnce(to origin, r *Request, pl plan) {
+func (c *requests) countOnce(to origin, r *step.Request, pl plan) {
 	local, _, err := c.summary(pl.partition, pl.bucket.ID, r.Key)
 	if err != nil {
 		c.cannotMint(to, r, &pl)
@@ -134,7 +128,7 @@ func (c *requests) countOnce(to origin, r *Request, pl plan) {
 	before, g := m.counted(&pl, r), m.grants[counterKey{pl.bucket.ID, string(r.Key)}]
 	switch {
 	case before != nil && before.delta != r.Delta:
-		c.refuse(to, r, pl.partition, IdempotencyMismatch, "the request id was used for another request")
+		c.refuse(to, r, pl.partition, protocol.IdempotencyMismatch, "the request id was used for another request")
 	case before != nil && local != nil && local.Context.Covers(before.dot):
 		c.coordinateWrite(to, r, pl, true)
 	case before != nil, stamp <= max(m.forgotten, g.after):
@@ -144,19 +138,19 @@ func (c *requests) countOnce(to origin, r *Request, pl plan) {
 	case stamp <= local.Counter().ClaimedByOthers(m.holder):
 		c.cannotCount(to, r, pl)
 	case stamp > c.now.Cluster.LatestMS+idAhead.Milliseconds():
-		c.refuse(to, r, pl.partition, InvalidArgument, "the request id's time is more than "+idAhead.String()+" in the future")
+		c.refuse(to, r, pl.partition, protocol.InvalidArgument, "the request id's time is more than "+idAhead.String()+" in the future")
 	default:
 		c.awaitClaim(to, r, pl, local)
 	}
 }
 
 // cannotCount passes on an increment that another process may have counted.
-func (c *requests) cannotCount(to origin, r *Request, pl plan) {
+func (c *requests) cannotCount(to origin, r *step.Request, pl plan) {
 	if to.from.IsZero() {
 		c.startForward(to, r, pl)
 		return
 	}
-	c.answer(to, &Reply{Code: IdempotencyExpired, Outcome: Unknown, Partition: pl.partition,
+	c.answer(to, &step.Reply{Code: protocol.IdempotencyExpired, Outcome: protocol.Unknown, Partition: pl.partition,
 		Detail: "no owner can tell whether this request id was counted: it is too old, or the process that may have counted it is gone"})
 }
 
@@ -164,7 +158,7 @@ func (c *requests) cannotCount(to origin, r *Request, pl plan) {
 type claimRun struct {
 	c       *requests
 	plan    plan
-	req     *Request
+	req     *step.Request
 	waiting []*claimWaiter
 }
 
@@ -173,14 +167,14 @@ type claimWaiter struct {
 	c         *requests
 	id        uint64
 	origin    origin
-	req       *Request
+	req       *step.Request
 	partition uint32
 	deadline  time.Duration
 }
 
 // awaitClaim holds an increment until a claim has ended, and starts one if none is running.
-func (c *requests) awaitClaim(to origin, r *Request, pl plan, local *version.Object) {
-	if code, why := c.checkCounter(&pl, r, local); code != OK { // a refused increment leaves no claim behind
+func (c *requests) awaitClaim(to origin, r *step.Request, pl plan, local *version.Object) {
+	if code, why := c.checkCounter(&pl, r, local); code != protocol.OK { // a refused increment leaves no claim behind
 		c.refuse(to, r, pl.partition, code, why)
 		return
 	}
@@ -193,30 +187,30 @@ func (c *requests) awaitClaim(to origin, r *Request, pl plan, local *version.Obj
 		return
 	}
 	run := &claimRun{c: c, plan: pl, waiting: []*claimWaiter{w}}
-	run.req = &Request{Op: opClaim, Bucket: r.Bucket, Key: r.Key, W: Count(pl.write), Sloppy: No, Timeout: max(r.Timeout, c.defaultDeadline())}
+	run.req = &step.Request{Op: step.OpClaim, Bucket: r.Bucket, Key: r.Key, W: protocol.Count(pl.write), Sloppy: protocol.No, Timeout: max(r.Timeout, c.defaultDeadline())}
 	run.req.StrongID.StampMS = max(r.StrongID.StampMS, to.claimUpTo)
 	c.claims.running[key] = run
 	c.coordinateWrite(origin{done: run.written}, run.req, pl, true)
 }
 
-func (run *claimRun) written(reply *Reply) {
-	if reply.Code != OK || run.c.outdated(&run.plan) {
+func (run *claimRun) written(reply *step.Reply) {
+	if reply.Code != protocol.OK || run.c.outdated(&run.plan) {
 		run.end(reply)
 		return
 	}
 	r, pl := run.req, run.plan
-	run.c.startGet(origin{done: run.end}, &Request{Op: OpGet, Bucket: r.Bucket, Key: r.Key, R: Count(max(pl.read, pl.write)), Sloppy: No, Timeout: r.Timeout}, pl)
+	run.c.startGet(origin{done: run.end}, &step.Request{Op: protocol.OpGet, Bucket: r.Bucket, Key: r.Key, R: protocol.Count(max(pl.read, pl.write)), Sloppy: protocol.No, Timeout: r.Timeout}, pl)
 }
 
 // end records what the claim has won and resumes the increments. If the owners have changed meanwhile,
 // its quorums prove nothing, and the increments claim again.
-func (run *claimRun) end(reply *Reply) {
+func (run *claimRun) end(reply *step.Reply) {
 	c, key := run.c, counterKey{run.plan.bucket.ID, string(run.req.Key)}
 	delete(c.claims.running, key)
 	failed := false
 	switch {
 	case c.outdated(&run.plan):
-	case reply.Code == OK || reply.Code == KeyNotFound:
+	case reply.Code == protocol.OK || reply.Code == protocol.KeyNotFound:
 		if len(c.claims.grants) >= maxGrants {
 			clear(c.claims.grants)
 		}
@@ -261,9 +255,9 @@ func (w *claimWaiter) resume(id hashring.BucketID) {
 }
 
 // fail refuses the increment because its claim has failed with the given reply.
-func (w *claimWaiter) fail(claim *Reply) {
-	reply := refusal(w.req, w.partition, QuorumUnavailable, "an increment with an Idempotency-Key needs a majority of the key's owners")
-	if claim.Code == Overloaded || claim.Code == InsufficientStorage || claim.Code == ClockSkew {
+func (w *claimWaiter) fail(claim *step.Reply) {
+	reply := refusal(w.req, w.partition, protocol.QuorumUnavailable, "an increment with an Idempotency-Key needs a majority of the key's owners")
+	if claim.Code == protocol.Overloaded || claim.Code == protocol.InsufficientStorage || claim.Code == protocol.ClockSkew {
 		reply = refusal(w.req, w.partition, claim.Code, claim.Detail)
 	}
 	reply.Failed = claim.Failed
@@ -273,9 +267,9 @@ func (w *claimWaiter) fail(claim *Reply) {
 
 func (w *claimWaiter) onTimer(timerKind) {
 	delete(w.c.ops, w.id)
-	w.fail(&Reply{})
+	w.fail(&step.Reply{})
 }
 
-func (w *claimWaiter) onMessage(*Message)  {}
-func (w *claimWaiter) onDurable()          {}
-func (w *claimWaiter) onDown(hashring.SID) {}
+func (w *claimWaiter) onMessage(*step.Message) {}
+func (w *claimWaiter) onDurable()              {}
+func (w *claimWaiter) onDown(hashring.SID)     {}

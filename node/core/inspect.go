@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -12,18 +13,18 @@ type inspectOp struct {
 	id      uint64
 	origin  origin
 	plan    plan
-	rows    []InspectRow
+	rows    []step.InspectRow
 	objects []*version.Object
 	open    []bool
 	own     *version.Object // staged here, shown once it is durable
 }
 
-func (c *requests) startInspect(to origin, r *Request, pl plan) {
+func (c *requests) startInspect(to origin, r *step.Request, pl plan) {
 	o := &inspectOp{c: c, origin: to, plan: pl}
 	o.id = c.addOp(o)
 	stores := append(append([]hashring.SID{}, pl.owners...), c.fallbackOrder.Of(pl.partition, pl.n)...)
 	for i, s := range stores {
-		o.rows = append(o.rows, InspectRow{Store: s, Fallback: i >= len(pl.owners), State: Unreachable})
+		o.rows = append(o.rows, step.InspectRow{Store: s, Fallback: i >= len(pl.owners), State: step.Unreachable})
 		o.objects = append(o.objects, nil)
 		o.open = append(o.open, true)
 	}
@@ -41,7 +42,7 @@ func (c *requests) startInspect(to origin, r *Request, pl plan) {
 				o.set(i, obj, why)
 			}
 		case c.notGone(s):
-			c.send(&Message{Kind: MsgRead, To: s, ID: o.id, Partition: pl.partition, Bucket: pl.bucket.ID, Key: r.Key, Hash: pl.hash, Fallback: o.rows[i].Fallback})
+			c.send(&step.Message{Kind: step.MsgRead, To: s, ID: o.id, Partition: pl.partition, Bucket: pl.bucket.ID, Key: r.Key, Hash: pl.hash, Fallback: o.rows[i].Fallback})
 		default:
 			o.open[i] = false
 		}
@@ -54,17 +55,17 @@ func (o *inspectOp) set(i int, obj *version.Object, why quorum.Reason) {
 	o.objects[i], o.open[i] = obj, false
 	switch {
 	case why == quorum.ReasonCorrupt, why == quorum.ReasonSuspect:
-		row.State = Suspect
+		row.State = step.Suspect
 	case why == quorum.ReasonBuilding:
-		row.State = Building
+		row.State = step.Building
 	case why != quorum.ReasonNone:
-		row.State = Unreachable
+		row.State = step.Unreachable
 	case obj == nil:
-		row.State = Absent
+		row.State = step.Absent
 	default:
-		row.State = Present
+		row.State = step.Present
 		if onlyTombstones(obj) {
-			row.State = TombstoneState
+			row.State = step.TombstoneState
 		}
 		row.Hash, row.HLC = obj.Hash(), obj.MaxHLC()
 		for j := range obj.Siblings {
@@ -83,8 +84,8 @@ func (o *inspectOp) find(s hashring.SID) int {
 	return -1
 }
 
-func (o *inspectOp) onMessage(m *Message) {
-	if i := o.find(m.From); i >= 0 && m.Kind == MsgReadReply && o.open[i] {
+func (o *inspectOp) onMessage(m *step.Message) {
+	if i := o.find(m.From); i >= 0 && m.Kind == step.MsgReadReply && o.open[i] {
 		o.set(i, m.Object, m.Reason)
 		o.settle()
 	}
@@ -131,16 +132,16 @@ func (o *inspectOp) finish() {
 	if o.plan.bucket.Conflict == hashring.LWW {
 		all, _ = version.ReduceLWW(all)
 	}
-	rows := make([]InspectRow, 0, len(o.rows))
+	rows := make([]step.InspectRow, 0, len(o.rows))
 	for _, row := range o.rows {
 		if row.Fallback && isIn(o.plan.missing, row.Store) { // it may have the only copy, but does not serve it yet
-			row.Fallback, row.State = false, Unreachable
+			row.Fallback, row.State = false, step.Unreachable
 		}
-		answered := row.State == Present || row.State == TombstoneState || row.State == Absent
+		answered := row.State == step.Present || row.State == step.TombstoneState || row.State == step.Absent
 		row.InSync = answered && row.Hash == all.Hash()
-		if !row.Fallback || row.State == Present || row.State == TombstoneState {
+		if !row.Fallback || row.State == step.Present || row.State == step.TombstoneState {
 			rows = append(rows, row)
 		}
 	}
-	o.c.answer(o.origin, &Reply{Partition: o.plan.partition, Inspect: rows})
+	o.c.answer(o.origin, &step.Reply{Partition: o.plan.partition, Inspect: rows})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -14,13 +15,13 @@ import (
 // or a callback that the component has registered.
 type kernel struct {
 	cfg Config
-	eng Engine
-	now Now
+	eng step.Engine
+	now step.Now
 
 	ring       *hashring.Ring
 	newestRing uint64 // the highest ring version seen in any message
 	parked     []parkedMessage
-	view       *View
+	view       *step.View
 	suspects   map[hashring.SID]suspicion
 	confirmed  bool // this store may answer as an owner (D6)
 	lowSpace   bool // free space is below the reserve (D3)
@@ -35,7 +36,7 @@ type kernel struct {
 
 	ops       map[uint64]op
 	lastOp    uint64
-	loads     map[uint64]func(*Loaded)
+	loads     map[uint64]func(*step.Loaded)
 	timers    timers
 	waits     fifo[wait]
 	callbacks fifo[durableWait]
@@ -45,18 +46,18 @@ type kernel struct {
 	feeds     feeds
 	keyQueues map[uint64]keyQueue // by the key's hash; none is empty
 
-	batch                   *Batch
+	batch                   *step.Batch
 	touched                 []*part // their counters go into batch
 	lastSeq                 uint64  // the newest batch, possibly still open
 	durable                 uint64  // the newest synced batch
 	boundSeq                uint64  // the batch with the clock's newest bound
 	lastRecords, lastStrong int     // capacity estimates for the next batch
 
-	ready Ready
+	ready step.Ready
 	stats Stats
 }
 
-func newKernel(cfg Config, eng Engine) kernel {
+func newKernel(cfg Config, eng step.Engine) kernel {
 	return kernel{
 		cfg: cfg, eng: eng,
 		suspects:  map[hashring.SID]suspicion{},
@@ -66,7 +67,7 @@ func newKernel(cfg Config, eng Engine) kernel {
 		hintIndex: antientropy.NewHintIndex(antientropy.HintBudget{Bytes: uint64(max(cfg.HintBytes, 0)), Age: max(cfg.HintAge, 0)}),
 		ops:       map[uint64]op{},
 		lastOp:    cfg.Rand.Uint64() >> 16, // late replies to the previous process must not match an op
-		loads:     map[uint64]func(*Loaded){},
+		loads:     map[uint64]func(*step.Loaded){},
 		turns:     newTurns(cfg.Shards),
 		pace:      newPacing(&cfg),
 		hot:       newHotKeys(),
@@ -77,7 +78,7 @@ func newKernel(cfg Config, eng Engine) kernel {
 
 // op is an operation in progress: a request that this shard coordinates, or background work.
 type op interface {
-	onMessage(m *Message)      // a reply arrived
+	onMessage(m *step.Message) // a reply arrived
 	onTimer(k timerKind)       // one of its timers fired
 	onDurable()                // the batch passed to awaitSync is durable
 	onDown(store hashring.SID) // the connection to store was lost

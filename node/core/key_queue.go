@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A shard counts each key's unanswered writes, in both modes and whether it coordinates or forwards them.
@@ -44,8 +46,8 @@ func (q *keyQueue) drainTime(now time.Duration) time.Duration {
 }
 
 // enqueue adds a write to its key's queue, or refuses it and returns false. Other requests pass.
-func (k *kernel) enqueue(to *origin, r *Request) bool {
-	if !r.isWrite() || k.cfg.Hot != HotRelieve {
+func (k *kernel) enqueue(to *origin, r *step.Request) bool {
+	if !r.IsWrite() || k.cfg.Hot != HotRelieve {
 		return true
 	}
 	hash := hashring.Hash(r.Bucket, r.Key)
@@ -57,7 +59,7 @@ func (k *kernel) enqueue(to *origin, r *Request) bool {
 	if !known {
 		q.moved = k.now.Mono
 	}
-	to.queued = queuedWrite{hash: hash, bytes: 1 + r.valueBytes(), since: k.now.Mono}
+	to.queued = queuedWrite{hash: hash, bytes: 1 + r.ValueBytes(), since: k.now.Mono}
 	q.waiting, q.bytes = q.waiting+1, q.bytes+to.queued.bytes
 	k.keyQueues[hash] = q
 	return true
@@ -65,10 +67,10 @@ func (k *kernel) enqueue(to *origin, r *Request) bool {
 
 const tooManyWrites = "too many writes of this key are waiting"
 
-func (k *kernel) throttle(to origin, r *Request, p uint32, retry time.Duration) {
-	reply := refusal(r, p, Contention, tooManyWrites)
+func (k *kernel) throttle(to origin, r *step.Request, p uint32, retry time.Duration) {
+	reply := refusal(r, p, protocol.Contention, tooManyWrites)
 	if reply.RetryAfter = retry; !to.from.IsZero() && k.ring.Feature < hashring.FeatureStrong {
-		reply.Code = Overloaded // the forwarder may not know the code
+		reply.Code = protocol.Overloaded // the forwarder may not know the code
 	}
 	k.stats.Refused++
 	k.answer(to, reply)
@@ -129,11 +131,11 @@ func (k *kernel) sharesStep(w queuedWrite) bool {
 }
 
 // countWriteRelief records what relieved a local client's write, here or at the store that coordinated it.
-func (k *kernel) countWriteRelief(r *Request, reply *Reply) {
+func (k *kernel) countWriteRelief(r *step.Request, reply *step.Reply) {
 	switch {
 	case reply.Shared:
-		k.relieved(k.relievable(r), ReliefSharedWrites, 1)
-	case reply.Code == Contention:
-		k.relieved(k.relievable(r), ReliefThrottle, 1)
+		k.relieved(k.relievable(r), step.ReliefSharedWrites, 1)
+	case reply.Code == protocol.Contention:
+		k.relieved(k.relievable(r), step.ReliefThrottle, 1)
 	}
 }

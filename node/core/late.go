@@ -6,6 +6,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Why a forwarded write is never minted late.
@@ -33,15 +34,8 @@ const (
 	forwardOver = forwardFor * 4 / 3
 )
 
-// Echo is a reading of a process's monotonic clock that a peer sends back to it. Boot identifies the
-// process, since the clock's origin changes with each start.
-type Echo struct {
-	Boot uint64
-	At   time.Duration
-}
-
 // late reports whether the sender of forward m may have given up on it.
-func (c *requests) late(m *Message) bool {
+func (c *requests) late(m *step.Message) bool {
 	limit := min(forwardFor, m.Timeout*2/3)
 	if plant.Is(plant.ForwardsInOneRoom) {
 		limit = min(limit, distance.Limit*2/3)
@@ -55,16 +49,16 @@ func (c *requests) late(m *Message) bool {
 type forwardCopy struct {
 	to        hashring.SID
 	sent      time.Duration
-	echo      Echo // the echo it carried
-	done      bool // answered or declined
-	lost      bool // its connection was lost
-	repeat    bool // it was sent without its value (late_values.go)
-	lateOnce  bool // declined as late once before
-	lateTwice bool // declined as late twice in a row
+	echo      step.Echo // the echo it carried
+	done      bool      // answered or declined
+	lost      bool      // its connection was lost
+	repeat    bool      // it was sent without its value (late_values.go)
+	lateOnce  bool      // declined as late once before
+	lateTwice bool      // declined as late twice in a row
 }
 
 // before reports whether an answer with echo e predates this copy, and so duplicates an earlier answer.
-func (f *forwardCopy) before(e Echo) bool { return e.Boot == f.echo.Boot && e.At <= f.echo.At }
+func (f *forwardCopy) before(e step.Echo) bool { return e.Boot == f.echo.Boot && e.At <= f.echo.At }
 
 // over reports whether the copy can no longer be minted.
 func (f *forwardCopy) over(now time.Duration) bool { return f.done || now >= f.sent+forwardOver }

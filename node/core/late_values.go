@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A large value travels for longer than a forward may be old (late.go): over a long distance TCP needs many round
@@ -34,25 +35,27 @@ type forwardID struct {
 }
 
 type keptForward struct {
-	req   *Request
+	req   *step.Request
 	until time.Duration
 }
 
 // worthKeeping reports whether an owner keeps the request if it comes late.
-func (r *Request) worthKeeping() bool {
-	return r.carried() >= leastKept && !plant.Is(plant.LateValueSentAgain)
+func worthKeeping(r *step.Request) bool {
+	return r.Carried() >= leastKept && !plant.Is(plant.LateValueSentAgain)
 }
 
 // withoutValues returns what a repeat must carry to reach the kept request.
-func (r *Request) withoutValues() *Request { return &Request{Op: r.Op, Bucket: r.Bucket, Key: r.Key} }
+func withoutValues(r *step.Request) *step.Request {
+	return &step.Request{Op: r.Op, Bucket: r.Bucket, Key: r.Key}
+}
 
 // isRepeat reports whether a forward stands for the request that its receiver has kept.
-func isRepeat(m *Message) bool { return m.Same }
+func isRepeat(m *step.Message) bool { return m.Same }
 
 // keep holds the request of a late forward, if it is worth it and there is room.
-func (k *keptForwards) keep(m *Message, now time.Duration) {
-	size := m.Request.carried()
-	if !m.Request.worthKeeping() || k.bytes+size > maxKeptBytes || len(k.byID) >= maxKept {
+func (k *keptForwards) keep(m *step.Message, now time.Duration) {
+	size := m.Request.Carried()
+	if !worthKeeping(m.Request) || k.bytes+size > maxKeptBytes || len(k.byID) >= maxKept {
 		return
 	}
 	if k.byID == nil {
@@ -65,13 +68,13 @@ func (k *keptForwards) keep(m *Message, now time.Duration) {
 }
 
 // take removes and returns a kept request, or nil.
-func (k *keptForwards) take(id forwardID) *Request {
+func (k *keptForwards) take(id forwardID) *step.Request {
 	kept, ok := k.byID[id]
 	if !ok {
 		return nil
 	}
 	delete(k.byID, id)
-	k.bytes -= kept.req.carried()
+	k.bytes -= kept.req.Carried()
 	return kept.req
 }
 

@@ -2,6 +2,8 @@ package core
 
 import (
 	"bytes"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"testing"
 	"time"
 )
@@ -10,20 +12,20 @@ import (
 func TestARepeatStandsForTheKeptForward(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	c := w.node("a").core
-	whole := &Request{Op: OpPut, Bucket: "strict", Key: []byte("k"), Value: bytes.Repeat([]byte("v"), leastKept), ID: [16]byte{1}}
-	send := func(r *Request, isRepeat bool, echoAge time.Duration) string {
-		m := Message{Kind: MsgForward, From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5, Same: isRepeat, Request: r,
-			Timeout: DefaultDeadline, Echo: Echo{c.cfg.Boot, w.now - echoAge}}
-		ready := c.Step(Now{Mono: w.now}, []Event{{Message: &m}})
+	whole := &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), Value: bytes.Repeat([]byte("v"), leastKept), ID: [16]byte{1}}
+	send := func(r *step.Request, isRepeat bool, echoAge time.Duration) string {
+		m := step.Message{Kind: step.MsgForward, From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5, Same: isRepeat, Request: r,
+			Timeout: protocol.DefaultDeadline, Echo: step.Echo{c.cfg.Boot, w.now - echoAge}}
+		ready := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}})
 		for _, out := range ready.Now {
-			if out.Message.Kind == MsgForwarded {
+			if out.Message.Kind == step.MsgForwarded {
 				return out.Message.Reason.String()
 			}
 		}
 		return "taken"
 	}
 	lateForward := func() string { return send(whole, false, forwardFor+1) }
-	repeat := func(echoAge time.Duration) string { return send(whole.withoutValues(), true, echoAge) }
+	repeat := func(echoAge time.Duration) string { return send(withoutValues(whole), true, echoAge) }
 
 	w.expect("a repeat of nothing", repeat(0), "late")
 	lateForward()
@@ -44,11 +46,11 @@ func TestARepeatStandsForTheKeptForward(t *testing.T) {
 }
 
 func TestKeptForwardsAreBounded(t *testing.T) {
-	for _, size := range []int{leastKept, MaxValue} {
+	for _, size := range []int{leastKept, protocol.MaxValue} {
 		var kept keptForwards
-		r := &Request{Op: OpPut, Value: make([]byte, size)}
+		r := &step.Request{Op: protocol.OpPut, Value: make([]byte, size)}
 		for id := range uint64(maxKept + 1) {
-			kept.keep(&Message{ID: id, Request: r}, 0)
+			kept.keep(&step.Message{ID: id, Request: r}, 0)
 		}
 		if want := min(maxKept, maxKeptBytes/size); len(kept.byID) != want {
 			t.Errorf("%d values of %d bytes are kept, want %d", len(kept.byID), size, want)

@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A store that has left a partition drops its records slice by slice, then records that in the ring (V10).
@@ -81,20 +82,20 @@ func (c *leaver) startNext() {
 }
 
 func (w *leaveWalk) read() {
-	cost := int64(min(w.part.counters.Keys+w.part.counters.Tombstones, leaveRows)) * RowCost
+	cost := int64(min(w.part.counters.Keys+w.part.counters.Tombstones, leaveRows)) * step.RowCost
 	w.c.pay(antientropy.ClassExchange, cost, func() {
 		switch {
 		case w.c.walk != w:
 		case len(w.c.loads) >= MaxLoads:
 			w.retryIn(leaveRetry)
 		default:
-			w.c.load(Load{Kind: LoadLeafRows, Partition: w.part.id, LeafAfter: w.after, LeafUpto: antientropy.End, MaxRows: leaveRows, MaxBytes: LoadSliceBytes},
-				func(l *Loaded) { w.loaded(l) })
+			w.c.load(step.Load{Kind: step.LoadLeafRows, Partition: w.part.id, LeafAfter: w.after, LeafUpto: antientropy.End, MaxRows: leaveRows, MaxBytes: step.LoadSliceBytes},
+				func(l *step.Loaded) { w.loaded(l) })
 		}
 	})
 }
 
-func (w *leaveWalk) loaded(l *Loaded) {
+func (w *leaveWalk) loaded(l *step.Loaded) {
 	switch {
 	case w.c.walk != w:
 		return
@@ -107,7 +108,7 @@ func (w *leaveWalk) loaded(l *Loaded) {
 		w.dropAll(l.Rows)
 		return
 	}
-	rows := slices.DeleteFunc(l.Rows, func(r Row) bool { return r.Bucket != w.bucket || plant.Is(plant.ResizeKeepsRecords) })
+	rows := slices.DeleteFunc(l.Rows, func(r step.Row) bool { return r.Bucket != w.bucket || plant.Is(plant.ResizeKeepsRecords) })
 	w.c.warmSummaries(w.part.id, rows, func() {
 		if w.c.walk == w {
 			w.dropBucket(rows)
@@ -116,7 +117,7 @@ func (w *leaveWalk) loaded(l *Loaded) {
 }
 
 // dropBucket reads each record it drops, to keep the counters correct for the other buckets.
-func (w *leaveWalk) dropBucket(rows []Row) {
+func (w *leaveWalk) dropBucket(rows []step.Row) {
 	bucket, _ := w.c.ring.BucketByID(w.bucket) // deleting the bucket ends the walk
 	for i := range rows {
 		key, hash := rows[i].Key, hashring.Hash(bucket.Name, rows[i].Key)
@@ -131,7 +132,7 @@ func (w *leaveWalk) dropBucket(rows []Row) {
 }
 
 // dropAll zeroes the counters at the end, so it need not read the records.
-func (w *leaveWalk) dropAll(rows []Row) {
+func (w *leaveWalk) dropAll(rows []step.Row) {
 	seq := w.c.lastSeq
 	for i := range rows {
 		r := &rows[i]
@@ -166,12 +167,12 @@ func (w *leaveWalk) propose() {
 	if w.bucket != 0 {
 		kind = hashring.PlaceCleared
 	}
-	w.c.ready.Proposals = append(w.c.ready.Proposals, Proposal{Token: w.token, Place: &hashring.PlaceChange{Partition: w.part.id,
+	w.c.ready.Proposals = append(w.c.ready.Proposals, step.Proposal{Token: w.token, Place: &hashring.PlaceChange{Partition: w.part.id,
 		Epoch: w.c.ring.Partitions[w.part.id].PlanEpoch(), Kind: kind, From: w.c.cfg.Self}})
 }
 
 // onDecided handles a proposal's result and reports whether it belonged to the walk.
-func (c *leaver) onDecided(d *Decided) bool {
+func (c *leaver) onDecided(d *step.Decided) bool {
 	w := c.walk
 	if w == nil || w.token != d.Token {
 		return false
@@ -204,5 +205,5 @@ func (w *leaveWalk) onTimer(_ timerKind) {
 	}
 }
 
-func (w *leaveWalk) onMessage(*Message)  {}
-func (w *leaveWalk) onDown(hashring.SID) {}
+func (w *leaveWalk) onMessage(*step.Message) {}
+func (w *leaveWalk) onDown(hashring.SID)     {}

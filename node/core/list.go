@@ -8,6 +8,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -27,22 +29,15 @@ const (
 	sliceGrowth = 4
 )
 
-// A page with values ends early once it has both ListPageRows and ListPageBytes. With values
-// at their hard cap it stays under 64 MiB.
-const (
-	ListPageRows  = 16
-	ListPageBytes = 256 << 10
-)
-
 type listOp struct {
 	c        *requests
 	id       uint64
 	origin   origin
-	req      *Request
+	req      *step.Request
 	bucket   *hashring.Bucket
 	parts    []listPart
 	open     int // outstanding slice requests
-	rows     []ListRow
+	rows     []step.ListRow
 	bytes    int // total size of rows
 	complete bool
 	slice    int  // rows in each partition's first slice
@@ -54,18 +49,18 @@ type listPart struct {
 	owners []hashring.SID // not tried
 	from   hashring.SID   // the owner being asked; zero: none
 	since  time.Duration
-	rows   []Row
+	rows   []step.Row
 	slice  int // rows to ask for next
 	cursor []byte
 	more   bool
 
-	behind   []*Message // replies for the next slice from owners that are behind
-	majority int        // of all owners
+	behind   []*step.Message // replies for the next slice from owners that are behind
+	majority int             // of all owners
 }
 
-func (c *requests) startList(to origin, r *Request, bucket *hashring.Bucket) {
+func (c *requests) startList(to origin, r *step.Request, bucket *hashring.Bucket) {
 	if r.List.Ranged() && c.ring.Feature < hashring.FeatureExpiry {
-		c.refuse(to, r, 0, NotSupported, "lists with an end or in reverse are not supported until all nodes are upgraded")
+		c.refuse(to, r, 0, protocol.NotSupported, "lists with an end or in reverse are not supported until all nodes are upgraded")
 		return
 	}
 	o := &listOp{c: c, origin: to, req: r, bucket: bucket, complete: true, deadline: c.deadlineOf(r)}
@@ -137,7 +132,7 @@ func (o *listOp) ask(i int) {
 	p.owners[0], p.owners[next] = p.owners[next], p.owners[0]
 	p.from, p.since = p.owners[0], o.c.now.Mono
 	l := &o.req.List
-	m := &Message{Kind: MsgScan, To: p.from, ID: o.id, Partition: uint32(i), Bucket: o.bucket.ID, Prefix: l.Prefix, Key: l.Start,
+	m := &step.Message{Kind: step.MsgScan, To: p.from, ID: o.id, Partition: uint32(i), Bucket: o.bucket.ID, Prefix: l.Prefix, Key: l.Start,
 		End: l.End, Reverse: l.Reverse, Limit: uint32(p.slice), Values: l.Values}
 	switch {
 	case !l.Reverse:
@@ -149,8 +144,8 @@ func (o *listOp) ask(i int) {
 }
 
 // onScan replies with one slice of the partition's live keys.
-func (c *requests) onScan(m *Message) {
-	reply := &Message{Kind: MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
+func (c *requests) onScan(m *step.Message) {
+	reply := &step.Message{Kind: step.MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
 	bucket, why := c.admit(m)
 	if why == quorum.ReasonNone {
 		why = c.checkOwner(m.Partition, bucket)
@@ -166,7 +161,7 @@ func (c *requests) onScan(m *Message) {
 		return
 	}
 	behind := c.behind(m.Partition)
-	c.load(scanLoad(LoadRecords, m), func(l *Loaded) {
+	c.load(scanLoad(step.LoadRecords, m), func(l *step.Loaded) {
 		if l.Err != nil {
 			reply.Reason = quorum.ReasonCorrupt
 			c.send(reply)
@@ -186,8 +181,8 @@ func (c *requests) onScan(m *Message) {
 	})
 }
 
-func (o *listOp) onMessage(m *Message) {
-	if m.Kind != MsgScanReply || int(m.Partition) >= len(o.parts) {
+func (o *listOp) onMessage(m *step.Message) {
+	if m.Kind != step.MsgScanReply || int(m.Partition) >= len(o.parts) {
 		return
 	}
 	p := &o.parts[m.Partition]
@@ -214,11 +209,11 @@ func (o *listOp) onMessage(m *Message) {
 
 // seen reports whether the partition's earlier slices have covered key.
 func (o *listOp) seen(p *listPart, key []byte) bool {
-	return p.cursor != nil && compareKeys(key, p.cursor, o.req.List.Reverse) <= 0
+	return p.cursor != nil && step.CompareKeys(key, p.cursor, o.req.List.Reverse) <= 0
 }
 
 // take accepts m as the partition's next slice.
-func (o *listOp) take(p *listPart, m *Message) {
+func (o *listOp) take(p *listPart, m *step.Message) {
 	for _, passedOver := range p.behind {
 		p.owners = append(p.owners, passedOver.From) // as a last resort for the next slice
 	}
@@ -231,7 +226,7 @@ func (o *listOp) take(p *listPart, m *Message) {
 	}
 	for i := range rows {
 		if o.req.List.Values {
-			o.c.turns.observe(rows[i].size())
+			o.c.turns.observe(rows[i].Size())
 		}
 	}
 	if len(p.rows) > 0 {
@@ -239,15 +234,15 @@ func (o *listOp) take(p *listPart, m *Message) {
 	}
 	p.rows, p.more = rows, m.More
 	if !plant.Is(plant.ListSlicesStaySmall) {
-		p.slice = min(sliceGrowth*p.slice, MaxListLimit)
+		p.slice = min(sliceGrowth*p.slice, protocol.MaxListLimit)
 	}
 	if len(m.Cursor) > 0 {
 		p.cursor = m.Cursor
 	}
-	if _, _, ok := SplitStripeKey(p.cursor); ok { // reading through all stripes could take longer than any deadline
-		p.cursor = StripeKey(nil, MaxStripes)
+	if _, _, ok := step.SplitStripeKey(p.cursor); ok { // reading through all stripes could take longer than any deadline
+		p.cursor = step.StripeKey(nil, step.MaxStripes)
 		if o.req.List.Reverse {
-			p.cursor = []byte(StripePrefix)
+			p.cursor = []byte(step.StripePrefix)
 		}
 	}
 }
@@ -319,7 +314,7 @@ func (o *listOp) merge() bool {
 			switch {
 			case len(p.rows) == 0 && p.more:
 				return false
-			case len(p.rows) > 0 && (next < 0 || compareKeys(p.rows[0].Key, o.parts[next].rows[0].Key, o.req.List.Reverse) < 0):
+			case len(p.rows) > 0 && (next < 0 || step.CompareKeys(p.rows[0].Key, o.parts[next].rows[0].Key, o.req.List.Reverse) < 0):
 				next = i
 			}
 		}
@@ -328,29 +323,29 @@ func (o *listOp) merge() bool {
 		}
 		row := o.parts[next].rows[0]
 		o.parts[next].rows = o.parts[next].rows[1:]
-		if IsStripe(row.Key) {
+		if step.IsStripe(row.Key) {
 			continue
 		}
-		o.rows = append(o.rows, ListRow{Key: row.Key, Object: row.Object, Strong: row.Strong})
-		o.bytes += row.size()
+		o.rows = append(o.rows, step.ListRow{Key: row.Key, Object: row.Object, Strong: row.Strong})
+		o.bytes += row.Size()
 	}
 	return true
 }
 
 func (o *listOp) full() bool {
 	l := &o.req.List
-	return len(o.rows) >= l.Limit || l.Values && len(o.rows) >= ListPageRows && o.bytes >= ListPageBytes
+	return len(o.rows) >= l.Limit || l.Values && len(o.rows) >= step.ListPageRows && o.bytes >= step.ListPageBytes
 }
 
 func (o *listOp) finish() {
 	delete(o.c.ops, o.id)
-	page := &ListPage{Rows: o.rows, Complete: o.complete}
+	page := &step.ListPage{Rows: o.rows, Complete: o.complete}
 	for i := range o.parts {
 		if (len(o.parts[i].rows) > 0 || o.parts[i].more) && len(o.rows) > 0 {
 			page.Next = o.rows[len(o.rows)-1].Key
 		}
 	}
-	o.c.answer(o.origin, &Reply{List: page, Receipt: quorum.Receipt{N: len(o.parts), Need: 1, Acks: 1, Owners: 1}})
+	o.c.answer(o.origin, &step.Reply{List: page, Receipt: quorum.Receipt{N: len(o.parts), Need: 1, Acks: 1, Owners: 1}})
 }
 
 func (o *listOp) onDown(s hashring.SID) {
@@ -369,7 +364,7 @@ func (o *listOp) onTimer(k timerKind) {
 	}
 	if k == timerDeadline {
 		delete(o.c.ops, o.id)
-		o.c.answer(o.origin, &Reply{Code: ReadTimeout, Detail: "not every partition had answered by the deadline"})
+		o.c.answer(o.origin, &step.Reply{Code: protocol.ReadTimeout, Detail: "not every partition had answered by the deadline"})
 		return
 	}
 	patience := o.c.scanTimeout()

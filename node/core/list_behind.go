@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -13,14 +14,14 @@ import (
 // a majority acknowledged, and the page is complete (E18).
 
 // combineBehind returns one slice in place of those that the partition's owners have sent while behind.
-func (o *listOp) combineBehind(replies []*Message) *Message {
+func (o *listOp) combineBehind(replies []*step.Message) *step.Message {
 	if o.bucket.Mode == hashring.Strong {
 		// Members drop tombstones with their log entries, so slices cannot be joined. But logs are ordered.
-		return slices.MaxFunc(replies, func(a, b *Message) int { return cmp.Compare(a.Gen, b.Gen) })
+		return slices.MaxFunc(replies, func(a, b *step.Message) int { return cmp.Compare(a.Gen, b.Gen) })
 	}
-	order := func(a, b []byte) int { return compareKeys(a, b, o.req.List.Reverse) }
-	out := &Message{}
-	var rows []Row
+	order := func(a, b []byte) int { return step.CompareKeys(a, b, o.req.List.Reverse) }
+	out := &step.Message{}
+	var rows []step.Row
 	for _, m := range replies {
 		rows = append(rows, m.Rows...)
 		if m.More && (!out.More || order(m.Cursor, out.Cursor) < 0) {
@@ -28,7 +29,7 @@ func (o *listOp) combineBehind(replies []*Message) *Message {
 			out.More = true
 		}
 	}
-	slices.SortStableFunc(rows, func(a, b Row) int { return order(a.Key, b.Key) })
+	slices.SortStableFunc(rows, func(a, b step.Row) int { return order(a.Key, b.Key) })
 	for len(rows) > 0 {
 		row := rows[0]
 		if out.More && order(row.Key, out.Cursor) > 0 {

@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const listed = 150
@@ -19,25 +21,25 @@ const listed = 150
 func (w *world) manyKeys(bucket string) (keys []string) {
 	for i := range listed {
 		key := fmt.Sprintf("k%03d", i)
-		w.put("a", bucket, key, key, wOf(All))
+		w.put("a", bucket, key, key, wOf(protocol.All))
 		if i%10 == 3 {
-			w.del("a", bucket, key, wOf(All))
+			w.del("a", bucket, key, wOf(protocol.All))
 			continue
 		}
 		keys = append(keys, key)
 	}
-	w.put("a", bucket, "gone", "v", ttl(time.Millisecond), wOf(All))
-	w.put("a", "lww", "k-of-another-bucket", "v", wOf(All))
+	w.put("a", bucket, "gone", "v", ttl(time.Millisecond), wOf(protocol.All))
+	w.put("a", "lww", "k-of-another-bucket", "v", wOf(protocol.All))
 	w.run(time.Second)
 	return keys
 }
 
 // pages walks a bucket to its end, page by page.
-func (w *world) pages(at string, l ListRequest, bucket string) (keys []string, pages int) {
+func (w *world) pages(at string, l step.ListRequest, bucket string) (keys []string, pages int) {
 	w.t.Helper()
 	for {
-		r := w.do(w.node(at), &Request{Op: OpList, Bucket: bucket, List: l})
-		if r.Code != OK || !r.List.Complete {
+		r := w.do(w.node(at), &step.Request{Op: protocol.OpList, Bucket: bucket, List: l})
+		if r.Code != protocol.OK || !r.List.Complete {
 			w.t.Fatalf("page %d: %v, %+v", pages, r.Code, r.List)
 		}
 		if len(r.List.Rows) > l.Limit {
@@ -62,27 +64,27 @@ func (w *world) pages(at string, l ListRequest, bucket string) (keys []string, p
 func TestListsAreOrderedAndWhole(t *testing.T) {
 	w := newWorld(t, "abcde", 7)
 	keys := w.manyKeys("strict")
-	for _, limit := range []int{1, 7, 100, MaxListLimit} {
+	for _, limit := range []int{1, 7, 100, protocol.MaxListLimit} {
 		for _, at := range []string{"a", "e"} {
-			got, _ := w.pages(at, ListRequest{Limit: limit, Values: true}, "strict")
+			got, _ := w.pages(at, step.ListRequest{Limit: limit, Values: true}, "strict")
 			if !slices.Equal(got, keys) {
 				t.Fatalf("limit %d at %s: %v", limit, at, got)
 			}
 		}
 	}
-	if got, n := w.pages("b", ListRequest{Limit: listed}, "sloppy"); len(got) != 0 || n != 1 {
+	if got, n := w.pages("b", step.ListRequest{Limit: listed}, "sloppy"); len(got) != 0 || n != 1 {
 		t.Errorf("an empty bucket lists %v in %d pages", got, n)
 	}
 }
 
 func TestLargeValuesEndAPageEarly(t *testing.T) {
 	w := newWorld(t, "abc", 4)
-	for i := range ListPageRows + 3 {
-		w.put("a", "strict", fmt.Sprint("k", i), strings.Repeat("x", ListPageBytes/8), wOf(All))
+	for i := range step.ListPageRows + 3 {
+		w.put("a", "strict", fmt.Sprint("k", i), strings.Repeat("x", step.ListPageBytes/8), wOf(protocol.All))
 	}
-	l := ListRequest{Limit: 100, Values: true}
-	for _, want := range []int{ListPageRows, 3} {
-		page := w.do(w.node("a"), &Request{Op: OpList, Bucket: "strict", List: l}).List
+	l := step.ListRequest{Limit: 100, Values: true}
+	for _, want := range []int{step.ListPageRows, 3} {
+		page := w.do(w.node("a"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: l}).List
 		if len(page.Rows) != want {
 			t.Fatalf("%d rows after %q, want %d", len(page.Rows), l.After, want)
 		}
@@ -95,17 +97,17 @@ func TestListsAreNarrowed(t *testing.T) {
 	w := newWorld(t, "abcde", 7)
 	keys := w.manyKeys("strict")
 	for name, c := range map[string]struct {
-		l    ListRequest
+		l    step.ListRequest
 		want func(k string) bool
 	}{
-		"prefix":         {ListRequest{Prefix: []byte("k01")}, func(k string) bool { return strings.HasPrefix(k, "k01") }},
-		"start":          {ListRequest{Start: []byte("k100")}, func(k string) bool { return k >= "k100" }},
-		"after":          {ListRequest{After: []byte("k100")}, func(k string) bool { return k > "k100" }},
-		"start, between": {ListRequest{Start: []byte("k0995")}, func(k string) bool { return k > "k0995" }},
-		"all three": {ListRequest{Prefix: []byte("k1"), Start: []byte("k105"), After: []byte("k110")},
+		"prefix":         {step.ListRequest{Prefix: []byte("k01")}, func(k string) bool { return strings.HasPrefix(k, "k01") }},
+		"start":          {step.ListRequest{Start: []byte("k100")}, func(k string) bool { return k >= "k100" }},
+		"after":          {step.ListRequest{After: []byte("k100")}, func(k string) bool { return k > "k100" }},
+		"start, between": {step.ListRequest{Start: []byte("k0995")}, func(k string) bool { return k > "k0995" }},
+		"all three": {step.ListRequest{Prefix: []byte("k1"), Start: []byte("k105"), After: []byte("k110")},
 			func(k string) bool { return k > "k110" }},
-		"after before start": {ListRequest{Start: []byte("k105"), After: []byte("k101")}, func(k string) bool { return k >= "k105" }},
-		"nothing":            {ListRequest{Prefix: []byte("z")}, func(string) bool { return false }},
+		"after before start": {step.ListRequest{Start: []byte("k105"), After: []byte("k101")}, func(k string) bool { return k >= "k105" }},
+		"nothing":            {step.ListRequest{Prefix: []byte("z")}, func(string) bool { return false }},
 	} {
 		var want []string
 		for _, k := range keys {
@@ -127,13 +129,13 @@ func TestListsAreNarrowed(t *testing.T) {
 func TestListsWithOwnersDown(t *testing.T) {
 	w := newWorld(t, "abcde", 5)
 	keys := w.manyKeys("strict")
-	w.step(w.node("b"), Event{Drain: true}) // still answers its peers
+	w.step(w.node("b"), step.Event{Drain: true}) // still answers its peers
 	w.crash(w.node("c"), false)
 	w.start(w.node("c"), false) // not confirmed: refuses
 	w.view("", "abce")          // d is known to be down
-	w.fate = cut(drop, "a", "e", MsgScanReply)
+	w.fate = cut(drop, "a", "e", step.MsgScanReply)
 	begin := w.now
-	got, _ := w.pages("e", ListRequest{Limit: listed}, "strict")
+	got, _ := w.pages("e", step.ListRequest{Limit: listed}, "strict")
 	if !slices.Equal(got, keys) {
 		t.Errorf("%d of %d keys", len(got), len(keys))
 	}
@@ -142,8 +144,8 @@ func TestListsWithOwnersDown(t *testing.T) {
 	}
 	w.fate = nil
 	w.view("", "ae")
-	r := w.do(w.node("e"), &Request{Op: OpList, Bucket: "strict", List: ListRequest{Limit: listed}})
-	if r.Code != OK || r.List.Complete || len(r.List.Rows) >= len(keys) || len(r.List.Rows) == 0 {
+	r := w.do(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: listed}})
+	if r.Code != protocol.OK || r.List.Complete || len(r.List.Rows) >= len(keys) || len(r.List.Rows) == 0 {
 		t.Errorf("partitions b, c and d own alone are missing: %v, complete %v, %d rows", r.Code, r.List.Complete, len(r.List.Rows))
 	}
 	for _, row := range r.List.Rows {
@@ -158,10 +160,10 @@ func TestListsWithOwnersDown(t *testing.T) {
 func TestListsGoOnWhenAnOwnerGoesDown(t *testing.T) {
 	w := newWorld(t, "abcde", 5)
 	keys := w.manyKeys("strict")
-	w.fate = cut(drop, "a", "e", MsgScanReply)
-	c := w.ask(w.node("e"), &Request{Op: OpList, Bucket: "strict", List: ListRequest{Limit: listed}})
+	w.fate = cut(drop, "a", "e", step.MsgScanReply)
+	c := w.ask(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: listed}})
 	w.run(20 * time.Millisecond)
-	w.step(w.node("e"), Event{Down: sidOf("a")})
+	w.step(w.node("e"), step.Event{Down: sidOf("a")})
 	r := w.wait(c)
 	if len(r.List.Rows) != len(keys) || !r.List.Complete {
 		t.Errorf("%d rows, complete %v", len(r.List.Rows), r.List.Complete)
@@ -175,15 +177,15 @@ func TestListsGoOnWhenAnOwnerGoesDown(t *testing.T) {
 func TestListsEndAtTheirDeadline(t *testing.T) {
 	w := newWorld(t, "abcde", 5)
 	w.fate = cut(drop, everybody, everybody)
-	c := w.ask(w.node("e"), &Request{Op: OpList, Bucket: "strict", List: ListRequest{Limit: 10}, Timeout: 600 * time.Millisecond})
+	c := w.ask(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 10}, Timeout: 600 * time.Millisecond})
 	r := w.wait(c)
 	w.expect("list", w.show(r), "read_quorum_timeout")
 	w.run(5 * time.Second)
 	if s := w.node("e").core.Stats(); s.Ops != 0 {
 		t.Errorf("%d in flight", s.Ops)
 	}
-	c = w.ask(w.node("e"), &Request{Op: OpList, Bucket: "strict", List: ListRequest{Limit: 10}, Timeout: time.Minute})
-	if r := w.wait(c); r.Code != OK || r.List.Complete {
+	c = w.ask(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 10}, Timeout: time.Minute})
+	if r := w.wait(c); r.Code != protocol.OK || r.List.Complete {
 		t.Errorf("with more time: %v, %+v", r.Code, r.List)
 	}
 }
@@ -194,7 +196,7 @@ func TestListsDoNotSkipCorruptRecords(t *testing.T) {
 	w.put("a", "strict", "k1", "k1", wOf(3))
 	w.put("a", "strict", "k2", "k2", wOf(3))
 	w.node("a").disk.corrupt[rowKey{bucket: 3, key: "k1"}] = true
-	if got, _ := w.pages("a", ListRequest{Limit: 10}, "strict"); len(got) != 2 {
+	if got, _ := w.pages("a", step.ListRequest{Limit: 10}, "strict"); len(got) != 2 {
 		t.Errorf("listed %v", got)
 	}
 }
@@ -205,8 +207,8 @@ func TestInspect(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	look := func(at, key string) string {
 		var out []string
-		r := w.do(w.node(at), &Request{Op: OpInspect, Bucket: "sloppy", Key: []byte(key)})
-		if r.Code != OK {
+		r := w.do(w.node(at), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte(key)})
+		if r.Code != protocol.OK {
 			t.Fatalf("inspect: %v", r.Code)
 		}
 		for _, row := range r.Inspect {
@@ -217,7 +219,7 @@ func TestInspect(t *testing.T) {
 			if row.Fallback {
 				s = "(" + s + ")"
 			}
-			if row.State == Present && (row.Size == 0 || row.Hash == 0 || row.HLC == 0 || len(row.Dots) == 0) {
+			if row.State == step.Present && (row.Size == 0 || row.Hash == 0 || row.HLC == 0 || len(row.Dots) == 0) {
 				t.Errorf("%+v", row)
 			}
 			out = append(out, s)
@@ -251,15 +253,15 @@ func TestInspect(t *testing.T) {
 	if took := w.now - begin; took != inspectTimeout {
 		t.Errorf("took %v", took)
 	}
-	c := w.ask(w.node("e"), &Request{Op: OpInspect, Bucket: "sloppy", Key: []byte("k")})
+	c := w.ask(w.node("e"), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")})
 	w.run(10 * time.Millisecond)
-	w.step(w.node("e"), Event{Down: sidOf("a")})
+	w.step(w.node("e"), step.Event{Down: sidOf("a")})
 	if c.reply == nil {
 		t.Error("a connection that is lost did not end the wait")
 	}
 	w.fate = nil
 	w.view("", "abcde")
-	if r := w.do(w.node("a"), &Request{Op: OpInspect, Bucket: "lww", Key: []byte("k")}); len(r.Inspect) != 3 || !r.Inspect[0].InSync {
+	if r := w.do(w.node("a"), &step.Request{Op: protocol.OpInspect, Bucket: "lww", Key: []byte("k")}); len(r.Inspect) != 3 || !r.Inspect[0].InSync {
 		t.Errorf("lww: %+v", r.Inspect)
 	}
 }
@@ -269,25 +271,25 @@ func TestListsJumpOverStripes(t *testing.T) {
 	w := newWorld(t, "abcx", 1)
 	keys := []string{"k", "\xff\xfft"}
 	for _, key := range keys {
-		w.put("a", "strict", key, "v", wOf(All))
+		w.put("a", "strict", key, "v", wOf(protocol.All))
 	}
 	for i := range 200 {
-		w.put("a", "strict", fmt.Sprint(StripePrefix, "\x01", i), "v", wOf(All))
+		w.put("a", "strict", fmt.Sprint(step.StripePrefix, "\x01", i), "v", wOf(protocol.All))
 	}
 	scans := 0
-	w.fate = func(_, _ *wnode, m *Message) fate {
-		if m.Kind == MsgScan {
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgScan {
 			scans++
 		}
 		return deliver
 	}
-	if got, _ := w.pages("x", ListRequest{Limit: 3}, "strict"); !slices.Equal(got, keys) || scans != 2 {
+	if got, _ := w.pages("x", step.ListRequest{Limit: 3}, "strict"); !slices.Equal(got, keys) || scans != 2 {
 		t.Errorf("%q in %d scans", got, scans)
 	}
 	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry })
 	scans = 0
 	slices.Reverse(keys)
-	if got, _ := w.pages("x", ListRequest{Limit: 3, Reverse: true}, "strict"); !slices.Equal(got, keys) || scans != 2 {
+	if got, _ := w.pages("x", step.ListRequest{Limit: 3, Reverse: true}, "strict"); !slices.Equal(got, keys) || scans != 2 {
 		t.Errorf("in reverse: %q in %d scans", got, scans)
 	}
 }
@@ -321,7 +323,7 @@ func TestListsAgainstAModel(t *testing.T) {
 		w.run(time.Second)
 		bound := rapid.SliceOfN(rapid.SampledFrom([]byte{0, 'a', 'b', 0xff}), 0, 2)
 		rapid.Check(t, func(t *rapid.T) {
-			l := ListRequest{Start: bound.Draw(t, "start"), End: bound.Draw(t, "end"), Reverse: rapid.Bool().Draw(t, "reverse"),
+			l := step.ListRequest{Start: bound.Draw(t, "start"), End: bound.Draw(t, "end"), Reverse: rapid.Bool().Draw(t, "reverse"),
 				Limit: rapid.IntRange(1, 100).Draw(t, "limit"), Values: bucket == "strict" && rapid.Bool().Draw(t, "values")}
 			if rapid.Bool().Draw(t, "narrow") {
 				l.Prefix = bound.Draw(t, "prefix")
@@ -346,8 +348,8 @@ func TestListsAgainstAModel(t *testing.T) {
 func TestListRangesNeedTheirFeatureLevel(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry - 1 })
-	for _, l := range []ListRequest{{Limit: 1, End: []byte("k")}, {Limit: 1, Reverse: true}} {
-		if r := w.do(w.node("a"), &Request{Op: OpList, Bucket: "strict", List: l}); r.Code != NotSupported {
+	for _, l := range []step.ListRequest{{Limit: 1, End: []byte("k")}, {Limit: 1, Reverse: true}} {
+		if r := w.do(w.node("a"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: l}); r.Code != protocol.NotSupported {
 			t.Errorf("%+v: %v", l, r.Code)
 		}
 	}
@@ -359,10 +361,10 @@ func TestListsIgnoreRepeatedSlices(t *testing.T) {
 	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry })
 	keys := w.manyKeys("strict")
 	for _, reverse := range []bool{false, true} {
-		var first *Message
+		var first *step.Message
 		scans := 0
-		w.fate = func(_, _ *wnode, m *Message) fate {
-			if m.Kind == MsgScanReply {
+		w.fate = func(_, _ *wnode, m *step.Message) fate {
+			if m.Kind == step.MsgScanReply {
 				if scans++; scans == 1 { // make it a short slice, so that another is needed
 					m.Rows, m.Cursor, m.More = m.Rows[:2], m.Rows[1].Key, true
 					first = new(*m)
@@ -372,11 +374,11 @@ func TestListsIgnoreRepeatedSlices(t *testing.T) {
 			}
 			return deliver
 		}
-		c := w.ask(w.node("x"), &Request{Op: OpList, Bucket: "strict", List: ListRequest{Limit: 4, Reverse: reverse}})
+		c := w.ask(w.node("x"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 4, Reverse: reverse}})
 		w.run(50 * time.Millisecond)
 		w.fate = nil
 		again := *first
-		w.step(w.node("x"), Event{Message: &again})
+		w.step(w.node("x"), step.Event{Message: &again})
 		var got []string
 		for _, row := range w.wait(c).List.Rows {
 			got = append(got, string(row.Key))

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // What comes by an exchange or as hints is merged without a read of the disk in the shard's
@@ -55,7 +56,7 @@ func TestASliceOfAnOldStageIsRefused(t *testing.T) {
 	a.core.repair.exchangeApply(pair, antientropy.ClassExchange, rows, func() bool { return true }, func(r antientropy.Reason) { why = r })
 	w.place(hashring.PlaceCopy, "b", "d")
 	for _, token := range sortedKeys(a.core.loads) {
-		w.step(a, Event{Loaded: &Loaded{Token: token}})
+		w.step(a, step.Event{Loaded: &step.Loaded{Token: token}})
 	}
 	w.run(time.Second)
 	if why != antientropy.ReasonEpoch || w.has("a", "strict", "k") != "-" {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -90,7 +92,7 @@ func newLosing(seed uint64, logs bool) *losing {
 		w.log = []string{}
 	}
 	w.ring = hashring.NewRing(repairState(names, 1))
-	w.fate = func(_, _ *wnode, _ *Message) fate {
+	w.fate = func(_, _ *wnode, _ *step.Message) fate {
 		if l.lossy > 0 && w.rng.Float64() < l.lossy {
 			return drop
 		}
@@ -158,7 +160,7 @@ func (l *losing) write(n *wnode) {
 	w, r := l.w, l.w.rng
 	id := version.RequestID{}
 	binary.BigEndian.PutUint64(id[:], uint64(len(l.writes)+1))
-	req := &Request{Op: OpPut, Bucket: "sloppy", Key: fmt.Append(nil, "k", r.IntN(9)), Value: make([]byte, r.IntN(200)), ID: id, Timeout: 2 * time.Second}
+	req := &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: fmt.Append(nil, "k", r.IntN(9)), Value: make([]byte, r.IntN(200)), ID: id, Timeout: 2 * time.Second}
 	if r.IntN(3) == 0 {
 		req.W = 1
 	}
@@ -166,7 +168,7 @@ func (l *losing) write(n *wnode) {
 	l.writes = append(l.writes, a)
 	got := func() {
 		rep := a.call.reply
-		if rep.Outcome != Applied {
+		if rep.Outcome != protocol.Applied {
 			return
 		}
 		for _, s := range rep.Object.Siblings {

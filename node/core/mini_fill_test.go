@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // TestMiniFills plays short random runs in which stores lose their disks amid all the
@@ -128,11 +130,11 @@ func (w *miniFills) begin(names string, n int, m *mini) {
 	}
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 	w.lag = func() time.Duration { return time.Duration(w.rng.IntN(300)) * time.Millisecond }
 	deaf := []float64{0, 0, 0.3, 0.6}[w.rng.IntN(4)]
-	w.deaf = func(_, to *wnode, m *Message) bool { // filling is slower than agreeing, now and then
+	w.deaf = func(_, to *wnode, m *step.Message) bool { // filling is slower than agreeing, now and then
 		_, building := w.ring.Building(m.Partition, to.sid)
 		return building && w.rng.Float64() < deaf
 	}
@@ -141,7 +143,7 @@ func (w *miniFills) begin(names string, n int, m *mini) {
 		m.fail(w.holdsAll(m.truth, p))
 		w.began[w.ring.Version] = w.now
 	}
-	w.decide = func(Proposal) verdict { return verdict(w.rng.IntN(4)) }
+	w.decide = func(step.Proposal) verdict { return verdict(w.rng.IntN(4)) }
 }
 
 // wipe replaces a node's store with an empty one, if enough other copies remain.
@@ -205,7 +207,7 @@ func (w *miniFills) heal() {
 		if n.core == nil {
 			w.start(n, true)
 		}
-		w.step(n, Event{Confirmed: true}, Event{Space: Yes}, Event{Ring: w.ring})
+		w.step(n, step.Event{Confirmed: true}, step.Event{Space: protocol.Yes}, step.Event{Ring: w.ring})
 		w.release(n)
 	}
 	alive := ""

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -183,7 +185,7 @@ func (m *mini) set(names string, seed uint64) {
 	}
 }
 
-func (m *mini) fateOf(from, to *wnode, _ *Message) fate {
+func (m *mini) fateOf(from, to *wnode, _ *step.Message) fate {
 	if f, ok := m.blocked[[2]*wnode{from, to}]; ok {
 		return f
 	}
@@ -229,7 +231,7 @@ func (m *mini) act() {
 		if n.core == nil {
 			w.start(n, r.IntN(2) == 0)
 		} else {
-			w.step(n, Event{Confirmed: true})
+			w.step(n, step.Event{Confirmed: true})
 		}
 	case k < 89: // gossip says anything
 		alive, owners := "", r.IntN(3) > 0 // or that no owner of partition 0 is
@@ -240,7 +242,7 @@ func (m *mini) act() {
 		}
 		w.view(n.name, alive)
 	case k < 90:
-		w.step(n, Event{Space: Tri(1 + r.IntN(2))})
+		w.step(n, step.Event{Space: protocol.Tri(1 + r.IntN(2))})
 	case k < 94:
 		if o := m.anyNode(); o != n {
 			m.blocked[[2]*wnode{n, o}] = fate(1 + r.IntN(2))
@@ -265,10 +267,10 @@ func (m *mini) client(n *wnode) {
 	r := m.w.rng
 	key := m.keys[r.IntN(len(m.keys))]
 	holder := fmt.Sprint("client", r.IntN(3), key)
-	req := &Request{Bucket: m.bucket, Key: []byte(key), Timeout: time.Duration(200+r.IntN(2000)) * time.Millisecond}
+	req := &step.Request{Bucket: m.bucket, Key: []byte(key), Timeout: time.Duration(200+r.IntN(2000)) * time.Millisecond}
 	switch k := r.IntN(20); {
 	case k < 7:
-		req.Op = OpGet
+		req.Op = protocol.OpGet
 		if t := m.tokens[holder]; t != nil && r.IntN(3) == 0 {
 			req.HasAfter, req.After = true, t.context
 		}
@@ -276,15 +278,15 @@ func (m *mini) client(n *wnode) {
 			req.R = 1
 		}
 	case k < 17-m.deletes:
-		req.Op = OpPut
+		req.Op = protocol.OpPut
 	default:
-		req.Op = OpDelete
+		req.Op = protocol.OpDelete
 	}
-	if req.Op == OpGet {
+	if req.Op == protocol.OpGet {
 		m.watchRead(m.w.ask(n, req), key, holder)
 		return
 	}
-	if m.ttl && req.Op == OpPut && r.IntN(6) == 0 {
+	if m.ttl && req.Op == protocol.OpPut && r.IntN(6) == 0 {
 		req.TTL = time.Duration(200+r.IntN(3000)) * time.Millisecond
 	}
 	m.ids++
@@ -301,7 +303,7 @@ func (m *mini) client(n *wnode) {
 }
 
 // write asks and, when the answer is there, gives the client its new token.
-func (m *mini) write(n *wnode, req *Request, key, holder string, with *token) {
+func (m *mini) write(n *wnode, req *step.Request, key, holder string, with *token) {
 	c := &call{req: req, node: n, began: m.w.now}
 	a := m.truth.wrote(c, key, with)
 	req.Waiter = c
@@ -309,13 +311,13 @@ func (m *mini) write(n *wnode, req *Request, key, holder string, with *token) {
 	c.then = func() {
 		m.fail(a.ackedAsSaid())
 		// A write that no store took at all is one that nobody can know more of.
-		if c.reply.Outcome != NotApplied && len(a.mints) > 0 {
+		if c.reply.Outcome != protocol.NotApplied && len(a.mints) > 0 {
 			m.tokens[holder] = a.gained(c.reply)
 		}
 	}
 	m.writes = append(m.writes, a)
 	m.w.note("%s is asked %v %s %s", n.name, req.Op, key, req.Value)
-	m.w.step(n, Event{Request: req})
+	m.w.step(n, step.Event{Request: req})
 }
 
 func (m *mini) fail(err error) {
@@ -327,7 +329,7 @@ func (m *mini) fail(err error) {
 func (m *mini) watchRead(c *call, key, holder string) {
 	c.then = func() {
 		r := c.reply
-		if r.Code != OK && r.Code != KeyNotFound {
+		if r.Code != protocol.OK && r.Code != protocol.KeyNotFound {
 			return
 		}
 		m.reached.Reads++
@@ -362,7 +364,7 @@ func (m *mini) end() error {
 		if n.core == nil {
 			w.start(n, true)
 		}
-		w.step(n, Event{Confirmed: true}, Event{Space: Yes})
+		w.step(n, step.Event{Confirmed: true}, step.Event{Space: protocol.Yes})
 		w.release(n)
 	}
 	alive := ""
@@ -397,8 +399,8 @@ func (m *mini) end() error {
 func (m *mini) endKey(key string) error {
 	var last *version.Object
 	for i := range 2 {
-		r := m.w.do(m.anyNode(), &Request{Op: OpGet, Bucket: m.bucket, Key: []byte(key), R: All})
-		if r.Code != OK && r.Code != KeyNotFound {
+		r := m.w.do(m.anyNode(), &step.Request{Op: protocol.OpGet, Bucket: m.bucket, Key: []byte(key), R: protocol.All})
+		if r.Code != protocol.OK && r.Code != protocol.KeyNotFound {
 			return fmt.Errorf("healed, and a read of %s says %v %s", key, r.Code, r.Detail)
 		}
 		if i > 0 && m.quiet == nil && !version.Same(last, r.Object) {
@@ -450,12 +452,12 @@ func (m *mini) account() error {
 			m.reached.Twice++
 		}
 		switch c.reply.Outcome {
-		case Applied:
+		case protocol.Applied:
 			m.reached.Acked++
 			if c.reply.Receipt.Owners == 0 && c.reply.Receipt.Fallbacks > 0 {
 				m.reached.Fallback++
 			}
-		case Unknown:
+		case protocol.Unknown:
 			m.reached.Unknown++
 		default:
 			m.reached.NotApplied++

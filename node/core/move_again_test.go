@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A move that is cut off in the middle goes on where it was: what was on its way is sent
@@ -16,7 +17,7 @@ func TestAMoveGoesOnWhereItWasCutOff(t *testing.T) {
 		"the source is killed": func(w *fillWorld) { w.again("a") },
 		"the target is killed": func(w *fillWorld) { w.again("d") },
 		"a step is lost with the Raft leader": func(w *fillWorld) {
-			w.decide = func(p Proposal) verdict {
+			w.decide = func(p step.Proposal) verdict {
 				w.decide = nil
 				return lost
 			}
@@ -34,7 +35,7 @@ func TestAMoveGoesOnWhereItWasCutOff(t *testing.T) {
 				w.again(n.name)
 			}
 			sent, most, all := map[string]int{}, 0, 0
-			w.deaf = func(_, to *wnode, m *Message) bool {
+			w.deaf = func(_, to *wnode, m *step.Message) bool {
 				if to.name == "d" && m.Exchange.Kind == antientropy.MsgPush {
 					most = max(most, len(m.Exchange.Rows))
 					for i := range m.Exchange.Rows {

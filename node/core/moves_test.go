@@ -10,6 +10,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // moveScenarios run in a world in which a, b and c own partition 0, and d and e own nothing. Each fails with
@@ -77,7 +79,7 @@ func (w *fillWorld) edit(change func(s *hashring.State)) {
 	change(&s)
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 }
 
@@ -92,7 +94,7 @@ func (w *fillWorld) place(kind hashring.PlaceKind, from, to string) {
 
 // stays refuses a step until it is released.
 func (w *fillWorld) stays(before hashring.PlaceKind) {
-	w.decide = func(p Proposal) verdict {
+	w.decide = func(p step.Proposal) verdict {
 		if p.Place != nil && p.Place.Kind == before {
 			return lost
 		}
@@ -132,7 +134,7 @@ func underWrites(w *fillWorld) {
 // underAnotherN: the pass that was asked for is of a tree that nobody keeps any more, and is
 // asked for again at once.
 func underAnotherN(w *fillWorld) {
-	w.put("a", "strict", "k", "v", wOf(All))
+	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.place(hashring.PlaceCopy, "a", "d")
 	w.until("a pass is asked for", func() bool { r := w.node("a").core.fill.running[0]; return r != nil && len(r.pass.tickets) > 0 })
 	w.edit(func(s *hashring.State) {
@@ -150,7 +152,7 @@ func underAnotherN(w *fillWorld) {
 }
 
 func givenUp(w *fillWorld) {
-	w.put("a", "strict", "k", "v0", wOf(All))
+	w.put("a", "strict", "k", "v0", wOf(protocol.All))
 	for i, stage := range []hashring.PlaceKind{hashring.PlaceJoint, hashring.PlaceGone} {
 		w.stays(stage)
 		w.place(hashring.PlaceCopy, "a", "d")
@@ -170,12 +172,12 @@ func givenUp(w *fillWorld) {
 
 // latecomer: once the first pass is over, a write is acked that the newcomer does not get.
 func latecomer(w *fillWorld) {
-	w.put("a", "strict", "early", "v", wOf(All))
+	w.put("a", "strict", "early", "v", wOf(protocol.All))
 	w.stays(hashring.PlaceJoint)
 	w.place(hashring.PlaceCopy, "a", "d")
 	w.until("d is filled", func() bool { return w.has("d", "strict", "early") == "v" })
 	w.run(5 * time.Second)
-	w.fate = cut(drop, "a", "cd", MsgWrite)
+	w.fate = cut(drop, "a", "cd", step.MsgWrite)
 	w.expect("put", w.show(w.put("a", "strict", "k", "v")), "applied")
 	w.fate, w.decide = nil, nil
 	w.until("d has the place", func() bool { return slices.Contains(w.ring.Partitions[0].Replicas, sidOf("d")) })
@@ -230,7 +232,7 @@ func pageMeanwhile(w *fillWorld) {
 	w.expect("put", w.show(w.put("b", "sloppy", "k", "v")), "applied")
 	w.run(100 * time.Millisecond)
 	w.apart["ab"], w.apart["ac"] = true, true // else a is repaired
-	w.fate = cut(hold, "de", "a", MsgHintPage)
+	w.fate = cut(hold, "de", "a", step.MsgHintPage)
 	w.view("", "abcde")
 	w.until("a page is on its way", func() bool { return len(w.held) > 0 })
 	w.stays(hashring.PlaceGone)
@@ -243,23 +245,23 @@ func pageMeanwhile(w *fillWorld) {
 
 // leavesUnconfirmed: a may be a copy of the store, which has its data still.
 func leavesUnconfirmed(w *fillWorld) {
-	w.put("a", "strict", "k", "v", wOf(All))
+	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.place(hashring.PlaceCopy, "a", "d")
 	w.until("d has the place", func() bool { return slices.Contains(w.ring.Partitions[0].Replicas, sidOf("d")) })
 	w.crash(w.node("a"), true)
 	w.start(w.node("a"), false)
 	w.run(time.Minute)
 	w.expect("a, "+fmt.Sprint(w.steps), w.has("a", "strict", "k"), "v")
-	w.step(w.node("a"), Event{Confirmed: true})
+	w.step(w.node("a"), step.Event{Confirmed: true})
 	w.until("a has dropped all", w.settled)
 	w.expect("a", w.has("a", "strict", "k"), "-")
 }
 
 // repairsMeanwhile: a lacks a write that the others have.
 func repairsMeanwhile(w *fillWorld) {
-	w.fate = cut(drop, "b", "a", MsgWrite)
+	w.fate = cut(drop, "b", "a", step.MsgWrite)
 	w.expect("put", w.show(w.put("b", "strict", "k", "v")), "applied")
-	w.fate = cut(hold, "bc", "a", MsgReadReply)
+	w.fate = cut(hold, "bc", "a", step.MsgReadReply)
 	c := w.startGet("a", "strict", "k", in(30*time.Second))
 	w.run(10 * time.Millisecond)
 	w.place(hashring.PlaceCopy, "a", "d")
@@ -271,7 +273,7 @@ func repairsMeanwhile(w *fillWorld) {
 }
 
 func forwardsMeanwhile(w *fillWorld) {
-	w.fate = cut(hold, "e", "a", MsgForward)
+	w.fate = cut(hold, "e", "a", step.MsgForward)
 	c := w.startPut("e", "single", "k", "v", in(30*time.Second))
 	w.run(10 * time.Millisecond)
 	w.place(hashring.PlaceCopy, "a", "d")
@@ -284,8 +286,8 @@ func forwardsMeanwhile(w *fillWorld) {
 
 func readsMeanwhile(w *fillWorld) {
 	w.put("a", "sloppy", "k", "v", wOf(3))
-	w.fate = cut(hold, "bcde", "a", MsgReadReply)
-	c := w.ask(w.node("a"), w.request(OpDelete, "sloppy", "k", "", []opt{in(30 * time.Second)}))
+	w.fate = cut(hold, "bcde", "a", step.MsgReadReply)
+	c := w.ask(w.node("a"), w.request(protocol.OpDelete, "sloppy", "k", "", []opt{in(30 * time.Second)}))
 	w.run(10 * time.Millisecond)
 	w.place(hashring.PlaceCopy, "a", "d")
 	w.until("a has left", w.settled)
@@ -309,13 +311,13 @@ func leftAndBack(w *fillWorld) {
 	w.place(hashring.PlaceCopy, "a", "d")
 	w.until("d has the place", moved)
 	w.lag = nil
-	w.fate = cut(hold, "a", "bcd", MsgWrite)
-	c := w.ask(w.node("a"), w.request(OpPut, "strict", "k", "v", []opt{in(30 * time.Second)}))
+	w.fate = cut(hold, "a", "bcd", step.MsgWrite)
+	c := w.ask(w.node("a"), w.request(protocol.OpPut, "strict", "k", "v", []opt{in(30 * time.Second)}))
 	w.until("a has left", w.settled)
 	w.place(hashring.PlaceCopy, "d", "a")
 	w.until("a is back", w.settled)
 	w.letGo()
-	w.fate = cut(drop, "a", "b", MsgWrite)
+	w.fate = cut(drop, "a", "b", step.MsgWrite)
 	if w.show(w.wait(c)) == "applied" {
 		w.expect("acked with w=2, and a, b, c have", w.has("a", "strict", "k")+w.has("b", "strict", "k")+w.has("c", "strict", "k"), "v-v")
 	}
@@ -398,7 +400,7 @@ func onlyAway(w *fillWorld) {
 	for _, b := range []string{strict, sloppy} {
 		w.expect("put", w.show(w.put("a", b, "old", "v")), "applied")
 	}
-	w.put("a", "strict", "wide", "v", wOf(All))
+	w.put("a", "strict", "wide", "v", wOf(protocol.All))
 	w.crash(w.node("a"), true)
 	w.view("", "bcde")
 	missing := func(when string) {
@@ -419,7 +421,7 @@ func onlyAway(w *fillWorld) {
 	w.place(hashring.PlaceRebuild, "a", "d")
 	w.until("d is full", func() bool { return len(w.ring.Partitions[0].Building) == 0 })
 	missing("absent")
-	if rows := w.do(w.node("b"), w.request(OpInspect, strict, "old", "", nil)).Inspect; len(rows) != 2 || rows[0].State != Absent || rows[1].State != Unreachable || rows[1].Fallback {
+	if rows := w.do(w.node("b"), w.request(protocol.OpInspect, strict, "old", "", nil)).Inspect; len(rows) != 2 || rows[0].State != step.Absent || rows[1].State != step.Unreachable || rows[1].Fallback {
 		w.t.Errorf("inspected: %+v", rows)
 	}
 	if r := w.get("b", strict, "old"); !strings.Contains(r.Detail, "node a ") {
@@ -479,7 +481,7 @@ func onlyCopyMoves(w *fillWorld) {
 // withoutTheLost: what a and c have acked is with b, too, before the list is b and c.
 func withoutTheLost(w *fillWorld) {
 	w.apart["bc"], w.apart["ab"] = true, true
-	w.fate = cut(drop, "a", "b", MsgWrite)
+	w.fate = cut(drop, "a", "b", step.MsgWrite)
 	w.expect("put", w.show(w.put("a", "strict", "k", "v")), "applied")
 	w.fate = nil
 	w.crash(w.node("a"), true)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -89,7 +90,7 @@ func (o *overlay) putRecord(p uint32, b hashring.BucketID, key []byte, object *v
 	return o.put(object, 0, seq, len(key)).refs > 1
 }
 
-func (o *overlay) putHint(w *HintWrite, seq uint64) {
+func (o *overlay) putHint(w *step.HintWrite, seq uint64) {
 	o.nameHint(w.Partition, w.Bucket, w.Key, w.Target)
 	o.put(w.Object, w.Gen, seq, len(w.Key))
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/internal/distance"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The histogram's p99 is the true one, a quarter too high at most.
@@ -126,7 +128,7 @@ func TestRefillAtTheFloor(t *testing.T) {
 	load = func() {
 		if !stop {
 			for _, n := range w.nodes {
-				w.ask(n, &Request{Op: OpPut, Bucket: "sloppy", Key: []byte("k"), Value: []byte("v")})
+				w.ask(n, &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k"), Value: []byte("v")})
 			}
 			w.at(w.now+50*time.Millisecond, load)
 		}
@@ -152,17 +154,17 @@ func TestRefillAtTheFloor(t *testing.T) {
 // mass delete it would otherwise take hours at the floor.
 func TestPurgeSliceCost(t *testing.T) {
 	for name, c := range map[string]struct {
-		counters Counters
+		counters step.Counters
 		want     int64
 	}{
-		"every other key is deleted": {Counters{Keys: 4000, Tombstones: 4000, Bytes: 4 << 20}, 2 * purgeRows * scanCost},
-		"one key is deleted":         {Counters{Keys: 8000, Tombstones: 1, Bytes: 8 << 20}, purgeSlice},
-		"keys only expire":           {Counters{Keys: 8000, Expiring: 8000, Bytes: 8 << 20}, purgeSlice},
-		"a small partition":          {Counters{Keys: 5, Tombstones: 5, Bytes: 1000}, 1000},
+		"every other key is deleted": {step.Counters{Keys: 4000, Tombstones: 4000, Bytes: 4 << 20}, 2 * purgeRows * scanCost},
+		"one key is deleted":         {step.Counters{Keys: 8000, Tombstones: 1, Bytes: 8 << 20}, purgeSlice},
+		"keys only expire":           {step.Counters{Keys: 8000, Expiring: 8000, Bytes: 8 << 20}, purgeSlice},
+		"a small partition":          {step.Counters{Keys: 5, Tombstones: 5, Bytes: 1000}, 1000},
 	} {
 		k := New(Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, newDisk())
 		k.part(0).counters, k.now.Mono = c.counters, time.Second
-		k.purge.loadSlice(Load{Kind: LoadPurgeable, MaxRows: purgeRows}, func(*Loaded) {})
+		k.purge.loadSlice(step.Load{Kind: step.LoadPurgeable, MaxRows: purgeRows}, func(*step.Loaded) {})
 		k.grant()
 		if got := k.pace.pacer.Granted[antientropy.ClassExchange]; got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)

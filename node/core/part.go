@@ -7,14 +7,15 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // part is a shard's in-memory state for one partition.
 type part struct {
 	id          uint32
-	counters    Counters // includes staged writes; Hints is updated when the batch closes
-	written     Counters // as last put into a batch
+	counters    step.Counters // includes staged writes; Hints is updated when the batch closes
+	written     step.Counters // as last put into a batch
 	dirty       bool
 	staged      uint64  // records staged since the process started
 	hintsDirty  bool    // the hint lines changed in this step
@@ -62,38 +63,7 @@ func (k *kernel) part(id uint32) *part {
 // that other stores have seen (E1). So does a fallback that hands off what it minted (E1b).
 func (p *part) forgetActors() { p.actors, p.wasFallback = p.actors[:0], false }
 
-func (p *part) countRecord(o *version.Object, sign int64) { p.counters.count(o, sign) }
-
-// count adds a record to the counters, or subtracts it if sign is -1.
-func (c *Counters) count(o *version.Object, sign int64) {
-	if o == nil {
-		return
-	}
-	add(&c.Bytes, sign*int64(o.Size()))
-	live, expiring := false, false
-	for i := range o.Siblings {
-		s := &o.Siblings[i]
-		live = live || !s.Tombstone
-		expiring = expiring || !s.Tombstone && s.ExpiryMS != 0
-	}
-	if expiring {
-		add(&c.Expiring, sign)
-	}
-	switch {
-	case live:
-		add(&c.Keys, sign)
-	case sign < 0 && plant.Is(plant.CountersDrift):
-	default:
-		add(&c.Tombstones, sign)
-	}
-}
-
-func add(n *uint64, d int64) {
-	if d < 0 && *n < uint64(-d) {
-		assert.Fail("D5", "a counter of %d cannot lose %d", *n, -d)
-	}
-	*n += uint64(d)
-}
+func (p *part) countRecord(o *version.Object, sign int64) { p.counters.Adjust(o, sign) }
 
 // partTree is the hash tree over a partition's records in buckets with n owners. It includes staged writes
 // (D5).

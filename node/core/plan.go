@@ -8,6 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -104,32 +106,32 @@ func (c *requests) missing(pl *plan) missingError {
 }
 
 // readPolicy resolves a read's quorum from the request and its bucket, counting full owners only.
-func (c *requests) readPolicy(pl *plan, r *Request) (quorum.Policy, error) {
+func (c *requests) readPolicy(pl *plan, r *step.Request) (quorum.Policy, error) {
 	return c.policy(pl, r, r.R, pl.bucket.R, pl.read)
 }
 
 // writePolicy is like readPolicy, for a write.
-func (c *requests) writePolicy(pl *plan, r *Request) (quorum.Policy, error) {
+func (c *requests) writePolicy(pl *plan, r *step.Request) (quorum.Policy, error) {
 	return c.policy(pl, r, r.W, pl.bucket.W, pl.write)
 }
 
 // policy resolves a quorum. Asking for more replicas than the key has is a client error.
-func (c *requests) policy(pl *plan, r *Request, asked Count, byBucket, byDefault int) (quorum.Policy, error) {
+func (c *requests) policy(pl *plan, r *step.Request, asked protocol.Count, byBucket, byDefault int) (quorum.Policy, error) {
 	n := len(pl.full)
 	p := quorum.Policy{N: n, Need: byBucket, PW: int(r.PW), Sloppy: pl.bucket.Sloppy, Joint: pl.joint, Leaving: pl.leaving}
 	switch {
-	case asked == All:
+	case asked == protocol.All:
 		p.Need = n
 	case asked > 0:
 		p.Need = int(asked)
-	case byBucket == 0, r.needsMajority():
+	case byBucket == 0, r.NeedsMajority():
 		p.Need = byDefault
 	}
-	if r.PW == All {
+	if r.PW == protocol.All {
 		p.PW = n
 	}
-	if r.Sloppy != Unset {
-		p.Sloppy = r.Sloppy == Yes
+	if r.Sloppy != protocol.Unset {
+		p.Sloppy = r.Sloppy == protocol.Yes
 	}
 	switch most := max(p.Need, p.PW, 1); {
 	case len(pl.missing) > 0 && most <= pl.n && (!p.Sloppy || p.PW > 0):
@@ -143,10 +145,10 @@ func (c *requests) policy(pl *plan, r *Request, asked Count, byBucket, byDefault
 }
 
 // impossible refuses a request whose policy cannot be met.
-func (c *requests) impossible(to origin, r *Request, pl *plan, err error) {
-	code := QuorumImpossible
+func (c *requests) impossible(to origin, r *step.Request, pl *plan, err error) {
+	code := protocol.QuorumImpossible
 	if errors.Is(err, errNotFull) || errors.As(err, new(missingError)) {
-		code = QuorumUnavailable
+		code = protocol.QuorumUnavailable
 	}
 	c.refuse(to, r, pl.partition, code, err.Error())
 }

@@ -6,13 +6,14 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const (
 	maxSurveys    = 8                          // concurrent surveys per shard; a lead asks again
 	maxSurveyRows = 64 << 10                   // per survey; the rest waits for the next round
-	purgeSlice    = 4 * LoadSliceBytes         // approximate bytes scanned per slice, mostly skipped records
+	purgeSlice    = 4 * step.LoadSliceBytes    // approximate bytes scanned per slice, mostly skipped records
 	scanCost      = 256                        // bytes per record scanned; large values are not read
 	maxSeen       = hashring.MaxClockBytes / 9 // actors: more would not fit a purge clock
 )
@@ -20,7 +21,7 @@ const (
 // onRoundAsk answers a round's lead. An unconfirmed store stays silent, because it may have been rolled
 // back (D6). A store that has heard of a newer ring waits for it. So if it holds a dot from a store that
 // the lead does not know yet, the answer reveals that ring to the lead.
-func (c *purger) onRoundAsk(m *Message) {
+func (c *purger) onRoundAsk(m *step.Message) {
 	switch {
 	case !c.enabled() || c.out || m.Round == nil || !c.confirmed && !plant.Is(plant.ReportUnconfirmed):
 	case c.newestRing > c.ring.Version:
@@ -36,7 +37,7 @@ func (c *purger) onRoundAsk(m *Message) {
 
 // report sends this store's pending hints, marks and minted dots for the partition, all as of one step. It
 // waits for the sync, so that a crash can neither bring a hint back nor lose a reported dot.
-func (c *purger) report(m *Message) {
+func (c *purger) report(m *step.Message) {
 	p := c.partition(m.Partition)
 	rep := &antientropy.Report{Ask: m.Round.Report.Ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[p.id].PlanEpoch(),
 		Generation: c.ring.Purge(p.id).Generation, Cut: p.cut(), WallMS: c.now.Cluster.EarliestMS}
@@ -47,7 +48,7 @@ func (c *purger) report(m *Message) {
 	if plant.Is(plant.ReportBeforeSync) {
 		seq = 0
 	}
-	c.sendAfter(seq, &Message{Kind: MsgRoundAnswer, To: m.From, Partition: p.id, Round: &RoundMessage{Report: rep}})
+	c.sendAfter(seq, &step.Message{Kind: step.MsgRoundAnswer, To: m.From, Partition: p.id, Round: &step.RoundMessage{Report: rep}})
 }
 
 // cut returns the highest counter minted by each of the partition's actors, including staged writes.
@@ -62,7 +63,7 @@ func (p *part) cut() (v version.Vector) {
 }
 
 func (c *purger) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
-	c.sendAfter(c.lastSeq, &Message{Kind: MsgRoundAnswer, To: to, Partition: partition, Round: &RoundMessage{Survey: seen != nil, Confirmation: &antientropy.Confirmation{
+	c.sendAfter(c.lastSeq, &step.Message{Kind: step.MsgRoundAnswer, To: to, Partition: partition, Round: &step.RoundMessage{Survey: seen != nil, Confirmation: &antientropy.Confirmation{
 		Ask: ask, Boot: c.cfg.Starts, Epoch: c.ring.Partitions[partition].PlanEpoch(), Generation: c.ring.Purge(partition).Generation, Seen: seen}}})
 }
 
@@ -81,7 +82,7 @@ type survey struct {
 
 // surveyFor starts the survey that a lead asks for. It ignores duplicates; a new request replaces the
 // running one.
-func (c *purger) surveyFor(m *Message) {
+func (c *purger) surveyFor(m *step.Message) {
 	p := c.partition(m.Partition)
 	ask := m.Round.Confirmation.Ask
 	if s := p.survey; s != nil && s.from == m.From && s.ask == ask || c.surveys >= maxSurveys {
@@ -102,15 +103,15 @@ func (c *purger) beginSurvey(p *purgePart, s *survey) {
 }
 
 func (s *survey) read() {
-	l := Load{Kind: LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: s.c.now.Cluster.EarliestMS, MaxRows: min(purgeRows, s.most), MaxBytes: LoadSliceBytes, Brief: true}
-	s.c.loadSlice(l, func(l *Loaded) {
+	l := step.Load{Kind: step.LoadPurgeable, Partition: s.part.id, LeafAfter: s.after, AtMS: s.c.now.Cluster.EarliestMS, MaxRows: min(purgeRows, s.most), MaxBytes: step.LoadSliceBytes, Brief: true}
+	s.c.loadSlice(l, func(l *step.Loaded) {
 		if s.part.survey == s { // otherwise a newer survey replaced it
 			s.loaded(l)
 		}
 	})
 }
 
-func (s *survey) loaded(l *Loaded) {
+func (s *survey) loaded(l *step.Loaded) {
 	for i := range l.Rows {
 		if o := l.Rows[i].Object; o != nil && len(s.seen)+len(o.Context) <= maxSeen {
 			s.seen = s.seen.Join(o.Context)
@@ -130,16 +131,16 @@ func (s *survey) loaded(l *Loaded) {
 
 // sliceCost estimates the bytes that are scanned to find a number of tombstones. The engine scans at most
 // the partition, and stops after purgeSlice.
-func sliceCost(c Counters, tombstones int) int64 {
+func sliceCost(c step.Counters, tombstones int) int64 {
 	rows := uint64(tombstones) * (c.Keys + c.Tombstones) / max(1, c.Tombstones)
 	return int64(min(rows*scanCost, c.Bytes, purgeSlice))
 }
 
 // loadSlice reads a slice when the pacer allows it.
-func (c *purger) loadSlice(l Load, then func(*Loaded)) {
+func (c *purger) loadSlice(l step.Load, then func(*step.Loaded)) {
 	c.pay(antientropy.ClassExchange, sliceCost(c.part(l.Partition).counters, l.MaxRows), func() {
 		if len(c.loads) >= MaxLoads {
-			then(&Loaded{Err: errTooManyLoads})
+			then(&step.Loaded{Err: errTooManyLoads})
 			return
 		}
 		c.load(l, then)

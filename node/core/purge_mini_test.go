@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -90,15 +92,15 @@ func playPurge(seed uint64, logs bool) (w *purgeWorld, before int, err error) {
 	r := w.rng
 	w.purgeEvery = time.Duration(300+r.IntN(1500)) * time.Millisecond
 	w.ringDelay = func() time.Duration { return time.Duration(1+r.IntN(600)) * time.Millisecond }
-	w.decide = func(Proposal) verdict { return verdict(max(0, r.IntN(8)-5)) }
+	w.decide = func(step.Proposal) verdict { return verdict(max(0, r.IntN(8)-5)) }
 	m.set(names, seed)
 	w.allExpire, m.deletes = true, 2+r.IntN(6)
 	for i := range r.IntN(12) { // many keys: some are left alone
 		m.keys = append(m.keys, fmt.Sprint("l", i))
 	}
 	late := r.Float64() / 4
-	w.fate = func(from, to *wnode, msg *Message) fate {
-		if (msg.Kind == MsgWrite || msg.Kind == MsgHint) && r.Float64() < late {
+	w.fate = func(from, to *wnode, msg *step.Message) fate {
+		if (msg.Kind == step.MsgWrite || msg.Kind == step.MsgHint) && r.Float64() < late {
 			return hold
 		}
 		return m.fateOf(from, to, msg)
@@ -137,7 +139,7 @@ func (w *purgeWorld) heal(m *mini) {
 		if n.core == nil {
 			w.start(n, w.rng.IntN(2) == 0)
 		}
-		w.step(n, Event{Space: Yes})
+		w.step(n, step.Event{Space: protocol.Yes})
 		w.release(n)
 	}
 	w.view("", everybody)

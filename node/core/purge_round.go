@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -52,10 +53,10 @@ func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 	}
 	r.wake = do.Wake
 	for _, s := range do.Report {
-		c.askRound(r, s, &RoundMessage{Report: &antientropy.Report{Ask: do.Ask}})
+		c.askRound(r, s, &step.RoundMessage{Report: &antientropy.Report{Ask: do.Ask}})
 	}
 	for _, s := range do.Confirm {
-		c.askRound(r, s, &RoundMessage{Confirmation: &antientropy.Confirmation{Ask: do.Ask}, Survey: r.Phase() == antientropy.Surveying})
+		c.askRound(r, s, &step.RoundMessage{Confirmation: &antientropy.Confirmation{Ask: do.Ask}, Survey: r.Phase() == antientropy.Surveying})
 	}
 	if len(do.Exchange) > 0 && do.Ask != r.ask {
 		r.ask, r.passes = do.Ask, nil
@@ -72,8 +73,8 @@ func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 }
 
 // askRound sends a request to a store, which may be this one.
-func (c *purger) askRound(r *roundRun, store hashring.SID, m *RoundMessage) {
-	c.send(&Message{Kind: MsgRoundAsk, To: store, Partition: r.part.id, Round: m})
+func (c *purger) askRound(r *roundRun, store hashring.SID, m *step.RoundMessage) {
+	c.send(&step.Message{Kind: step.MsgRoundAsk, To: store, Partition: r.part.id, Round: m})
 }
 
 // exchange requests new, thorough exchanges with an owner.
@@ -127,7 +128,7 @@ func (c *purger) onExchangeEnded(p uint32) {
 
 // onRoundAnswer handles an answer. If a newer ring exists, it waits for that, since the set of stores may
 // have changed.
-func (c *purger) onRoundAnswer(m *Message) {
+func (c *purger) onRoundAnswer(m *step.Message) {
 	if c.newestRing > c.ring.Version {
 		c.park(m)
 		return
@@ -163,12 +164,12 @@ func (c *purger) propose(r *roundRun, k *antientropy.Commit) {
 		return
 	}
 	r.token = c.nextID()
-	c.ready.Proposals = append(c.ready.Proposals, Proposal{Token: r.token, Purge: &hashring.PurgeRound{
+	c.ready.Proposals = append(c.ready.Proposals, step.Proposal{Token: r.token, Purge: &hashring.PurgeRound{
 		Partition: k.Partition, Epoch: k.Epoch, Generation: k.Generation, Stores: len(c.ring.Stores), Clock: clock, TimeMS: k.ExpireMS}})
 }
 
 // onDecided passes a proposal's result to its round.
-func (c *purger) onDecided(d *Decided) {
+func (c *purger) onDecided(d *step.Decided) {
 	for _, id := range sortedKeys(c.rounds) {
 		if r := c.rounds[id]; r.token == d.Token {
 			c.roundDo(r, r.Committed(c.now.Mono, d.Applied))

@@ -7,6 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -38,10 +40,10 @@ func TestPurgeDropsEverywhere(t *testing.T) {
 // F51, F52: the old value is still on its way, to an owner and to a fallback, when the
 // tombstone goes. It comes late and stays dead.
 func TestPurgeThenALateCopy(t *testing.T) {
-	for _, kind := range []Kind{MsgWrite, MsgHint} {
+	for _, kind := range []step.Kind{step.MsgWrite, step.MsgHint} {
 		w := newPurgeWorld(t, "abcd", 1)
 		w.fate = cut(hold, "a", "bcd", kind)
-		if kind == MsgHint {
+		if kind == step.MsgHint {
 			w.view("a", "abd")
 		}
 		w.put("a", "sloppy", "k", "v", wOf(1))
@@ -69,8 +71,8 @@ func halfRead(t *testing.T) (*purgeWorld, *call) {
 	w := newPurgeWorld(t, "abc", 1)
 	w.put("a", "strict", "k", "v")
 	w.run(time.Second)
-	w.fate = cut(hold, "a", "bc", MsgRead)
-	read := w.ask(w.node("a"), &Request{Op: OpGet, Bucket: "strict", Key: []byte("k"), Timeout: time.Minute})
+	w.fate = cut(hold, "a", "bc", step.MsgRead)
+	read := w.ask(w.node("a"), &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("k"), Timeout: time.Minute})
 	w.del("b", "strict", "k")
 	return w, read
 }
@@ -98,7 +100,7 @@ func TestPurgeOvertakesAReadUnheard(t *testing.T) {
 	if read.reply != nil {
 		t.Fatalf("answered by an old ring: %s", w.show(read.reply))
 	}
-	w.step(w.node("a"), Event{Ring: w.ring})
+	w.step(w.node("a"), step.Event{Ring: w.ring})
 	w.expect("the read", w.show(w.wait(read)), "key_not_found")
 	if c := w.node("a").core; len(c.requests.stalled) != 0 {
 		t.Errorf("%d wait", len(c.requests.stalled))
@@ -135,7 +137,7 @@ func purgeWaitsForHints(t testing.TB) {
 	w.del("a", "sloppy", "gone")
 	w.view("a", "abde")
 	w.put("a", "sloppy", "k", "v", wOf(3))
-	w.fate = cut(drop, "d", "c", MsgHintNotice)
+	w.fate = cut(drop, "d", "c", step.MsgHintNotice)
 	w.view("", everybody)
 	w.run(5 * time.Second)
 	w.expect("with a hint at d", w.status("a"), "gather: hints undelivered d")
@@ -171,7 +173,7 @@ var purgeBlocks = map[string]struct {
 	}, "gather: no report d"},
 	"another boot is registered": {func(w *purgeWorld) { w.register(w.node("c"), 7) }, "none: members changed c"},
 	"an exchange does not end":   {func(w *purgeWorld) { w.stall = "b" }, "pull: exchange unfinished b"},
-	"Raft takes nothing":         {func(w *purgeWorld) { w.decide = func(Proposal) verdict { return lost } }, "none: commit refused \x00"},
+	"Raft takes nothing":         {func(w *purgeWorld) { w.decide = func(step.Proposal) verdict { return lost } }, "none: commit refused \x00"},
 	"the clock has no room": {func(w *purgeWorld) {
 		w.change(func(s *hashring.State) {
 			var k hashring.Clock
@@ -212,11 +214,11 @@ func TestPurgeLeavesWhatCameSince(t *testing.T) {
 		w.put("a", "sloppy", key, "v")
 		w.del("a", "sloppy", key)
 	}
-	w.decide = func(Proposal) verdict {
+	w.decide = func(step.Proposal) verdict {
 		if w.rounds == 0 {
 			w.decide = nil
-			w.ask(w.node("b"), w.request(OpPut, "sloppy", "written", "new", nil))
-			w.ask(w.node("c"), w.request(OpDelete, "sloppy", "deleted", "", nil))
+			w.ask(w.node("b"), w.request(protocol.OpPut, "sloppy", "written", "new", nil))
+			w.ask(w.node("c"), w.request(protocol.OpDelete, "sloppy", "deleted", "", nil))
 		}
 		return asItIs
 	}
@@ -233,7 +235,7 @@ func TestPurgeWalkSkipsLaterTombstones(t *testing.T) {
 	w.put("a", "sloppy", "gone", "v")
 	w.del("a", "sloppy", "gone")
 	c := w.node("c")
-	w.decide = func(Proposal) verdict { w.at(w.now, func() { w.crash(c, false) }); w.decide = nil; return asItIs }
+	w.decide = func(step.Proposal) verdict { w.at(w.now, func() { w.crash(c, false) }); w.decide = nil; return asItIs }
 	w.until("the commit", func() bool { return w.rounds == 1 })
 	w.run(time.Second)
 	w.register(c, c.boot+1)
@@ -278,7 +280,7 @@ func TestPurgeWalkAfterARestart(t *testing.T) {
 			w.until("a walk at c", func() bool { return c.core.purge.walks > 0 })
 			w.run(2 * time.Millisecond)
 		} else {
-			w.decide = func(Proposal) verdict { w.at(w.now, func() { w.crash(c, false) }); w.decide = nil; return asItIs }
+			w.decide = func(step.Proposal) verdict { w.at(w.now, func() { w.crash(c, false) }); w.decide = nil; return asItIs }
 			w.until("the commit", func() bool { return w.rounds == 1 })
 		}
 		if c.core != nil {
@@ -303,7 +305,7 @@ func TestPurgeOfUnknownOutcome(t *testing.T) {
 	w := newPurgeWorld(t, "abcd", 1)
 	w.put("a", "sloppy", "k", "v")
 	w.del("a", "sloppy", "k")
-	w.decide = func(Proposal) verdict { w.decide = nil; return unknown }
+	w.decide = func(step.Proposal) verdict { w.decide = nil; return unknown }
 	w.purged("a round")
 	w.expect("gone", w.everywhere("sloppy", "k"), "----")
 	if w.rounds != 1 {
@@ -329,7 +331,7 @@ func TestPurgeOfWhatExpired(t *testing.T) {
 		w.expect("read", w.show(w.get("b", "sloppy", "k", rOf(1))), "v")
 	}
 	w.run(1100 * time.Millisecond)
-	if r := w.get("b", "sloppy", "k"); r.Code != KeyNotFound || len(r.Context.Seen) == 0 {
+	if r := w.get("b", "sloppy", "k"); r.Code != protocol.KeyNotFound || len(r.Context.Seen) == 0 {
 		t.Errorf("expired, and not purged: %v %v", r.Code, r.Context)
 	}
 	w.until("nothing expiring is left", func() bool {
@@ -341,7 +343,7 @@ func TestPurgeOfWhatExpired(t *testing.T) {
 	})
 	w.run(time.Second)
 	w.expect("gone", w.everywhere("sloppy", "k"), "----")
-	if r := w.get("b", "sloppy", "k"); r.Code != KeyNotFound || r.Context.IsZero() || len(r.Context.Seen) != 0 {
+	if r := w.get("b", "sloppy", "k"); r.Code != protocol.KeyNotFound || r.Context.IsZero() || len(r.Context.Seen) != 0 {
 		t.Errorf("purged: %v %v", r.Code, r.Context)
 	}
 	if s := w.node("a").core.Stats(); s.Purge.Dropped != 2 || w.rounds != 2 {
@@ -384,7 +386,7 @@ func TestPurgeConvertsASibling(t *testing.T) {
 	}
 	w.expect("read", w.show(w.get("a", "sloppy", "k")), "long")
 	late := version.Join(before, version.Write(before, nil, version.Sibling{Dot: version.Dot{Actor: 1, Counter: 1}, Value: []byte("late")}))
-	w.step(w.node("b"), Event{Message: &Message{Kind: MsgWrite, From: sidOf("c"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"), Hash: hashring.Hash("sloppy", []byte("k")), Object: late}})
+	w.step(w.node("b"), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("c"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"), Hash: hashring.Hash("sloppy", []byte("k")), Object: late}})
 	w.run(time.Second)
 	if n := w.node("b").core.Stats().Expiring; n != 0 {
 		t.Errorf("a late copy has brought back what had expired: %v", w.node("b").disk.records[rowKey{partition: 0, bucket: 2, key: "k"}])
@@ -402,14 +404,14 @@ func reportsWaitForTheirSync(t testing.TB) {
 	w.put("a", "sloppy", "k", "v", wOf(1))
 	w.run(10 * time.Millisecond)
 	var words int
-	w.fate = func(from, _ *wnode, m *Message) fate {
-		if from == b && m.Kind == MsgRoundAnswer {
+	w.fate = func(from, _ *wnode, m *step.Message) fate {
+		if from == b && m.Kind == step.MsgRoundAnswer {
 			words++
 		}
 		return deliver
 	}
-	for _, ask := range []*RoundMessage{{Report: &antientropy.Report{Ask: 1}}, {Confirmation: &antientropy.Confirmation{Ask: 2}}} {
-		w.step(b, Event{Message: &Message{Kind: MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: ask}})
+	for _, ask := range []*step.RoundMessage{{Report: &antientropy.Report{Ask: 1}}, {Confirmation: &antientropy.Confirmation{Ask: 2}}} {
+		w.step(b, step.Event{Message: &step.Message{Kind: step.MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: ask}})
 	}
 	w.run(time.Second)
 	if words != 0 {
@@ -428,16 +430,16 @@ func TestAnswersWaitForTheNewestRing(t *testing.T) {
 	b := w.node("b")
 	ring := w.ring
 	w.ring = nil // nobody can be asked for one
-	w.step(b, Event{Message: &Message{Kind: MsgWriteAck, From: sidOf("d"), RingVersion: 11, Epoch: 5}})
-	var words []*Message
-	w.fate = func(from, _ *wnode, m *Message) fate { words = append(words, m); return drop }
-	w.step(b, Event{Message: &Message{Kind: MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: &RoundMessage{Report: &antientropy.Report{Ask: 1}}}})
+	w.step(b, step.Event{Message: &step.Message{Kind: step.MsgWriteAck, From: sidOf("d"), RingVersion: 11, Epoch: 5}})
+	var words []*step.Message
+	w.fate = func(from, _ *wnode, m *step.Message) fate { words = append(words, m); return drop }
+	w.step(b, step.Event{Message: &step.Message{Kind: step.MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: &step.RoundMessage{Report: &antientropy.Report{Ask: 1}}}})
 	if len(words) != 0 {
 		t.Fatal("it answered under the old one")
 	}
 	s := *ring.State
 	s.Version = 11
-	w.step(b, Event{Ring: hashring.NewRing(&s)})
+	w.step(b, step.Event{Ring: hashring.NewRing(&s)})
 	if len(words) != 1 || words[0].RingVersion != 11 || words[0].Round.Report == nil {
 		t.Errorf("%v", words)
 	}
@@ -451,7 +453,7 @@ func TestPurgeWithANewStore(t *testing.T) {
 	w.run(10 * time.Millisecond)
 	w.put("a", "sloppy", "k", "v")
 	w.del("a", "sloppy", "k")
-	w.decide = func(Proposal) verdict {
+	w.decide = func(step.Proposal) verdict {
 		w.decide = nil
 		w.ringDelay = func() time.Duration { return 20 * time.Millisecond } // it is there before anybody knows
 		w.change(func(s *hashring.State) {

@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -29,8 +30,8 @@ type purgeWalk struct {
 	generation uint64
 	after      antientropy.Pos
 	more       bool
-	rows       []Row  // the unprocessed rest of the slice
-	settled    uint64 // keys dropped or converted
+	rows       []step.Row // the unprocessed rest of the slice
+	settled    uint64     // keys dropped or converted
 	// kept is set if a key stays only for retries (E16b). Rounds then keep their pace, for the sake of other keys.
 	kept bool
 }
@@ -88,11 +89,11 @@ func (c *purger) beginWalks(old *hashring.Ring) {
 }
 
 func (w *purgeWalk) read() {
-	l := Load{Kind: LoadPurgeable, Partition: w.part.id, LeafAfter: w.after, AtMS: w.expiredBy(), MaxRows: purgeRows, MaxBytes: LoadSliceBytes, Brief: true, Warm: true}
-	w.c.loadSlice(l, func(l *Loaded) { w.loaded(l) })
+	l := step.Load{Kind: step.LoadPurgeable, Partition: w.part.id, LeafAfter: w.after, AtMS: w.expiredBy(), MaxRows: purgeRows, MaxBytes: step.LoadSliceBytes, Brief: true, Warm: true}
+	w.c.loadSlice(l, func(l *step.Loaded) { w.loaded(l) })
 }
 
-func (w *purgeWalk) loaded(l *Loaded) {
+func (w *purgeWalk) loaded(l *step.Loaded) {
 	if l.Err != nil {
 		w.part.retry = w.c.now.Mono + walkRetry
 		w.end()
@@ -104,13 +105,13 @@ func (w *purgeWalk) loaded(l *Loaded) {
 }
 
 // stays reports whether a row is a tombstone that this round cannot drop. During a mass delete most are.
-func (w *purgeWalk) stays(r Row) bool {
+func (w *purgeWalk) stays(r step.Row) bool {
 	uncovered := onlyTombstones(r.Object) && !antientropy.Purgeable(r.Object, w.c.purgeClock(w.part.id))
 	return uncovered && !plant.Is(plant.PurgeUnproven) || w.keptForRetries(r)
 }
 
 // keptForRetries reports whether a row is a tombstone whose retry window has not ended (E16b).
-func (w *purgeWalk) keptForRetries(r Row) bool {
+func (w *purgeWalk) keptForRetries(r step.Row) bool {
 	return onlyTombstones(r.Object) && w.c.awaitsRetries(w.part.id, r.Object)
 }
 
@@ -118,12 +119,12 @@ func (w *purgeWalk) keptForRetries(r Row) bool {
 func (w *purgeWalk) next() {
 	rows := w.rows[:min(len(w.rows), settleRows)]
 	w.rows = w.rows[len(rows):]
-	w.c.pay(antientropy.ClassExchange, int64(len(rows))*RowCost, func() {
+	w.c.pay(antientropy.ClassExchange, int64(len(rows))*step.RowCost, func() {
 		w.c.warmSummaries(w.part.id, rows, func() { w.settle(rows) })
 	})
 }
 
-func (w *purgeWalk) settle(rows []Row) {
+func (w *purgeWalk) settle(rows []step.Row) {
 	if role, ok := w.c.ring.Role(w.part.id, w.c.cfg.Self); !ok || role != hashring.Full {
 		w.end() // no longer a full owner
 		return
@@ -144,7 +145,7 @@ func (w *purgeWalk) expiredBy() int64 {
 }
 
 // key drops or converts one key and returns the batch, or 0 if nothing changed.
-func (w *purgeWalk) key(r *Row) uint64 {
+func (w *purgeWalk) key(r *step.Row) uint64 {
 	bucket, ok := w.c.ring.BucketByID(r.Bucket)
 	if !ok || !w.c.ring.Owns(w.part.id, w.c.ring.N(bucket, w.part.id), w.c.cfg.Self) {
 		return 0
@@ -194,6 +195,6 @@ func (w *purgeWalk) end() {
 	w.c.walks--
 }
 
-func (w *purgeWalk) onMessage(*Message)  {}
-func (w *purgeWalk) onTimer(timerKind)   {}
-func (w *purgeWalk) onDown(hashring.SID) {}
+func (w *purgeWalk) onMessage(*step.Message) {}
+func (w *purgeWalk) onTimer(timerKind)       {}
+func (w *purgeWalk) onDown(hashring.SID)     {}

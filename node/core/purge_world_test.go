@@ -7,18 +7,19 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // purgeWorld is a world with purge rounds: a ring state that takes commands, told to
 // the nodes at different times.
 type purgeWorld struct {
 	*world
-	ringDelay func() time.Duration     // of a new state, to each node by itself
-	decide    func(p Proposal) verdict // nil: what the ring state says
-	rounds    int                      // committed
-	allExpire bool                     // quiet is when nothing expiring is left
-	confirms  bool                     // a start that is not confirmed is after a while
-	stall     string                   // no exchange with this node ends
+	ringDelay func() time.Duration          // of a new state, to each node by itself
+	decide    func(p step.Proposal) verdict // nil: what the ring state says
+	rounds    int                           // committed
+	allExpire bool                          // quiet is when nothing expiring is left
+	confirms  bool                          // a start that is not confirmed is after a while
+	stall     string                        // no exchange with this node ends
 }
 
 // verdict is what becomes of a proposal.
@@ -50,7 +51,7 @@ func emptyPurgeWorld(t testing.TB, names string, partitions int, seed uint64) *p
 	w.ring = hashring.NewRing(s)
 	w.propose = w.onPropose
 	w.onStart = w.started
-	w.deaf = func(from, to *wnode, _ *Message) bool { return from.name == w.stall || to.name == w.stall }
+	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from.name == w.stall || to.name == w.stall }
 	return w
 }
 
@@ -68,12 +69,12 @@ func (w *purgeWorld) publish(s *hashring.State) {
 	ring := w.ring
 	for _, n := range w.nodes {
 		if !w.deafTo[n] {
-			w.at(w.now+w.ringDelay(), func() { w.step(n, Event{Ring: ring}) })
+			w.at(w.now+w.ringDelay(), func() { w.step(n, step.Event{Ring: ring}) })
 		}
 	}
 }
 
-func (w *purgeWorld) onPropose(n *wnode, p Proposal) {
+func (w *purgeWorld) onPropose(n *wnode, p step.Proposal) {
 	if p.Purge == nil {
 		return // nothing is filled here
 	}
@@ -95,7 +96,7 @@ func (w *purgeWorld) onPropose(n *wnode, p Proposal) {
 		}
 		w.at(w.now+w.ringDelay(), func() {
 			if n.boot == boot {
-				w.step(n, Event{Decided: &Decided{Token: p.Token, Applied: applied && v == asItIs}})
+				w.step(n, step.Event{Decided: &step.Decided{Token: p.Token, Applied: applied && v == asItIs}})
 			}
 		})
 	})
@@ -113,7 +114,7 @@ func (w *purgeWorld) started(n *wnode, confirmed bool) {
 	w.at(w.now+time.Duration(w.rng.IntN(2000))*time.Millisecond, func() {
 		if st, _ := w.ring.Store(n.sid); n.core != nil && n.boot == boot && st.Boot != uint64(boot) {
 			w.register(n, boot)
-			w.step(n, Event{Ring: w.ring}, Event{Confirmed: true})
+			w.step(n, step.Event{Ring: w.ring}, step.Event{Confirmed: true})
 		}
 	})
 }

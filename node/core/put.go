@@ -7,6 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -19,7 +21,7 @@ type putOp struct {
 	id       uint64
 	origin   origin
 	plan     plan
-	req      *Request // valid until the client is answered
+	req      *step.Request // valid until the client is answered
 	key      []byte
 	object   *version.Object // the object to replicate
 	shown    *version.Object // for the client, if that is not object: see retryReply
@@ -44,18 +46,18 @@ type localCopy struct {
 }
 
 // coordinateWrite mints and replicates a write here, as a full owner or as a fallback.
-func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
+func (c *requests) coordinateWrite(to origin, r *step.Request, pl plan, owner bool) {
 	policy, err := c.writePolicy(&pl, r)
 	if err != nil {
 		c.impossible(to, r, &pl, err)
 		return
 	}
 	if c.overlay.bytes > MaxOverlay {
-		c.refuse(to, r, pl.partition, Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes))
+		c.refuse(to, r, pl.partition, protocol.Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes))
 		return
 	}
-	if c.lowSpace && r.Op != OpDelete {
-		c.refuse(to, r, pl.partition, InsufficientStorage, "this node's disk is below its reserve of free space")
+	if c.lowSpace && r.Op != protocol.OpDelete {
+		c.refuse(to, r, pl.partition, protocol.InsufficientStorage, "this node's disk is below its reserve of free space")
 		return
 	}
 	tally, patient := c.newTally(policy, &pl, owner, false), false
@@ -67,7 +69,7 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		return
 	}
 	if owner && r.Earlier != nil && !c.mergeEarlier(&pl, r) {
-		c.refuse(to, r, pl.partition, Overloaded, "this node cannot store the result of the write's earlier attempt now")
+		c.refuse(to, r, pl.partition, protocol.Overloaded, "this node cannot store the result of the write's earlier attempt now")
 		return
 	}
 	local, err := c.localObject(&pl, r, owner)
@@ -76,17 +78,17 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 		return
 	}
 	o := &putOp{c: c, origin: to, plan: pl, req: r, key: r.Key, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
-	first, retry := r.earlierAttempt(local)
+	first, retry := r.EarlierAttempt(local)
 	switch {
 	case retry && local == nil: // a purge has dropped the earlier attempt since it was read, so every owner had it
-		c.answer(to, &Reply{Outcome: Applied, NothingWritten: true, Context: contextOf(&pl, 0, nil), Partition: pl.partition})
+		c.answer(to, &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Context: contextOf(&pl, 0, nil), Partition: pl.partition})
 		return
 	case retry:
 		o.object = local
 		o.shown, o.context = retryReply(&pl, r, local, first)
 	default:
 		code, why := o.mint(local)
-		if code != OK {
+		if code != protocol.OK {
 			c.refuse(to, r, pl.partition, code, why)
 			return
 		}
@@ -99,40 +101,40 @@ func (c *requests) coordinateWrite(to origin, r *Request, pl plan, owner bool) {
 	} else {
 		c.part(pl.partition).wasFallback = true
 	}
-	c.timers.add(o.started+c.lateAfter(r.carried()), o.id, timerLate)
+	c.timers.add(o.started+c.lateAfter(r.Carried()), o.id, timerLate)
 	c.timers.add(o.deadline, o.id, timerDeadline)
 	o.pump()
 }
 
 // mint sets the object and the context of a new write, or returns why the write is refused.
-func (o *putOp) mint(local *version.Object) (code Code, why string) {
+func (o *putOp) mint(local *version.Object) (code protocol.Code, why string) {
 	code, why = o.c.checkCounter(&o.plan, o.req, local)
-	if code != OK {
+	if code != protocol.OK {
 		return code, why
 	}
 	why = o.c.skewed(&o.plan, o.req, local)
 	if why != "" {
-		return ClockSkew, why
+		return protocol.ClockSkew, why
 	}
 	o.object, o.context, code = o.c.mintWrite(&o.plan, o.req, local)
-	if code != OK {
+	if code != protocol.OK {
 		return code, tooMany(code)
 	}
-	return OK, ""
+	return protocol.OK, ""
 }
 
 // maxSeenActors limits how far client contexts can grow a key's context. Clients cannot send back more
 // than version.MaxContextActors; the other half is reserved for the actors of future starts.
 const maxSeenActors = version.MaxContextActors / 2
 
-func tooMany(code Code) string {
-	if code == ContextInvalid {
+func tooMany(code protocol.Code) string {
+	if code == protocol.ContextInvalid {
 		return "the context names more processes than can have written the key"
 	}
-	if code == SiblingLimit {
-		return fmt.Sprintf("the key has %d concurrent values; read it and write with the returned context", MaxSiblings)
+	if code == protocol.SiblingLimit {
+		return fmt.Sprintf("the key has %d concurrent values; read it and write with the returned context", protocol.MaxSiblings)
 	}
-	return fmt.Sprintf("the key's concurrent values together would exceed %d bytes", MaxObject)
+	return fmt.Sprintf("the key's concurrent values together would exceed %d bytes", protocol.MaxObject)
 }
 
 // newTally creates the write's quorum tracker. A fallback coordinates only when no owner is available. It
@@ -151,9 +153,9 @@ func (c *requests) newTally(policy quorum.Policy, pl *plan, owner, patient bool)
 }
 
 // localObject returns an owner's record of the key, or the join of a fallback's hints.
-func (c *requests) localObject(pl *plan, r *Request, owner bool) (*version.Object, error) {
+func (c *requests) localObject(pl *plan, r *step.Request, owner bool) (*version.Object, error) {
 	if owner {
-		o, _, err := c.summaryIf(pl.partition, pl.bucket.ID, r.Key, r.replaces)
+		o, _, err := c.summaryIf(pl.partition, pl.bucket.ID, r.Key, r.Replaces)
 		return o, err
 	}
 	o, _, err := c.hintsOf(pl, r.Key)
@@ -164,29 +166,22 @@ func (c *requests) localObject(pl *plan, r *Request, owner bool) (*version.Objec
 	return o, err
 }
 
-// replaces reports whether the write keeps no sibling of local.
-func (r *Request) replaces(local *version.Object) bool {
-	seen := version.Object{Context: r.Context.Seen}
-	_, retry := r.earlierAttempt(local)
-	return r.Restore == nil && !retry && (r.Op == OpPut && !r.HasContext || seen.Replaces(local))
-}
-
 // mintWrite returns the object that results from the request, and the context for the client.
-func (c *requests) mintWrite(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
+func (c *requests) mintWrite(pl *plan, r *step.Request, local *version.Object) (*version.Object, version.Context, protocol.Code) {
 	if r.Restore != nil {
 		return c.mintRestored(pl, r, local)
 	}
-	if r.onCounter(local) {
+	if r.OnCounter(local) {
 		return c.mintCounter(pl, r, local)
 	}
 	seen := r.Context.Seen
 	whole := local == nil && len(seen) == 0 // the writer has seen the whole object
-	if (!r.HasContext || plant.Is(plant.EmptyContext) && len(seen) == 0) && r.Op == OpPut && local != nil {
+	if (!r.HasContext || plant.Is(plant.EmptyContext) && len(seen) == 0) && r.Op == protocol.OpPut && local != nil {
 		seen, whole = local.Context, true
 	}
 	stamp := c.stamp(max(local.MaxHLC(), r.Context.HLC))
-	s := version.Sibling{HLC: stamp, Tombstone: r.Op == OpDelete, Request: r.ID, RetryUntilMS: c.retryUntilMS(r)}
-	if r.Op == OpPut {
+	s := version.Sibling{HLC: stamp, Tombstone: r.Op == protocol.OpDelete, Request: r.ID, RetryUntilMS: c.retryUntilMS(r)}
+	if r.Op == protocol.OpPut {
 		s.Value, s.ContentType, s.Sum = r.Value, r.ContentType, r.Sum
 		if ttl := ttlOf(pl.bucket, r); ttl > 0 {
 			s.ExpiryMS = c.now.Cluster.LatestMS + ttl.Milliseconds()
@@ -197,32 +192,32 @@ func (c *requests) mintWrite(pl *plan, r *Request, local *version.Object) (*vers
 	switch {
 	case pl.bucket.Conflict == hashring.LWW:
 		object = c.reduce(object)
-	case plant.Is(plant.SiblingDropped) && len(object.Siblings) > MaxSiblings:
+	case plant.Is(plant.SiblingDropped) && len(object.Siblings) > protocol.MaxSiblings:
 		object.Siblings = object.Siblings[1:]
-	case len(object.Siblings) > MaxSiblings && len(object.Siblings) > len(local.Siblings):
-		return nil, version.Context{}, SiblingLimit
+	case len(object.Siblings) > protocol.MaxSiblings && len(object.Siblings) > len(local.Siblings):
+		return nil, version.Context{}, protocol.SiblingLimit
 	}
 	object = c.forgetOld(object)
-	if object.Size() > MaxObject && r.Op == OpPut {
-		return nil, version.Context{}, ValueTooLarge
+	if object.Size() > protocol.MaxObject && r.Op == protocol.OpPut {
+		return nil, version.Context{}, protocol.ValueTooLarge
 	}
 	if len(object.Context) > maxSeenActors && (local == nil || !local.Context.Dominates(seen)) {
-		return nil, version.Context{}, ContextInvalid
+		return nil, version.Context{}, protocol.ContextInvalid
 	}
 	if plant.Is(plant.ContextTooWide) {
 		seen = object.Context
 	}
 	if whole {
-		return object, contextOf(pl, stamp, object.Context), OK
+		return object, contextOf(pl, stamp, object.Context), protocol.OK
 	}
-	return object, contextOf(pl, stamp, seen.With(s.Dot)), OK
+	return object, contextOf(pl, stamp, seen.With(s.Dot)), protocol.OK
 }
 
-func ttlOf(b *hashring.Bucket, r *Request) time.Duration {
+func ttlOf(b *hashring.Bucket, r *step.Request) time.Duration {
 	switch r.TTL {
 	case 0:
 		return b.TTL
-	case Forever:
+	case step.Forever:
 		return 0
 	}
 	return r.TTL
@@ -281,11 +276,11 @@ func (o *putOp) ask(a quorum.Ask) {
 	}
 }
 
-func (o *putOp) message(a quorum.Ask, now time.Duration) *Message {
-	m := &Message{Kind: MsgWrite, To: a.To, ID: o.id, Partition: o.plan.partition, Bucket: o.plan.bucket.ID, Key: o.key, Hash: o.plan.hash, Object: o.object}
+func (o *putOp) message(a quorum.Ask, now time.Duration) *step.Message {
+	m := &step.Message{Kind: step.MsgWrite, To: a.To, ID: o.id, Partition: o.plan.partition, Bucket: o.plan.bucket.ID, Key: o.key, Hash: o.plan.hash, Object: o.object}
 	switch {
 	case !a.Target.IsZero():
-		m.Kind, m.Target = MsgHint, a.Target
+		m.Kind, m.Target = step.MsgHint, a.Target
 	case o.plan.bucket.Conflict == hashring.LWW: // flags a new write (E9)
 		m.Timeout = max(o.deadline-now, time.Millisecond)
 	}
@@ -316,8 +311,8 @@ func (o *putOp) onDurable() {
 	o.settle()
 }
 
-func (o *putOp) onMessage(m *Message) {
-	if m.Kind != MsgWriteAck {
+func (o *putOp) onMessage(m *step.Message) {
+	if m.Kind != step.MsgWriteAck {
 		return
 	}
 	if m.Reason == quorum.ReasonNone {
@@ -347,10 +342,10 @@ func (o *putOp) onTimer(k timerKind) {
 		}
 		o.pump()
 	case !o.answered && o.stalled:
-		o.fail(ReplicaFailure, tooFewTook)
+		o.fail(protocol.ReplicaFailure, tooFewTook)
 		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	case !o.answered:
-		o.fail(WriteTimeout, "not enough replicas had synced the write by the deadline")
+		o.fail(protocol.WriteTimeout, "not enough replicas had synced the write by the deadline")
 		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	case o.c.now.Mono >= o.started+finishFor:
 		o.markSkipped(true)
@@ -367,7 +362,7 @@ func (o *putOp) settle() {
 		switch o.tally.Verdict() {
 		case quorum.Won:
 			if o.c.outlivedBucket(o.origin, o.plan.bucket.ID) {
-				o.fail(ReplicaFailure, "the bucket was deleted before the write was answered")
+				o.fail(protocol.ReplicaFailure, "the bucket was deleted before the write was answered")
 				break
 			}
 			o.answered = true
@@ -375,7 +370,7 @@ func (o *putOp) settle() {
 			if o.shown == nil {
 				o.shown = o.object.Brief()
 			}
-			o.c.answer(o.origin, &Reply{Outcome: Applied, Object: o.shown, Context: o.context, Receipt: o.tally.Receipt(), Partition: o.plan.partition,
+			o.c.answer(o.origin, &step.Reply{Outcome: protocol.Applied, Object: o.shown, Context: o.context, Receipt: o.tally.Receipt(), Partition: o.plan.partition,
 				Shared: o.shared != nil && o.shared.writes > 1})
 		case quorum.Lost:
 			o.lost()
@@ -407,7 +402,7 @@ func (o *putOp) lost() {
 		o.patient = true
 		o.replan()
 	default:
-		o.fail(ReplicaFailure, tooFewTook)
+		o.fail(protocol.ReplicaFailure, tooFewTook)
 	}
 }
 
@@ -415,27 +410,27 @@ func (o *putOp) lost() {
 // stores, so its fate is unknown. The reply has no context. A write without a context adopts the local
 // object's, and if the write is then lost, that context would let the client overwrite values it never
 // saw.
-func (o *putOp) fail(code Code, detail string) {
+func (o *putOp) fail(code protocol.Code, detail string) {
 	o.answered = true
-	o.c.answer(o.origin, &Reply{Code: code, Outcome: Unknown, Detail: detail, Receipt: o.tally.Receipt(), Failed: o.tally.Failures(), Partition: o.plan.partition})
+	o.c.answer(o.origin, &step.Reply{Code: code, Outcome: protocol.Unknown, Detail: detail, Receipt: o.tally.Receipt(), Failed: o.tally.Failures(), Partition: o.plan.partition})
 }
 
 // noQuorum refuses a write before anything was staged.
-func (c *requests) noQuorum(to origin, r *Request, pl *plan, tally *quorum.Put) {
+func (c *requests) noQuorum(to origin, r *step.Request, pl *plan, tally *quorum.Put) {
 	c.stats.Refused++
 	// The others were not asked, so they have not failed.
 	failed := slices.DeleteFunc(tally.Failures(), func(f quorum.Failure) bool { return f.Reason == quorum.ReasonTimeout })
-	c.answer(to, &Reply{Code: QuorumUnavailable, Outcome: NotApplied, Detail: "too few replicas can be reached", Receipt: tally.Receipt(),
+	c.answer(to, &step.Reply{Code: protocol.QuorumUnavailable, Outcome: protocol.NotApplied, Detail: "too few replicas can be reached", Receipt: tally.Receipt(),
 		Failed: failed, Partition: pl.partition, RetryAfter: retryAfter})
 }
 
 // cannotMint passes a write to another owner, because the local copy is quarantined (E1).
-func (c *requests) cannotMint(to origin, r *Request, pl *plan) {
+func (c *requests) cannotMint(to origin, r *step.Request, pl *plan) {
 	switch {
 	case !to.from.IsZero():
 		c.decline(to, pl.partition, quorum.ReasonCorrupt)
 	case !pl.owns(c.cfg.Self): // a fallback has already tried every owner
-		c.refuse(to, r, pl.partition, QuorumUnavailable, "no owner of the key can be reached, and this node's hint for it is quarantined")
+		c.refuse(to, r, pl.partition, protocol.QuorumUnavailable, "no owner of the key can be reached, and this node's hint for it is quarantined")
 	default:
 		c.startForward(to, r, *pl)
 	}

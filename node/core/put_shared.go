@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -121,9 +122,9 @@ func (s *sharedPut) send() {
 	s.endIfAnswered()
 }
 
-func (s *sharedPut) onMessage(m *Message) {
+func (s *sharedPut) onMessage(m *step.Message) {
 	i := s.find(quorum.Ask{To: m.From, Target: m.Target})
-	if m.Kind != MsgWriteAck || i < 0 {
+	if m.Kind != step.MsgWriteAck || i < 0 {
 		return
 	}
 	ops := s.asks[i].ops

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // writeBurst starts n writes of key k at a node, with the values 0, 1, 2 and so on.
-func (w *world) writeBurst(at string, op Op, bucket string, n int, opts ...opt) (calls []*call) {
+func (w *world) writeBurst(at string, op protocol.Op, bucket string, n int, opts ...opt) (calls []*call) {
 	for i := range n {
 		calls = append(calls, w.ask(w.node(at), w.request(op, bucket, "k", strconv.Itoa(i), opts)))
 	}
@@ -46,14 +48,14 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 		w := newStrongWorldAt(t, "abcd", 1, hashring.FeatureHot, 0)
 		w.put(c.at, c.bucket, "other", "v")
 		messages := 0
-		w.fate = func(_, _ *wnode, m *Message) fate {
-			if m.Kind == MsgWrite {
+		w.fate = func(_, _ *wnode, m *step.Message) fate {
+			if m.Kind == step.MsgWrite {
 				messages++
 			}
 			return deliver
 		}
 		busy := 0
-		w.onSync = func(n *wnode, batches []*Batch) {
+		w.onSync = func(n *wnode, batches []*step.Batch) {
 			for _, b := range batches {
 				if n.name == "a" && len(b.Records) > 0 && b.Records[0].Busy {
 					busy++
@@ -61,7 +63,7 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 			}
 		}
 		dots := map[version.Dot]bool{}
-		for _, call := range w.writeBurst(c.at, OpPut, c.bucket, writes, c.opts...) {
+		for _, call := range w.writeBurst(c.at, protocol.OpPut, c.bucket, writes, c.opts...) {
 			r := w.wait(call)
 			w.expect("put", w.show(r), "applied")
 			own, found := r.Object.Attempt(call.req.ID)
@@ -73,7 +75,7 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 		if want := 2 * shareFrom; messages != want || busy != writes-1 {
 			t.Errorf("%s at %s: %d messages, want %d; %d busy records", c.bucket, c.at, messages, want, busy)
 		}
-		if got, want := w.node(c.at).core.hot.stats.Relieved[ReliefSharedWrites], writes-shareFrom+1; int(got) != want {
+		if got, want := w.node(c.at).core.hot.stats.Relieved[step.ReliefSharedWrites], writes-shareFrom+1; int(got) != want {
 			t.Errorf("%s at %s: %d writes counted as shared, want %d", c.bucket, c.at, got, want)
 		}
 		got := values(w.get("b", c.bucket, "k", rOf(1)).Object, w.wall())
@@ -87,9 +89,9 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 // Writes that share a message keep their own quorums and deadlines.
 func TestSharedWritesEndSeparately(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.fate = cut(drop, "a", "c", MsgWrite)
-	first := w.writeBurst("a", OpPut, "strict", shareFrom)
-	all := w.startPut("a", "strict", "k", "all", wOf(All), in(50*time.Millisecond))
+	w.fate = cut(drop, "a", "c", step.MsgWrite)
+	first := w.writeBurst("a", protocol.OpPut, "strict", shareFrom)
+	all := w.startPut("a", "strict", "k", "all", wOf(protocol.All), in(50*time.Millisecond))
 	last := w.startPut("a", "strict", "k", "last")
 	w.expect("w=2", w.show(w.wait(last)), "applied")
 	if !last.reply.Shared || !w.wait(first[shareFrom-1]).Shared || all.reply != nil {
@@ -105,13 +107,13 @@ func TestHeldMessagesLeave(t *testing.T) {
 		"before the ring changes": func(w *world) {
 			s := *w.ring.State
 			s.Version++
-			w.step(w.node("a"), Event{Ring: hashring.NewRing(&s)})
+			w.step(w.node("a"), step.Event{Ring: hashring.NewRing(&s)})
 		},
 	} {
 		w := newWorld(t, "abc", 1)
 		w.put("a", "strict", "other", "v")
-		w.fate = cut(hold, "a", "bc", MsgWrite)
-		w.writeBurst("a", OpPut, "strict", shareFrom+3)
+		w.fate = cut(hold, "a", "bc", step.MsgWrite)
+		w.writeBurst("a", protocol.OpPut, "strict", shareFrom+3)
 		before := len(w.held)
 		then(w)
 		if len(w.held) != before+2 || w.held[before].m.RingVersion != w.ring.Version {
@@ -124,8 +126,8 @@ func TestWritesAreNotSharedWithoutRelief(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.node("a").core.cfg.Hot = HotWatch
 	w.node("a").core.cfg.KeyWrites = 2
-	for _, c := range w.writeBurst("a", OpPut, "strict", 10) {
-		if r := w.wait(c); r.Code != OK || r.Shared {
+	for _, c := range w.writeBurst("a", protocol.OpPut, "strict", 10) {
+		if r := w.wait(c); r.Code != protocol.OK || r.Shared {
 			t.Fatalf("%+v", r)
 		}
 	}
@@ -134,8 +136,8 @@ func TestWritesAreNotSharedWithoutRelief(t *testing.T) {
 // An older forwarder could not decode the flag.
 func TestSharingIsReportedOnlyAtItsFeatureLevel(t *testing.T) {
 	w := newStrongWorldAt(t, "abcd", 1, hashring.FeatureHot-1, 0)
-	for _, c := range w.writeBurst("d", OpPut, "strict", 10) {
-		if r := w.wait(c); r.Code != OK || r.Shared {
+	for _, c := range w.writeBurst("d", protocol.OpPut, "strict", 10) {
+		if r := w.wait(c); r.Code != protocol.OK || r.Shared {
 			t.Fatalf("%+v", r)
 		}
 	}
@@ -147,21 +149,21 @@ func TestStrongWritesOfOneKeyPipeline(t *testing.T) {
 	w.active()
 	w.count("a", "s", "k", by(0))
 	appends := 0
-	w.fate = func(_, _ *wnode, m *Message) fate {
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
 		if slices.ContainsFunc(m.Strong, func(s *strong.Message) bool { return len(s.Entries) > 0 }) {
 			appends++
 		}
 		return deliver
 	}
-	calls, events := make([]*call, 256), make([]Event, 256)
+	calls, events := make([]*call, 256), make([]step.Event, 256)
 	for i := range calls {
-		calls[i] = &call{req: w.request(OpIncrement, "s", "k", "", []opt{by(1)}), began: w.now}
+		calls[i] = &call{req: w.request(protocol.OpIncrement, "s", "k", "", []opt{by(1)}), began: w.now}
 		calls[i].req.Waiter, events[i].Request = calls[i], calls[i].req
 	}
 	w.step(w.node("a"), events...)
 	for i, c := range calls {
 		r := w.wait(c)
-		if r.Code != OK || r.Strong.Count != int64(i+1) || r.Shared != (i > 0) || c.ended-c.began > 5*time.Millisecond ||
+		if r.Code != protocol.OK || r.Strong.Count != int64(i+1) || r.Shared != (i > 0) || c.ended-c.began > 5*time.Millisecond ||
 			i > 0 && r.Strong.Version == calls[i-1].reply.Strong.Version {
 			t.Fatalf("increment %d after %v: %+v %+v", i, c.ended-c.began, r, r.Strong)
 		}
@@ -182,14 +184,14 @@ func TestOneKeyIsThrottledAlone(t *testing.T) {
 				for _, n := range w.nodes {
 					n.holdSync = true
 				}
-				calls := w.writeBurst("a", OpPut, bucket, MaxKeyWrites)
+				calls := w.writeBurst("a", protocol.OpPut, bucket, MaxKeyWrites)
 				w.run(150 * time.Millisecond)
 				r := w.put(at, bucket, "k", "refused")
 				w.expect("one too many", w.show(r), "hot_key_throttled not_applied")
 				if r.RetryAfter < 150*time.Millisecond || r.RetryAfter > 160*time.Millisecond {
 					t.Errorf("retry after %v, when the queue has stood for 150 ms", r.RetryAfter)
 				}
-				if n := w.node(at).core.hot.stats.Relieved[ReliefThrottle]; n != 1 {
+				if n := w.node(at).core.hot.stats.Relieved[step.ReliefThrottle]; n != 1 {
 					t.Errorf("%d writes counted as throttled", n)
 				}
 				calls = append(calls, w.startPut(at, bucket, "other", "v"))
@@ -209,7 +211,7 @@ func TestOneKeyIsThrottledAlone(t *testing.T) {
 func TestAKeyIsThrottledByItsBytes(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.put("a", "strict", "k", "", sized(1<<20), emptyHanded)
-	calls := w.writeBurst("a", OpPut, "strict", 20, emptyHanded) // each stages the large sibling again
+	calls := w.writeBurst("a", protocol.OpPut, "strict", 20, emptyHanded) // each stages the large sibling again
 	w.expect("the 16th", w.show(w.wait(calls[15])), "applied")
 	w.expect("the 17th", w.show(w.wait(calls[16])), "hot_key_throttled not_applied")
 	w.checkNoQueues()
@@ -218,9 +220,9 @@ func TestAKeyIsThrottledByItsBytes(t *testing.T) {
 // Answered writes that wait for a silent owner must leave room in MaxOps.
 func TestAKeyIsThrottledByItsUnfinishedWrites(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.fate = cut(drop, "a", "c", MsgWrite)
+	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	for range maxKeyOps / MaxKeyWrites {
-		w.expect("burst", w.show(w.wait(w.writeBurst("a", OpPut, "strict", MaxKeyWrites)[MaxKeyWrites-1])), "applied")
+		w.expect("burst", w.show(w.wait(w.writeBurst("a", protocol.OpPut, "strict", MaxKeyWrites)[MaxKeyWrites-1])), "applied")
 	}
 	w.expect("this key", w.show(w.put("a", "strict", "k", "v")), "hot_key_throttled not_applied")
 	w.expect("another", w.show(w.put("a", "strict", "other", "v")), "applied")
@@ -234,11 +236,11 @@ func TestRetryAfterFollowsThePace(t *testing.T) {
 		w.run(10 * time.Millisecond)
 		a := w.node("a")
 		a.core.cfg.KeyWrites, a.syncFor = 2, sync
-		first := w.startPut("a", "strict", "k", "v", wOf(All))
-		w.startPut("a", "strict", "k", "v", wOf(All))
+		first := w.startPut("a", "strict", "k", "v", wOf(protocol.All))
+		w.startPut("a", "strict", "k", "v", wOf(protocol.All))
 		w.wait(first)
-		r := w.wait(w.writeBurst("a", OpPut, "strict", 2)[1])
-		if r.Code != Contention || r.RetryAfter != first.ended-first.began || r.RetryAfter < sync {
+		r := w.wait(w.writeBurst("a", protocol.OpPut, "strict", 2)[1])
+		if r.Code != protocol.Contention || r.RetryAfter != first.ended-first.began || r.RetryAfter < sync {
 			t.Errorf("syncs of %v: %v, retry after %v", sync, r.Code, r.RetryAfter)
 		}
 	}

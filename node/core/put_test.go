@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A write goes through any node; an owner coordinates it, and every owner has it in
@@ -26,10 +28,10 @@ func TestPutAndGetThroughAnyNode(t *testing.T) {
 				t.Errorf("%+v", r)
 			}
 			for _, m := range w.nodes {
-				for _, need := range []Count{0, 1, 2, All} {
+				for _, need := range []protocol.Count{0, 1, 2, protocol.All} {
 					g := w.get(m.name, bucket, "k", rOf(need))
 					w.expect("get", w.show(g), value)
-					if want := map[Count]int{0: 2, 1: 1, 2: 2, All: 3}[need]; g.Receipt.Need != want || g.Receipt.Owners < want {
+					if want := map[protocol.Count]int{0: 2, 1: 1, 2: 2, protocol.All: 3}[need]; g.Receipt.Need != want || g.Receipt.Owners < want {
 						t.Errorf("r=%d: %v", need, g.Receipt)
 					}
 				}
@@ -61,11 +63,11 @@ func TestOtherNumbersOfOwners(t *testing.T) {
 		r := w.put("a", "sloppy", "k", "v")
 		w.expect("put on "+names, r.Receipt.String(), c.want)
 		w.expect("get", w.show(w.get("a", "strict", "k"))+w.show(w.get("a", "sloppy", "k")), "key_not_foundv")
-		too := w.put("a", "sloppy", "k", "v", wOf(Count(c.n+1)))
+		too := w.put("a", "sloppy", "k", "v", wOf(protocol.Count(c.n+1)))
 		w.expect("w beyond n", w.show(too), "quorum_impossible not_applied")
-		w.expect("r beyond n", w.show(w.get("a", "sloppy", "k", rOf(Count(c.n+1)))), "quorum_impossible")
-		w.expect("pw beyond n", w.show(w.put("a", "sloppy", "k", "v", pwOf(Count(c.n+1)))), "quorum_impossible not_applied")
-		w.expect("delete beyond n", w.show(w.del("a", "sloppy", "k", rOf(Count(c.n+1)))), "quorum_impossible not_applied")
+		w.expect("r beyond n", w.show(w.get("a", "sloppy", "k", rOf(protocol.Count(c.n+1)))), "quorum_impossible")
+		w.expect("pw beyond n", w.show(w.put("a", "sloppy", "k", "v", pwOf(protocol.Count(c.n+1)))), "quorum_impossible not_applied")
+		w.expect("delete beyond n", w.show(w.del("a", "sloppy", "k", rOf(protocol.Count(c.n+1)))), "quorum_impossible not_applied")
 	}
 }
 
@@ -89,9 +91,9 @@ func TestNothingLeavesBeforeItsSync(t *testing.T) {
 	c := w.startPut("a", "sloppy", "k", "v", in(30*time.Second))
 	w.run(300 * time.Millisecond)
 	one := w.startGet("a", "sloppy", "k", rOf(1), in(20*time.Second))
-	all := w.startGet("b", "sloppy", "k", rOf(All), in(20*time.Second))
+	all := w.startGet("b", "sloppy", "k", rOf(protocol.All), in(20*time.Second))
 	list := w.do(w.node("a"), listOf("sloppy"))
-	inspect := w.do(w.node("a"), &Request{Op: OpInspect, Bucket: "sloppy", Key: []byte("k")})
+	inspect := w.do(w.node("a"), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")})
 	w.run(time.Second)
 	if c.reply != nil || one.reply != nil || all.reply != nil {
 		t.Fatalf("answered before any sync: %v %v %v", w.show(c.reply), w.show(one.reply), w.show(all.reply))
@@ -100,7 +102,7 @@ func TestNothingLeavesBeforeItsSync(t *testing.T) {
 		t.Errorf("listed before any sync: %v", list.List.Rows)
 	}
 	for _, row := range inspect.Inspect {
-		if row.State != Unreachable || row.Hash != 0 || row.Size != 0 || len(row.Dots) != 0 {
+		if row.State != step.Unreachable || row.Hash != 0 || row.Size != 0 || len(row.Dots) != 0 {
 			t.Errorf("inspected before any sync: %+v", row)
 		}
 	}
@@ -148,8 +150,8 @@ func TestStepsGoOnWhileBatchesSync(t *testing.T) {
 // An owner that is silent gets a fallback beside it; its own ack would still count.
 func TestALateOwnerGetsAStandIn(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
-	w.fate = cut(hold, "a", "c", MsgWrite)
-	r := w.put("a", "sloppy", "k", "v", wOf(All))
+	w.fate = cut(hold, "a", "c", step.MsgWrite)
+	r := w.put("a", "sloppy", "k", "v", wOf(protocol.All))
 	w.expect("receipt", r.Receipt.String(), "n=3, need=3, acks=3, owners=2, fallbacks=1, synced=3")
 	if w.now < time.Second+lateAfter {
 		t.Errorf("a stand-in was taken after %v", w.now-time.Second)
@@ -162,7 +164,7 @@ func TestALateOwnerGetsAStandIn(t *testing.T) {
 // anti-entropy that an owner was silent.
 func TestAnAnsweredWriteStillFindsAStandIn(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
-	w.fate = cut(drop, "a", "c", MsgWrite)
+	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	w.expect("put", w.show(w.put("a", "sloppy", "k", "v")), "applied")
 	w.run(lateAfter + 100*time.Millisecond)
 	w.expect("d keeps", w.keeps("d"), "c=v")
@@ -186,14 +188,14 @@ func TestStrictRefusesBeforeItMints(t *testing.T) {
 // Once minted, a write that loses its replicas is unknown, at once and only once.
 func TestLostAfterTheMintIsUnknown(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.fate = cut(hold, "a", "bc", MsgWrite)
+	w.fate = cut(hold, "a", "bc", step.MsgWrite)
 	c := w.startPut("a", "strict", "k", "v")
-	w.step(w.node("a"), Event{Down: sidOf("b")})
+	w.step(w.node("a"), step.Event{Down: sidOf("b")})
 	w.run(10 * time.Millisecond)
 	if c.reply != nil {
 		t.Fatal("two of three can still have it")
 	}
-	w.step(w.node("a"), Event{Down: sidOf("c")})
+	w.step(w.node("a"), step.Event{Down: sidOf("c")})
 	w.expect("put", w.show(c.reply), "replica_failure unknown")
 	if got := w.show(w.wait(w.startPut("a", "strict", "k", "v2", in(time.Second)))); got != "quorum_unavailable not_applied" {
 		t.Errorf("with both suspected: %s", got)
@@ -206,8 +208,8 @@ func TestDownMovesTheSlotAtOnce(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.fate = cut(drop, "a", "bc")
 	c := w.startPut("a", "sloppy", "k", "v", wOf(3))
-	w.step(w.node("a"), Event{Down: sidOf("b")})
-	w.step(w.node("a"), Event{Down: sidOf("c")})
+	w.step(w.node("a"), step.Event{Down: sidOf("b")})
+	w.step(w.node("a"), step.Event{Down: sidOf("c")})
 	r := w.wait(c)
 	w.expect("receipt", r.Receipt.String(), "n=3, need=3, acks=3, owners=1, fallbacks=2, synced=3")
 	if w.now > time.Second+20*time.Millisecond {
@@ -260,7 +262,7 @@ func TestForeverInABucketThatExpires(t *testing.T) {
 	})
 	for _, at := range []string{"a", "d"} {
 		w.expect("by default", w.show(w.put(at, "sloppy", "k"+at, "v")), "applied")
-		w.expect("for ever", w.show(w.put(at, "sloppy", "f"+at, "v", ttl(Forever))), "applied")
+		w.expect("for ever", w.show(w.put(at, "sloppy", "f"+at, "v", ttl(step.Forever))), "applied")
 	}
 	w.run(time.Minute)
 	for _, at := range []string{"a", "d"} {
@@ -292,6 +294,6 @@ func TestBadBucketsContextsAndRoutes(t *testing.T) {
 	}
 }
 
-func listOf(bucket string) *Request {
-	return &Request{Op: OpList, Bucket: bucket, List: ListRequest{Limit: 100}}
+func listOf(bucket string) *step.Request {
+	return &step.Request{Op: protocol.OpList, Bucket: bucket, List: step.ListRequest{Limit: 100}}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Every store deletes the rows of deleted buckets (D10):
@@ -103,10 +104,10 @@ func (c *reclaimer) newWalk(p uint32, l *leftovers) reclaimWalk {
 }
 
 // read loads a slice when the pacer allows it. An error ends the walk.
-func (w *reclaimWalk) read(l Load, then func(*Loaded)) {
-	l.Partition, l.MaxBytes = w.partition, LoadSliceBytes
-	w.c.pay(antientropy.ClassScrub, RowCost, func() {
-		w.c.load(l, func(l *Loaded) {
+func (w *reclaimWalk) read(l step.Load, then func(*step.Loaded)) {
+	l.Partition, l.MaxBytes = w.partition, step.LoadSliceBytes
+	w.c.pay(antientropy.ClassScrub, step.RowCost, func() {
+		w.c.load(l, func(l *step.Loaded) {
 			if l.Err != nil {
 				w.fail()
 				return

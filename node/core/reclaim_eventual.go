@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // eventualReclaim counts a partition's records of deleted buckets, deletes them, and then deletes their
@@ -20,15 +21,15 @@ type eventualReclaim struct {
 }
 
 // leaves reads a slice of leaf rows, and keeps those of deleted buckets.
-func (w *eventualReclaim) leaves(after antientropy.Pos, then func(*Loaded)) {
-	w.read(Load{Kind: LoadLeafRows, LeafAfter: after, LeafUpto: antientropy.End, MaxRows: reclaimRows}, func(l *Loaded) {
-		l.Rows = slices.DeleteFunc(l.Rows, func(r Row) bool { return !w.c.ring.Deleted(r.Bucket) })
+func (w *eventualReclaim) leaves(after antientropy.Pos, then func(*step.Loaded)) {
+	w.read(step.Load{Kind: step.LoadLeafRows, LeafAfter: after, LeafUpto: antientropy.End, MaxRows: reclaimRows}, func(l *step.Loaded) {
+		l.Rows = slices.DeleteFunc(l.Rows, func(r step.Row) bool { return !w.c.ring.Deleted(r.Bucket) })
 		then(l)
 	})
 }
 
 func (w *eventualReclaim) count(after antientropy.Pos, found uint64) {
-	w.leaves(after, func(l *Loaded) {
+	w.leaves(after, func(l *step.Loaded) {
 		switch found += uint64(len(l.Rows)); {
 		case l.More:
 			w.count(l.Last, found)
@@ -47,10 +48,10 @@ func (w *eventualReclaim) records(after antientropy.Pos) { w.leaves(after, w.dro
 
 // drop deletes the records of a slice of leaf rows. The counters need their sizes, so it first loads them
 // in the background, a bounded number of bytes at a time.
-func (w *eventualReclaim) drop(slice *Loaded) {
+func (w *eventualReclaim) drop(slice *step.Loaded) {
 	switch c := w.c; {
 	case len(slice.Rows) > 0:
-		w.read(Load{Kind: LoadObjects, Keys: slice.Rows, MaxRows: len(slice.Rows), Brief: true, Summaries: true}, func(l *Loaded) {
+		w.read(step.Load{Kind: step.LoadObjects, Keys: slice.Rows, MaxRows: len(slice.Rows), Brief: true, Summaries: true}, func(l *step.Loaded) {
 			for i := range l.Rows {
 				w.dropRecord(&slice.Rows[i])
 			}
@@ -67,7 +68,7 @@ func (w *eventualReclaim) drop(slice *Loaded) {
 	}
 }
 
-func (w *eventualReclaim) dropRecord(r *Row) {
+func (w *eventualReclaim) dropRecord(r *step.Row) {
 	if !w.uncounted {
 		old, _, err := w.c.summary(w.partition, r.Bucket, r.Key)
 		w.damaged = w.damaged || err != nil
@@ -75,7 +76,7 @@ func (w *eventualReclaim) dropRecord(r *Row) {
 		w.c.touch(w.part)
 	}
 	w.c.stageGone(w.part, r.Bucket, r.Key, r.Leaf)
-	w.charge(RowCost)
+	w.charge(step.RowCost)
 }
 
 // hints drops the hints of deleted buckets, starting at the cursor in the first line.
@@ -85,17 +86,17 @@ func (w *eventualReclaim) hints(lines []antientropy.HintLine, after []byte, rows
 		return
 	}
 	c := w.c
-	w.read(Load{Kind: LoadHints, Target: lines[0].Target, After: after, MaxRows: rows}, func(l *Loaded) {
+	w.read(step.Load{Kind: step.LoadHints, Target: lines[0].Target, After: after, MaxRows: rows}, func(l *step.Loaded) {
 		if l.More {
 			last := &l.Rows[len(l.Rows)-1]
 			after, rows = w.onward(last.Bucket, last.Cursor)
 		} else {
 			lines, after, rows = lines[1:], nil, 1
 		}
-		gone := slices.DeleteFunc(l.Rows, func(r Row) bool { return !c.ring.Deleted(r.Bucket) })
+		gone := slices.DeleteFunc(l.Rows, func(r step.Row) bool { return !c.ring.Deleted(r.Bucket) })
 		for _, r := range c.handoff.intactHints(w.part, gone) {
 			c.handoff.dropHint(w.part, &r, false)
-			w.charge(RowCost)
+			w.charge(step.RowCost)
 		}
 		c.whenDurable(c.lastSeq, func() { w.hints(lines, after, rows) })
 	})

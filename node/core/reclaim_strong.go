@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -15,7 +16,7 @@ const reclaimTimeout = 2 * time.Second
 type strongReclaim struct {
 	reclaimWalk
 	sp      *strongPart
-	slice   *Loaded
+	slice   *step.Loaded
 	waiting int // unanswered deletes in this slice
 	failed  bool
 }
@@ -23,14 +24,14 @@ type strongReclaim struct {
 func (w *strongReclaim) values(after []byte, rows int) {
 	c, r := w.c, w.sp.r
 	generation := r.Generation()
-	w.read(Load{Kind: LoadStrong, Part: strong.PartValues, Generation: generation, After: after, MaxRows: rows}, func(l *Loaded) {
+	w.read(step.Load{Kind: step.LoadStrong, Part: strong.PartValues, Generation: generation, After: after, MaxRows: rows}, func(l *step.Loaded) {
 		if r.Generation() != generation || c.overlay.bytes > MaxOverlay {
 			w.fail()
 			return
 		}
 		w.slice = l
 		for _, row := range l.Strong {
-			w.charge(int64(row.Value.Size()) + RowCost)
+			w.charge(int64(row.Value.Size()) + step.RowCost)
 			if row.Value.Live() && c.ring.Deleted(row.Bucket) {
 				w.waiting++
 				c.strong.beginStep(w.sp)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -62,7 +63,7 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.deleteBucket("lww")
 		},
 		"an older build left the records uncounted": func(w *fillWorld) {
-			var n Counters
+			var n step.Counters
 			for k, o := range w.node("b").disk.records {
 				if k.bucket != id {
 					n.Count(o)
@@ -84,7 +85,7 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.view("", "abde")
 			a, d := w.node("a").core, w.node("d").core
 			a.stageRecord(a.part(0), id, []byte("late"), 77, nil, valueOf(7, 1, "v"))
-			d.stageHint(d.part(0), HintWrite{0, id, []byte("late"), sidOf("c"), d.generation(), valueOf(7, 1, "v")}, nil)
+			d.stageHint(d.part(0), step.HintWrite{0, id, []byte("late"), sidOf("c"), d.generation(), valueOf(7, 1, "v")}, nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -95,7 +96,7 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.del("a", "lww", "k0", wOf(3))
 			w.put("a", "strict", "k1", "v", wOf(3))
 			w.put("a", "single", "k1", "v")
-			w.onStep = func(n *wnode, r *Ready) {
+			w.onStep = func(n *wnode, r *step.Ready) {
 				if r.Batch != nil && len(r.Batch.Records) > leaveRows {
 					t.Errorf("%s drops %d records at once", n.name, len(r.Batch.Records))
 				}
@@ -174,14 +175,14 @@ func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
 			w.run(reclaimFirst)
 		},
 		"a write is applied behind the walk": func(w *strongWorld) {
-			w.frozen, w.fate = true, cut(hold, "a", "bc", MsgStrong)
+			w.frozen, w.fate = true, cut(hold, "a", "bc", step.MsgStrong)
 			w.startPut("a", "t", "a", "v")
 			w.remake("t", hashring.Strong)
 			w.run(1100 * time.Millisecond)
 			w.letGo()
 		},
 		"there is no majority at first": func(w *strongWorld) {
-			w.frozen, w.fate = true, cut(drop, "a", "bc", MsgStrong)
+			w.frozen, w.fate = true, cut(drop, "a", "bc", step.MsgStrong)
 			w.remake("t", hashring.Strong)
 			w.run(5 * time.Second)
 			w.frozen, w.fate = false, nil
@@ -229,7 +230,7 @@ func TestALeftStrongPartitionLosesItsRows(t *testing.T) {
 func TestExpiredValuesLoseTheirRows(t *testing.T) {
 	w := newMoveWorld(t)
 	w.purges = true
-	w.put("a", "strict", "k", "v", wOf(3), func(r *Request) { r.TTL = time.Second })
+	w.put("a", "strict", "k", "v", wOf(3), func(r *step.Request) { r.TTL = time.Second })
 	w.expect("a record and a leaf row each", fmt.Sprint(w.rowsOf(3)), "6")
 	w.until("all are gone", func() bool { return w.rowsOf(3) == 0 })
 }

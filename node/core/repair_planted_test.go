@@ -9,6 +9,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -31,7 +33,7 @@ func missedDelete(t *testing.T) bool {
 	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
 	w.put("a", "strict", "k", "v", wOf(3))
 	w.run(time.Second)
-	w.fate = cut(drop, "ab", "c", MsgWrite, MsgHint)
+	w.fate = cut(drop, "ab", "c", step.MsgWrite, step.MsgHint)
 	w.del("a", "strict", "k")
 	w.run(time.Second)
 	w.fate = nil
@@ -61,11 +63,11 @@ func cutOffCounts(t *testing.T) bool {
 	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
 	w.run(time.Second)
 	a, c := w.node("a"), w.node("c")
-	w.deaf = func(from, to *wnode, _ *Message) bool { return from == c || to == c }
+	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from == c || to == c }
 	tickets := a.core.repair.wantExchange(0, c.sid)
 	w.step(a)
 	w.run(500 * time.Millisecond)
-	w.step(a, Event{Down: c.sid})
+	w.step(a, step.Event{Down: c.sid})
 	return a.core.repair.exchangesMet(tickets)
 }
 
@@ -86,11 +88,11 @@ func servesWhatIsWrong(t *testing.T) bool {
 	old := valueOf(3, 1, "something else")
 	w := damagedWorld(t, 10*time.Second, func(d *disk, k rowKey) { d.records[k] = old })
 	a := w.node("a")
-	w.deaf = func(_, _ *wnode, _ *Message) bool { return true }
-	w.fate = cut(drop, "bc", "a", MsgReadReply)
+	w.deaf = func(_, _ *wnode, _ *step.Message) bool { return true }
+	w.fate = cut(drop, "bc", "a", step.MsgReadReply)
 	w.run(30 * time.Second)
-	r := w.do(a, &Request{Op: OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
-	return r.Code == OK && version.Same(r.Object, old)
+	r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
+	return r.Code == protocol.OK && version.Same(r.Object, old)
 }
 
 // comparedAcrossPurges: the other end has purged, the lead has not heard of it.
@@ -103,7 +105,7 @@ func comparedAcrossPurges(t *testing.T) bool {
 	s.Version++
 	s.Partitions = slices.Clone(s.Partitions)
 	s.Partitions[0].Purge = &hashring.Purge{Generation: 1, TimeMS: 1}
-	w.step(c, Event{Ring: hashring.NewRing(&s)})
+	w.step(c, step.Event{Ring: hashring.NewRing(&s)})
 	tickets := a.core.repair.wantExchange(0, c.sid)
 	w.step(a)
 	w.run(5 * time.Second)

@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -98,7 +99,7 @@ func (c *repairer) repairRecord(d *damaged) {
 	c.timers.add(c.now.Mono+recordRepairTimeout, o.id, timerDeadline)
 	c.readLeafRow(o, func() {
 		for _, s := range o.waiting {
-			c.send(&Message{Kind: MsgRead, To: s, ID: o.id, Partition: d.name.part, Bucket: bucket.ID, Key: o.key, Hash: o.hash})
+			c.send(&step.Message{Kind: step.MsgRead, To: s, ID: o.id, Partition: d.name.part, Bucket: bucket.ID, Key: o.key, Hash: o.hash})
 		}
 	})
 }
@@ -107,7 +108,7 @@ func (c *repairer) repairRecord(d *damaged) {
 func (c *repairer) readLeafRow(o *recordRepair, then func()) {
 	at := antientropy.Pos{Leaf: antientropy.LeafOf(o.hash), Bucket: o.bucket.ID, Key: o.key}
 	c.whenDurable(c.lastSeq, func() {
-		c.load(Load{Kind: LoadLeafRows, Partition: o.d.name.part, Leaves: []uint16{at.Leaf}, LeafUpto: at, MaxRows: antientropy.ScanRows, MaxBytes: LoadSliceBytes}, func(l *Loaded) {
+		c.load(step.Load{Kind: step.LoadLeafRows, Partition: o.d.name.part, Leaves: []uint16{at.Leaf}, LeafUpto: at, MaxRows: antientropy.ScanRows, MaxBytes: step.LoadSliceBytes}, func(l *step.Loaded) {
 			if n := len(l.Rows); n > 0 && l.Rows[n-1].Bucket == o.bucket.ID && string(l.Rows[n-1].Key) == o.d.name.key {
 				o.leaf = l.Rows[n-1].Version
 			}
@@ -118,8 +119,8 @@ func (c *repairer) readLeafRow(o *recordRepair, then func()) {
 	})
 }
 
-func (o *recordRepair) onMessage(m *Message) {
-	if m.Kind != MsgReadReply || m.Fallback || !slices.Contains(o.waiting, m.From) {
+func (o *recordRepair) onMessage(m *step.Message) {
+	if m.Kind != step.MsgReadReply || m.Fallback || !slices.Contains(o.waiting, m.From) {
 		return
 	}
 	switch m.Reason {
@@ -209,7 +210,7 @@ func (c *repairer) stageRepaired(o *recordRepair, now *version.Object) {
 	p := c.part(name.part)
 	batch := c.openBatch()
 	v := now.Hash()
-	batch.Records = append(batch.Records, RecordWrite{p.id, name.bucket, o.key, LeafOf(o.hash), now, v, false})
+	batch.Records = append(batch.Records, step.RecordWrite{p.id, name.bucket, o.key, step.LeafOf(o.hash), now, v, false})
 	c.overlay.putRecord(p.id, name.bucket, o.key, now, batch.Seq)
 	if t := c.treeFor(p, name.bucket); t != nil {
 		t.Put(name.bucket, o.hash, o.leaf, v, batch.Seq)

@@ -7,6 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -41,8 +43,8 @@ func TestMendWhatAReadFinds(t *testing.T) {
 	if s := a.core.Stats().Repair; s.Damaged != 0 {
 		t.Fatalf("%+v", s)
 	}
-	r := w.do(a, &Request{Op: OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
-	if r.Code != OK || r.ServedBy != a.sid || string(r.Object.Siblings[0].Value) != "v" {
+	r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
+	if r.Code != protocol.OK || r.ServedBy != a.sid || string(r.Object.Siblings[0].Value) != "v" {
 		t.Fatalf("%+v", r)
 	}
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
@@ -85,17 +87,17 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 	a := w.node("a")
 	w.crash(w.node("b"), false)
 	w.view("", "ac")
-	w.do(a, &Request{Op: OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
+	w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
 	w.run(time.Minute)
 	if s := a.core.Stats().Repair; len(a.disk.corrupt) == 0 || s.Repaired != 0 || s.RepairsPostponed < 2 || s.Quarantined != 1 {
 		t.Fatalf("%+v", s)
 	}
-	if r := w.do(a, &Request{Op: OpGet, Bucket: "sloppy", Key: []byte("other"), R: 1}); r.Code != KeyNotFound {
+	if r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("other"), R: 1}); r.Code != protocol.KeyNotFound {
 		t.Errorf("another key: %+v", r)
 	}
 	w.start(w.node("b"), true)
 	w.view("", "abc")
-	w.fate = cut(drop, "b", "a", MsgReadReply) // it is there and says nothing
+	w.fate = cut(drop, "b", "a", step.MsgReadReply) // it is there and says nothing
 	w.run(time.Minute)
 	if s := a.core.Stats().Repair; s.Repaired != 0 {
 		t.Fatalf("mended from one of two: %+v", s)
@@ -112,7 +114,7 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 func TestMendRecounts(t *testing.T) {
 	w := damagedWorld(t, time.Hour, (*disk).spoil)
 	a := w.node("a")
-	if r := w.do(w.node("b"), &Request{Op: OpDelete, Bucket: "strict", Key: []byte("key-5")}); r.Code != OK {
+	if r := w.do(w.node("b"), &step.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("key-5")}); r.Code != protocol.OK {
 		t.Fatalf("%+v", r)
 	}
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
@@ -143,7 +145,7 @@ func TestMendRecountsWhatExpired(t *testing.T) {
 	for _, n := range w.nodes {
 		w.start(n, true)
 	}
-	w.do(a, &Request{Op: OpGet, Bucket: "strict", Key: []byte(k.key), R: 1})
+	w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte(k.key), R: 1})
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
 	w.run(5 * time.Second)
 	if s := a.core.Stats(); s.Tombstones != 1 || s.Keys != 0 || s.Expiring != 0 || s.Repair.Recounted != 1 {
@@ -172,9 +174,9 @@ func TestMendAlone(t *testing.T) {
 		}
 		w.start(a, true)
 		w.run(time.Minute)
-		r := w.do(a, &Request{Op: OpGet, Bucket: "strict", Key: []byte("key")})
+		r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key")})
 		st := a.core.Stats().Repair
-		if (r.Code == OK) != mended || (a.disk.leaves[k].version != 0 && len(a.disk.corrupt) == 0) != mended || (st.Unrepairable == 0) != mended {
+		if (r.Code == protocol.OK) != mended || (a.disk.leaves[k].version != 0 && len(a.disk.corrupt) == 0) != mended || (st.Unrepairable == 0) != mended {
 			t.Errorf("%s: %+v, %+v", name, r, st)
 		}
 	}
@@ -231,7 +233,7 @@ func TestTreeDrift(t *testing.T) {
 func TestScrubUnderWrites(t *testing.T) {
 	w := damagedWorld(t, 500*time.Millisecond, func(*disk, rowKey) {})
 	for i := range 1000 {
-		w.ask(w.nodes[i%3], &Request{Op: []Op{OpPut, OpPut, OpDelete}[i%3], Bucket: "strict", Key: fmt.Append(nil, "key-", i%40), Value: []byte("v")})
+		w.ask(w.nodes[i%3], &step.Request{Op: []protocol.Op{protocol.OpPut, protocol.OpPut, protocol.OpDelete}[i%3], Bucket: "strict", Key: fmt.Append(nil, "key-", i%40), Value: []byte("v")})
 		w.run(7 * time.Millisecond)
 	}
 	w.converge(30 * time.Second)
@@ -250,17 +252,17 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	k := rowKey{bucket: 3, key: "key-5"}
 	a, b, c := w.node("a"), w.node("b"), w.node("c")
 	b.disk.spoil(k)
-	ask := func() *Reply {
+	ask := func() *step.Reply {
 		for _, n := range w.nodes {
 			if n.core != nil {
-				w.do(n, &Request{Op: OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
+				w.do(n, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
 			}
 		}
-		return w.do(a, &Request{Op: OpGet, Bucket: "strict", Key: []byte("key-5")})
+		return w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5")})
 	}
 	w.crash(c, false)
 	w.view("", "ab")
-	if r := ask(); r.Code != QuorumUnavailable {
+	if r := ask(); r.Code != protocol.QuorumUnavailable {
 		t.Fatalf("with the sound one away: %v", r.Code)
 	}
 	w.run(time.Minute)
@@ -273,7 +275,7 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	if short := a.core.Stats().Repair.RepairedShort + b.core.Stats().Repair.RepairedShort; short < 1 {
 		t.Errorf("%d were mended from fewer than a read quorum", short)
 	}
-	if r := ask(); r.Code != OK || string(r.Object.Siblings[0].Value) != "v" {
+	if r := ask(); r.Code != protocol.OK || string(r.Object.Siblings[0].Value) != "v" {
 		t.Errorf("%+v", r)
 	}
 	w.converge(10 * time.Second)
@@ -282,7 +284,7 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	}
 	ask()
 	w.run(2 * time.Minute)
-	if r := ask(); r.Code != QuorumUnavailable {
+	if r := ask(); r.Code != protocol.QuorumUnavailable {
 		t.Errorf("with all damaged: %v", r.Code)
 	}
 	for _, n := range w.nodes {
@@ -299,7 +301,7 @@ func TestLostRecordHoldsUpAMove(t *testing.T) {
 		w := newMoveWorld(t)
 		id := w.ring.Buckets[bucket].ID
 		for _, key := range []string{"k1", "k2", "k3"} {
-			w.put("a", bucket, key, "v", wOf(All))
+			w.put("a", bucket, key, "v", wOf(protocol.All))
 		}
 		for _, name := range owners {
 			w.node(name).disk.spoil(rowKey{bucket: id, key: "k2"})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // scrub slowly verifies everything this shard owns (D5): trees against leaf rows, records against their
@@ -21,12 +22,12 @@ type scrub struct {
 // scrubWalk is the scrub of one partition.
 type scrubWalk struct {
 	part    *part
-	epoch   uint64   // the partition's epoch when the walk began
-	checked int      // trees checked so far; -1: all
-	kind    LoadKind // LoadScrubRecords, then LoadScrubLeaves
+	epoch   uint64        // the partition's epoch when the walk began
+	checked int           // trees checked so far; -1: all
+	kind    step.LoadKind // LoadScrubRecords, then LoadScrubLeaves
 	after   antientropy.Pos
 	// counted totals the records so far. It is valid if exact is set and part.staged still equals staged.
-	counted Counters
+	counted step.Counters
 	staged  uint64
 	exact   bool
 }
@@ -73,7 +74,7 @@ func (c *repairer) scrubNext() {
 }
 
 func (c *repairer) newScrubWalk(p *part) *scrubWalk {
-	return &scrubWalk{part: p, epoch: c.ring.Partitions[p.id].PlanEpoch(), kind: LoadScrubRecords}
+	return &scrubWalk{part: p, epoch: c.ring.Partitions[p.id].PlanEpoch(), kind: step.LoadScrubRecords}
 }
 
 // verified reports whether this store has scrubbed p in the current stage and repaired every damaged
@@ -129,11 +130,11 @@ func (c *repairer) recount(p *part) {
 func (c *repairer) scrubSlice() {
 	w := c.scrub.walk
 	c.pay(antientropy.ClassScrub, scrubBytes, func() {
-		c.load(Load{Kind: w.kind, Partition: w.part.id, Keys: c.bucketNames(), LeafAfter: w.after, MaxBytes: scrubBytes}, func(l *Loaded) { c.scrubbed(w, l) })
+		c.load(step.Load{Kind: w.kind, Partition: w.part.id, Keys: c.bucketNames(), LeafAfter: w.after, MaxBytes: scrubBytes}, func(l *step.Loaded) { c.scrubbed(w, l) })
 	})
 }
 
-func (c *repairer) scrubbed(w *scrubWalk, l *Loaded) {
+func (c *repairer) scrubbed(w *scrubWalk, l *step.Loaded) {
 	c.pace.charge(antientropy.ClassScrub, int64(l.Bytes)-scrubBytes)
 	c.stats.Repair.Scrubbed += l.Walked
 	w.add(l)
@@ -141,17 +142,17 @@ func (c *repairer) scrubbed(w *scrubWalk, l *Loaded) {
 		c.foundDamaged(w.part.id, l.Rows[i].Bucket, l.Rows[i].Key)
 	}
 	switch {
-	case l.Err != nil && !errors.Is(l.Err, ErrCorrupt):
+	case l.Err != nil && !errors.Is(l.Err, step.ErrCorrupt):
 		c.stats.Repair.ReadErrors++
 		c.scrub.walk = nil
 	case l.More && l.Err == nil:
 		w.after = l.Last
 		c.scrubSlice()
-	case w.kind == LoadScrubRecords && l.Err == nil:
+	case w.kind == step.LoadScrubRecords && l.Err == nil:
 		c.fixCounters(w)
 		fallthrough
-	case w.kind == LoadScrubRecords: // finished, or hit an unreadable block, whose keys the leaf rows will reveal
-		w.kind, w.after = LoadScrubLeaves, antientropy.Pos{}
+	case w.kind == step.LoadScrubRecords: // finished, or hit an unreadable block, whose keys the leaf rows will reveal
+		w.kind, w.after = step.LoadScrubLeaves, antientropy.Pos{}
 		c.scrubSlice()
 	default:
 		c.scrub.walk = nil
@@ -160,7 +161,7 @@ func (c *repairer) scrubbed(w *scrubWalk, l *Loaded) {
 	}
 }
 
-func (w *scrubWalk) add(l *Loaded) {
+func (w *scrubWalk) add(l *step.Loaded) {
 	w.counted.Keys += l.Counted.Keys
 	w.counted.Tombstones += l.Counted.Tombstones
 	w.counted.Bytes += l.Counted.Bytes
@@ -184,9 +185,9 @@ func (c *repairer) fixCounters(w *scrubWalk) {
 }
 
 // bucketNames returns the id and name of every bucket.
-func (c *repairer) bucketNames() (out []Row) {
+func (c *repairer) bucketNames() (out []step.Row) {
 	for _, name := range sortedKeys(c.ring.Buckets) {
-		out = append(out, Row{Bucket: c.ring.Buckets[name].ID, Key: []byte(name)})
+		out = append(out, step.Row{Bucket: c.ring.Buckets[name].ID, Key: []byte(name)})
 	}
 	return out
 }

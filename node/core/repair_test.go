@@ -8,6 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -37,7 +39,7 @@ func (w *world) keep(n *wnode, bucket, key string, o *version.Object) {
 	b, _ := w.ring.Bucket(bucket)
 	hash := hashring.Hash(bucket, []byte(key))
 	p := w.ring.PartitionOf(hash)
-	n.disk.apply([]*Batch{{Records: []RecordWrite{{p, b.ID, []byte(key), LeafOf(hash), o, o.Hash(), false}}}})
+	n.disk.apply([]*step.Batch{{Records: []step.RecordWrite{{p, b.ID, []byte(key), step.LeafOf(hash), o, o.Hash(), false}}}})
 
 }
 
@@ -116,14 +118,14 @@ func (n *wnode) checkTrees(t testing.TB) {
 // countExchange counts the messages of exchanges by kind from now on.
 func (w *world) countExchange() map[antientropy.Kind]int {
 	seen := map[antientropy.Kind]int{}
-	w.onStep = func(_ *wnode, r *Ready) {
+	w.onStep = func(_ *wnode, r *step.Ready) {
 		for _, o := range r.Now {
-			if o.Message != nil && o.Message.Kind == MsgExchange {
+			if o.Message != nil && o.Message.Kind == step.MsgExchange {
 				seen[o.Message.Exchange.Kind]++
 			}
 		}
 		for _, g := range r.AfterSync {
-			if m := g.Out.Message; m != nil && m.Kind == MsgExchange {
+			if m := g.Out.Message; m != nil && m.Kind == step.MsgExchange {
 				seen[m.Exchange.Kind]++
 			}
 		}
@@ -132,8 +134,8 @@ func (w *world) countExchange() map[antientropy.Kind]int {
 }
 
 // noExchange is a fate: nothing is compared.
-func noExchange(_, _ *wnode, m *Message) fate {
-	if m.Kind == MsgExchange {
+func noExchange(_, _ *wnode, m *step.Message) fate {
+	if m.Kind == step.MsgExchange {
 		return drop
 	}
 	return deliver
@@ -247,14 +249,14 @@ func TestExchangeUnderWrites(t *testing.T) {
 	acked := map[string]string{}
 	for i := range 600 {
 		key, value := fmt.Sprint("key-", i%350), fmt.Sprint("value ", i)
-		if r := w.do(w.nodes[i%4], &Request{Op: OpPut, Bucket: "strict", Key: []byte(key), Value: []byte(value)}); r.Code == OK {
+		if r := w.do(w.nodes[i%4], &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte(key), Value: []byte(value)}); r.Code == protocol.OK {
 			acked[key] = value
 		}
 		w.run(10 * time.Millisecond)
 	}
 	w.converge(40 * time.Second)
 	for key, value := range acked {
-		r := w.do(w.nodes[0], &Request{Op: OpGet, Bucket: "strict", Key: []byte(key)})
+		r := w.do(w.nodes[0], &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte(key)})
 		if !slices.ContainsFunc(r.Object.Siblings, func(s version.Sibling) bool { return string(s.Value) == value }) {
 			t.Fatalf("%s: %v, acked was %s", key, r.Object, value)
 		}
@@ -313,7 +315,7 @@ func TestWantExchange(t *testing.T) {
 func TestRepairNeedsFeature(t *testing.T) {
 	w := newWorld(t, "abc", 2)
 	seen := w.countExchange()
-	w.do(w.nodes[0], &Request{Op: OpPut, Bucket: "strict", Key: []byte("k"), Value: []byte("v")})
+	w.do(w.nodes[0], &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), Value: []byte("v")})
 	w.run(30 * time.Second)
 	if a := w.nodes[0].core; len(seen) != 0 || len(a.repair.own) != 0 || a.repair.exchangesMet(a.repair.wantExchange(0, sidOf("b"))) {
 		t.Errorf("%v", seen)
@@ -322,7 +324,7 @@ func TestRepairNeedsFeature(t *testing.T) {
 	s.Version++
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 	w.run(30 * time.Second)
 	if w.converge(time.Second); seen[antientropy.MsgOpen] == 0 {
@@ -344,7 +346,7 @@ func TestExchangeDroppedBucket(t *testing.T) {
 	delete(s.Buckets, "sloppy")
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 	w.converge(30 * time.Second)
 	w.run(20 * time.Second)
@@ -365,7 +367,7 @@ func TestASilentPeerDelaysLittle(t *testing.T) {
 		w.keep(w.node("b"), "strict", "key", valueOf(7, 1, "v"))
 	})
 	silent := w.node("c")
-	w.deaf = func(from, to *wnode, _ *Message) bool { return from == silent || to == silent }
+	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from == silent || to == silent }
 	began := w.now
 	w.until("a has it", func() bool { return len(w.node("a").disk.records) > 0 })
 	if took := w.now - began; took > 12*time.Second {

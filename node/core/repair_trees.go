@@ -6,6 +6,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // ownTrees gives each partition a tree for every n at which this store is a full or building owner. It
@@ -147,8 +148,8 @@ func (c *repairer) scanSlice() {
 			})
 			return
 		}
-		c.load(Load{Kind: LoadLeafRows, Partition: s.part.id, LeafAfter: after, LeafUpto: antientropy.End,
-			MaxRows: antientropy.ScanRows, MaxBytes: antientropy.ScanBytes}, func(l *Loaded) { c.scanned(s, class, l) })
+		c.load(step.Load{Kind: step.LoadLeafRows, Partition: s.part.id, LeafAfter: after, LeafUpto: antientropy.End,
+			MaxRows: antientropy.ScanRows, MaxBytes: antientropy.ScanBytes}, func(l *step.Loaded) { c.scanned(s, class, l) })
 	})
 }
 
@@ -165,7 +166,7 @@ func (c *repairer) scanOver(s *scan) bool {
 	return true
 }
 
-func (c *repairer) scanned(s *scan, class antientropy.Class, l *Loaded) {
+func (c *repairer) scanned(s *scan, class antientropy.Class, l *step.Loaded) {
 	if c.scanOver(s) {
 		return
 	}
@@ -206,7 +207,7 @@ func (c *repairer) renewTree(p *part, n int) {
 
 // leafRows converts the rows of one tree for antientropy and estimates the bytes read. It omits misplaced
 // rows, which the scrub will find.
-func (c *repairer) leafRows(p uint32, n int, rows []Row) (out []antientropy.Row, size int64) {
+func (c *repairer) leafRows(p uint32, n int, rows []step.Row) (out []antientropy.Row, size int64) {
 	out = make([]antientropy.Row, 0, len(rows))
 	var last antientropy.Pos
 	for i := range rows {

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -65,7 +67,7 @@ func (c *requests) resumeStalled() {
 }
 
 // restart restarts a request with its remaining time. Nothing may have been minted for it here.
-func (c *requests) restart(to origin, r *Request, deadline time.Duration) {
+func (c *requests) restart(to origin, r *step.Request, deadline time.Duration) {
 	again := *r
 	again.Timeout = max(deadline-c.now.Mono, time.Millisecond)
 	c.route(to, &again)
@@ -90,7 +92,7 @@ func (o *forwardOp) replan() {
 func (o *putOp) replan() {
 	bucket, ok := o.c.ring.BucketByID(o.plan.bucket.ID)
 	if !ok {
-		o.fail(ReplicaFailure, "the bucket was deleted meanwhile")
+		o.fail(protocol.ReplicaFailure, "the bucket was deleted meanwhile")
 		o.settle()
 		return
 	}
@@ -99,7 +101,7 @@ func (o *putOp) replan() {
 	own, seq, _ := o.c.record(pl.partition, bucket.ID, o.key)
 	leads, holds := pl.leads(o.c.cfg.Self), own != nil && own.Context.Dominates(o.object.Context)
 	if err != nil || leads && !holds || !leads && (o.c.out || pl.owns(o.c.cfg.Self)) {
-		o.fail(ReplicaFailure, "too few replicas accepted the write before the key's owners changed; it may still spread")
+		o.fail(protocol.ReplicaFailure, "too few replicas accepted the write before the key's owners changed; it may still spread")
 		o.settle()
 		return
 	}

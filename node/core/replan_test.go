@@ -6,20 +6,22 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A stage begins, and one node has not heard of it: what it plans by the older ring is
 // refused by the owners, and planned again once that node has the newer one, whatever is
 // asked and wherever; the client notices nothing but the time it took.
 func TestARequestIsPlannedAnew(t *testing.T) {
-	asks := map[string]*Request{
-		"get":                  {Op: OpGet},
-		"get one":              {Op: OpGet, R: 1},
-		"put":                  {Op: OpPut, Value: []byte("new")},
-		"delete":               {Op: OpDelete},
-		"put of two owners":    {Op: OpPut, Value: []byte("new"), PW: 2, Sloppy: Yes},
-		"get with stand-ins":   {Op: OpGet, Sloppy: Yes},
-		"put and any stand-in": {Op: OpPut, Value: []byte("new"), Sloppy: Yes},
+	asks := map[string]*step.Request{
+		"get":                  {Op: protocol.OpGet},
+		"get one":              {Op: protocol.OpGet, R: 1},
+		"put":                  {Op: protocol.OpPut, Value: []byte("new")},
+		"delete":               {Op: protocol.OpDelete},
+		"put of two owners":    {Op: protocol.OpPut, Value: []byte("new"), PW: 2, Sloppy: protocol.Yes},
+		"get with stand-ins":   {Op: protocol.OpGet, Sloppy: protocol.Yes},
+		"put and any stand-in": {Op: protocol.OpPut, Value: []byte("new"), Sloppy: protocol.Yes},
 	}
 	for _, late := range []time.Duration{0, 300 * time.Millisecond} { // at once, or when it comes by itself
 		for name, r := range asks {
@@ -35,25 +37,25 @@ func TestARequestIsPlannedAnew(t *testing.T) {
 					behind := w.node(string(at))
 					for _, n := range w.nodes {
 						if n != behind {
-							w.step(n, Event{Ring: full})
+							w.step(n, step.Event{Ring: full})
 						}
 					}
 					w.ring, w.deafTo = full, map[*wnode]bool{behind: late > 0}
 					if late > 0 {
-						w.at(w.now+late, func() { w.step(behind, Event{Ring: full}) })
+						w.at(w.now+late, func() { w.step(behind, step.Event{Ring: full}) })
 					}
 					req := *r
 					req.Bucket, req.Key = "strict", []byte("k")
 					began := w.now
 					got := w.do(behind, &req)
-					if got.Code != OK || w.now-began > late+200*time.Millisecond {
+					if got.Code != protocol.OK || w.now-began > late+200*time.Millisecond {
 						t.Fatalf("%v %q after %v: %+v", got.Code, got.Detail, w.now-began, got.Failed)
 					}
-					if req.Op == OpGet && got.Object.Siblings[0].Dot != before.Object.Siblings[0].Dot {
+					if req.Op == protocol.OpGet && got.Object.Siblings[0].Dot != before.Object.Siblings[0].Dot {
 						t.Errorf("read %v", got.Object)
 					}
 					w.run(time.Second)
-					if req.Op == OpPut {
+					if req.Op == protocol.OpPut {
 						w.expect("it was minted once", w.show(w.get("c", "strict", "k")), "new")
 					}
 					w.run(2 * finishFor)
@@ -70,15 +72,15 @@ func TestARequestIsPlannedAnew(t *testing.T) {
 func TestAWriteBackIsPlannedAnew(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.put("a", "strict", "k", "v", wOf(3))
-	w.fate = cut(drop, "a", "b", MsgWrite)
+	w.fate = cut(drop, "a", "b", step.MsgWrite)
 	w.put("a", "strict", "k", "v2")
 	newer := w.nextRing(true)
 	told := false
-	w.fate = func(_, to *wnode, m *Message) fate {
-		if m.Kind == MsgWrite && !told {
+	w.fate = func(_, to *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgWrite && !told {
 			told, w.ring = true, newer
 			for _, n := range []*wnode{w.node("b"), w.node("c")} {
-				w.at(w.now, func() { w.step(n, Event{Ring: newer}) })
+				w.at(w.now, func() { w.step(n, step.Event{Ring: newer}) })
 			}
 		}
 		return deliver
@@ -93,7 +95,7 @@ func TestAWriteBackIsPlannedAnew(t *testing.T) {
 // A forward that may have been applied never becomes not_applied by being planned again (E16).
 func TestAForwardPlannedAnewMayHaveBeenTaken(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
-	w.fate = cut(hold, "d", "a", MsgForward)
+	w.fate = cut(hold, "d", "a", step.MsgForward)
 	w.startPut("d", "strict", "k", "v")
 	c := w.node("d").core
 	forwards := func() (out []*forwardOp) {

@@ -3,12 +3,13 @@ package core
 import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // onWrite merges a coordinator's object into the record and acks once it is synced.
-func (c *requests) onWrite(m *Message) {
+func (c *requests) onWrite(m *step.Message) {
 	bucket, why := c.admit(m)
 	if why == quorum.ReasonNone && !c.confirmed && !plant.Is(plant.UnconfirmedOwner) {
 		why = quorum.ReasonStarting // not confirmed yet (D6); the coordinator uses a fallback
@@ -24,18 +25,18 @@ func (c *requests) onWrite(m *Message) {
 }
 
 // ack answers a write or hint once seq is durable. An ID of 0 requests no ack.
-func (c *requests) ack(m *Message, seq uint64, why quorum.Reason) {
+func (c *requests) ack(m *step.Message, seq uint64, why quorum.Reason) {
 	if plant.Is(plant.AckBeforeSync) {
 		seq = 0
 	}
 	if m.ID != 0 {
-		c.sendAfter(seq, &Message{Kind: MsgWriteAck, To: m.From, ID: m.ID, Partition: m.Partition, Target: m.Target, Reason: why})
+		c.sendAfter(seq, &step.Message{Kind: step.MsgWriteAck, To: m.From, ID: m.ID, Partition: m.Partition, Target: m.Target, Reason: why})
 	}
 }
 
 // admit checks that a replica request's plan is current, that the bucket exists, and that this store owns
 // the key (or, for a fallback request, does not).
-func (c *requests) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
+func (c *requests) admit(m *step.Message) (*hashring.Bucket, quorum.Reason) {
 	if c.stale(m) {
 		return nil, quorum.ReasonStaleEpoch
 	}
@@ -43,7 +44,7 @@ func (c *requests) admit(m *Message) (*hashring.Bucket, quorum.Reason) {
 	if !ok {
 		return nil, quorum.ReasonStaleEpoch // deleted: ids are never reused
 	}
-	fallback := m.Kind == MsgHint || m.Kind == MsgRead && m.Fallback
+	fallback := m.Kind == step.MsgHint || m.Kind == step.MsgRead && m.Fallback
 	if bucket.Mode == hashring.Strong && !plant.Is(plant.StrongTakesWrites) {
 		c.stats.Strong.Refused++ // S15
 		return nil, quorum.ReasonNotOwner
@@ -75,8 +76,8 @@ func (c *requests) checkOwner(p uint32, b *hashring.Bucket) quorum.Reason {
 }
 
 // onRead replies with this store's copy of the key, as an owner or a fallback.
-func (c *requests) onRead(m *Message) {
-	reply := &Message{Kind: MsgReadReply, To: m.From, ID: m.ID, Partition: m.Partition, Fallback: m.Fallback}
+func (c *requests) onRead(m *step.Message) {
+	reply := &step.Message{Kind: step.MsgReadReply, To: m.From, ID: m.ID, Partition: m.Partition, Fallback: m.Fallback}
 	bucket, why := c.admit(m)
 	var seq uint64
 	if why == quorum.ReasonNone {

@@ -5,6 +5,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -13,7 +15,7 @@ type origin struct {
 	from   hashring.SID // zero: a local client
 	id     uint64
 	waiter any
-	req    *Request // as the local client sent it
+	req    *step.Request // as the local client sent it
 	// maybeApplied is set if an earlier forward may have applied the write, which rules out not_applied.
 	maybeApplied bool
 	began        time.Duration // 0: the pacer ignores this request's latency
@@ -21,7 +23,7 @@ type origin struct {
 	queued       queuedWrite   // a write's place among those of its key (key_queue.go)
 	round        *readRound    // not nil: the read is on behalf of this round's local clients (hot_reads.go)
 	// done receives the reply to a request that the shard has made itself, for a counter's claim (E14b).
-	done      func(*Reply)
+	done      func(*step.Reply)
 	claimUpTo int64 // of an increment: how far to claim if it needs another claim
 }
 
@@ -41,15 +43,15 @@ func (to *origin) startedAs(read timeoutReplier) {
 }
 
 // answer sends a reply to the request's origin. Everything in it must already be durable.
-func (k *kernel) answer(to origin, r *Reply) {
+func (k *kernel) answer(to origin, r *step.Reply) {
 	if to.done != nil {
 		to.done(r)
 		return
 	}
-	if to.maybeApplied && r.Outcome == NotApplied && !plant.Is(plant.NotAppliedForgets) {
-		r.Outcome = Unknown
-		if r.Code == QuorumUnavailable || r.Code == Contention {
-			r.Code = ReplicaFailure
+	if to.maybeApplied && r.Outcome == protocol.NotApplied && !plant.Is(plant.NotAppliedForgets) {
+		r.Outcome = protocol.Unknown
+		if r.Code == protocol.QuorumUnavailable || r.Code == protocol.Contention {
+			r.Code = protocol.ReplicaFailure
 		}
 	}
 	if k.ring != nil {
@@ -73,31 +75,31 @@ func (k *kernel) answer(to origin, r *Reply) {
 			to.round.answered(r)
 			return
 		}
-		if to.req.isWrite() { // it may have been forwarded, and staged nothing here
+		if to.req.IsWrite() { // it may have been forwarded, and staged nothing here
 			k.hot.written(to.req.Key)
 		}
 		if k.cfg.Hot != HotOff {
 			k.hot.count(to.req, r)
 			k.countWriteRelief(to.req, r)
 		}
-		k.ready.Now = append(k.ready.Now, Out{Reply: r, Waiter: to.waiter})
+		k.ready.Now = append(k.ready.Now, step.Out{Reply: r, Waiter: to.waiter})
 		return
 	}
 	r.Shared = r.Shared && k.ring.Feature >= hashring.FeatureHot
-	k.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: r.Partition, Reply: r, Echo: k.echo()})
+	k.send(&step.Message{Kind: step.MsgForwarded, To: to.from, ID: to.id, Partition: r.Partition, Reply: r, Echo: k.echo()})
 }
 
 // decline tells a forwarding node why its request had no effect here, so that it can try the next owner.
 func (k *kernel) decline(to origin, p uint32, why quorum.Reason) {
 	k.dequeue(to.queued)
-	k.send(&Message{Kind: MsgForwarded, To: to.from, ID: to.id, Partition: p, Reason: why, Echo: k.echo()})
+	k.send(&step.Message{Kind: step.MsgForwarded, To: to.from, ID: to.id, Partition: p, Reason: why, Echo: k.echo()})
 }
 
 // send queues a message that depends only on durable state.
-func (k *kernel) send(m *Message) { k.sendAfter(0, m) }
+func (k *kernel) send(m *step.Message) { k.sendAfter(0, m) }
 
 // sendAfter queues a message to be sent once batch seq is durable.
-func (k *kernel) sendAfter(seq uint64, m *Message) {
+func (k *kernel) sendAfter(seq uint64, m *step.Message) {
 	if k.ring != nil {
 		m.RingVersion = k.ring.Version
 		if int(m.Partition) < len(k.ring.Partitions) {
@@ -105,25 +107,25 @@ func (k *kernel) sendAfter(seq uint64, m *Message) {
 		}
 	}
 	if seq <= k.durable {
-		k.ready.Now = append(k.ready.Now, Out{Message: m})
+		k.ready.Now = append(k.ready.Now, step.Out{Message: m})
 		return
 	}
-	k.ready.AfterSync = append(k.ready.AfterSync, Gated{Seq: seq, Out: Out{Message: m}})
+	k.ready.AfterSync = append(k.ready.AfterSync, step.Gated{Seq: seq, Out: step.Out{Message: m}})
 }
 
 // refuse answers a request that has changed nothing.
-func (k *kernel) refuse(to origin, r *Request, p uint32, code Code, detail string) {
+func (k *kernel) refuse(to origin, r *step.Request, p uint32, code protocol.Code, detail string) {
 	k.stats.Refused++
 	k.answer(to, refusal(r, p, code, detail))
 }
 
-func refusal(r *Request, p uint32, code Code, detail string) *Reply {
-	reply := &Reply{Code: code, Detail: detail, Partition: p}
-	if r.isWrite() {
-		reply.Outcome = NotApplied
+func refusal(r *step.Request, p uint32, code protocol.Code, detail string) *step.Reply {
+	reply := &step.Reply{Code: code, Detail: detail, Partition: p}
+	if r.IsWrite() {
+		reply.Outcome = protocol.NotApplied
 	}
 	switch code {
-	case Overloaded, QuorumUnavailable, Starting, Draining, ClockSkew, PrimaryUnavailable:
+	case protocol.Overloaded, protocol.QuorumUnavailable, protocol.Starting, protocol.Draining, protocol.ClockSkew, protocol.PrimaryUnavailable:
 		reply.RetryAfter = retryAfter
 	}
 	return reply
@@ -133,7 +135,7 @@ func refusal(r *Request, p uint32, code Code, detail string) *Reply {
 const retryAfter = time.Second
 
 // replyEpoch sets the reply's epoch from the ring, unless a strong replica has already set it.
-func (k *kernel) replyEpoch(r *Reply) {
+func (k *kernel) replyEpoch(r *step.Reply) {
 	p := &k.ring.Partitions[r.Partition]
 	switch {
 	case r.Strong == nil:
@@ -149,7 +151,7 @@ func (k *kernel) replyEpoch(r *Reply) {
 
 // predatesBucket reports whether m's sender had not yet seen this bucket. If so, m refers to an earlier bucket of
 // the same name.
-func predatesBucket(m *Message, id hashring.BucketID) bool { return m.RingVersion < uint64(id) }
+func predatesBucket(m *step.Message, id hashring.BucketID) bool { return m.RingVersion < uint64(id) }
 
 // outlivedBucket reports whether the bucket of a forwarded request has since been deleted. The forwarder could
 // mistake the answer for one about a new bucket of the same name.
@@ -161,4 +163,4 @@ func (k *kernel) outlivedBucket(to origin, id hashring.BucketID) bool {
 	return !there
 }
 
-func (k *kernel) echo() Echo { return Echo{Boot: k.cfg.Boot, At: k.now.Mono} }
+func (k *kernel) echo() step.Echo { return step.Echo{Boot: k.cfg.Boot, At: k.now.Mono} }

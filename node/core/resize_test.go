@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Scenarios that change the number of owners. TestMoveStories runs them.
@@ -27,7 +29,7 @@ func (w *fillWorld) atOwners(bucket, key string) string {
 }
 
 func resizeUnderWrites(w *fillWorld) {
-	w.put("a", "strict", "other", "v", wOf(All))
+	w.put("a", "strict", "other", "v", wOf(protocol.All))
 	var keys []string
 	for _, n := range []int{2, 3, 2, 1} {
 		for w.setN("single", n); !w.settled() && len(keys) < 2000; w.run(20 * time.Millisecond) {
@@ -69,7 +71,7 @@ func resizeAfterPurge(w *fillWorld) {
 }
 
 func resizeKeepsLoneWrites(w *fillWorld) {
-	w.fate = cut(drop, "c", "abde", MsgWrite, MsgHint)
+	w.fate = cut(drop, "c", "abde", step.MsgWrite, step.MsgHint)
 	w.apart["ac"], w.apart["bc"] = true, true
 	w.expect("put", w.show(w.put("c", "strict", "before", "v", wOf(1))), "applied")
 	w.setN("strict", 2)
@@ -116,7 +118,7 @@ func leaverTakesNoHints(w *fillWorld) {
 // treesMerge: a tree for n=2 exists already when the buckets with three owners come to have two.
 func treesMerge(w *fillWorld) {
 	w.mustApply(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "two", N: 2}})
-	w.put("a", "strict", "k", "v", wOf(All))
+	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.twoReplicas()
 	w.until("c has left", w.settled)
 	w.place(hashring.PlaceCopy, "a", "d")
@@ -126,9 +128,9 @@ func treesMerge(w *fillWorld) {
 
 // treesSplit: the tree for n=3 is being compared when all buckets but one leave it for n=4.
 func treesSplit(w *fillWorld) {
-	w.put("a", "strict", "k", "v", wOf(All))
+	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	blockedFrom, passBegun := uint8(3), false
-	w.deaf = func(_, to *wnode, m *Message) bool {
+	w.deaf = func(_, to *wnode, m *step.Message) bool {
 		passBegun = passBegun || to.name == "z" && m.Exchange.Thorough
 		return to.name == "z" && m.N >= blockedFrom
 	}
@@ -145,7 +147,7 @@ func treesSplit(w *fillWorld) {
 
 // lastCopyIsRead: a's record is damaged, and nobody has noticed.
 func lastCopyIsRead(w *fillWorld) {
-	w.put("a", "sloppy", "k", "v", wOf(All))
+	w.put("a", "sloppy", "k", "v", wOf(protocol.All))
 	w.setN("sloppy", 2)
 	w.until("c has left", w.settled)
 	w.run(time.Second)

@@ -4,27 +4,17 @@ import (
 	"encoding/binary"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Restore makes a PUT write a key's values from a backup, unless the key exists (R3). Repeating it is safe.
-// The reply is OK either way.
-type Restore struct {
-	// Incarnation is that of the bucket's restore (hashring.Restore).
-	Incarnation uint64
-	// Merge lets the write replace a tombstone.
-	Merge bool
-	// Values has the values as siblings, oldest first. Their dots only keep that order. A strong bucket
-	// takes one value.
-	Values *version.Object
-}
-
 // beginRestore starts a restoring write in an eventual bucket. A merge first reads from a majority: an
 // owner that has missed a write or a delete must not decide alone whether the key exists.
-func (c *requests) beginRestore(to origin, r *Request, pl plan) {
+func (c *requests) beginRestore(to origin, r *step.Request, pl plan) {
 	switch {
 	case !r.Restore.Values.IsLive(c.now.Cluster.EarliestMS):
-		c.answer(to, &Reply{Outcome: Applied, NothingWritten: true, Partition: pl.partition})
+		c.answer(to, &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Partition: pl.partition})
 	case r.Restore.Merge && !r.HasContext:
 		c.readThenWrite(to, r, pl)
 	default:
@@ -34,13 +24,13 @@ func (c *requests) beginRestore(to origin, r *Request, pl plan) {
 
 // mintRestored is mintWrite for a restoring write. If the key exists, it returns the local object, which
 // may be from an earlier attempt that has not reached its quorum.
-func (c *requests) mintRestored(pl *plan, r *Request, local *version.Object) (*version.Object, version.Context, Code) {
+func (c *requests) mintRestored(pl *plan, r *step.Request, local *version.Object) (*version.Object, version.Context, protocol.Code) {
 	object := local
 	if r.Restore.Merge {
 		object = version.Join(local, &version.Object{Context: r.Context.Seen})
 	}
 	if local != nil && (!r.Restore.Merge || object.IsLive(c.now.Cluster.EarliestMS)) {
-		return local, version.Context{}, OK
+		return local, version.Context{}, protocol.OK
 	}
 	replaced, deleted := seenOf(pl, object).Seen, local.Counter().Join(r.Context.Counter).Deletion()
 	for i, s := range r.Restore.Values.Siblings {
@@ -58,5 +48,5 @@ func (c *requests) mintRestored(pl *plan, r *Request, local *version.Object) (*v
 	if pl.bucket.Conflict == hashring.LWW {
 		object = c.reduce(object)
 	}
-	return object, version.Context{}, OK
+	return object, version.Context{}, protocol.OK
 }

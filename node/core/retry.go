@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -16,20 +17,8 @@ import (
 // RetryWindow is how long after it was minted a write with an Idempotency-Key is remembered.
 const RetryWindow = 10 * time.Minute
 
-// earlierAttempt returns the dot of an earlier attempt of r, if local or the read of a delete shows one.
-func (r *Request) earlierAttempt(local *version.Object) (d version.Dot, found bool) {
-	if r.Restore != nil || plant.Is(plant.ResentMintedAgain) {
-		return version.Dot{}, false
-	}
-	d, found = local.Attempt(r.ID)
-	if !found {
-		return r.Earlier.Attempt(r.ID)
-	}
-	return d, true
-}
-
 // retryUntilMS returns Sibling.RetryUntilMS for a write that is minted now.
-func (c *requests) retryUntilMS(r *Request) int64 {
+func (c *requests) retryUntilMS(r *step.Request) int64 {
 	if !r.Idempotent {
 		return 0
 	}
@@ -37,14 +26,14 @@ func (c *requests) retryUntilMS(r *Request) int64 {
 }
 
 // mergeEarlier gives an owner the object in which the read of a delete has found an earlier attempt.
-func (c *requests) mergeEarlier(pl *plan, r *Request) (ok bool) {
+func (c *requests) mergeEarlier(pl *plan, r *step.Request) (ok bool) {
 	_, why := c.mergeRecord(pl.partition, pl.bucket, r.Key, pl.hash, r.Earlier)
 	return why == quorum.ReasonNone || why == quorum.ReasonCorrupt // the caller's own read reports that
 }
 
 // retryReply returns the object and the context for the reply to a retry, whose first attempt has dot first.
 // Both stand for that attempt: the client has seen nothing that was written since.
-func retryReply(pl *plan, r *Request, local *version.Object, first version.Dot) (*version.Object, version.Context) {
+func retryReply(pl *plan, r *step.Request, local *version.Object, first version.Dot) (*version.Object, version.Context) {
 	context := contextOf(pl, local.MaxHLC(), nil)
 	own := local.Sibling(first)
 	if own != nil {

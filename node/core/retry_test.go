@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // withKey gives a write the Idempotency-Key n.
 func withKey(n byte) opt {
-	return func(r *Request) {
+	return func(r *step.Request) {
 		id(n)(r)
 		r.Idempotent = true
 	}
@@ -25,17 +26,17 @@ func (w *world) visible(bucket string) string {
 // E16b: whatever the first attempt was and whatever followed it, a retry changes nothing. It arrives at the first
 // coordinator, at a replica that has restarted, and at a node that forwards it.
 func TestARetryUndoesNoLaterWrite(t *testing.T) {
-	type step func(w *world, at, bucket string, opts ...opt) *Reply
-	put := func(value string, own ...opt) step {
-		return func(w *world, at, bucket string, opts ...opt) *Reply {
+	type write func(w *world, at, bucket string, opts ...opt) *step.Reply
+	put := func(value string, own ...opt) write {
+		return func(w *world, at, bucket string, opts ...opt) *step.Reply {
 			return w.put(at, bucket, "k", value, append(opts, own...)...)
 		}
 	}
-	del := func(w *world, at, bucket string, opts ...opt) *Reply { return w.del(at, bucket, "k", opts...) }
+	del := func(w *world, at, bucket string, opts ...opt) *step.Reply { return w.del(at, bucket, "k", opts...) }
 	for _, c := range []struct {
 		name         string
 		before       bool // the key has a value
-		first, later step
+		first, later write
 		want         string
 	}{
 		{"put, put", true, put("old"), put("new"), "new"},
@@ -81,7 +82,7 @@ func TestARetryUndoesNoLaterWrite(t *testing.T) {
 // An owner that has missed the first attempt learns of it from the record that replaced it.
 func TestARetryAtAnOwnerThatSawOnlyTheSuccessor(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.fate = cut(drop, "a", "c", MsgWrite)
+	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	w.put("a", "strict", "k", "old", withKey(1))
 	w.put("b", "strict", "k", "new", wOf(3))
 	w.put("c", "strict", "k", "old", withKey(1))
@@ -92,7 +93,7 @@ func TestARetryAtAnOwnerThatSawOnlyTheSuccessor(t *testing.T) {
 // and so they keep the tombstone, which the first owner takes back after it has purged it.
 func TestARetryAfterADeleteThatNeverMetTheFirstAttempt(t *testing.T) {
 	w := newPurgeWorld(t, "abc", 1)
-	w.fate = cut(drop, "a", "c", MsgWrite)
+	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	first := w.put("a", "strict", "k", "old", withKey(1))
 	w.del("c", "strict", "k", having(first), wOf(3))
 	w.fate = nil
@@ -107,7 +108,7 @@ func TestARetryAfterADeleteThatNeverMetTheFirstAttempt(t *testing.T) {
 // A last-write-wins replica remembers a write that it has dropped on arrival.
 func TestARetryOfAWriteThatLost(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.fate = cut(hold, "a", "bc", MsgWrite)
+	w.fate = cut(hold, "a", "bc", step.MsgWrite)
 	w.put("a", "lww", "k", "old", withKey(1), wOf(1))
 	w.run(10 * time.Millisecond)
 	w.put("b", "lww", "k", "new")
@@ -126,7 +127,7 @@ func TestARetriedDeleteAtAnOwnerThatIsBehind(t *testing.T) {
 		w.del("b", bucket, "k", withKey(1), strictly)
 		w.put("b", bucket, "k", "new", strictly)
 		w.view("", everybody)
-		w.fate = cut(drop, "d", "a", MsgRead, MsgWrite)
+		w.fate = cut(drop, "d", "a", step.MsgRead, step.MsgWrite)
 		w.expect("a before the retry", w.has("a", bucket, "k"), "-")
 		again := w.del("d", bucket, "k", withKey(1), strictly)
 		w.expect("the retry", w.show(again)+" by "+w.bySID(again.ServedBy).name, "applied by a")

@@ -6,10 +6,11 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 type parkedMessage struct {
-	m     *Message
+	m     *step.Message
 	until time.Duration
 }
 
@@ -50,7 +51,7 @@ func (k *kernel) wantRing(version uint64, from hashring.SID) {
 }
 
 // park holds a message until the newer ring state that it needs arrives.
-func (k *kernel) park(m *Message) {
+func (k *kernel) park(m *step.Message) {
 	if len(k.parked) >= MaxParked {
 		k.stats.ParkedDropped++
 		return // the sender will time out
@@ -68,16 +69,16 @@ func (k *kernel) expireParked() {
 }
 
 // ahead reports whether m was planned with ring state that this shard does not have yet.
-func (k *kernel) ahead(m *Message) bool {
+func (k *kernel) ahead(m *step.Message) bool {
 	if m.RingVersion <= k.ring.Version {
 		return false
 	}
 	if int(m.Partition) < len(k.ring.Partitions) && m.Epoch > k.ring.Partitions[m.Partition].PlanEpoch() {
 		return true
 	}
-	if m.Kind == MsgForward {
+	if m.Kind == step.MsgForward {
 		b, ok := k.ring.Bucket(m.Request.Bucket)
-		return !ok || k.ring.Feature < hashring.FeatureHot && (m.Request.Stripes != 0 || b.Mode != hashring.Strong && m.Request.onCounter(nil))
+		return !ok || k.ring.Feature < hashring.FeatureHot && (m.Request.Stripes != 0 || b.Mode != hashring.Strong && m.Request.OnCounter(nil))
 	}
 	_, ok := k.ring.BucketByID(m.Bucket)
 	return !ok && m.Bucket != 0

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -28,7 +30,7 @@ func TestStaleEpochIsRefused(t *testing.T) {
 	w.put("a", "strict", "k", "v")
 	newer := w.nextRing(true)
 	for _, n := range "bcd" {
-		w.step(w.node(string(n)), Event{Ring: newer})
+		w.step(w.node(string(n)), step.Event{Ring: newer})
 	}
 	began := w.now
 	r := w.put("a", "strict", "k", "v2", in(10*time.Second)) // it waits for that ring, which nobody gives it
@@ -57,20 +59,20 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 	object := w.put("a", "sloppy", "k", "v").Object
 	w.ring = w.nextRing(true)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
-	for _, m := range []Message{
-		{Kind: MsgWrite, To: sidOf("b"), Object: object},
-		{Kind: MsgHint, To: sidOf("d"), Object: object, Target: sidOf("b")},
-		{Kind: MsgRead, To: sidOf("b")},
-		{Kind: MsgRead, To: sidOf("d"), Fallback: true},
-		{Kind: MsgScan, To: sidOf("b"), Limit: 10},
-		{Kind: MsgForward, To: sidOf("b"), Request: &Request{Op: OpPut, Bucket: "sloppy", Key: []byte("k")}},
+	for _, m := range []step.Message{
+		{Kind: step.MsgWrite, To: sidOf("b"), Object: object},
+		{Kind: step.MsgHint, To: sidOf("d"), Object: object, Target: sidOf("b")},
+		{Kind: step.MsgRead, To: sidOf("b")},
+		{Kind: step.MsgRead, To: sidOf("d"), Fallback: true},
+		{Kind: step.MsgScan, To: sidOf("b"), Limit: 10},
+		{Kind: step.MsgForward, To: sidOf("b"), Request: &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k")}},
 	} {
 		m.From, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key = sidOf("a"), 9, 10, 5, 2, []byte("k")
-		var got []*Message
-		w.fate = func(_, _ *wnode, r *Message) fate { got = append(got, r); return drop }
-		w.step(w.bySID(m.To), Event{Message: &m})
+		var got []*step.Message
+		w.fate = func(_, _ *wnode, r *step.Message) fate { got = append(got, r); return drop }
+		w.step(w.bySID(m.To), step.Event{Message: &m})
 		if len(got) != 1 || got[0].Reason != quorum.ReasonStaleEpoch || got[0].RingVersion != 11 || got[0].Epoch != 6 || got[0].ID != 9 {
 			t.Errorf("%v: answered %+v", m.Kind, got)
 		}
@@ -81,11 +83,11 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 func TestMessagesOfANewerRingWait(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	newer := w.nextRing(true)
-	w.step(w.node("a"), Event{Ring: newer})
-	w.step(w.node("b"), Event{Ring: newer})
+	w.step(w.node("a"), step.Event{Ring: newer})
+	w.step(w.node("b"), step.Event{Ring: newer})
 	var wanted uint64
 	var from hashring.SID
-	w.onStep = func(n *wnode, r *Ready) {
+	w.onStep = func(n *wnode, r *step.Ready) {
 		if n.name == "c" && r.WantRing > 0 {
 			wanted, from = r.WantRing, r.WantRingFrom
 		}
@@ -98,7 +100,7 @@ func TestMessagesOfANewerRingWait(t *testing.T) {
 	if wanted != newer.Version || from != sidOf("a") {
 		t.Errorf("asked %s for ring %d", from.Short(), wanted)
 	}
-	w.step(w.node("c"), Event{Ring: newer})
+	w.step(w.node("c"), step.Event{Ring: newer})
 	w.expect("put", w.show(w.wait(c)), "applied")
 	if s := w.node("c").core.Stats(); s.Parked != 0 {
 		t.Errorf("%d messages wait still", s.Parked)
@@ -112,14 +114,14 @@ func TestOnlyWhatChangedWaits(t *testing.T) {
 	newer := w.nextRing(false)
 	newer.Buckets["fresh"] = hashring.Bucket{ID: 11, Name: "fresh", Mode: hashring.Eventual, Conflict: hashring.Siblings, N: 3}
 	newer = hashring.NewRing(newer.State)
-	w.step(w.node("a"), Event{Ring: newer})
-	w.step(w.node("d"), Event{Ring: newer})
+	w.step(w.node("a"), step.Event{Ring: newer})
+	w.step(w.node("d"), step.Event{Ring: newer})
 	held := w.ring
 	w.ring = nil // nobody can fetch
 	ask := func(at, bucket string) *call {
-		return w.ask(w.node(at), &Request{Op: OpPut, Bucket: bucket, Key: []byte("k"), Value: []byte("v"), Timeout: time.Second})
+		return w.ask(w.node(at), &step.Request{Op: protocol.OpPut, Bucket: bucket, Key: []byte("k"), Value: []byte("v"), Timeout: time.Second})
 	}
-	if r := w.wait(ask("a", "strict")); r.Code != OK {
+	if r := w.wait(ask("a", "strict")); r.Code != protocol.OK {
 		t.Errorf("same epoch: %v", r.Code)
 	}
 	c := ask("a", "fresh")
@@ -128,9 +130,9 @@ func TestOnlyWhatChangedWaits(t *testing.T) {
 		t.Error("a bucket that is unknown there did not wait")
 	}
 	for _, n := range "bc" {
-		w.step(w.node(string(n)), Event{Ring: newer})
+		w.step(w.node(string(n)), step.Event{Ring: newer})
 	}
-	if r := w.wait(c); r.Code != OK {
+	if r := w.wait(c); r.Code != protocol.OK {
 		t.Errorf("then: %v", r.Code)
 	}
 	w.ring = held
@@ -142,7 +144,7 @@ func TestParkedMessagesAreBounded(t *testing.T) {
 	w.ring = nil // the newer one cannot be had
 	c := w.node("c")
 	for i := range MaxParked + 10 {
-		w.step(c, Event{Message: &Message{Kind: MsgRead, From: sidOf("a"), ID: uint64(i), RingVersion: 11, Epoch: 6, Bucket: 2, Key: []byte("k")}})
+		w.step(c, step.Event{Message: &step.Message{Kind: step.MsgRead, From: sidOf("a"), ID: uint64(i), RingVersion: 11, Epoch: 6, Bucket: 2, Key: []byte("k")}})
 	}
 	if s := c.core.Stats(); s.Parked != MaxParked || s.ParkedDropped != 10 {
 		t.Errorf("%+v", s)
@@ -157,8 +159,8 @@ func TestParkedMessagesAreBounded(t *testing.T) {
 func TestAnOlderRingIsIgnored(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	old := w.ring
-	w.step(w.node("a"), Event{Ring: w.nextRing(true)})
-	w.step(w.node("a"), Event{Ring: old})
+	w.step(w.node("a"), step.Event{Ring: w.nextRing(true)})
+	w.step(w.node("a"), step.Event{Ring: old})
 	if v := w.node("a").core.ring.Version; v != 11 {
 		t.Errorf("ring %d", v)
 	}
@@ -172,24 +174,24 @@ func TestStarting(t *testing.T) {
 	w.crash(c, false)
 	w.ring = nil
 	w.start(c, true)
-	for _, op := range []Op{OpGet, OpPut, OpDelete, OpInspect, OpList} {
-		if r := w.do(c, &Request{Op: op, Bucket: "sloppy", Key: []byte("k")}); r.Code != Starting || r.RetryAfter == 0 {
+	for _, op := range []protocol.Op{protocol.OpGet, protocol.OpPut, protocol.OpDelete, protocol.OpInspect, protocol.OpList} {
+		if r := w.do(c, &step.Request{Op: op, Bucket: "sloppy", Key: []byte("k")}); r.Code != protocol.Starting || r.RetryAfter == 0 {
 			t.Errorf("op %d: %v", op, r.Code)
 		}
 	}
-	p := w.ask(w.node("a"), &Request{Op: OpPut, Bucket: "strict", Key: []byte("k"), W: 3, Timeout: 5 * time.Second})
+	p := w.ask(w.node("a"), &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), W: 3, Timeout: 5 * time.Second})
 	w.run(20 * time.Millisecond)
-	w.step(c, Event{Ring: hashring.NewRing(&hashring.State{Version: 3})}) // known, and empty
-	if r := w.do(c, &Request{Op: OpGet, Bucket: "sloppy", Key: []byte("k")}); r.Code != Starting {
+	w.step(c, step.Event{Ring: hashring.NewRing(&hashring.State{Version: 3})}) // known, and empty
+	if r := w.do(c, &step.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}); r.Code != protocol.Starting {
 		t.Errorf("with an empty ring: %v", r.Code)
 	}
 	w.ring = ring
-	w.step(c, Event{Ring: ring})
-	if r := w.wait(p); r.Code != OK || r.Receipt.Acks != 3 {
+	w.step(c, step.Event{Ring: ring})
+	if r := w.wait(p); r.Code != protocol.OK || r.Receipt.Acks != 3 {
 		t.Errorf("what waited: %v %v", r.Code, r.Receipt)
 	}
-	w.step(c, Event{Drain: true})
-	if r := w.do(c, &Request{Op: OpGet, Bucket: "sloppy", Key: []byte("k")}); r.Code != Draining {
+	w.step(c, step.Event{Drain: true})
+	if r := w.do(c, &step.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}); r.Code != protocol.Draining {
 		t.Errorf("draining: %v", r.Code)
 	}
 }
@@ -217,9 +219,9 @@ func TestAnUnconfirmedStoreIsNoOwner(t *testing.T) {
 	g := w.get("a", "strict", "k", rOf(1))
 	w.expect("r=1 at it", w.show(g), "v4")
 	w.expect("r=3", w.show(w.get("b", "strict", "k", rOf(3))), "quorum_unavailable")
-	rows := w.do(w.node("b"), &Request{Op: OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect
+	rows := w.do(w.node("b"), &step.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect
 	w.expect("inspected", rows[0].State.String(), "unreachable")
-	w.step(a, Event{Confirmed: true})
+	w.step(a, step.Event{Confirmed: true})
 	w.expect("confirmed, w=3", w.show(w.put("a", "strict", "k", "v5", wOf(3))), "applied")
 	w.expect("r=3", w.show(w.get("b", "strict", "k", rOf(3))), "v4 v5") // v4 had not reached it
 	w.expect("hints come after", w.settle("sloppy", "k"), "v")
@@ -236,7 +238,7 @@ func TestAnUnconfirmedStorePullsNothing(t *testing.T) {
 	w.view("", "abcd")
 	w.run(5 * time.Second)
 	w.expect("before", w.keeps("d")+w.has("c", "sloppy", "k"), "c=v-")
-	w.step(c, Event{Confirmed: true})
+	w.step(c, step.Event{Confirmed: true})
 	w.run(5 * time.Second)
 	w.expect("after", w.keeps("d")+w.has("c", "sloppy", "k"), "v")
 }
@@ -246,7 +248,7 @@ func TestAnUnconfirmedStorePullsNothing(t *testing.T) {
 func TestLowSpace(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	old := w.put("a", "strict", "k", "v", wOf(3))
-	w.step(w.node("a"), Event{Space: No})
+	w.step(w.node("a"), step.Event{Space: protocol.No})
 	w.expect("put at it", w.show(w.put("a", "strict", "k", "v2")), "insufficient_storage not_applied")
 	w.expect("put forwarded to it", w.show(w.put("d", "strict", "k", "v2")), "insufficient_storage not_applied")
 	r := w.put("b", "strict", "k", "v2", wOf(3))
@@ -257,9 +259,9 @@ func TestLowSpace(t *testing.T) {
 	w.expect("a stand-in takes it", w.put("b", "sloppy", "k", "v", wOf(3)).Receipt.String(), "n=3, need=3, acks=3, owners=2, fallbacks=1, synced=3")
 	w.expect("delete with a context", w.show(w.del("a", "strict", "k", having(old))), "applied")
 	w.expect("reads", w.show(w.get("a", "strict", "k", rOf(1))), "key_not_found")
-	w.step(w.node("d"), Event{Space: No})
+	w.step(w.node("d"), step.Event{Space: protocol.No})
 	w.expect("no room for hints", w.show(w.put("b", "sloppy", "k", "v2", wOf(3))), "replica_failure unknown")
-	w.step(w.node("a"), Event{Space: Yes})
-	w.step(w.node("d"), Event{Space: Yes})
+	w.step(w.node("a"), step.Event{Space: protocol.Yes})
+	w.step(w.node("d"), step.Event{Space: protocol.Yes})
 	w.expect("again", w.show(w.put("a", "strict", "k", "v3", wOf(3))), "applied")
 }

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -29,7 +31,7 @@ func (w *world) reshape(edit func(*hashring.State)) {
 	}
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, Event{Ring: w.ring})
+		w.step(n, step.Event{Ring: w.ring})
 	}
 }
 
@@ -66,12 +68,12 @@ func TestABuildingOwnerGetsWritesAndCountsForNone(t *testing.T) {
 		w.expect("put", r.Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=2")
 		w.run(10 * time.Millisecond)
 		w.expect("c has it", w.has("c", bucket, "k"), "v")
-		w.expect("w=all", w.put("b", bucket, "k", "v2", having(r), wOf(All)).Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=2")
+		w.expect("w=all", w.put("b", bucket, "k", "v2", having(r), wOf(protocol.All)).Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=2")
 		w.expect("w=3", w.show(w.put("a", bucket, "k", "v3", wOf(3))), "quorum_unavailable not_applied") // it passes
 		w.expect("w=4", w.show(w.put("a", bucket, "k", "v3", wOf(4))), "quorum_impossible not_applied")
 		w.expect("r=3", w.show(w.get("a", bucket, "k", rOf(3))), "quorum_unavailable")
 		w.expect("r=4", w.show(w.get("a", bucket, "k", rOf(4))), "quorum_impossible")
-		w.expect("r=all", w.get("c", bucket, "k", rOf(All)).Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=0")
+		w.expect("r=all", w.get("c", bucket, "k", rOf(protocol.All)).Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=0")
 	}
 }
 
@@ -119,20 +121,20 @@ func TestWhatIsAskedOfAStoreThatDoesNotCount(t *testing.T) {
 		w := newWorld(t, "abcd", 1)
 		object := w.put("a", "strict", "k", "v", wOf(3)).Object
 		w.reshape(edit)
-		for _, m := range []Message{
-			{Kind: MsgRead},
-			{Kind: MsgScan, Limit: 10},
-			{Kind: MsgForward, Request: &Request{Op: OpPut, Bucket: "strict", Key: []byte("k"), HasContext: true}, Timeout: time.Second, Echo: w.node("c").core.echo()},
-			{Kind: MsgWrite, Object: object},
+		for _, m := range []step.Message{
+			{Kind: step.MsgRead},
+			{Kind: step.MsgScan, Limit: 10},
+			{Kind: step.MsgForward, Request: &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), HasContext: true}, Timeout: time.Second, Echo: w.node("c").core.echo()},
+			{Kind: step.MsgWrite, Object: object},
 		} {
 			want := role
-			if m.Kind == MsgWrite && role == quorum.ReasonBuilding {
+			if m.Kind == step.MsgWrite && role == quorum.ReasonBuilding {
 				want = quorum.ReasonNone
 			}
 			m.From, m.To, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key = sidOf("a"), sidOf("c"), 9, w.ring.Version, 6, 3, []byte("k")
-			var got []*Message
-			w.fate = func(_, _ *wnode, r *Message) fate { got = append(got, r); return drop }
-			w.step(w.node("c"), Event{Message: &m})
+			var got []*step.Message
+			w.fate = func(_, _ *wnode, r *step.Message) fate { got = append(got, r); return drop }
+			w.step(w.node("c"), step.Event{Message: &m})
 			w.run(10 * time.Millisecond)
 			if len(got) != 1 || got[0].Reason != want || got[0].Object != nil || got[0].Reply != nil {
 				t.Errorf("%v to a store that is %v: answered %+v", m.Kind, role, got)
@@ -145,19 +147,19 @@ func TestWhatIsAskedOfAStoreThatDoesNotCount(t *testing.T) {
 // shown by a read of any width, and a listing asks full owners.
 func TestReadsAskFullOwners(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
-	w.fate = cut(drop, "a", "c", MsgWrite)
+	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	w.put("a", "strict", "old", "v")
 	w.fate = nil
 	w.reshape(building("c"))
 	asked := map[string]int{}
-	w.fate = func(_, to *wnode, m *Message) fate {
-		if m.Kind == MsgRead || m.Kind == MsgScan {
+	w.fate = func(_, to *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgRead || m.Kind == step.MsgScan {
 			asked[to.name]++
 		}
 		return deliver
 	}
 	for _, at := range []string{"a", "b", "c", "d"} {
-		for _, need := range []Count{0, 1, 2, All} {
+		for _, need := range []protocol.Count{0, 1, 2, protocol.All} {
 			w.expect("get", w.show(w.get(at, "strict", "old", rOf(need))), "v")
 		}
 		list := w.do(w.node(at), listOf("strict"))
@@ -181,7 +183,7 @@ func TestRepairsReachTheBuildingStore(t *testing.T) {
 	for _, bucket := range []string{"strict", "sloppy"} {
 		w := newWorld(t, "abcd", 1)
 		w.reshape(building("c"))
-		w.fate = cut(drop, "a", "bc", MsgWrite)
+		w.fate = cut(drop, "a", "bc", step.MsgWrite)
 		w.put("a", bucket, "k", "v", wOf(1), in(100*time.Millisecond))
 		w.fate = nil
 		w.run(10 * time.Millisecond)
@@ -212,22 +214,22 @@ func TestASuspectStoreIsLeftOut(t *testing.T) {
 	w.put("a", "sloppy", "k", "v", wOf(3))
 	w.reshape(state("c", hashring.StoreSuspect))
 	told := 0
-	w.fate = func(_, to *wnode, m *Message) fate {
-		if to.name == "c" && m.Kind != MsgHintNotice && m.Kind != MsgHintPage && m.Kind != MsgForwarded {
+	w.fate = func(_, to *wnode, m *step.Message) fate {
+		if to.name == "c" && m.Kind != step.MsgHintNotice && m.Kind != step.MsgHintPage && m.Kind != step.MsgForwarded {
 			told++
 		}
 		return deliver
 	}
 	r := w.put("a", "sloppy", "k", "v2")
 	w.expect("put", r.Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=2")
-	w.expect("get", w.show(w.get("d", "sloppy", "k", rOf(All))), "v2")
+	w.expect("get", w.show(w.get("d", "sloppy", "k", rOf(protocol.All))), "v2")
 	w.run(5 * time.Second)
 	w.expect("d keeps it, and c drops nothing", w.keeps("d")+" "+w.has("c", "sloppy", "k"), "c=v2 v")
 	w.expect("its clients are forwarded", w.show(w.put("c", "sloppy", "k", "v3")), "applied")
 	if told != 0 {
 		t.Errorf("it was told %d times", told)
 	}
-	rows := w.do(w.node("a"), &Request{Op: OpInspect, Bucket: "sloppy", Key: []byte("k")}).Inspect
+	rows := w.do(w.node("a"), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")}).Inspect
 	w.expect("inspected", rows[2].State.String(), "suspect")
 }
 
@@ -254,14 +256,14 @@ func TestInspectShowsBuilding(t *testing.T) {
 	w.reshape(building("c"))
 	w.put("a", "strict", "k", "v")
 	w.run(10 * time.Millisecond)
-	at := func() InspectRow {
-		return w.do(w.node("a"), &Request{Op: OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect[2]
+	at := func() step.InspectRow {
+		return w.do(w.node("a"), &step.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect[2]
 	}
-	if row := at(); row.State != Building || row.InSync || row.Size != 0 {
+	if row := at(); row.State != step.Building || row.InSync || row.Size != 0 {
 		t.Errorf("%+v", row)
 	}
 	w.reshape(building())
-	if row := at(); row.State != Present || !row.InSync {
+	if row := at(); row.State != step.Present || !row.InSync {
 		t.Errorf("%+v", row)
 	}
 }
@@ -300,13 +302,13 @@ func TestAPlansQuorumIsOfItsOwnRing(t *testing.T) {
 	bucket, _ := w.ring.Bucket("sloppy")
 	pl := c.requests.plan(bucket, []byte("k"))
 	w.reshape(building("a", "b", "c"))
-	write, err := c.requests.writePolicy(&pl, &Request{})
-	read, err2 := c.requests.readPolicy(&pl, &Request{})
+	write, err := c.requests.writePolicy(&pl, &step.Request{})
+	read, err2 := c.requests.readPolicy(&pl, &step.Request{})
 	if err != nil || err2 != nil || write.Need != 2 || read.Need != 2 {
 		t.Errorf("a plan on %d full owners needs %d for a write (%v) and %d for a read (%v)", len(pl.full), write.Need, err, read.Need, err2)
 	}
 	later := c.requests.plan(bucket, []byte("k"))
-	if _, err := c.requests.writePolicy(&later, &Request{}); err == nil {
+	if _, err := c.requests.writePolicy(&later, &step.Request{}); err == nil {
 		t.Error("a write is planned on no full owner")
 	}
 }

@@ -4,24 +4,26 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
 // onClient handles a request from one of this node's front ends.
-func (c *Core) onClient(r *Request) {
+func (c *Core) onClient(r *step.Request) {
 	to := origin{waiter: r.Waiter, req: r}
-	if r.Op == OpGet && !r.Backup || r.Op == OpPut || r.Op == OpDelete || r.Op == OpAtomic { // a backup must not slow down for its own reads
+	if r.Op == protocol.OpGet && !r.Backup || r.Op == protocol.OpPut || r.Op == protocol.OpDelete || r.Op == protocol.OpAtomic { // a backup must not slow down for its own reads
 		to.began = c.now.Mono
 	}
 	switch {
 	case c.draining:
-		c.refuse(to, r, 0, Draining, "this node is stopping")
+		c.refuse(to, r, 0, protocol.Draining, "this node is stopping")
 	case c.ring == nil || !c.ring.HasRing():
-		c.refuse(to, r, 0, Starting, "this node has just started and is not serving yet")
-	case r.Op == OpWatch: // the front end limits watches
+		c.refuse(to, r, 0, protocol.Starting, "this node has just started and is not serving yet")
+	case r.Op == protocol.OpWatch: // the front end limits watches
 		c.watches.onPull(to, r)
 	case c.inFlight() >= MaxOps:
-		c.refuse(to, r, 0, Overloaded, fmt.Sprintf("%d requests are in flight", c.inFlight()))
+		c.refuse(to, r, 0, protocol.Overloaded, fmt.Sprintf("%d requests are in flight", c.inFlight()))
 	case c.sharer.take(to, r):
 	case c.enqueue(&to, r) && c.takeTurn(&to, r):
 		c.route(to, r)
@@ -30,20 +32,20 @@ func (c *Core) onClient(r *Request) {
 
 // route passes a client's request to the component for its bucket's mode. Listings and scans work the same way
 // in both modes.
-func (c *Core) route(to origin, r *Request) {
+func (c *Core) route(to origin, r *step.Request) {
 	switch bucket, ok := c.ring.Bucket(r.Bucket); {
 	case !ok:
-		c.refuse(to, r, 0, BucketNotFound, "there is no such bucket")
-	case r.Op == OpList:
+		c.refuse(to, r, 0, protocol.BucketNotFound, "there is no such bucket")
+	case r.Op == protocol.OpList:
 		c.requests.startList(to, r, bucket)
-	case r.Op == OpScan:
+	case r.Op == protocol.OpScan:
 		c.requests.startScan(to, r, bucket)
 	case hashring.Tag(r.Key) != nil && int(c.ring.Locate(r.Bucket, r.Key))%c.cfg.Shards != c.cfg.Shard,
 		bucket.Mode != hashring.Strong && !r.If.IsZero():
 		// The front end has used a ring in which the bucket places keys otherwise, or is strong.
-		c.refuse(to, r, 0, QuorumUnavailable, "this node is learning that the bucket was created or replaced")
-	case r.Op == OpAtomic:
-		if code, why := checkAtomic(r, bucket); code != OK {
+		c.refuse(to, r, 0, protocol.QuorumUnavailable, "this node is learning that the bucket was created or replaced")
+	case r.Op == protocol.OpAtomic:
+		if code, why := checkAtomic(r, bucket); code != protocol.OK {
 			c.refuse(to, r, 0, code, why)
 			return
 		}
@@ -56,7 +58,7 @@ func (c *Core) route(to origin, r *Request) {
 }
 
 // routeForward is like route, for a request that another node could not coordinate itself.
-func (c *Core) routeForward(m *Message) {
+func (c *Core) routeForward(m *step.Message) {
 	switch bucket, ok := c.ring.Bucket(m.Request.Bucket); {
 	case ok && predatesBucket(m, bucket.ID), // the earlier bucket may have had another mode
 		ok && !c.placesAlike(m, bucket),
@@ -71,10 +73,10 @@ func (c *Core) routeForward(m *Message) {
 
 // placesAlike reports whether the sender of a forward knows the bucket's tags as this node does. If not, the
 // two mean different buckets of one name.
-func (c *Core) placesAlike(m *Message, bucket *hashring.Bucket) bool {
+func (c *Core) placesAlike(m *step.Message, bucket *hashring.Bucket) bool {
 	r := m.Request
-	if r.Op == OpAtomic {
-		if code, _ := checkAtomic(r, bucket); code != OK {
+	if r.Op == protocol.OpAtomic {
+		if code, _ := checkAtomic(r, bucket); code != protocol.OK {
 			return false
 		}
 	}
@@ -82,7 +84,7 @@ func (c *Core) placesAlike(m *Message, bucket *hashring.Bucket) bool {
 }
 
 // onMessage checks the header that all messages share, then routes the message.
-func (c *Core) onMessage(m *Message) {
+func (c *Core) onMessage(m *step.Message) {
 	delete(c.suspects, m.From)
 	delete(c.strong.downs, m.From)
 	c.lag.onHeard(m.From)
@@ -91,10 +93,10 @@ func (c *Core) onMessage(m *Message) {
 		c.wantRing(m.RingVersion, m.From)
 	}
 	switch m.Kind {
-	case MsgStrong:
+	case step.MsgStrong:
 		c.strong.onMessage(m)
 		return
-	case MsgBeats:
+	case step.MsgBeats:
 		c.strong.onBeats(m)
 		return
 	}
@@ -115,11 +117,11 @@ func (c *Core) onMessage(m *Message) {
 }
 
 // routePoll separates the pings between owners from the polls of watches.
-func (c *Core) routePoll(m *Message) {
+func (c *Core) routePoll(m *step.Message) {
 	switch m.Poll {
-	case PollPing:
+	case step.PollPing:
 		c.requests.onPing(m)
-	case PollPong, PollPongLowSpace:
+	case step.PollPong, step.PollPongLowSpace:
 		c.requests.onPong(m)
 	default:
 		c.onPoll(m)
@@ -138,52 +140,52 @@ func (c *Core) servePolls() bool {
 	for _, q := range due {
 		if c.ring.IsStrong(q.bucket) {
 			c.strong.servePoll(q)
-		} else if q.kind != PollRetain {
+		} else if q.kind != step.PollRetain {
 			c.requests.servePoll(q, reads)
 		}
 	}
 	return true
 }
 
-func (c *Core) dispatch(m *Message) {
+func (c *Core) dispatch(m *step.Message) {
 	switch m.Kind {
-	case MsgWrite:
+	case step.MsgWrite:
 		c.requests.onWrite(m)
-	case MsgHint:
+	case step.MsgHint:
 		c.requests.onHint(m)
-	case MsgRead:
+	case step.MsgRead:
 		c.requests.onRead(m)
-	case MsgForward:
+	case step.MsgForward:
 		c.routeForward(m)
-	case MsgScan:
+	case step.MsgScan:
 		if b, ok := c.ring.BucketByID(m.Bucket); ok && b.Mode == hashring.Strong {
 			c.strong.onScan(m)
 		} else {
 			c.requests.onScan(m)
 		}
-	case MsgSlice:
+	case step.MsgSlice:
 		if c.ring.IsStrong(m.Bucket) {
 			c.strong.onSlice(m)
 		} else {
 			c.requests.onSlice(m)
 		}
-	case MsgPoll:
+	case step.MsgPoll:
 		c.routePoll(m)
-	case MsgHintNotice:
+	case step.MsgHintNotice:
 		c.handoff.onHintNotice(m)
-	case MsgHintPull:
+	case step.MsgHintPull:
 		c.handoff.onHintPull(m)
-	case MsgHintDone:
+	case step.MsgHintDone:
 		c.handoff.onHintDone(m)
-	case MsgExchange:
+	case step.MsgExchange:
 		c.repair.onExchange(m)
-	case MsgRoundAsk:
+	case step.MsgRoundAsk:
 		c.purge.onRoundAsk(m)
-	case MsgRoundAnswer:
+	case step.MsgRoundAnswer:
 		c.purge.onRoundAnswer(m)
-	case MsgMark:
+	case step.MsgMark:
 		c.handoff.onMark(m)
-	case MsgMarkMet:
+	case step.MsgMarkMet:
 		c.handoff.onMarkMet(m)
 	}
 }

@@ -6,71 +6,33 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
-
-// A backup reads a partition in slices (docs/design/2026-12-25-backup.md). This file asks the stores and
-// compares their replies; slice.go and strong_slice.go read a slice.
-
-// ScanRequest asks for one slice of a bucket's live keys in one partition.
-type ScanRequest struct {
-	Partition uint32
-	After     []byte // exclusive; empty: from the beginning
-	Limit     int    // keys to examine, at most MaxListLimit; 0 asks only for a strong partition's log
-	// Known holds the fingerprints that the caller has for the next keys. If there are any, the slice has no
-	// values and names only the keys that differ.
-	Known []uint64
-	Since Cut // strong: that of the previous slice; zero for the first
-}
-
-// Cut is a position in the history of a strong partition.
-type Cut struct {
-	Incarnation uint64 `json:"incarnation"` // no version of the bucket has a higher one
-	Index       uint64 `json:"index"`
-	// Era and History tell whether a log still has the same entries up to Index: see eraAt and inHistory.
-	Era     uint64 `json:"era,omitempty"`
-	History uint64 `json:"history,omitempty"`
-}
-
-// Slice answers a ScanRequest.
-type Slice struct {
-	// Rows are in key order, with their fingerprints in Gen. A row without a value must be read by its key:
-	// it differs from Known, or between the owners.
-	Rows    []Row
-	Missing []uint32 // ascending indexes of the fingerprints in Known that an owner did not find
-	End     []byte   // the last key examined
-	More    bool     // keys may follow End
-	Walked  int      // keys examined, including tombstones
-
-	// Strong buckets only. Log holds the bucket's effects after Since and up to Cut, in order. Behind means
-	// that later ones are applied already, and Rows may reflect them.
-	Log    []Row
-	Cut    Cut
-	Behind bool
-}
 
 // scanOp asks a read quorum of an eventual partition (R1), or the primary of a strong one (R2).
 type scanOp struct {
 	c       *requests
 	id      uint64
 	origin  origin
-	req     *Request
+	req     *step.Request
 	bucket  hashring.BucketID
 	joint   quorum.Joint
 	untried []hashring.SID
 	asked   []hashring.SID // they have not replied yet
 	sender  hashring.SID   // the one that is asked for values
-	replies []*Slice
+	replies []*step.Slice
 }
 
-func (c *requests) startScan(to origin, r *Request, b *hashring.Bucket) {
+func (c *requests) startScan(to origin, r *step.Request, b *hashring.Bucket) {
 	p := r.Scan.Partition
 	switch {
 	case c.ring.Feature < hashring.FeatureTrust:
-		c.refuse(to, r, 0, NotSupported, "backups are not supported until all nodes are upgraded")
+		c.refuse(to, r, 0, protocol.NotSupported, "backups are not supported until all nodes are upgraded")
 		return
 	case int(p) >= len(c.ring.Partitions):
-		c.refuse(to, r, 0, InvalidArgument, "there is no such partition")
+		c.refuse(to, r, 0, protocol.InvalidArgument, "there is no such partition")
 		return
 	}
 	o, need := &scanOp{c: c, origin: to, req: r, bucket: b.ID}, 1
@@ -95,7 +57,7 @@ func (c *requests) startScan(to origin, r *Request, b *hashring.Bucket) {
 func (o *scanOp) askNext() bool {
 	i := o.c.pickStore(o.untried)
 	if i < 0 {
-		o.finish(&Reply{Code: QuorumUnavailable, Detail: "too few of the partition's replicas can be read", RetryAfter: retryAfter})
+		o.finish(&step.Reply{Code: protocol.QuorumUnavailable, Detail: "too few of the partition's replicas can be read", RetryAfter: retryAfter})
 		return false
 	}
 	s := o.untried[i]
@@ -112,20 +74,20 @@ func (o *scanOp) askNext() bool {
 func (o *scanOp) ask(s hashring.SID) {
 	q := o.req.Scan
 	o.asked = append(o.asked, s)
-	o.c.send(&Message{Kind: MsgSlice, To: s, ID: o.id, Partition: q.Partition, Bucket: o.bucket, Scan: q, Values: s == o.sender && len(q.Known) == 0})
+	o.c.send(&step.Message{Kind: step.MsgSlice, To: s, ID: o.id, Partition: q.Partition, Bucket: o.bucket, Scan: q, Values: s == o.sender && len(q.Known) == 0})
 }
 
-func (o *scanOp) onMessage(m *Message) {
+func (o *scanOp) onMessage(m *step.Message) {
 	switch {
-	case m.Kind != MsgSliceReply:
+	case m.Kind != step.MsgSliceReply:
 	case m.Reason != quorum.ReasonNone:
 		o.onDown(m.From)
 	case !o.replied(m.From):
 	case m.Slice == nil:
-		o.finish(&Reply{Code: Conflict, Detail: "the partition's log no longer reaches back to the previous slice; begin the partition again"})
+		o.finish(&step.Reply{Code: protocol.Conflict, Detail: "the partition's log no longer reaches back to the previous slice; begin the partition again"})
 	default:
 		if o.replies = append(o.replies, m.Slice); len(o.asked) == 0 {
-			o.finish(&Reply{Slice: agreed(o.replies)})
+			o.finish(&step.Reply{Slice: agreed(o.replies)})
 		}
 	}
 }
@@ -155,12 +117,12 @@ func (o *scanOp) onTimer(timerKind) {
 			o.c.suspect(s) // so that a retry prefers another
 		}
 	}
-	o.finish(&Reply{Code: ReadTimeout, Detail: "not enough replicas had answered by the deadline"})
+	o.finish(&step.Reply{Code: protocol.ReadTimeout, Detail: "not enough replicas had answered by the deadline"})
 }
 
 func (o *scanOp) onDurable() {}
 
-func (o *scanOp) finish(r *Reply) {
+func (o *scanOp) finish(r *step.Reply) {
 	delete(o.c.ops, o.id)
 	r.Partition = o.req.Scan.Partition
 	o.c.answer(o.origin, r)
@@ -168,11 +130,11 @@ func (o *scanOp) finish(r *Reply) {
 
 // agreed combines the replies up to the key at which the first of them ends. A row keeps its value only if
 // all replies have it in the same version.
-func agreed(replies []*Slice) *Slice {
+func agreed(replies []*step.Slice) *step.Slice {
 	if len(replies) == 1 {
 		return replies[0]
 	}
-	out := &Slice{}
+	out := &step.Slice{}
 	for _, s := range replies {
 		if s.More && (!out.More || bytes.Compare(s.End, out.End) < 0) {
 			out.End, out.More, out.Walked = s.End, true, s.Walked
@@ -183,7 +145,7 @@ func agreed(replies []*Slice) *Slice {
 	}
 	slices.Sort(out.Missing)
 	out.Missing = slices.Compact(out.Missing)
-	rest := make([][]Row, len(replies))
+	rest := make([][]step.Row, len(replies))
 	for i, s := range replies {
 		rest[i] = s.Rows
 	}
@@ -197,7 +159,7 @@ func agreed(replies []*Slice) *Slice {
 }
 
 // takeLeast removes the least key from the front of each list that has it, and returns its row.
-func takeLeast(lists [][]Row) (row Row, ok bool) {
+func takeLeast(lists [][]step.Row) (row step.Row, ok bool) {
 	for _, l := range lists {
 		if len(l) > 0 && (!ok || bytes.Compare(l[0].Key, row.Key) < 0) {
 			row, ok = l[0], true
@@ -219,7 +181,7 @@ func takeLeast(lists [][]Row) (row Row, ok bool) {
 }
 
 // onSlice reads a slice as a full owner.
-func (c *requests) onSlice(m *Message) {
+func (c *requests) onSlice(m *step.Message) {
 	s := sliceRead{c.kernel, m}
 	owner := func() bool {
 		bucket, why := c.admit(m)
@@ -235,7 +197,7 @@ func (c *requests) onSlice(m *Message) {
 		if !owner() {
 			return
 		}
-		s.load(LoadRecords, 0, func(slice *Slice) {
+		s.load(step.LoadRecords, 0, func(slice *step.Slice) {
 			if owner() { // a store that has lost its place meanwhile is dropping its records (V10)
 				s.reply(slice, quorum.ReasonNone)
 			}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -24,7 +25,7 @@ func (c *requests) clocksChecked(b *hashring.Bucket) bool {
 // skewed returns why a new write cannot be stamped here, or "". Its stamp must exceed those of the local
 // object and the client's context. This store's earlier stamps are not checked: a clock that was set back
 // resumes from its durable bound, and only the replicas can tell whether that is ahead.
-func (c *requests) skewed(pl *plan, r *Request, local *version.Object) string {
+func (c *requests) skewed(pl *plan, r *step.Request, local *version.Object) string {
 	if !c.clocksChecked(pl.bucket) || r.Restore != nil && local.IsLive(c.now.Cluster.EarliestMS) {
 		return "" // a restore that writes nothing needs no new stamp
 	}
@@ -38,7 +39,7 @@ func (c *requests) skewed(pl *plan, r *Request, local *version.Object) string {
 
 // checkSkew is the replica's skew check, in case the coordinator's clock is wrong. Only new writes carry a
 // Timeout.
-func (c *requests) checkSkew(m *Message, b *hashring.Bucket) quorum.Reason {
+func (c *requests) checkSkew(m *step.Message, b *hashring.Bucket) quorum.Reason {
 	if m.Timeout <= 0 || !c.clocksChecked(b) || c.aheadMS(m.Object.MaxHLC()) <= MaxSkew.Milliseconds() {
 		return quorum.ReasonNone
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -30,7 +31,7 @@ func TestAStampFarAheadIsRefusedByItsCoordinator(t *testing.T) {
 		what, at, key string
 		opts          []opt
 	}{{"the object is ahead", "a", "k", nil}, {"the context is ahead", "b", "k", []opt{having(far)}}, {"forwarded", "d", "k", []opt{having(far)}}} {
-		for _, op := range []Op{OpPut, OpDelete} {
+		for _, op := range []protocol.Op{protocol.OpPut, protocol.OpDelete} {
 			r := w.do(w.node(c.at), w.request(op, "lww", c.key, "v", c.opts))
 			if w.expect(c.what, w.show(r), "clock_skew not_applied"); r.RetryAfter == 0 || r.Detail == "" {
 				t.Errorf("%s: %+v", c.what, r)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Stats returns the shard's statistics. It is cheap enough to call once a second.
@@ -81,22 +81,14 @@ func (c *Core) CompareNow(partition int) (pairs int) {
 	return pairs
 }
 
-// StrongLog describes the end of this store's log of a strong partition, for an operator who must choose
-// among the surviving copies.
-type StrongLog struct {
-	Last   strong.Position
-	Commit uint64 // the highest index known here to be committed
-	Full   bool   // the log is intact and the store is not suspect
-}
-
 // StrongLog describes the log of partition p. It returns false if the store has none.
-func (c *Core) StrongLog(p uint32) (StrongLog, bool) {
+func (c *Core) StrongLog(p uint32) (step.StrongLog, bool) {
 	sp := c.strong.partitions[p]
 	if sp == nil || sp.r == nil {
-		return StrongLog{}, sp != nil && sp.broken
+		return step.StrongLog{}, sp != nil && sp.broken
 	}
 	st := sp.r.Status()
-	return StrongLog{Last: st.Last, Commit: st.Commit, Full: !st.Suspect}, true
+	return step.StrongLog{Last: st.Last, Commit: st.Commit, Full: !st.Suspect}, true
 }
 
 // StrongCommits calls tell with each strong partition's commit index as this store knows it. The batches

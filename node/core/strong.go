@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/internal/topk"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -20,8 +21,8 @@ type strongDriver struct {
 	stepping      []*strongPart // touched in this step and not finished
 	unsynced      []*strongPart // have staged writes that are not durable
 	wakes         wakes
-	parcels       []Gated // scratch for outgoing messages
-	distrusted    bool    // the replicas have been told that this store is suspect
+	parcels       []step.Gated // scratch for outgoing messages
+	distrusted    bool         // the replicas have been told that this store is suspect
 	scrub         strongScrub
 	spread        strongSpread
 	led           *topk.Sketch // the requests that it serves as primary, by key (strong_hot.go)
@@ -289,10 +290,10 @@ func (c *strongDriver) report(sp *strongPart, proposals []strong.Proposal) {
 // waits for each.
 func (c *strongDriver) loadSlice(sp *strongPart, l *strong.Load) {
 	token := l.Token
-	load := Load{Kind: LoadStrong, Partition: sp.id, Part: l.Part, Generation: l.Generation, After: l.After, MaxRows: l.Rows, MaxBytes: l.Bytes}
+	load := step.Load{Kind: step.LoadStrong, Partition: sp.id, Part: l.Part, Generation: l.Generation, After: l.After, MaxRows: l.Rows, MaxBytes: l.Bytes}
 	sp.flush()
 	c.whenDurable(c.lastSeq, func() {
-		c.load(load, func(in *Loaded) {
+		c.load(load, func(in *step.Loaded) {
 			if load.Part == strong.PartExpiries {
 				c.sweeps.loading--
 				c.sweeps.applying = append(c.sweeps.applying, loadedSweep{sp, c.now.Mono})

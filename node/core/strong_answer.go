@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -36,12 +38,12 @@ func (o *strongOp) replied(r *strong.Reply) {
 	case strong.NotPrimary, strong.Corrupt:
 		again = true // a damaged replica no longer leads
 	case strong.Redirect:
-		if again = true; !o.origin.from.IsZero() && o.level == LevelReplica {
+		if again = true; !o.origin.from.IsZero() && o.level == protocol.LevelReplica {
 			o.drop()
 			o.c.decline(o.origin, o.sp.id, quorum.ReasonStarting)
 			return
 		}
-		o.level = LevelLeader
+		o.level = protocol.LevelLeader
 	case strong.PrimaryChanged:
 		if again = r.Outcome == strong.No || o.repeatable(); r.Outcome == strong.Unknown {
 			o.maybeApplied = true
@@ -50,7 +52,7 @@ func (o *strongOp) replied(r *strong.Reply) {
 	switch {
 	case again && o.c.now.Mono >= o.deadline:
 		o.end(o.timeoutReply())
-	case again && (r.Code == strong.Corrupt || o.level == LevelStale):
+	case again && (r.Code == strong.Corrupt || o.level == protocol.LevelStale):
 		o.wait()
 	case again && o.maybeApplied && !o.origin.from.IsZero():
 		o.end(o.outcome(r)) // the forwarder retries it
@@ -62,8 +64,8 @@ func (o *strongOp) replied(r *strong.Reply) {
 }
 
 // answered handles the reply to a forward.
-func (o *strongOp) answered(r *Reply) {
-	if r.Code == PrimaryChanged && r.Outcome == Unknown && o.repeatable() && o.c.now.Mono < o.deadline {
+func (o *strongOp) answered(r *step.Reply) {
+	if r.Code == protocol.PrimaryChanged && r.Outcome == protocol.Unknown && o.repeatable() && o.c.now.Mono < o.deadline {
 		o.maybeApplied = true
 		if o.waits() {
 			o.wait()
@@ -74,37 +76,37 @@ func (o *strongOp) answered(r *Reply) {
 }
 
 // timeoutReply returns the reply for a request that has timed out.
-func (o *strongOp) timeoutReply() *Reply {
+func (o *strongOp) timeoutReply() *step.Reply {
 	switch {
-	case !o.req.isWrite() && o.waits():
-		return &Reply{Code: PrimaryUnavailable, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
-	case !o.req.isWrite():
-		return &Reply{Code: ReadTimeout, Detail: "not enough replicas had answered by the deadline"}
+	case !o.req.IsWrite() && o.waits():
+		return &step.Reply{Code: protocol.PrimaryUnavailable, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
+	case !o.req.IsWrite():
+		return &step.Reply{Code: protocol.ReadTimeout, Detail: "not enough replicas had answered by the deadline"}
 	case o.maybeApplied, !o.waits():
-		return &Reply{Code: WriteTimeout, Outcome: Unknown, Detail: "the primary had not answered by the deadline"}
+		return &step.Reply{Code: protocol.WriteTimeout, Outcome: protocol.Unknown, Detail: "the primary had not answered by the deadline"}
 	}
-	return &Reply{Code: PrimaryUnavailable, Outcome: NotApplied, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
+	return &step.Reply{Code: protocol.PrimaryUnavailable, Outcome: protocol.NotApplied, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
 }
 
 // end answers the request. A refusal applies to one copy only, unless the primary has logged it.
-func (o *strongOp) end(r *Reply) {
-	if r.Outcome == NotApplied && (o.maybeApplied || len(o.copies) > 0) && !refusesAllCopies(r.Code) && !plant.Is(plant.StrongCopyIsNo) {
-		r = &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "an earlier attempt of the write may have been applied: " + r.Detail, ServedBy: r.ServedBy}
+func (o *strongOp) end(r *step.Reply) {
+	if r.Outcome == protocol.NotApplied && (o.maybeApplied || len(o.copies) > 0) && !refusesAllCopies(r.Code) && !plant.Is(plant.StrongCopyIsNo) {
+		r = &step.Reply{Code: protocol.PrimaryChanged, Outcome: protocol.Unknown, Detail: "an earlier attempt of the write may have been applied: " + r.Detail, ServedBy: r.ServedBy}
 	}
 	if o.ended {
 		return
 	}
 	o.drop()
 	if o.c.outlivedBucket(o.origin, o.bucket) {
-		if r.Outcome != Applied && r.Outcome != Unknown {
+		if r.Outcome != protocol.Applied && r.Outcome != protocol.Unknown {
 			o.c.decline(o.origin, o.sp.id, quorum.ReasonStaleEpoch)
 			return
 		}
-		r = &Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "the bucket was deleted before the write was answered", ServedBy: r.ServedBy}
+		r = &step.Reply{Code: protocol.PrimaryChanged, Outcome: protocol.Unknown, Detail: "the bucket was deleted before the write was answered", ServedBy: r.ServedBy}
 	}
 	r.Partition = o.sp.id
-	if r.Code == OK || r.Code == KeyNotFound {
-		if o.req.isWrite() {
+	if r.Code == protocol.OK || r.Code == protocol.KeyNotFound {
+		if o.req.IsWrite() {
 			o.c.stats.Writes++
 		} else {
 			o.c.stats.Reads++
@@ -114,59 +116,59 @@ func (o *strongOp) end(r *Reply) {
 }
 
 // refusesAllCopies reports whether a refusal is logged, and so applies to every copy of the request (3.5).
-func refusesAllCopies(code Code) bool {
-	return code == PreconditionFailed || code == KeyNotFound || code == Conflict || code == IdempotencyMismatch || code == ValueTooLarge
+func refusesAllCopies(code protocol.Code) bool {
+	return code == protocol.PreconditionFailed || code == protocol.KeyNotFound || code == protocol.Conflict || code == protocol.IdempotencyMismatch || code == protocol.ValueTooLarge
 }
 
 // verdicts maps the replica's final codes to API codes.
 var verdicts = [strong.CodeCount]struct {
-	code   Code
+	code   protocol.Code
 	detail string
 }{
-	strong.Done:               {OK, ""},
-	strong.NotPrimary:         {PrimaryUnavailable, "the store that was asked does not lead the partition"},
-	strong.PreconditionFailed: {PreconditionFailed, "the key does not match the condition"},
-	strong.NotCounter:         {Conflict, notCounterDetail},
-	strong.CounterRange:       {Conflict, overflowDetail},
-	strong.Striped:            {Conflict, stripedDetail},
-	strong.StripesExpire:      {Conflict, "a striped counter cannot expire, but the counter or its bucket has a ttl"},
-	strong.TooLarge:           {ValueTooLarge, "the batch reads more than 4 MiB, or its keys hold more than 8 MiB"},
-	strong.IDMismatch:         {IdempotencyMismatch, "the request id was used for another request"},
-	strong.IDStamp:            {InvalidArgument, "the request id's time is too far in the future"},
-	strong.IDExpired:          {IdempotencyExpired, "the request id has expired"},
-	strong.Contention:         {Contention, tooManyWrites},
-	strong.Overloaded:         {Overloaded, "too many requests are waiting for this partition"},
-	strong.Timeout:            {WriteTimeout, "no majority had synced the write by the deadline"},
-	strong.PrimaryChanged:     {PrimaryChanged, "another store became the primary before the write was committed"},
-	strong.Corrupt:            {PrimaryUnavailable, "the primary's copy of the key is damaged"},
-	strong.Redirect:           {PrimaryUnavailable, "no replica could answer"},
+	strong.Done:               {protocol.OK, ""},
+	strong.NotPrimary:         {protocol.PrimaryUnavailable, "the store that was asked does not lead the partition"},
+	strong.PreconditionFailed: {protocol.PreconditionFailed, "the key does not match the condition"},
+	strong.NotCounter:         {protocol.Conflict, notCounterDetail},
+	strong.CounterRange:       {protocol.Conflict, overflowDetail},
+	strong.Striped:            {protocol.Conflict, stripedDetail},
+	strong.StripesExpire:      {protocol.Conflict, "a striped counter cannot expire, but the counter or its bucket has a ttl"},
+	strong.TooLarge:           {protocol.ValueTooLarge, "the batch reads more than 4 MiB, or its keys hold more than 8 MiB"},
+	strong.IDMismatch:         {protocol.IdempotencyMismatch, "the request id was used for another request"},
+	strong.IDStamp:            {protocol.InvalidArgument, "the request id's time is too far in the future"},
+	strong.IDExpired:          {protocol.IdempotencyExpired, "the request id has expired"},
+	strong.Contention:         {protocol.Contention, tooManyWrites},
+	strong.Overloaded:         {protocol.Overloaded, "too many requests are waiting for this partition"},
+	strong.Timeout:            {protocol.WriteTimeout, "no majority had synced the write by the deadline"},
+	strong.PrimaryChanged:     {protocol.PrimaryChanged, "another store became the primary before the write was committed"},
+	strong.Corrupt:            {protocol.PrimaryUnavailable, "the primary's copy of the key is damaged"},
+	strong.Redirect:           {protocol.PrimaryUnavailable, "no replica could answer"},
 }
 
 // outcome converts a replica's final reply to an API reply. A write's outcome is unknown only if the
 // replica says so (3.5).
-func (o *strongOp) outcome(r *strong.Reply) *Reply {
+func (o *strongOp) outcome(r *strong.Reply) *step.Reply {
 	v := verdicts[r.Code]
-	out := &Reply{Code: v.code, Detail: v.detail, Epoch: r.Epoch}
+	out := &step.Reply{Code: v.code, Detail: v.detail, Epoch: r.Epoch}
 	c := o.c
 	switch {
-	case !o.req.isWrite():
+	case !o.req.IsWrite():
 		return o.readOutcome(out, r)
 	case o.req.Restore != nil && r.Code == strong.PreconditionFailed:
-		return &Reply{Outcome: Applied, NothingWritten: true, Epoch: r.Epoch}
-	case o.req.Op == OpExpire && o.req.If.IsZero() && r.Code == strong.PreconditionFailed:
-		out.Code, out.Outcome, out.Detail = KeyNotFound, NotApplied, "the key has no value"
+		return &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Epoch: r.Epoch}
+	case o.req.Op == protocol.OpExpire && o.req.If.IsZero() && r.Code == strong.PreconditionFailed:
+		out.Code, out.Outcome, out.Detail = protocol.KeyNotFound, protocol.NotApplied, "the key has no value"
 	case r.Outcome == strong.OK:
-		out.Outcome, out.Shared = Applied, o.shared && !r.Again
+		out.Outcome, out.Shared = protocol.Applied, o.shared && !r.Again
 		c.countCommit(o)
 	case r.Outcome == strong.Unknown:
-		out.Outcome = Unknown
+		out.Outcome = protocol.Unknown
 	default:
-		out.Outcome = NotApplied
-		if out.Code == WriteTimeout || out.Code == PrimaryChanged {
-			out.Code, out.Detail = PrimaryUnavailable, "the write had not started by the deadline"
+		out.Outcome = protocol.NotApplied
+		if out.Code == protocol.WriteTimeout || out.Code == protocol.PrimaryChanged {
+			out.Code, out.Detail = protocol.PrimaryUnavailable, "the write had not started by the deadline"
 		}
 	}
-	if out.Code == Overloaded || out.Code == Contention || out.Code == PrimaryUnavailable {
+	if out.Code == protocol.Overloaded || out.Code == protocol.Contention || out.Code == protocol.PrimaryUnavailable {
 		out.RetryAfter = retryAfter
 	}
 	n := len(c.ring.StrongMembers(o.sp.id))
@@ -174,41 +176,41 @@ func (o *strongOp) outcome(r *strong.Reply) *Reply {
 		n = r.Members
 	}
 	out.Receipt = quorum.Receipt{N: n, Need: n/2 + 1, Acks: r.Acks, Owners: r.Acks, Synced: r.Acks}
-	if o.req.Op == OpAtomic {
+	if o.req.Op == protocol.OpAtomic {
 		atomicOutcome(out, r)
 	} else if r.Outcome == strong.OK || r.Code == strong.PreconditionFailed {
-		out.Strong = &StrongReply{Version: r.Version, Value: r.Value, Count: r.Count, Again: r.Again}
+		out.Strong = &step.StrongReply{Version: r.Version, Value: r.Value, Count: r.Count, Again: r.Again}
 	}
 	return out
 }
 
 // readOutcome completes the answer to a read.
-func (o *strongOp) readOutcome(out *Reply, r *strong.Reply) *Reply {
+func (o *strongOp) readOutcome(out *step.Reply, r *strong.Reply) *step.Reply {
 	n := len(o.c.ring.StrongMembers(o.sp.id))
 	out.Receipt = quorum.Receipt{N: n, Need: n/2 + 1}
 	level := o.level
 	switch {
-	case level == LevelStale, r.Lease:
+	case level == protocol.LevelStale, r.Lease:
 		out.Receipt.Need = 1
-	case level == LevelLease:
-		level = LevelLeader
+	case level == protocol.LevelLease:
+		level = protocol.LevelLeader
 	}
-	if o.req.Op == OpAtomic {
+	if o.req.Op == protocol.OpAtomic {
 		atomicOutcome(out, r)
 	}
 	if r.Code != strong.Done {
-		if out.Code == WriteTimeout {
-			out.Code, out.Detail = ReadTimeout, "not enough replicas had answered by the deadline"
+		if out.Code == protocol.WriteTimeout {
+			out.Code, out.Detail = protocol.ReadTimeout, "not enough replicas had answered by the deadline"
 		}
 		return out
 	}
 	out.Receipt.Acks, out.Receipt.Owners = out.Receipt.Need, out.Receipt.Need
-	if o.req.Op == OpAtomic {
+	if o.req.Op == protocol.OpAtomic {
 		return out
 	}
-	out.Strong = &StrongReply{Version: r.Version, Value: r.Value, Level: level, Applied: r.Applied, TTL: Remaining(r.Value.Expiry(), o.c.now.Cluster.LatestMS)}
+	out.Strong = &step.StrongReply{Version: r.Version, Value: r.Value, Level: level, Applied: r.Applied, TTL: step.Remaining(r.Value.Expiry(), o.c.now.Cluster.LatestMS)}
 	if !r.Value.Live() {
-		out.Code, out.Detail = KeyNotFound, "the key has no value"
+		out.Code, out.Detail = protocol.KeyNotFound, "the key has no value"
 	}
 	return out
 }

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -37,17 +39,17 @@ func TestStrongVerdicts(t *testing.T) {
 		{strong.Redirect, strong.No, "primary_unavailable not_applied", "primary_unavailable"},
 	} {
 		reply := &strong.Reply{Code: k.code, Outcome: k.outcome, Epoch: 6, Members: 3, Acks: 2, Value: held, Version: held.Version}
-		write := &strongOp{c: &c.strong, req: &Request{Op: OpPut}, sp: c.strong.partitions[0], level: LevelLeader}
+		write := &strongOp{c: &c.strong, req: &step.Request{Op: protocol.OpPut}, sp: c.strong.partitions[0], level: protocol.LevelLeader}
 		r := write.outcome(reply)
 		w.expect("a write of "+k.code.String(), strongShow(r), k.write)
 		if tells := r.Strong != nil; tells != (k.code == strong.Done || k.code == strong.PreconditionFailed) || tells && r.Strong.Version != held.Version {
 			t.Errorf("%v: %+v", k.code, r.Strong)
 		}
-		if retry := r.RetryAfter != 0; retry != (r.Code == Overloaded || r.Code == Contention || r.Code == PrimaryUnavailable) {
+		if retry := r.RetryAfter != 0; retry != (r.Code == protocol.Overloaded || r.Code == protocol.Contention || r.Code == protocol.PrimaryUnavailable) {
 			t.Errorf("%v: retry after %v", k.code, r.RetryAfter)
 		}
 		if k.read != "" {
-			read := &strongOp{c: &c.strong, req: &Request{Op: OpGet}, sp: c.strong.partitions[0], level: LevelLeader}
+			read := &strongOp{c: &c.strong, req: &step.Request{Op: protocol.OpGet}, sp: c.strong.partitions[0], level: protocol.LevelLeader}
 			w.expect("a read of "+k.code.String(), strongShow(read.outcome(reply)), k.read)
 		}
 	}
@@ -61,24 +63,24 @@ func TestStrongVerdicts(t *testing.T) {
 // "No" of one copy is not reported while another may be carried out, unless the log
 // itself refuses all copies.
 func TestStrongNoOfOneCopy(t *testing.T) {
-	for code, want := range map[Code]string{Overloaded: "primary_changed unknown", Contention: "primary_changed unknown", PrimaryUnavailable: "primary_changed unknown",
-		InsufficientStorage: "primary_changed unknown", PreconditionFailed: "precondition_failed not_applied", Conflict: "conflict not_applied", IdempotencyMismatch: "idempotency_mismatch not_applied"} {
+	for code, want := range map[protocol.Code]string{protocol.Overloaded: "primary_changed unknown", protocol.Contention: "primary_changed unknown", protocol.PrimaryUnavailable: "primary_changed unknown",
+		protocol.InsufficientStorage: "primary_changed unknown", protocol.PreconditionFailed: "precondition_failed not_applied", protocol.Conflict: "conflict not_applied", protocol.IdempotencyMismatch: "idempotency_mismatch not_applied"} {
 		for _, maybe := range []bool{true, false} {
 			w := newStrongWorld(t, "abcd", 1)
 			w.active()
 			d := w.node("d")
-			w.fate = cut(hold, "d", "a", MsgForward)
+			w.fate = cut(hold, "d", "a", step.MsgForward)
 			call := w.startPut("d", "s", "k", "v", w.key(1))
 			o := d.core.strong.partitions[0].ops[0]
 			o.maybeApplied = maybe
 			id := o.copies[0].id
-			w.step(d, Event{Message: &Message{Kind: MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: id, Reply: &Reply{Code: code, Outcome: NotApplied}}})
+			w.step(d, step.Event{Message: &step.Message{Kind: step.MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: id, Reply: &step.Reply{Code: code, Outcome: protocol.NotApplied}}})
 			if maybe {
 				w.expect("told after an earlier copy", strongShow(call.reply), want)
 			} else {
 				w.expect("told", strongShow(call.reply), code.String()+" not_applied")
 			}
-			w.step(d, Event{Message: &Message{Kind: MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: id, Reply: &Reply{Outcome: Applied}}}) // nobody waits for it
+			w.step(d, step.Event{Message: &step.Message{Kind: step.MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: id, Reply: &step.Reply{Outcome: protocol.Applied}}}) // nobody waits for it
 			w.fate = nil
 			w.run(3e9)
 			w.atRest()
@@ -91,7 +93,7 @@ func TestStrongNoOfOneCopy(t *testing.T) {
 func TestStrongAnsweredOnce(t *testing.T) {
 	w := newStrongWorld(t, "abc", 1)
 	w.active()
-	w.fate = cut(hold, "a", "b", MsgForwarded)
+	w.fate = cut(hold, "a", "b", step.MsgForwarded)
 	call := w.startPut("b", "s", "k", "v", w.key(1), in(10e9))
 	w.until("a has answered", func() bool { return len(w.held) == 1 })
 	b := w.node("b")
@@ -117,7 +119,7 @@ func TestStrongSameRingAgain(t *testing.T) {
 		conf := *s.Partitions[i].Strong
 		s.Partitions[i].Strong = &conf
 	}
-	a.core.now = Now{Mono: w.now, WallMS: w.wall()}
+	a.core.now = step.Now{Mono: w.now, WallMS: w.wall()}
 	a.core.onRing(hashring.NewRing(&s))
 	if n := len(a.core.strong.stepping); n != 0 {
 		t.Errorf("%d partitions were touched", n)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -16,7 +17,7 @@ const maxBeats = 256
 
 type beats struct {
 	every time.Duration
-	out   []*Message           // pending messages
+	out   []*step.Message      // pending messages
 	to    map[hashring.SID]int // index in out of each store's last message
 	by    time.Duration        // when to send them; 0: none are pending
 }
@@ -33,7 +34,7 @@ func (c *strongDriver) beat(p uint32, to hashring.SID, m *strong.Message) {
 	if !ok || len(b.out[i].Strong) == maxBeats {
 		i = len(b.out)
 		b.to[to] = i
-		b.out = append(b.out, &Message{Kind: MsgBeats, To: to, Partition: p})
+		b.out = append(b.out, &step.Message{Kind: step.MsgBeats, To: to, Partition: p})
 	}
 	m.Partition = p
 	b.out[i].Strong = append(b.out[i].Strong, m)
@@ -64,7 +65,7 @@ func (c *strongDriver) sendBeats() {
 	b.out, b.by = b.out[:0], 0
 }
 
-func (c *strongDriver) onBeats(m *Message) {
+func (c *strongDriver) onBeats(m *step.Message) {
 	for _, s := range m.Strong {
 		if int(s.Partition)%c.cfg.Shards == c.cfg.Shard {
 			c.receive(s.Partition, m.From, s)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -18,11 +19,11 @@ func TestStrongBeatsGoByPair(t *testing.T) {
 		w.run(3e9)
 		epochs := w.ring.Version
 		sent, together := map[[2]*wnode]int{}, 0
-		w.fate = func(from, to *wnode, m *Message) fate {
-			if m.Kind == MsgBeats {
+		w.fate = func(from, to *wnode, m *step.Message) fate {
+			if m.Kind == step.MsgBeats {
 				together++
 			}
-			if m.Kind == MsgBeats || m.Kind == MsgStrong {
+			if m.Kind == step.MsgBeats || m.Kind == step.MsgStrong {
 				sent[[2]*wnode{from, to}]++
 			}
 			return deliver
@@ -66,7 +67,7 @@ func TestStrongBeatsStop(t *testing.T) {
 // Heartbeats from a store with another number of shards reach each shard that has one of
 // their partitions, and that takes no others.
 func TestStrongBeatsOfOtherShards(t *testing.T) {
-	m := &Message{Kind: MsgBeats, Strong: []*strong.Message{{Partition: 4}, {Partition: 7}, {Partition: 13}}}
+	m := &step.Message{Kind: step.MsgBeats, Strong: []*strong.Message{{Partition: 4}, {Partition: 7}, {Partition: 13}}}
 	for shard, want := range []bool{false, true, false} {
 		if m.IsFor(shard, 3) != want {
 			t.Errorf("shard %d of 3: %t", shard, !want)

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -13,29 +15,29 @@ import (
 // time: all of the shards' work and nothing else.
 type strongTrio struct {
 	nodes   [3]*trioNode
-	now     Now
+	now     step.Now
 	keys    [][]byte
 	n       int
-	events  []Event
+	events  []step.Event
 	replies int
 }
 
 type trioNode struct {
 	core  *Core
 	disk  *disk
-	inbox []Event
-	gated []Gated
+	inbox []step.Event
+	gated []step.Gated
 }
 
 func newStrongTrio(tb testing.TB) *strongTrio {
 	w := newStrongWorld(tb, "abc", 1)
 	w.active()
-	t := &strongTrio{now: Now{Mono: time.Second, WallMS: epochMS}}
+	t := &strongTrio{now: step.Now{Mono: time.Second, WallMS: epochMS}}
 	for i := range t.nodes {
 		d := newDisk()
 		n := &trioNode{core: New(Config{Self: sidOf(string(rune('a' + i))), Shards: 1, Starts: 1, Rand: rand.New(rand.NewPCG(1, 2))}, d), disk: d}
 		t.nodes[i] = n
-		n.inbox = append(n.inbox, Event{Ring: w.ring}, Event{Confirmed: true})
+		n.inbox = append(n.inbox, step.Event{Ring: w.ring}, step.Event{Confirmed: true})
 	}
 	for i := range 100 {
 		t.keys = append(t.keys, fmt.Appendf(nil, "key%04d", i))
@@ -69,16 +71,16 @@ func (t *strongTrio) step(i int, n *trioNode) {
 	if r.Batch == nil {
 		return
 	}
-	n.disk.apply([]*Batch{r.Batch})
+	n.disk.apply([]*step.Batch{r.Batch})
 	for j := range n.gated {
 		t.emit(i, &n.gated[j].Out)
 	}
-	n.inbox = append(n.inbox, Event{Synced: r.Batch.Seq})
+	n.inbox = append(n.inbox, step.Event{Synced: r.Batch.Seq})
 }
 
-func (t *strongTrio) emit(from int, o *Out) {
+func (t *strongTrio) emit(from int, o *step.Out) {
 	if o.Message == nil {
-		if o.Reply.Code == OK {
+		if o.Reply.Code == protocol.OK {
 			t.replies++
 		}
 		return
@@ -86,7 +88,7 @@ func (t *strongTrio) emit(from int, o *Out) {
 	o.Message.From = t.nodes[from].core.cfg.Self
 	for _, n := range t.nodes {
 		if n.core.cfg.Self == o.Message.To {
-			n.inbox = append(n.inbox, Event{Message: o.Message})
+			n.inbox = append(n.inbox, step.Event{Message: o.Message})
 		}
 	}
 }
@@ -96,7 +98,7 @@ func (t *strongTrio) put(tb testing.TB, n int, value []byte) {
 	t.replies = 0
 	for range n {
 		t.n++
-		t.nodes[0].inbox = append(t.nodes[0].inbox, Event{Request: &Request{Op: OpPut, Bucket: "s", Key: t.keys[t.n%len(t.keys)], Value: value}})
+		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{Op: protocol.OpPut, Bucket: "s", Key: t.keys[t.n%len(t.keys)], Value: value}})
 	}
 	t.run()
 	if t.replies != n {
@@ -104,11 +106,11 @@ func (t *strongTrio) put(tb testing.TB, n int, value []byte) {
 	}
 }
 
-func (t *strongTrio) get(tb testing.TB, n int, level Level) {
+func (t *strongTrio) get(tb testing.TB, n int, level protocol.Level) {
 	t.replies = 0
 	for range n {
 		t.n++
-		t.nodes[0].inbox = append(t.nodes[0].inbox, Event{Request: &Request{Op: OpGet, Bucket: "s", Key: t.keys[t.n%len(t.keys)], Level: level}})
+		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{Op: protocol.OpGet, Bucket: "s", Key: t.keys[t.n%len(t.keys)], Level: level}})
 	}
 	t.run()
 	if t.replies != n {
@@ -134,7 +136,7 @@ func BenchmarkStrongGet(b *testing.B) {
 	s.put(b, 128, value)
 	b.ReportAllocs()
 	for done := 0; done < b.N; done += 64 {
-		s.get(b, 64, LevelLeader)
+		s.get(b, 64, protocol.LevelLeader)
 	}
 }
 
@@ -148,7 +150,7 @@ func TestStrongStepTouchesFew(t *testing.T) {
 		w.run(3 * time.Millisecond)
 		peek := &strong.Message{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}
 		before := len(a.core.strong.stepping)
-		r := a.core.Step(Now{Mono: w.now, WallMS: w.wall()}, []Event{{Message: &Message{Kind: MsgStrong, From: sidOf("b"), Partition: 7, Strong: []*strong.Message{peek}}}})
+		r := a.core.Step(step.Now{Mono: w.now, WallMS: w.wall()}, []step.Event{{Message: &step.Message{Kind: step.MsgStrong, From: sidOf("b"), Partition: 7, Strong: []*strong.Message{peek}}}})
 		if before != 0 || cap(a.core.strong.stepping) == 0 || len(r.Now) > 5 {
 			t.Fatalf("%d messages left for one question", len(r.Now))
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // remake deletes a bucket and makes it again.
@@ -97,7 +98,7 @@ func TestStrongBucketOfAnotherMode(t *testing.T) {
 			w.expect("for a strong bucket that is no more", strongShow(late.reply), "bucket_not_found not_applied")
 		}
 		want := "present"
-		if late.reply.Outcome == Applied {
+		if late.reply.Outcome == protocol.Applied {
 			want = "late" // it was planned again
 		}
 		if got := w.get("a", "s", key); now == hashring.Strong {

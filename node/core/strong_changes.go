@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -29,14 +31,14 @@ func (c *strongDriver) servePoll(q *poll) {
 		s.r = s.sp.r
 	}
 	switch {
-	case q.kind == PollRetain:
+	case q.kind == step.PollRetain:
 		if s.r != nil {
 			c.beginStep(s.sp)
 			s.r.RetainLog()
 		}
 	case !s.begin():
-	case q.kind != PollWait:
-		s.r.Read(&strong.Read{Level: strong.Leader, Bucket: q.bucket, Key: []byte{0}, Deadline: c.now.Mono + DefaultDeadline, Waiter: s})
+	case q.kind != step.PollWait:
+		s.r.Read(&strong.Read{Level: strong.Leader, Bucket: q.bucket, Key: []byte{0}, Deadline: c.now.Mono + protocol.DefaultDeadline, Waiter: s})
 	case !inContact(s.r, c.now.Mono):
 		c.refusePoll(q, quorum.ReasonUnreachable)
 	case s.ahead(): // only a confirmed primary can tell why
@@ -76,7 +78,7 @@ func (s strongPoll) begin() bool {
 		f.retold = c.now.Mono + retellEvery
 		for _, m := range c.strongOwners(s.partition) {
 			if m != c.cfg.Self {
-				c.send(&Message{Kind: MsgPoll, To: m, Partition: s.partition, Bucket: s.bucket, Poll: PollRetain, Position: &Position{}})
+				c.send(&step.Message{Kind: step.MsgPoll, To: m, Partition: s.partition, Bucket: s.bucket, Poll: step.PollRetain, Position: &step.Position{}})
 			}
 		}
 	}
@@ -94,10 +96,10 @@ func (s strongPoll) replied(r *strong.Reply) {
 		s.c.refusePoll(s.poll, quorum.ReasonNotOwner)
 	case !s.begin():
 	case !s.at.Open:
-		s.c.answerPoll(s.poll, nil, Position{Open: true, Era: eraAt(s.r, s.r.Applied()), Index: s.r.Applied(), Scan: s.at.Scan}, false)
+		s.c.answerPoll(s.poll, nil, step.Position{Open: true, Era: eraAt(s.r, s.r.Applied()), Index: s.r.Applied(), Scan: s.at.Scan}, false)
 	case s.ahead():
 		s.c.resetPoll(s.poll)
-	case s.kind == PollScan:
+	case s.kind == step.PollScan:
 		s.scan()
 	default:
 		s.follow()
@@ -111,7 +113,7 @@ func (s strongPoll) follow() {
 		s.c.resetPoll(s.poll)
 		return
 	}
-	var rows []Row
+	var rows []step.Row
 	to, size := s.at, 0
 	for _, e := range entries {
 		n := len(rows)
@@ -123,10 +125,10 @@ func (s strongPoll) follow() {
 				s.c.resetPoll(s.poll)
 				return
 			}
-			rows = append(rows, Row{Key: c.Key, Gen: e.Index, Strong: c.Value})
+			rows = append(rows, step.Row{Key: c.Key, Gen: e.Index, Strong: c.Value})
 			size += len(c.Key) + c.Value.Size()
 		}
-		if len(rows) > MaxListLimit || !s.fits(n, size) {
+		if len(rows) > protocol.MaxListLimit || !s.fits(n, size) {
 			rows = rows[:n]
 			break
 		}
@@ -155,10 +157,10 @@ func (s strongPoll) scan() {
 		c.refusePoll(s.poll, quorum.ReasonOverloaded)
 		return
 	}
-	l := Load{Kind: LoadStrongLive, Partition: s.partition, Bucket: s.bucket, Generation: generation, Prefix: s.prefix, After: s.at.After, MaxRows: MaxListLimit, MaxBytes: s.limit}
+	l := step.Load{Kind: step.LoadStrongLive, Partition: s.partition, Bucket: s.bucket, Generation: generation, Prefix: s.prefix, After: s.at.After, MaxRows: protocol.MaxListLimit, MaxBytes: s.limit}
 	s.sp.flush() // slices come from disk
 	c.whenDurable(c.lastSeq, func() {
-		c.load(l, func(l *Loaded) {
+		c.load(l, func(l *step.Loaded) {
 			switch {
 			case !s.begin():
 			case l.Err != nil, s.r.Generation() != generation: // a snapshot replaced the data that was read
@@ -170,8 +172,8 @@ func (s strongPoll) scan() {
 	})
 }
 
-func (s strongPoll) scanned(l *Loaded) {
-	var rows []Row
+func (s strongPoll) scanned(l *step.Loaded) {
+	var rows []step.Row
 	to, size := s.at, 0
 	for _, row := range l.Rows {
 		inLog := row.Strong.Version.Index > to.Index && !plant.Is(plant.WatchScansAhead)
@@ -181,7 +183,7 @@ func (s strongPoll) scanned(l *Loaded) {
 				s.c.answerPoll(s.poll, rows, to, true)
 				return
 			}
-			rows = append(rows, Row{Key: row.Key, Strong: row.Strong})
+			rows = append(rows, step.Row{Key: row.Key, Strong: row.Strong})
 		}
 		to.After = row.Key
 	}

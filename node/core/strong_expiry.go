@@ -5,31 +5,15 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
-
-// The replica decides when a key expires (3.8, quorum/strong/expiry.go). The shard routes reads to it and paces
-// its sweeps.
-
-// asksExpiry reports whether the request needs hashring.FeatureExpiry in a strong bucket.
-func (r *Request) asksExpiry() bool {
-	return r.Op == OpExpire || r.TTL != 0 && r.TTL != Forever || r.Restore.expiryMS() != 0
-}
 
 // mayBeOverdue reports whether a read that bypassed the primary must go there after all, because only the
 // primary can expire the value (Y3). The clock decides who answers, not what.
 func (o *strongOp) mayBeOverdue(r *strong.Reply) bool {
-	bypassed := o.level == LevelReplica || o.level == LevelQuorum
+	bypassed := o.level == protocol.LevelReplica || o.level == protocol.LevelQuorum
 	return bypassed && r.Value.Overdue(o.c.now.Cluster.LatestMS) && !plant.Is(plant.StrongOverdueServed)
-}
-
-// Remaining returns how long a live value certainly lasts: at least 1 ms, or 0 if expiryMS is 0, which means
-// never. latestMS is the late end of the cluster time, because a lock's holder relies on the answer.
-func Remaining(expiryMS, latestMS int64) time.Duration {
-	if expiryMS == 0 {
-		return 0
-	}
-	return time.Duration(min(max(expiryMS-latestMS, 1), Forever.Milliseconds())) * time.Millisecond
 }
 
 const (

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -17,15 +19,15 @@ func newExpiryWorld(t *testing.T, partitions int) *strongWorld {
 }
 
 // ask sends a request for the key k of bucket s through node c.
-func (w *strongWorld) askKey(r Request) *Reply {
+func (w *strongWorld) askKey(r step.Request) *step.Reply {
 	r.Bucket, r.Key = "s", []byte("k")
 	return w.do(w.node("c"), &r)
 }
 
 // left returns the key's remaining ttl, rounded to seconds, or why there is none.
 func (w *strongWorld) left() string {
-	r := w.askKey(Request{Op: OpGet})
-	if r.Code != OK {
+	r := w.askKey(step.Request{Op: protocol.OpGet})
+	if r.Code != protocol.OK {
 		return r.Code.String()
 	}
 	return r.Strong.TTL.Round(time.Second).String()
@@ -34,26 +36,26 @@ func (w *strongWorld) left() string {
 func TestWhichWritesChangeTheExpiry(t *testing.T) {
 	w := newExpiryWorld(t, 1)
 	for i, step := range []struct {
-		r    Request
+		r    step.Request
 		want string
 	}{
-		{Request{Op: OpExpire, TTL: time.Minute}, "key_not_found not_applied key_not_found"},
-		{Request{Op: OpExpire, TTL: time.Minute, If: strong.Condition{IfPresent: true}}, "precondition_failed not_applied key_not_found"},
-		{Request{Op: OpPut, TTL: KeepTTL}, "ok applied 0s"},
-		{Request{Op: OpPut, TTL: time.Minute}, "ok applied 1m0s"},
-		{Request{Op: OpPut, TTL: KeepTTL}, "ok applied 1m0s"},
-		{Request{Op: OpExpire, TTL: time.Hour}, "ok applied 1h0m0s"},
-		{Request{Op: OpExpire, TTL: Forever}, "ok applied 0s"},
-		{Request{Op: OpExpire, TTL: time.Hour}, "ok applied 1h0m0s"},
-		{Request{Op: OpPut}, "ok applied 0s"},
-		{Request{Op: OpDelete}, "ok applied key_not_found"},
-		{Request{Op: OpIncrement, Delta: 1, TTL: time.Minute}, "ok applied 1m0s"},
-		{Request{Op: OpIncrement, Delta: 1, TTL: time.Hour}, "ok applied 1m0s"},
-		{Request{Op: OpIncrement, Delta: 1}, "ok applied 1m0s"},
-		{Request{Op: OpIncrement, Stripes: 4}, "conflict not_applied 1m0s"},
-		{Request{Op: OpExpire, TTL: Forever}, "ok applied 0s"},
-		{Request{Op: OpIncrement, Stripes: 4}, "ok applied 0s"},
-		{Request{Op: OpExpire, TTL: time.Hour}, "conflict not_applied 0s"},
+		{step.Request{Op: protocol.OpExpire, TTL: time.Minute}, "key_not_found not_applied key_not_found"},
+		{step.Request{Op: protocol.OpExpire, TTL: time.Minute, If: strong.Condition{IfPresent: true}}, "precondition_failed not_applied key_not_found"},
+		{step.Request{Op: protocol.OpPut, TTL: step.KeepTTL}, "ok applied 0s"},
+		{step.Request{Op: protocol.OpPut, TTL: time.Minute}, "ok applied 1m0s"},
+		{step.Request{Op: protocol.OpPut, TTL: step.KeepTTL}, "ok applied 1m0s"},
+		{step.Request{Op: protocol.OpExpire, TTL: time.Hour}, "ok applied 1h0m0s"},
+		{step.Request{Op: protocol.OpExpire, TTL: step.Forever}, "ok applied 0s"},
+		{step.Request{Op: protocol.OpExpire, TTL: time.Hour}, "ok applied 1h0m0s"},
+		{step.Request{Op: protocol.OpPut}, "ok applied 0s"},
+		{step.Request{Op: protocol.OpDelete}, "ok applied key_not_found"},
+		{step.Request{Op: protocol.OpIncrement, Delta: 1, TTL: time.Minute}, "ok applied 1m0s"},
+		{step.Request{Op: protocol.OpIncrement, Delta: 1, TTL: time.Hour}, "ok applied 1m0s"},
+		{step.Request{Op: protocol.OpIncrement, Delta: 1}, "ok applied 1m0s"},
+		{step.Request{Op: protocol.OpIncrement, Stripes: 4}, "conflict not_applied 1m0s"},
+		{step.Request{Op: protocol.OpExpire, TTL: step.Forever}, "ok applied 0s"},
+		{step.Request{Op: protocol.OpIncrement, Stripes: 4}, "ok applied 0s"},
+		{step.Request{Op: protocol.OpExpire, TTL: time.Hour}, "conflict not_applied 0s"},
 	} {
 		r := w.askKey(step.r)
 		w.expect(fmt.Sprint("step ", i), fmt.Sprint(r.Code, r.Outcome, " ", w.left()), step.want)
@@ -63,24 +65,24 @@ func TestWhichWritesChangeTheExpiry(t *testing.T) {
 func TestATTLWaitsForItsFeatureLevel(t *testing.T) {
 	w := newStrongWorldAt(t, "abc", 1, hashring.FeatureExpiry-1, 0)
 	w.active()
-	for _, r := range []Request{{Op: OpPut, TTL: time.Minute}, {Op: OpPut, TTL: KeepTTL}, {Op: OpExpire, TTL: Forever}} {
+	for _, r := range []step.Request{{Op: protocol.OpPut, TTL: time.Minute}, {Op: protocol.OpPut, TTL: step.KeepTTL}, {Op: protocol.OpExpire, TTL: step.Forever}} {
 		w.expect("an older cluster", w.askKey(r).Code.String(), "not_supported")
 	}
-	w.expect("no expiry", w.askKey(Request{Op: OpPut, TTL: Forever}).Code.String(), "ok")
+	w.expect("no expiry", w.askKey(step.Request{Op: protocol.OpPut, TTL: step.Forever}).Code.String(), "ok")
 }
 
 // Each read comes after the expiry and before the next sweep, which a key that expired earlier has delayed.
 func TestNoLinearizableReadReturnsAnOverdueValue(t *testing.T) {
-	for _, level := range []Level{LevelLeader, LevelLease, LevelQuorum, LevelReplica, LevelStale} {
+	for _, level := range []protocol.Level{protocol.LevelLeader, protocol.LevelLease, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelStale} {
 		w := newExpiryWorld(t, 1)
-		w.do(w.node("a"), &Request{Op: OpPut, Bucket: "s", Key: []byte("first"), TTL: time.Second})
-		w.askKey(Request{Op: OpPut, TTL: 1100 * time.Millisecond})
+		w.do(w.node("a"), &step.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("first"), TTL: time.Second})
+		w.askKey(step.Request{Op: protocol.OpPut, TTL: 1100 * time.Millisecond})
 		w.run(1200 * time.Millisecond)
-		want := KeyNotFound
-		if level == LevelStale {
-			want = OK
+		want := protocol.KeyNotFound
+		if level == protocol.LevelStale {
+			want = protocol.OK
 		}
-		if r := w.askKey(Request{Op: OpGet, Level: level}); r.Code != want {
+		if r := w.askKey(step.Request{Op: protocol.OpGet, Level: level}); r.Code != want {
 			t.Errorf("level %d: %v, want %v", level, r.Code, want)
 		}
 	}
@@ -104,9 +106,9 @@ func TestUntouchedKeysExpireAfterARestartOfAllStores(t *testing.T) {
 	const keys = 1500 // several slices in each partition
 	w := newExpiryWorld(t, 2)
 	for i := range keys {
-		w.do(w.node("a"), &Request{Op: OpPut, Bucket: "s", Key: fmt.Append(nil, i), TTL: time.Minute})
+		w.do(w.node("a"), &step.Request{Op: protocol.OpPut, Bucket: "s", Key: fmt.Append(nil, i), TTL: time.Minute})
 	}
-	w.askKey(Request{Op: OpPut, TTL: time.Hour})
+	w.askKey(step.Request{Op: protocol.OpPut, TTL: time.Hour})
 	w.run(3 * time.Second)
 	for _, n := range w.nodes {
 		w.crash(n, false)
@@ -123,7 +125,7 @@ func TestUntouchedKeysExpireAfterARestartOfAllStores(t *testing.T) {
 // The acks of an idle partition wait for the next heartbeat, but the clocks in them must not.
 func TestAKeyInAnIdlePartitionExpiresOnTime(t *testing.T) {
 	w := newExpiryWorld(t, 1)
-	w.askKey(Request{Op: OpPut, TTL: 5 * time.Second})
+	w.askKey(step.Request{Op: protocol.OpPut, TTL: 5 * time.Second})
 	w.run(4900 * time.Millisecond)
 	w.expect("just before", w.left(), "0s")
 	w.run(150 * time.Millisecond)
@@ -137,9 +139,9 @@ func (w *strongWorld) expireTogether(keys int) {
 	for tag, done := 0, map[uint32]bool{}; len(done) < len(w.ring.Partitions); tag++ {
 		p := w.partition("s", fmt.Sprint(tag))
 		for first := 0; !done[p] && first < keys; first += strong.MaxSteps {
-			steps := make([]Request, min(strong.MaxSteps, keys-first))
+			steps := make([]step.Request, min(strong.MaxSteps, keys-first))
 			for i := range steps {
-				steps[i] = Request{Op: OpPut, Key: fmt.Appendf(nil, "{%d}%d", tag, first+i), TTL: at - w.now}
+				steps[i] = step.Request{Op: protocol.OpPut, Key: fmt.Appendf(nil, "{%d}%d", tag, first+i), TTL: at - w.now}
 			}
 			w.atomic(steps...)
 		}
@@ -162,7 +164,7 @@ func TestKeysThatExpireTogetherLeaveRoomForClients(t *testing.T) {
 		before[p] = sp.r.Commit()
 	}
 	uncommitted, dropped := 0, 0
-	w.onStep = func(n *wnode, r *Ready) {
+	w.onStep = func(n *wnode, r *step.Ready) {
 		open, drops := 0, 0
 		for p, sp := range n.core.strong.partitions {
 			if sp.r.Leads() {
@@ -194,7 +196,7 @@ func TestPartitionsThatCannotCommitDoNotStopOtherSweeps(t *testing.T) {
 	const keys = 200 // several slices
 	w := newTaggedWorld(t, 3*(maxSweeps+2))
 	w.expireTogether(keys)
-	w.fate = func(_, _ *wnode, m *Message) fate { // only partition 0 gets entries through
+	w.fate = func(_, _ *wnode, m *step.Message) fate { // only partition 0 gets entries through
 		m.Strong = slices.DeleteFunc(slices.Clone(m.Strong), func(s *strong.Message) bool { return s.Partition != 0 && len(s.Entries) > 0 })
 		return deliver
 	}
@@ -207,7 +209,7 @@ func TestALonePrimaryMakesUpForAPostponedCut(t *testing.T) {
 	const partitions, keys = 16, 16 * 400
 	w := newStrongWorld(t, "a", partitions)
 	a := w.node("a")
-	for _, op := range []Op{OpPut, OpDelete} {
+	for _, op := range []protocol.Op{protocol.OpPut, protocol.OpDelete} {
 		w.run(time.Second)
 		for i := range keys { // one sync commits them all
 			w.ask(a, w.request(op, "s", fmt.Sprint(i), "", nil))

@@ -6,6 +6,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -18,14 +20,14 @@ func (o *strongOp) forward(to hashring.SID) {
 	if r.Hops, r.Level = r.Hops+1, o.level; plant.Is(plant.StrongIDDropped) {
 		r.StrongID = strong.RequestID{}
 	}
-	if r.Level == LevelLease && o.c.ring.Feature < hashring.FeatureLease {
-		r.Level = LevelLeader // equivalent without leases
+	if r.Level == protocol.LevelLease && o.c.ring.Feature < hashring.FeatureLease {
+		r.Level = protocol.LevelLeader // equivalent without leases
 	}
 	left := o.deadline - o.c.now.Mono
 	id := o.c.addOp(o)
 	resendAt := o.c.now.Mono + o.c.strongResendAfter(o.req)
 	o.copies = append(o.copies, strongCopy{id, to, resendAt})
-	o.c.send(&Message{Kind: MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - o.c.strongMargin(left)})
+	o.c.send(&step.Message{Kind: step.MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - o.c.strongMargin(left)})
 	if o.repeatable() {
 		o.c.timers.add(resendAt, o.id, timerLate)
 	}
@@ -78,7 +80,7 @@ func (o *strongOp) missesPrimary() bool {
 // only idempotent requests are resent. Others wait briefly for the old primary's reply.
 func (o *strongOp) onPrimaryChanged() {
 	if o.repeatable() {
-		o.maybeApplied = o.maybeApplied || o.req.isWrite()
+		o.maybeApplied = o.maybeApplied || o.req.IsWrite()
 		o.try()
 		return
 	}
@@ -88,12 +90,12 @@ func (o *strongOp) onPrimaryChanged() {
 // deposedGrace is how long a deposed primary has to report a write's outcome.
 const deposedGrace = 300 * time.Millisecond
 
-func (o *strongOp) onMessage(m *Message) {
-	if m.Kind != MsgForwarded || !o.take(m.ID, m.From) {
+func (o *strongOp) onMessage(m *step.Message) {
+	if m.Kind != step.MsgForwarded || !o.take(m.ID, m.From) {
 		return
 	}
 	if m.Reply == nil || predatesBucket(m, o.bucket) { // it had no effect on this bucket
-		if o.level == LevelReplica || o.level == LevelStale {
+		if o.level == protocol.LevelReplica || o.level == protocol.LevelStale {
 			o.declined(m.Reason)
 			return
 		}
@@ -109,8 +111,8 @@ func (o *strongOp) onMessage(m *Message) {
 // declined retries a read that a member declined: at the primary if the member could not validate its
 // copy, and otherwise at another member.
 func (o *strongOp) declined(why quorum.Reason) {
-	if o.level == LevelReplica && why == quorum.ReasonStarting {
-		o.level = LevelLeader
+	if o.level == protocol.LevelReplica && why == quorum.ReasonStarting {
+		o.level = protocol.LevelLeader
 	}
 	if o.tries++; o.tries > len(o.c.ring.StrongMembers(o.sp.id)) {
 		o.wait()
@@ -145,13 +147,13 @@ func (o *strongOp) onDown(store hashring.SID) {
 	if !lost {
 		return
 	}
-	o.maybeApplied = o.maybeApplied || o.req.isWrite()
+	o.maybeApplied = o.maybeApplied || o.req.IsWrite()
 	switch {
 	case len(o.copies) > 0:
 	case o.repeatable():
 		o.wait()
 	default:
-		o.end(&Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "the connection to the primary was lost before it answered"})
+		o.end(&step.Reply{Code: protocol.PrimaryChanged, Outcome: protocol.Unknown, Detail: "the connection to the primary was lost before it answered"})
 	}
 }
 
@@ -163,10 +165,10 @@ func (o *strongOp) onTimer(k timerKind) {
 	case k == timerHedge && o.q != nil:
 		o.stepRead()
 	case (k == timerRetry || k == timerLate) && o.maySend():
-		o.maybeApplied = o.maybeApplied || len(o.copies) > 0 && o.req.isWrite()
+		o.maybeApplied = o.maybeApplied || len(o.copies) > 0 && o.req.IsWrite()
 		o.try()
 	case k == timerOver && o.needsPrimary() && !o.here && o.missesPrimary():
-		o.end(&Reply{Code: PrimaryChanged, Outcome: Unknown, Detail: "another store became the primary before the write was answered"})
+		o.end(&step.Reply{Code: protocol.PrimaryChanged, Outcome: protocol.Unknown, Detail: "another store became the primary before the write was answered"})
 	}
 }
 
@@ -181,8 +183,8 @@ func (o *strongOp) onDurable() {}
 
 // strongResendAfter returns how long a primary has to answer a forward, which may wait for a running
 // confirmation round and then for its own.
-func (c *strongDriver) strongResendAfter(r *Request) time.Duration {
-	return c.now.RoundTrip.Stretch(strongResendAfter, 6+2*distance.TripsToSend(r.carried()))
+func (c *strongDriver) strongResendAfter(r *step.Request) time.Duration {
+	return c.now.RoundTrip.Stretch(strongResendAfter, 6+2*distance.TripsToSend(r.Carried()))
 }
 
 // strongMargin returns by how much a forward's deadline precedes the request's, given the time that is left.

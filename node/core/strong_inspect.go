@@ -4,13 +4,15 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // servesLocally reports whether this store can serve the request without forwarding it.
-func (c *strongDriver) servesLocally(sp *strongPart, r *Request) bool {
-	if r.Op == OpGet && r.Level >= LevelQuorum {
+func (c *strongDriver) servesLocally(sp *strongPart, r *step.Request) bool {
+	if r.Op == protocol.OpGet && r.Level >= protocol.LevelQuorum {
 		return isIn(c.ring.StrongMembers(sp.id), c.cfg.Self)
 	}
 	return c.ring.Partitions[sp.id].Primary == c.cfg.Self
@@ -34,11 +36,11 @@ type strongInspect struct {
 	bucket  hashring.BucketID
 	key     []byte
 	members []hashring.SID
-	rows    []InspectRow
+	rows    []step.InspectRow
 	answers []*strong.Message
 }
 
-func (c *strongDriver) startInspect(to origin, r *Request, sp *strongPart, bucket *hashring.Bucket) {
+func (c *strongDriver) startInspect(to origin, r *step.Request, sp *strongPart, bucket *hashring.Bucket) {
 	o := &strongInspect{c: c, origin: to, sp: sp, bucket: bucket.ID, key: r.Key, members: c.ring.StrongMembers(sp.id)}
 	o.id = c.addOp(o)
 	o.peek = c.newPeek(o)
@@ -99,8 +101,8 @@ func (o *strongInspect) onTimer(k timerKind) {
 	}
 }
 
-func (o *strongInspect) onMessage(*Message) {}
-func (o *strongInspect) onDurable()         {}
+func (o *strongInspect) onMessage(*step.Message) {}
+func (o *strongInspect) onDurable()              {}
 
 func (o *strongInspect) onDown(s hashring.SID) { o.ask() }
 
@@ -121,23 +123,23 @@ func (o *strongInspect) finish() {
 		o.rows = append(o.rows, strongRow(o.members[i], m, best))
 	}
 	n := len(o.members)
-	o.c.answer(o.origin, &Reply{Partition: o.sp.id, Inspect: o.rows, Strong: &StrongReply{}, Receipt: quorum.Receipt{N: n, Need: 1}})
+	o.c.answer(o.origin, &step.Reply{Partition: o.sp.id, Inspect: o.rows, Strong: &step.StrongReply{}, Receipt: quorum.Receipt{N: n, Need: 1}})
 }
 
-func strongRow(s hashring.SID, m, best *strong.Message) InspectRow {
-	row := InspectRow{Store: s, State: Unreachable}
+func strongRow(s hashring.SID, m, best *strong.Message) step.InspectRow {
+	row := step.InspectRow{Store: s, State: step.Unreachable}
 	switch {
 	case m == nil:
 		return row
 	case !m.Full:
-		row.State = Suspect
+		row.State = step.Suspect
 		return row
 	case m.Value == nil:
-		row.State = Absent
+		row.State = step.Absent
 	case m.Value.Tombstone:
-		row.State = TombstoneState
+		row.State = step.TombstoneState
 	default:
-		row.State = Present
+		row.State = step.Present
 	}
 	if m.Value != nil {
 		row.Version, row.Size = m.Value.Version, len(m.Value.Data)

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -16,16 +18,16 @@ func TestStrongLease(t *testing.T) {
 		about string
 		level uint16
 		lease time.Duration
-		want  Level
+		want  protocol.Level
 	}{
-		{"with a lease", hashring.FeatureLease, time.Second, LevelLease},
-		{"without", hashring.FeatureLease, 0, LevelLeader},
-		{"below the level", hashring.FeatureLease - 1, time.Second, LevelLeader},
+		{"with a lease", hashring.FeatureLease, time.Second, protocol.LevelLease},
+		{"without", hashring.FeatureLease, 0, protocol.LevelLeader},
+		{"below the level", hashring.FeatureLease - 1, time.Second, protocol.LevelLeader},
 	} {
 		t.Run(c.about, func(t *testing.T) {
 			w := newStrongWorldAt(t, "abcde", 4, c.level, c.lease)
-			var seen []*Message
-			w.onStep = func(_ *wnode, r *Ready) {
+			var seen []*step.Message
+			w.onStep = func(_ *wnode, r *step.Ready) {
 				for i := range r.Now {
 					seen = append(seen, r.Now[i].Message)
 				}
@@ -34,17 +36,17 @@ func TestStrongLease(t *testing.T) {
 			w.expect("put", strongShow(w.put("a", "s", "k", "v")), "applied")
 			w.run(2 * time.Second)
 			for _, n := range w.nodes {
-				got := w.get(n.name, "s", "k", at(LevelLease))
+				got := w.get(n.name, "s", "k", at(protocol.LevelLease))
 				w.expect("get", strongShow(got), "v")
-				if need := map[Level]int{LevelLease: 1, LevelLeader: 2}[c.want]; got.Strong.Level != c.want || got.Receipt.Need != need {
+				if need := map[protocol.Level]int{protocol.LevelLease: 1, protocol.LevelLeader: 2}[c.want]; got.Strong.Level != c.want || got.Receipt.Need != need {
 					t.Errorf("at %s: %+v, %v", n.name, got.Strong, got.Receipt)
 				}
 			}
 			for _, m := range seen {
-				if m == nil || c.want == LevelLease {
+				if m == nil || c.want == protocol.LevelLease {
 					continue
 				}
-				if m.Request != nil && m.Request.Level == LevelLease && c.level < hashring.FeatureLease {
+				if m.Request != nil && m.Request.Level == protocol.LevelLease && c.level < hashring.FeatureLease {
 					t.Error("a lease read was forwarded below its level")
 				}
 				for _, s := range m.Strong {

@@ -3,12 +3,13 @@ package core
 import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // strongParcel is a Message with inline space for its usual contents, to save an allocation.
 type strongParcel struct {
-	Message
+	step.Message
 	buf [2]*strong.Message
 }
 
@@ -30,9 +31,9 @@ func (c *strongDriver) sendAll(p uint32, sends []strong.Send) {
 		}
 		m := findParcel(out, s)
 		if m == nil {
-			parcel := &strongParcel{Message: Message{Kind: MsgStrong, To: s.To, Partition: p}}
+			parcel := &strongParcel{Message: step.Message{Kind: step.MsgStrong, To: s.To, Partition: p}}
 			m, parcel.Strong = &parcel.Message, parcel.buf[:0]
-			out = append(out, Gated{s.Gate, Out{Message: m}})
+			out = append(out, step.Gated{s.Gate, step.Out{Message: m}})
 		}
 		m.Strong = append(m.Strong, s.Msg)
 	}
@@ -47,7 +48,7 @@ func (c *strongDriver) sendAll(p uint32, sends []strong.Send) {
 	c.parcels = out[:0]
 }
 
-func findParcel(out []Gated, s *strong.Send) *Message {
+func findParcel(out []step.Gated, s *strong.Send) *step.Message {
 	for i := range out {
 		if out[i].Seq == s.Gate && out[i].Out.Message.To == s.To {
 			return out[i].Out.Message
@@ -57,7 +58,7 @@ func findParcel(out []Gated, s *strong.Send) *Message {
 }
 
 // onMessage handles messages between replicas. They carry their own epochs, so ring versions do not matter.
-func (c *strongDriver) onMessage(m *Message) {
+func (c *strongDriver) onMessage(m *step.Message) {
 	for _, s := range m.Strong {
 		c.receive(m.Partition, m.From, s)
 	}

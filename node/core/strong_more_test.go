@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -26,14 +28,14 @@ func TestStrongSnapshot(t *testing.T) {
 	}
 	w.expect("deleted", strongShow(w.del("b", "s", "k7")), "applied")
 	loads := 0
-	w.onStep = func(_ *wnode, r *Ready) { loads += len(r.Loads) }
+	w.onStep = func(_ *wnode, r *step.Ready) { loads += len(r.Loads) }
 	w.start(w.node("c"), true)
 	w.run(10 * time.Second)
 	if loads < 60/7 {
 		t.Errorf("%d slices were read", loads)
 	}
-	w.expect("there", strongShow(w.get("c", "s", "k5", at(LevelStale))), "v65")
-	w.expect("not there", strongShow(w.get("c", "s", "k7", at(LevelStale))), "key_not_found")
+	w.expect("there", strongShow(w.get("c", "s", "k5", at(protocol.LevelStale))), "v65")
+	w.expect("not there", strongShow(w.get("c", "s", "k7", at(protocol.LevelStale))), "key_not_found")
 	w.checkStrong()
 	w.atRest()
 }
@@ -62,7 +64,7 @@ func TestStrongLearner(t *testing.T) {
 	step(was, now)
 	step(now)
 	w.run(2 * time.Second)
-	w.expect("it reads by itself", strongShow(w.get("d", "s", "k", at(LevelReplica))), fmt.Sprint(part0(w).Epoch))
+	w.expect("it reads by itself", strongShow(w.get("d", "s", "k", at(protocol.LevelReplica))), fmt.Sprint(part0(w).Epoch))
 	left := w.node("c").disk.strongPart(0)
 	if n := len(left.gen(left.hard.Generation).values); n != 0 {
 		t.Errorf("the store that has left holds %d values", n)
@@ -98,11 +100,11 @@ func TestStrongLowSpace(t *testing.T) {
 	w := newStrongWorld(t, "abc", 1)
 	w.active()
 	w.put("a", "s", "k", "v")
-	w.step(w.node("a"), Event{Space: No})
+	w.step(w.node("a"), step.Event{Space: protocol.No})
 	w.expect("a value", strongShow(w.put("b", "s", "k", "w")), "insufficient_storage not_applied")
 	w.expect("a delete", strongShow(w.del("b", "s", "k")), "applied")
-	w.step(w.node("a"), Event{Space: Yes})
-	w.step(w.node("c"), Event{Space: No})
+	w.step(w.node("a"), step.Event{Space: protocol.Yes})
+	w.step(w.node("c"), step.Event{Space: protocol.No})
 	for i := range 10 {
 		w.expect("with the others", strongShow(w.put("b", "s", fmt.Sprint("k", i), "w")), "applied")
 	}
@@ -110,7 +112,7 @@ func TestStrongLowSpace(t *testing.T) {
 	if n := w.node("c").core.Stats().Strong.NoRoom; n == 0 || part0(w).Strong.Epoch != 6 {
 		t.Errorf("%d messages not taken, epoch %d", n, part0(w).Strong.Epoch)
 	}
-	w.step(w.node("c"), Event{Space: Yes})
+	w.step(w.node("c"), step.Event{Space: protocol.Yes})
 	w.run(5 * time.Second)
 	w.checkStrong()
 }
@@ -122,10 +124,10 @@ func TestStrongMaxOverlay(t *testing.T) {
 	c := w.node("c")
 	c.holdSync = true
 	for i := range 40 {
-		w.expect("with the others", strongShow(w.put("a", "s", fmt.Sprint("k", i), "", sized(MaxValue))), "applied")
+		w.expect("with the others", strongShow(w.put("a", "s", fmt.Sprint("k", i), "", sized(protocol.MaxValue))), "applied")
 		w.run(10 * time.Millisecond)
 	}
-	if n := c.core.Stats(); n.OverlayBytes > MaxOverlay+3*MaxValue {
+	if n := c.core.Stats(); n.OverlayBytes > MaxOverlay+3*protocol.MaxValue {
 		t.Errorf("%d bytes are waiting to be written to disk", n.OverlayBytes)
 	}
 	w.release(c)

@@ -6,6 +6,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -29,10 +31,10 @@ type strongOp struct {
 	id       uint64 // key in ops; 0 as long as only the local replica has had it
 	at       int    // index in sp.ops, if id is not 0
 	origin   origin
-	req      *Request
+	req      *step.Request
 	sp       *strongPart
 	bucket   hashring.BucketID
-	level    Level // of a read
+	level    protocol.Level // of a read
 	started  time.Duration
 	deadline time.Duration
 
@@ -62,29 +64,29 @@ type strongCopy struct {
 
 // repeatable reports whether the request can safely be sent more than once.
 func (o *strongOp) repeatable() bool {
-	return !o.req.isWrite() || !o.req.StrongID.IsZero() || plant.Is(plant.StrongResends)
+	return !o.req.IsWrite() || !o.req.StrongID.IsZero() || plant.Is(plant.StrongResends)
 }
 
 // begin validates and starts a client's request to a strong bucket.
-func (c *strongDriver) begin(to origin, r *Request, bucket *hashring.Bucket) {
+func (c *strongDriver) begin(to origin, r *step.Request, bucket *hashring.Bucket) {
 	p := c.ring.PartitionOf(bucket.Placement(r.Key))
 	sp := c.partitions[p]
 	switch {
 	case r.HasContext || r.HasAfter:
-		c.refuse(to, r, p, InvalidArgument, "a strong bucket has no contexts: its versions are ETags")
-	case r.R != 0 || r.W != 0 || r.PW != 0 || r.Sloppy != Unset:
-		c.refuse(to, r, p, InvalidArgument, "r, w, pw and sloppy have no meaning in a strong bucket")
-	case c.ring.Feature < hashring.FeatureExpiry && r.asksExpiry():
-		c.refuse(to, r, p, NotSupported, "a ttl in a strong bucket is not supported until all nodes are upgraded")
-	case r.Restore.expiryMS() != 0 && r.Restore.expiryMS() <= c.now.Cluster.EarliestMS:
-		c.answer(to, &Reply{Outcome: Applied, NothingWritten: true, Partition: p})
+		c.refuse(to, r, p, protocol.InvalidArgument, "a strong bucket has no contexts: its versions are ETags")
+	case r.R != 0 || r.W != 0 || r.PW != 0 || r.Sloppy != protocol.Unset:
+		c.refuse(to, r, p, protocol.InvalidArgument, "r, w, pw and sloppy have no meaning in a strong bucket")
+	case c.ring.Feature < hashring.FeatureExpiry && r.AsksExpiry():
+		c.refuse(to, r, p, protocol.NotSupported, "a ttl in a strong bucket is not supported until all nodes are upgraded")
+	case r.Restore.ExpiryMS() != 0 && r.Restore.ExpiryMS() <= c.now.Cluster.EarliestMS:
+		c.answer(to, &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Partition: p})
 	case sp == nil:
-		c.refuse(to, r, p, PrimaryUnavailable, "the partition has no strong configuration yet")
+		c.refuse(to, r, p, protocol.PrimaryUnavailable, "the partition has no strong configuration yet")
 	case r.OwnerOnly && !c.servesLocally(sp, r):
-		reply := refusal(r, p, NotOwner, "this node cannot serve the request without forwarding it")
+		reply := refusal(r, p, protocol.NotOwner, "this node cannot serve the request without forwarding it")
 		reply.Owners = c.strongOwners(p)
 		c.answer(to, reply)
-	case r.Op == OpInspect:
+	case r.Op == protocol.OpInspect:
 		c.startInspect(to, r, sp, bucket)
 	default:
 		c.start(to, r, sp, bucket)
@@ -93,7 +95,7 @@ func (c *strongDriver) begin(to origin, r *Request, bucket *hashring.Bucket) {
 
 // onForward handles a request forwarded to this store as the primary or, for replica reads, as a
 // member.
-func (c *strongDriver) onForward(m *Message, bucket *hashring.Bucket) {
+func (c *strongDriver) onForward(m *step.Message, bucket *hashring.Bucket) {
 	to, r := origin{from: m.From, id: m.ID}, m.Request
 	sp := c.partitions[m.Partition]
 	switch {
@@ -101,7 +103,7 @@ func (c *strongDriver) onForward(m *Message, bucket *hashring.Bucket) {
 		c.decline(to, m.Partition, quorum.ReasonStaleEpoch)
 	case len(c.ops)+c.running >= MaxOps:
 		c.decline(to, m.Partition, quorum.ReasonOverloaded)
-	case r.Op != OpGet && r.Op != OpAtomic && !r.isWrite():
+	case r.Op != protocol.OpGet && r.Op != protocol.OpAtomic && !r.IsWrite():
 		c.decline(to, m.Partition, quorum.ReasonNotOwner)
 	default:
 		if r.Timeout = m.Timeout; c.enqueue(&to, r) {
@@ -110,16 +112,16 @@ func (c *strongDriver) onForward(m *Message, bucket *hashring.Bucket) {
 	}
 }
 
-func (c *strongDriver) start(to origin, r *Request, sp *strongPart, bucket *hashring.Bucket) {
+func (c *strongDriver) start(to origin, r *step.Request, sp *strongPart, bucket *hashring.Bucket) {
 	o := &strongOp{c: c, origin: to, req: r, sp: sp, bucket: bucket.ID, level: r.Level, started: c.now.Mono, deadline: c.deadlineOf(r), last: c.lastOp}
-	if o.level == LevelDefault {
-		o.level = LevelLeader
+	if o.level == protocol.LevelDefault {
+		o.level = protocol.LevelLeader
 	}
-	if plant.Is(plant.StrongReadsHere) && o.level == LevelLeader && sp.r != nil && c.ring.Strong(sp.id).IsMember(c.cfg.Self) {
-		o.level = LevelStale
+	if plant.Is(plant.StrongReadsHere) && o.level == protocol.LevelLeader && sp.r != nil && c.ring.Strong(sp.id).IsMember(c.cfg.Self) {
+		o.level = protocol.LevelStale
 	}
-	if r.isWrite() {
-		o.level = LevelLeader
+	if r.IsWrite() {
+		o.level = protocol.LevelLeader
 	}
 	if to.startedAs(o); to.round != nil {
 		o.last = to.round.kind.key.rounds
@@ -133,43 +135,45 @@ func (c *strongDriver) start(to origin, r *Request, sp *strongPart, bucket *hash
 }
 
 // needsPrimary reports whether only the primary can serve the request.
-func (o *strongOp) needsPrimary() bool { return o.level == LevelLeader || o.level == LevelLease }
+func (o *strongOp) needsPrimary() bool {
+	return o.level == protocol.LevelLeader || o.level == protocol.LevelLease
+}
 
 // checkWrite returns why this store cannot take a write, or OK.
-func (c *strongDriver) checkWrite(r *Request, b *hashring.Bucket) (Code, string) {
+func (c *strongDriver) checkWrite(r *step.Request, b *hashring.Bucket) (protocol.Code, string) {
 	switch {
-	case !r.isWrite():
+	case !r.IsWrite():
 	case c.overlay.bytes > MaxOverlay:
-		return Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes)
-	case c.lowSpace && r.stores():
-		return InsufficientStorage, "this node's disk is below its reserve of free space"
+		return protocol.Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes)
+	case c.lowSpace && r.Stores():
+		return protocol.InsufficientStorage, "this node's disk is below its reserve of free space"
 	}
 	return checkRestore(r.Restore, b)
 }
 
-func strongKind(op Op) strong.OpKind {
+func strongKind(op protocol.Op) strong.OpKind {
 	switch op {
-	case OpDelete:
+	case protocol.OpDelete:
 		return strong.OpDelete
-	case OpIncrement:
+	case protocol.OpIncrement:
 		return strong.OpIncrement
-	case OpExpire:
+	case protocol.OpExpire:
 		return strong.OpExpire
-	case OpAtomic:
+	case protocol.OpAtomic:
 		return strong.OpAtomic
-	case OpGet:
+	case protocol.OpGet:
 		return strong.OpGet
-	case OpCheck:
+	case protocol.OpCheck:
 		return strong.OpCheck
 	}
 	return strong.OpPut
 }
 
 // strongWrite returns the part of a request, or of one of its steps, that says what to write.
-func strongWrite(r *Request, b *hashring.Bucket) strong.Op {
+func strongWrite(r *step.Request, b *hashring.Bucket) strong.Op {
 	op := strong.Op{Kind: strongKind(r.Op), Key: r.Key, Data: r.Value, ContentType: r.ContentType, Sum: r.Sum, Delta: r.Delta, Stripes: r.Stripes,
 		TTL: r.TTL, DefaultTTL: b.TTL, If: r.If}
-	if IsStripe(r.Key) { // it lasts as long as its counter
+	if step.IsStripe(r.Key) { // it lasts as long as its counter
 		op.DefaultTTL = 0
 	}
 	for i := range r.Steps {
@@ -182,13 +186,13 @@ func strongWrite(r *Request, b *hashring.Bucket) strong.Op {
 // bucket of that name may have another mode.
 func (o *strongOp) try() {
 	if !o.c.ring.IsStrong(o.bucket) {
-		o.end(refusal(o.req, o.sp.id, BucketNotFound, "the bucket was deleted meanwhile"))
+		o.end(refusal(o.req, o.sp.id, protocol.BucketNotFound, "the bucket was deleted meanwhile"))
 		return
 	}
 	switch o.level {
-	case LevelQuorum:
+	case protocol.LevelQuorum:
 		o.ask()
-	case LevelReplica, LevelStale:
+	case protocol.LevelReplica, protocol.LevelStale:
 		o.tryMember()
 	default:
 		o.tryPrimary()
@@ -241,7 +245,7 @@ func (o *strongOp) tryMember() {
 // submit gives the request to the replica of this store.
 func (o *strongOp) submit() {
 	bucket, _ := o.c.ring.BucketByID(o.bucket) // try has found it
-	if code, why := o.c.checkWrite(o.req, bucket); code != OK {
+	if code, why := o.c.checkWrite(o.req, bucket); code != protocol.OK {
 		o.c.stats.Refused++
 		o.end(refusal(o.req, o.sp.id, code, why))
 		return
@@ -249,23 +253,23 @@ func (o *strongOp) submit() {
 	o.c.beginStep(o.sp)
 	o.here = true
 	o.c.running++
-	if r := o.req; r.isWrite() || r.Op == OpAtomic {
+	if r := o.req; r.IsWrite() || r.Op == protocol.OpAtomic {
 		o.shared = o.c.sharesStep(o.origin.queued)
 		op := strongWrite(r, bucket)
 		op.Bucket, op.ID, op.Incarnation, op.Deadline, op.Waiter = o.bucket, r.StrongID.In(o.bucket), bucket.Incarnation, o.deadline, o
 		if r.Restore != nil {
-			r.Restore.fill(&op)
+			r.Restore.Fill(&op)
 		}
 		o.sp.r.Submit(&op)
 		return
 	}
 	o.read = strong.Read{Level: strong.Leader, Bucket: o.bucket, Key: o.req.Key, Deadline: o.deadline, Waiter: o}
 	switch o.level {
-	case LevelReplica:
+	case protocol.LevelReplica:
 		o.read.Level = strong.Validated
-	case LevelStale:
+	case protocol.LevelStale:
 		o.read.Level = strong.Stale
-	case LevelLease:
+	case protocol.LevelLease:
 		o.read.Level = strong.Lease
 	}
 	o.sp.r.Read(&o.read)

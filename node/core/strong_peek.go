@@ -2,6 +2,7 @@ package core
 
 import (
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -69,7 +70,7 @@ func (o *strongOp) stepRead() {
 		return
 	case out.Reply != nil && (out.Reply.Code == strong.Redirect || o.mayBeOverdue(out.Reply)):
 		o.c.forgetPeeks(o)
-		o.q, o.level = nil, LevelLeader
+		o.q, o.level = nil, protocol.LevelLeader
 		o.try()
 		return
 	case out.Reply != nil:

@@ -8,6 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -28,8 +30,8 @@ func TestPlantedStrongBugs(t *testing.T) {
 func countsTwice(t *testing.T) bool {
 	w := newStrongWorld(t, "abcd", 1)
 	w.active()
-	w.fate = cut(drop, "a", "d", MsgForwarded)
-	c := w.ask(w.node("d"), w.request(OpIncrement, "s", "n", "", []opt{by(1), in(1500 * time.Millisecond)}))
+	w.fate = cut(drop, "a", "d", step.MsgForwarded)
+	c := w.ask(w.node("d"), w.request(protocol.OpIncrement, "s", "n", "", []opt{by(1), in(1500 * time.Millisecond)}))
 	w.wait(c)
 	w.fate = nil
 	w.run(time.Second)
@@ -40,15 +42,15 @@ func countsTwice(t *testing.T) bool {
 func deniesACopy(t *testing.T) bool {
 	w := newStrongWorld(t, "abcd", 1)
 	w.active()
-	w.fate = cut(hold, "d", "a", MsgForward)
+	w.fate = cut(hold, "d", "a", step.MsgForward)
 	c := w.startPut("d", "s", "k", "v", w.key(1))
 	o := w.node("d").core.strong.partitions[0].ops[0]
 	o.maybeApplied = true
-	w.step(w.node("d"), Event{Message: &Message{Kind: MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: o.copies[0].id, Reply: &Reply{Code: Overloaded, Outcome: NotApplied}}})
+	w.step(w.node("d"), step.Event{Message: &step.Message{Kind: step.MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: o.copies[0].id, Reply: &step.Reply{Code: protocol.Overloaded, Outcome: protocol.NotApplied}}})
 	said := c.reply.Outcome
 	w.letGo()
 	w.run(time.Second)
-	return said == NotApplied && strongShow(w.get("b", "s", "k")) == "v"
+	return said == protocol.NotApplied && strongShow(w.get("b", "s", "k")) == "v"
 }
 
 // takesEventual: an eventual write comes for a key of a strong bucket.
@@ -57,13 +59,13 @@ func takesEventual(t *testing.T) bool {
 	w.active()
 	object := w.put("a", "sloppy", "k", "v").Object
 	var why quorum.Reason
-	w.fate = func(_, _ *wnode, m *Message) fate {
-		if m.Kind == MsgWriteAck && m.ID == 9 {
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgWriteAck && m.ID == 9 {
 			why = m.Reason
 		}
 		return deliver
 	}
-	w.step(w.node("a"), Event{Message: &Message{Kind: MsgWrite, From: sidOf("b"), ID: 9, RingVersion: w.ring.Version, Epoch: w.ring.Partitions[0].PlanEpoch(),
+	w.step(w.node("a"), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("b"), ID: 9, RingVersion: w.ring.Version, Epoch: w.ring.Partitions[0].PlanEpoch(),
 		Bucket: 5, Key: []byte("k"), Hash: hashring.Hash("s", []byte("k")), Object: object}})
 	w.run(time.Second)
 	return why != quorum.ReasonNotOwner
@@ -79,5 +81,5 @@ func acksUnsynced(t *testing.T) bool {
 	}
 	c := w.startPut("a", "s", "k", "v", in(300*time.Millisecond))
 	w.wait(c)
-	return c.reply.Outcome == Applied
+	return c.reply.Outcome == protocol.Applied
 }

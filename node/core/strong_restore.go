@@ -2,37 +2,18 @@ package core
 
 import (
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // checkRestore returns why a strong partition cannot take a restoring write, or OK.
-func checkRestore(r *Restore, b *hashring.Bucket) (Code, string) {
+func checkRestore(r *step.Restore, b *hashring.Bucket) (protocol.Code, string) {
 	switch {
 	case r == nil:
 	case len(r.Values.Siblings) != 1 || !r.Values.Counter().Sum().Fits():
-		return InvalidArgument, "a key of a strong bucket holds one value, which, as a counter, fits 64 bits"
+		return protocol.InvalidArgument, "a key of a strong bucket holds one value, which, as a counter, fits 64 bits"
 	case b.Restore.Incarnation < r.Incarnation: // its versions could repeat old ones (R5)
-		return Starting, "the primary does not know of the restore yet"
+		return protocol.Starting, "the primary does not know of the restore yet"
 	}
-	return OK, ""
-}
-
-// expiryMS returns the expiry of a restoring write's only value, or 0. r may be nil.
-func (r *Restore) expiryMS() int64 {
-	if r == nil || len(r.Values.Siblings) != 1 {
-		return 0
-	}
-	return r.Values.Siblings[0].ExpiryMS
-}
-
-// fill turns op into the restoring write.
-func (r *Restore) fill(op *strong.Op) {
-	s := &r.Values.Siblings[0]
-	op.If.IfNoneMatch, op.IfNew = true, !r.Merge
-	op.TTL, op.ExpiryMS = Forever, s.ExpiryMS
-	if s.Counter != nil {
-		op.Kind, op.Delta, op.Stripes = strong.OpIncrement, s.Counter.Sum().Low, s.Counter.Stripes
-		return
-	}
-	op.Data, op.ContentType, op.Sum = s.Value, s.ContentType, s.Sum
+	return protocol.OK, ""
 }

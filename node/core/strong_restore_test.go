@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -14,9 +16,9 @@ func TestARestoringWriteWaitsForItsIncarnation(t *testing.T) {
 	const incarnation = 1000
 	w := newStrongWorldAt(t, "abc", 3, hashring.FeatureTrust, 0)
 	w.active()
-	restore := func() *Reply {
+	restore := func() *step.Reply {
 		values := &version.Object{Siblings: []version.Sibling{{}}} // an empty value, whose checksum is 0
-		return w.do(w.primary(w.partition("s", "k")), &Request{Op: OpPut, Bucket: "s", Key: []byte("k"), Restore: &Restore{Incarnation: incarnation, Values: values}})
+		return w.do(w.primary(w.partition("s", "k")), &step.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("k"), Restore: &step.Restore{Incarnation: incarnation, Values: values}})
 	}
 	w.expect("before the ring has the restore", w.show(restore()), "starting not_applied")
 
@@ -29,7 +31,7 @@ func TestARestoringWriteWaitsForItsIncarnation(t *testing.T) {
 	w.ring = hashring.NewRing(&s)
 	w.push()
 	w.run(100 * time.Millisecond)
-	if r := restore(); r.Code != OK || r.Strong.Version.Incarnation < incarnation {
+	if r := restore(); r.Code != protocol.OK || r.Strong.Version.Incarnation < incarnation {
 		t.Fatalf("afterwards: %v, %+v", r.Code, r.Strong)
 	}
 }

@@ -3,6 +3,7 @@ package core
 import (
 	"time"
 
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -18,8 +19,8 @@ func (c *strongDriver) isBehind(p uint32, now time.Duration) bool {
 // onScan replies with one slice of the live keys that this member has applied. Slices come from
 // disk, so it first syncs deferred and staged writes. The listing then includes every write that this
 // primary has acknowledged.
-func (c *strongDriver) onScan(m *Message) {
-	reply := &Message{Kind: MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
+func (c *strongDriver) onScan(m *step.Message) {
+	reply := &step.Message{Kind: step.MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
 	sp := c.partitions[m.Partition]
 	switch {
 	case sp == nil || sp.r == nil || !c.ring.Partitions[m.Partition].Strong.Holds(c.cfg.Self):
@@ -40,9 +41,9 @@ func (c *strongDriver) onScan(m *Message) {
 	}
 	sp.flush()
 	c.whenDurable(c.lastSeq, func() {
-		l := scanLoad(LoadStrongLive, m)
+		l := scanLoad(step.LoadStrongLive, m)
 		l.Generation = generation
-		c.load(l, func(l *Loaded) {
+		c.load(l, func(l *step.Loaded) {
 			switch {
 			case l.Err != nil:
 				reply.Reason = quorum.ReasonCorrupt

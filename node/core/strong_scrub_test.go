@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The scrub finds a silently changed value on any member and fetches it again, without disturbing the
@@ -48,7 +49,7 @@ func TestStrongScrub(t *testing.T) {
 				t.Error("nothing was pulled anew")
 			}
 			w.expect("leader", strongShow(w.get(victim.name, "s", "k")), "right")
-			w.expect("stale", strongShow(w.get(victim.name, "s", "k", at(LevelStale))), "right")
+			w.expect("stale", strongShow(w.get(victim.name, "s", "k", at(protocol.LevelStale))), "right")
 			for _, n := range w.nodes {
 				if s := n.core.strong.partitions[p].r.Status(); n != victim && s.Rebuilds != 0 || s.Diverged {
 					t.Errorf("%s: %+v", n.name, s)

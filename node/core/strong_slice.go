@@ -1,6 +1,8 @@
 package core
 
 import (
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -15,7 +17,7 @@ type strongSlice struct {
 
 // onSlice reads a slice as the primary. It begins with a leader read, of any key, after which this store
 // has applied every write that was acknowledged before.
-func (c *strongDriver) onSlice(m *Message) {
+func (c *strongDriver) onSlice(m *step.Message) {
 	s := &strongSlice{sliceRead: sliceRead{c.kernel, m}, c: c, sp: c.partitions[m.Partition]}
 	if s.sp != nil {
 		s.r = s.sp.r
@@ -39,8 +41,8 @@ func (s *strongSlice) begin() bool {
 }
 
 // cut returns the replica's position.
-func (s *strongSlice) cut() Cut {
-	at := Cut{
+func (s *strongSlice) cut() step.Cut {
+	at := step.Cut{
 		Incarnation: s.r.Config().Incarnation,
 		Index:       s.r.Applied(),
 		Era:         eraAt(s.r, s.r.Applied()),
@@ -58,12 +60,12 @@ func (s *strongSlice) replied(r *strong.Reply) {
 		return
 	}
 	since, generation := s.m.Scan.Since, s.r.Generation()
-	if since == (Cut{}) {
+	if since == (step.Cut{}) {
 		since = s.cut()
 	}
 	s.sp.flush() // slices come from disk
 	s.c.whenDurable(s.c.lastSeq, func() {
-		s.load(LoadStrongLive, generation, func(slice *Slice) {
+		s.load(step.LoadStrongLive, generation, func(slice *step.Slice) {
 			switch {
 			case !s.begin():
 			case s.r.Generation() != generation: // a snapshot replaced the data that was read
@@ -77,7 +79,7 @@ func (s *strongSlice) replied(r *strong.Reply) {
 
 // withLog adds the bucket's effects after since. It returns nil if the log no longer has them, or a forced
 // recovery or a rollback may have replaced them.
-func (s *strongSlice) withLog(slice *Slice, since Cut) *Slice {
+func (s *strongSlice) withLog(slice *step.Slice, since step.Cut) *step.Slice {
 	now := s.cut()
 	if since.Era != eraAt(s.r, since.Index) || !s.c.inHistory(since.History) {
 		return nil
@@ -89,13 +91,13 @@ func (s *strongSlice) withLog(slice *Slice, since Cut) *Slice {
 			return nil
 		}
 		for _, e := range entries {
-			if full = len(slice.Log)+1+len(e.More) > MaxListLimit; full { // a cut never divides an entry (A6)
+			if full = len(slice.Log)+1+len(e.More) > protocol.MaxListLimit; full { // a cut never divides an entry (A6)
 				break
 			}
 			since.Index, size = e.Index, size+e.Size()
 			for c := range e.Changes {
 				if e.Bucket == s.m.Bucket {
-					slice.Log = append(slice.Log, Row{Key: c.Key, Strong: c.Value})
+					slice.Log = append(slice.Log, step.Row{Key: c.Key, Strong: c.Value})
 				}
 			}
 		}

@@ -3,6 +3,7 @@ package core
 import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -12,12 +13,12 @@ import (
 var _ strong.Storage = (*strongPart)(nil)
 
 // addToBatch puts an effect into the step's batch.
-func (sp *strongPart) addToBatch(w strong.Write) *Batch {
+func (sp *strongPart) addToBatch(w strong.Write) *step.Batch {
 	b := sp.c.openBatch()
 	if b.Strong == nil {
-		b.Strong = make([]StrongWrite, 0, min(sp.c.lastStrong, maxSpare)+1)
+		b.Strong = make([]step.StrongWrite, 0, min(sp.c.lastStrong, maxSpare)+1)
 	}
-	b.Strong = append(b.Strong, StrongWrite{sp.id, w})
+	b.Strong = append(b.Strong, step.StrongWrite{sp.id, w})
 	return b
 }
 

@@ -8,33 +8,35 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-func at(l Level) opt               { return func(r *Request) { r.Level = l } }
-func ifMatch(v strong.Version) opt { return func(r *Request) { r.If.IfMatch = v } }
-func ifAbsent(r *Request)          { r.If.IfNoneMatch = true }
-func by(n int64) opt               { return func(r *Request) { r.Delta = n } }
+func at(l protocol.Level) opt      { return func(r *step.Request) { r.Level = l } }
+func ifMatch(v strong.Version) opt { return func(r *step.Request) { r.If.IfMatch = v } }
+func ifAbsent(r *step.Request)     { r.If.IfNoneMatch = true }
+func by(n int64) opt               { return func(r *step.Request) { r.Delta = n } }
 func (w *strongWorld) key(n byte) opt {
 	stamp := w.wall()
-	return func(r *Request) { r.StrongID = strong.RequestID{StampMS: stamp, Nonce: [16]byte{n}} }
+	return func(r *step.Request) { r.StrongID = strong.RequestID{StampMS: stamp, Nonce: [16]byte{n}} }
 }
 
-func (w *strongWorld) count(at, bucket, key string, opts ...opt) *Reply {
+func (w *strongWorld) count(at, bucket, key string, opts ...opt) *step.Reply {
 	w.t.Helper()
-	return w.do(w.node(at), w.request(OpIncrement, bucket, key, "", opts))
+	return w.do(w.node(at), w.request(protocol.OpIncrement, bucket, key, "", opts))
 }
 
 // strongShow formats a reply of a strong bucket.
-func strongShow(r *Reply) string {
+func strongShow(r *step.Reply) string {
 	if r == nil {
 		return "nothing"
 	}
 	var out []string
-	if r.Code != OK {
+	if r.Code != protocol.OK {
 		out = append(out, r.Code.String())
 	}
-	if r.Outcome != OutcomeNone {
+	if r.Outcome != protocol.OutcomeNone {
 		out = append(out, r.Outcome.String())
 	} else if r.Strong != nil && r.Strong.Value.Live() {
 		out = append(out, string(r.Strong.Value.Data))
@@ -60,7 +62,7 @@ func TestStrongAnyNode(t *testing.T) {
 			if put.Receipt.N != 3 || put.Receipt.Need != 2 || put.Receipt.Acks < 2 || put.Strong.Version.IsZero() || put.Epoch != put.Strong.Version.Epoch {
 				t.Fatalf("%+v %+v", put.Receipt, put)
 			}
-			for _, level := range []Level{LevelDefault, LevelLeader, LevelQuorum, LevelReplica} {
+			for _, level := range []protocol.Level{protocol.LevelDefault, protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelReplica} {
 				for _, other := range w.nodes {
 					got := w.get(other.name, "s", key, at(level))
 					w.expect(fmt.Sprint("get ", level), strongShow(got), value)
@@ -72,9 +74,9 @@ func TestStrongAnyNode(t *testing.T) {
 			w.expect("another bucket", strongShow(w.get(n.name, "t", key)), "key_not_found")
 		}
 		w.run(300 * time.Millisecond)
-		got := w.get("e", "s", key, at(LevelStale))
+		got := w.get("e", "s", key, at(protocol.LevelStale))
 		w.expect("stale", strongShow(got), "e"+key)
-		if got.Strong.Level != LevelStale || got.Strong.Applied == 0 || got.Receipt.Need != 1 {
+		if got.Strong.Level != protocol.LevelStale || got.Strong.Applied == 0 || got.Receipt.Need != 1 {
 			t.Errorf("%+v", got.Strong)
 		}
 		w.expect("delete", strongShow(w.del("d", "s", key)), "applied")
@@ -144,7 +146,7 @@ func TestStrongConditions(t *testing.T) {
 	}
 	won := 0
 	for _, c := range calls {
-		if w.wait(c).Code == OK {
+		if w.wait(c).Code == protocol.OK {
 			won++
 		}
 	}
@@ -158,7 +160,7 @@ func TestStrongCounters(t *testing.T) {
 	w := newStrongWorld(t, "abcd", 2)
 	w.active()
 	for i, n := range w.nodes {
-		if r := w.count(n.name, "s", "n", by(10)); r.Code != OK || r.Strong.Count != int64(10*(i+1)) {
+		if r := w.count(n.name, "s", "n", by(10)); r.Code != protocol.OK || r.Strong.Count != int64(10*(i+1)) {
 			t.Fatalf("%s %+v", strongShow(r), r.Strong)
 		}
 	}
@@ -180,12 +182,12 @@ func TestStrongForwardOfDeadPrimary(t *testing.T) {
 	for _, answered := range []bool{false, true} {
 		w := newStrongWorld(t, "abcd", 1)
 		w.active()
-		w.fate = cut(drop, "a", "d", MsgForwarded)
+		w.fate = cut(drop, "a", "d", step.MsgForwarded)
 		if !answered {
-			w.fate = cut(drop, "d", "a", MsgForward)
+			w.fate = cut(drop, "d", "a", step.MsgForward)
 		}
-		with := w.ask(w.node("d"), w.request(OpIncrement, "s", "n", "", []opt{by(1), w.key(1), in(10 * time.Second)}))
-		without := w.ask(w.node("d"), w.request(OpIncrement, "s", "m", "", []opt{by(1), in(10 * time.Second)}))
+		with := w.ask(w.node("d"), w.request(protocol.OpIncrement, "s", "n", "", []opt{by(1), w.key(1), in(10 * time.Second)}))
+		without := w.ask(w.node("d"), w.request(protocol.OpIncrement, "s", "m", "", []opt{by(1), in(10 * time.Second)}))
 		w.run(100 * time.Millisecond)
 		w.crash(w.node("a"), true)
 		w.tellDown(w.node("a"))
@@ -244,11 +246,11 @@ func TestStrongWaitsForAPrimary(t *testing.T) {
 	w.tellDown(last)
 	w.run(time.Millisecond)
 	w.expect("nobody decides", strongShow(w.put("d", "s", "k", "x")), "primary_unavailable not_applied")
-	w.expect("reads by quorum neither", strongShow(w.get("d", "s", "k", at(LevelQuorum))), "read_quorum_timeout")
+	w.expect("reads by quorum neither", strongShow(w.get("d", "s", "k", at(protocol.LevelQuorum))), "read_quorum_timeout")
 	if got := strongShow(w.get("d", "s", "k")); got != "primary_unavailable" && got != "read_quorum_timeout" {
 		t.Errorf("leader reads: %s", got)
 	}
-	w.expect("stale ones go on", strongShow(w.get("d", "s", "k", at(LevelStale))), "v")
+	w.expect("stale ones go on", strongShow(w.get("d", "s", "k", at(protocol.LevelStale))), "v")
 }
 
 // A primary that nobody can tell of its successor answers no read by itself.
@@ -261,12 +263,12 @@ func TestStrongDeposedPrimaryReadsNothing(t *testing.T) {
 	w.move(0, sidOf("b"))
 	w.active()
 	w.expect("new", strongShow(w.put("b", "s", "k", "new")), "applied")
-	for _, level := range []Level{LevelLeader, LevelQuorum, LevelReplica} {
+	for _, level := range []protocol.Level{protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelReplica} {
 		if got := strongShow(w.get("a", "s", "k", at(level))); got == "old" || got == "new" {
 			t.Errorf("level %d at the deposed primary: %s", level, got)
 		}
 	}
-	w.expect("a stale one says what it has", strongShow(w.get("a", "s", "k", at(LevelStale))), "old")
+	w.expect("a stale one says what it has", strongShow(w.get("a", "s", "k", at(protocol.LevelStale))), "old")
 	w.expect("nor does it refuse what it cannot know", strongShow(w.put("a", "s", "k", "x", ifAbsent)), "primary_unavailable not_applied")
 }
 
@@ -307,12 +309,12 @@ func TestStrongTakesNoEventualMessages(t *testing.T) {
 	w.active()
 	object := w.put("a", "sloppy", "k", "v").Object
 	p := w.partition("s", "k")
-	for _, m := range []Message{{Kind: MsgWrite, To: sidOf("a"), Object: object}, {Kind: MsgHint, To: sidOf("d"), Object: object, Target: sidOf("a")}, {Kind: MsgRead, To: sidOf("a")}} {
+	for _, m := range []step.Message{{Kind: step.MsgWrite, To: sidOf("a"), Object: object}, {Kind: step.MsgHint, To: sidOf("d"), Object: object, Target: sidOf("a")}, {Kind: step.MsgRead, To: sidOf("a")}} {
 		m.From, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key, m.Partition = sidOf("b"), 9, w.ring.Version, w.ring.Partitions[p].PlanEpoch(), 5, []byte("k"), p
 		before := w.bySID(m.To).core.stats.Strong.Refused
 		var why []string
-		w.fate = func(_, _ *wnode, r *Message) fate { why = append(why, r.Reason.String()); return drop }
-		w.step(w.bySID(m.To), Event{Message: &m})
+		w.fate = func(_, _ *wnode, r *step.Message) fate { why = append(why, r.Reason.String()); return drop }
+		w.step(w.bySID(m.To), step.Event{Message: &m})
 		w.fate = nil
 		if n := w.bySID(m.To).core; n.stats.Strong.Refused != before+1 || !slices.Contains(why, "not_owner") {
 			t.Errorf("%v: %v, %d refused", m.Kind, why, n.stats.Strong.Refused)
@@ -345,11 +347,11 @@ func TestStrongList(t *testing.T) {
 		}
 		want = append(want, key)
 		var got []string
-		r := w.do(w.node("e"), &Request{Op: OpList, Bucket: "s", List: ListRequest{Limit: 100, Values: true}})
+		r := w.do(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "s", List: step.ListRequest{Limit: 100, Values: true}})
 		for _, row := range r.List.Rows {
 			got = append(got, string(row.Strong.Data))
 		}
-		if r.Code != OK || !r.List.Complete || !slices.Equal(got, want) {
+		if r.Code != protocol.OK || !r.List.Complete || !slices.Equal(got, want) {
 			t.Fatalf("%v: %v, want %v", r.Code, got, want)
 		}
 	}
@@ -362,7 +364,7 @@ func TestStrongInspect(t *testing.T) {
 	w.put("d", "s", "k", "value")
 	w.run(time.Second)
 	draw := func() string {
-		r := w.do(w.node("d"), &Request{Op: OpInspect, Bucket: "s", Key: []byte("k"), Timeout: 300 * time.Millisecond})
+		r := w.do(w.node("d"), &step.Request{Op: protocol.OpInspect, Bucket: "s", Key: []byte("k"), Timeout: 300 * time.Millisecond})
 		var out []string
 		for _, row := range r.Inspect {
 			out = append(out, fmt.Sprintf("%s %v %d %v", w.bySID(row.Store).name, row.State, row.Size, row.InSync))
@@ -380,18 +382,18 @@ func TestStrongInspect(t *testing.T) {
 	w.put("d", "s", "k", "value")
 	w.run(time.Second)
 	questions := 0
-	w.fate = func(from, to *wnode, m *Message) fate { // c hears nobody, a never hears that b has it
+	w.fate = func(from, to *wnode, m *step.Message) fate { // c hears nobody, a never hears that b has it
 		for _, s := range m.Strong {
 			if s.Kind == strong.MsgPeek {
 				questions++
 			}
 		}
-		if to.name == "c" || from.name == "b" && to.name == "a" && m.Kind == MsgStrong {
+		if to.name == "c" || from.name == "b" && to.name == "a" && m.Kind == step.MsgStrong {
 			return drop
 		}
 		return deliver
 	}
-	w.ask(w.node("d"), &Request{Op: OpPut, Bucket: "s", Key: []byte("k"), Value: []byte("not committed")})
+	w.ask(w.node("d"), &step.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("k"), Value: []byte("not committed")})
 	w.run(100 * time.Millisecond)
 	seen := draw()
 	if questions > 100 { // each answer of two members must not become a question to both
@@ -404,7 +406,7 @@ func TestStrongInspect(t *testing.T) {
 func TestStrongDrain(t *testing.T) {
 	w := newStrongWorld(t, "abcd", 6)
 	w.active()
-	w.step(w.node("a"), Event{Drain: true})
+	w.step(w.node("a"), step.Event{Drain: true})
 	w.until("another primary everywhere", func() bool {
 		return !slices.ContainsFunc(w.ring.Partitions, func(p hashring.Partition) bool { return p.Primary == sidOf("a") || !p.Strong.Activated })
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -63,7 +64,7 @@ func (w *strongWorld) push() {
 	ring := w.ring
 	for _, n := range w.nodes {
 		if !w.deafTo[n] {
-			w.at(w.now+w.delay(), func() { w.step(n, Event{Ring: ring}) })
+			w.at(w.now+w.delay(), func() { w.step(n, step.Event{Ring: ring}) })
 		}
 	}
 }
@@ -128,17 +129,17 @@ func TestStrongActivates(t *testing.T) {
 	steps, touched := 0, 0
 	w.active()
 	w.run(1e9)
-	w.onStep = func(n *wnode, r *Ready) {
+	w.onStep = func(n *wnode, r *step.Ready) {
 		steps++
 		for _, o := range r.Now {
-			if o.Message != nil && o.Message.Kind == MsgStrong {
+			if o.Message != nil && o.Message.Kind == step.MsgStrong {
 				touched++
 			}
 		}
 	}
 	a := w.node("a")
-	m := &Message{Kind: MsgStrong, From: sidOf("b"), Partition: 7, Strong: []*strong.Message{{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}}}
-	w.step(a, Event{Message: m})
+	m := &step.Message{Kind: step.MsgStrong, From: sidOf("b"), Partition: 7, Strong: []*strong.Message{{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}}}
+	w.step(a, step.Event{Message: m})
 	if steps != 1 || touched > 1 {
 		t.Errorf("one question made %d messages in %d steps", touched, steps)
 	}

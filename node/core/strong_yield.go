@@ -24,7 +24,7 @@ func (q *strongQueue) push(o *strongOp) {
 	}
 	q.newest = o
 	q.count += o.origin.clients()
-	q.bytes += o.req.valueBytes()
+	q.bytes += o.req.ValueBytes()
 }
 
 func (q *strongQueue) remove(o *strongOp) {
@@ -43,7 +43,7 @@ func (q *strongQueue) remove(o *strongOp) {
 	}
 	o.prev, o.next = nil, nil
 	q.count -= o.origin.clients()
-	q.bytes -= o.req.valueBytes()
+	q.bytes -= o.req.ValueBytes()
 }
 
 // shed fails the oldest requests while too many are waiting.

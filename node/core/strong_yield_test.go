@@ -2,6 +2,8 @@ package core
 
 import (
 	"fmt"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"testing"
 	"time"
 )
@@ -30,7 +32,7 @@ func TestLongWaitsGiveWay(t *testing.T) {
 				}
 				return gone == 2
 			}
-			waits := func(r *Request) { r.Timeout = MaxDeadline }
+			waits := func(r *step.Request) { r.Timeout = protocol.MaxDeadline }
 			var calls []*call
 			alone, live := 0, ""
 			for i := 0; len(calls) < 40; i++ {
@@ -53,15 +55,15 @@ func TestLongWaitsGiveWay(t *testing.T) {
 				switch {
 				case c.reply == nil:
 					left++
-				case c.reply.Code != PrimaryUnavailable && c.reply.Code != WriteTimeout && c.reply.Code != ReadTimeout:
+				case c.reply.Code != protocol.PrimaryUnavailable && c.reply.Code != protocol.WriteTimeout && c.reply.Code != protocol.ReadTimeout:
 					t.Error(c.reply)
 				}
 			}
 			if left == 0 || of.what == "places" && left > of.count || a.core.strong.queue.bytes > 4000 {
 				t.Errorf("%d requests wait, with %d bytes", left, a.core.strong.queue.bytes)
 			}
-			w.expect("a partition with its majority", strongShow(w.put("a", "s", live, "v", func(r *Request) { r.Timeout = 10 * time.Second })), "applied")
-			w.run(MaxDeadline)
+			w.expect("a partition with its majority", strongShow(w.put("a", "s", live, "v", func(r *step.Request) { r.Timeout = 10 * time.Second })), "applied")
+			w.run(protocol.MaxDeadline)
 			if q := a.core.strong.queue; q != (strongQueue{}) {
 				t.Errorf("at rest: %+v", q)
 			}

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 var largeValue = strings.Repeat("x", largeRecord)
 
 // largeWorld has largeValue under the key "k" at all three owners.
-func largeWorld(t *testing.T, feature uint16) (*world, *Reply) {
+func largeWorld(t *testing.T, feature uint16) (*world, *step.Reply) {
 	w, state := emptyWorld(t, "abc", 1), ringState("abc", 1, 3)
 	state.Feature = feature
 	w.ring = hashring.NewRing(state)
@@ -31,19 +33,21 @@ func (w *world) largeReads() (n int) {
 
 // E17
 func TestWritesReadOnlyTheValuesThatTheyKeep(t *testing.T) {
-	sawNothing := func(r *Request) { r.HasContext = true }
+	sawNothing := func(r *step.Request) { r.HasContext = true }
 	for name, c := range map[string]struct {
-		write func(w *world, first *Reply) *Reply
+		write func(w *world, first *step.Reply) *step.Reply
 		reads int
 	}{
-		"overwrite":     {func(w *world, _ *Reply) *Reply { return w.put("b", "strict", "k", "v", wOf(3)) }, 0},
-		"with context":  {func(w *world, first *Reply) *Reply { return w.put("b", "strict", "k", "v", wOf(3), having(first)) }, 0},
-		"delete":        {func(w *world, first *Reply) *Reply { return w.del("b", "strict", "k", wOf(3), having(first)) }, 0},
-		"a new sibling": {func(w *world, _ *Reply) *Reply { return w.put("b", "strict", "k", "v", wOf(3), sawNothing) }, 3},
-		"sent again":    {func(w *world, _ *Reply) *Reply { return w.put("b", "strict", "k", largeValue, wOf(3), id(1)) }, 3},
+		"overwrite": {func(w *world, _ *step.Reply) *step.Reply { return w.put("b", "strict", "k", "v", wOf(3)) }, 0},
+		"with context": {func(w *world, first *step.Reply) *step.Reply {
+			return w.put("b", "strict", "k", "v", wOf(3), having(first))
+		}, 0},
+		"delete":        {func(w *world, first *step.Reply) *step.Reply { return w.del("b", "strict", "k", wOf(3), having(first)) }, 0},
+		"a new sibling": {func(w *world, _ *step.Reply) *step.Reply { return w.put("b", "strict", "k", "v", wOf(3), sawNothing) }, 3},
+		"sent again":    {func(w *world, _ *step.Reply) *step.Reply { return w.put("b", "strict", "k", largeValue, wOf(3), id(1)) }, 3},
 	} {
 		w, first := largeWorld(t, hashring.FeatureLog)
-		if r := c.write(w, first); r.Code != OK || w.largeReads() != c.reads {
+		if r := c.write(w, first); r.Code != protocol.OK || w.largeReads() != c.reads {
 			t.Errorf("%s: %v (%s) after %d reads of the value, want %d", name, r.Code, r.Detail, w.largeReads(), c.reads)
 		}
 		r := w.get("c", "strict", "k")
@@ -61,8 +65,8 @@ func TestOwnersThatAgreeDoNotSendTheValue(t *testing.T) {
 	for feature, reads := range map[uint16]int{hashring.FeatureLog: 1, hashring.FeatureMoves: 3} {
 		w, _ := largeWorld(t, feature)
 		sent := 0
-		w.fate = func(_, _ *wnode, m *Message) fate {
-			if slices.Contains([]Kind{MsgReadReply, MsgWrite}, m.Kind) && m.Object != nil {
+		w.fate = func(_, _ *wnode, m *step.Message) fate {
+			if slices.Contains([]step.Kind{step.MsgReadReply, step.MsgWrite}, m.Kind) && m.Object != nil {
 				sent++
 			}
 			return deliver
@@ -76,7 +80,7 @@ func TestOwnersThatAgreeDoNotSendTheValue(t *testing.T) {
 
 func TestAnOwnerThatIsAheadSendsItsValue(t *testing.T) {
 	w, _ := largeWorld(t, hashring.FeatureLog)
-	w.fate = cut(drop, "b", "a", MsgWrite)
+	w.fate = cut(drop, "b", "a", step.MsgWrite)
 	w.put("b", "strict", "k", largeValue+"2")
 	w.run(10 * time.Millisecond)
 	w.expect("read", w.show(w.get("a", "strict", "k")), largeValue+"2")

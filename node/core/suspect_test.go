@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Owners that live and are slow make requests slow. None is refused for it, whichever
@@ -39,7 +41,7 @@ func TestSlowOwnersRefuseNothing(t *testing.T) {
 				w.run(10 * time.Millisecond)
 			}
 			for _, c := range calls {
-				if r := w.wait(c); r.Code != OK && r.Code != KeyNotFound {
+				if r := w.wait(c); r.Code != protocol.OK && r.Code != protocol.KeyNotFound {
 					t.Fatalf("%v of %q after %v: %s %s (%v)", c.req.Op, c.req.Key, c.ended-c.began, w.show(r), r.Detail, r.Failed)
 				}
 			}
@@ -57,13 +59,13 @@ func TestSlowOwnersRefuseNothing(t *testing.T) {
 // As soon as there is a connection again it is asked.
 func TestAConnectionThatReturnsEndsTheSuspicion(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.step(w.node("a"), Event{Down: sidOf("b")}, Event{Down: sidOf("c")})
+	w.step(w.node("a"), step.Event{Down: sidOf("b")}, step.Event{Down: sidOf("c")})
 	began := w.now
 	w.expect("while both are gone", w.show(w.put("a", "strict", "k", "v")), "quorum_unavailable not_applied")
 	if w.now != began {
 		t.Errorf("refused after %v", w.now-began)
 	}
-	w.step(w.node("a"), Event{Up: sidOf("b")})
+	w.step(w.node("a"), step.Event{Up: sidOf("b")})
 	w.expect("with one again", w.show(w.put("a", "strict", "k", "v")), "applied")
 }
 
@@ -75,8 +77,8 @@ func TestLateStoresAreLeftAloneWhereOthersSuffice(t *testing.T) {
 	w.expect("first", w.show(w.put("a", "strict", "k", "v")), "applied")
 	w.run(lateAfter + 10*time.Millisecond)
 	asked := 0
-	w.fate = func(from, to *wnode, m *Message) fate {
-		if m.Kind == MsgWrite && m.To == sidOf("c") {
+	w.fate = func(from, to *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgWrite && m.To == sidOf("c") {
 			asked++
 		}
 		return cut(drop, "c", "a")(from, to, m)
@@ -117,8 +119,8 @@ func TestAListingWaitsForTheLastOwner(t *testing.T) {
 		w.put("a", "strict", fmt.Sprint("k", i), "v", in(5*time.Second))
 	}
 	w.node("b").hearsFor = 900 * time.Millisecond
-	r := w.do(w.node("a"), &Request{Op: OpList, Bucket: "strict", List: ListRequest{Limit: 100}, Timeout: 2 * time.Second})
-	if r.Code != OK || !r.List.Complete || len(r.List.Rows) != 8 {
+	r := w.do(w.node("a"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 100}, Timeout: 2 * time.Second})
+	if r.Code != protocol.OK || !r.List.Complete || len(r.List.Rows) != 8 {
 		t.Errorf("%v, complete: %v, %d rows", r.Code, r.List.Complete, len(r.List.Rows))
 	}
 }

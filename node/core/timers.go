@@ -1,6 +1,10 @@
 package core
 
-import "time"
+import (
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
+	"time"
+)
 
 // timerKind says which of an op's timers fired.
 type timerKind uint8
@@ -128,12 +132,12 @@ func (t *timers) popHeap() timer {
 }
 
 // deadlineOf returns the time at which the client stops waiting.
-func (k *kernel) deadlineOf(r *Request) time.Duration {
+func (k *kernel) deadlineOf(r *step.Request) time.Duration {
 	t := r.Timeout
 	if t <= 0 {
 		t = k.defaultDeadlineOf(r)
 	}
-	return k.now.Mono + min(t, MaxDeadline)
+	return k.now.Mono + min(t, protocol.MaxDeadline)
 }
 
 // soonest returns the earlier of two times, where 0 means never.

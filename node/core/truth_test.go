@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -33,7 +35,7 @@ func (t *truth) settledOf(key string) version.Vector {
 // purged: the dot was a deletion, or expired, and a round has settled it.
 func (t *truth) purged(d version.Dot) bool {
 	m := t.minted[d]
-	return m != nil && (m.by.call.req.Op == OpDelete || m.by.call.req.TTL > 0) && t.settledOf(m.by.key).Covers(d)
+	return m != nil && (m.by.call.req.Op == protocol.OpDelete || m.by.call.req.TTL > 0) && t.settledOf(m.by.key).Covers(d)
 }
 
 // attempt is one client write.
@@ -66,7 +68,7 @@ func newTruth(w *world) *truth {
 }
 
 // watch finds dots that nobody has seen before: they were minted in this step.
-func (t *truth) watch(n *wnode, r *Ready) {
+func (t *truth) watch(n *wnode, r *step.Ready) {
 	if t.boots[n] != n.boot {
 		t.boots[n], t.volatile[n] = n.boot, map[rowKey]*version.Object{}
 	}
@@ -81,12 +83,12 @@ func (t *truth) watch(n *wnode, r *Ready) {
 		}
 	}
 	for _, o := range r.Now {
-		if m := o.Message; m != nil && (m.Kind == MsgWrite || m.Kind == MsgHint) {
+		if m := o.Message; m != nil && (m.Kind == step.MsgWrite || m.Kind == step.MsgHint) {
 			t.look(n, m.Partition, m.Bucket, string(m.Key), m.Object)
 		}
 	}
 	for _, g := range r.AfterSync {
-		if m := g.Out.Message; m != nil && (m.Kind == MsgWrite || m.Kind == MsgHint) {
+		if m := g.Out.Message; m != nil && (m.Kind == step.MsgWrite || m.Kind == step.MsgHint) {
 			t.look(n, m.Partition, m.Bucket, string(m.Key), m.Object)
 		}
 	}
@@ -108,7 +110,7 @@ func (t *truth) look(n *wnode, p uint32, b hashring.BucketID, key string, o *ver
 		m := &mint{dot: s.Dot, by: a, covers: a.knows, synced: map[*wnode]bool{}}
 		switch {
 		case a.knows != nil:
-		case a.call.req.Op == OpPut:
+		case a.call.req.Op == protocol.OpPut:
 			m.covers = t.siblings(n, p, b, key)
 		default: // it has read R owners: anything that is anywhere and that it left out
 			m.covers = dots{}
@@ -128,7 +130,7 @@ func (t *truth) look(n *wnode, p uint32, b hashring.BucketID, key string, o *ver
 }
 
 // durable notes which dots a store now has on disk.
-func (t *truth) durable(n *wnode, batches []*Batch) {
+func (t *truth) durable(n *wnode, batches []*step.Batch) {
 	for _, b := range batches {
 		for _, r := range b.Records {
 			t.have(n, string(r.Key), r.Object)
@@ -153,7 +155,7 @@ func (t *truth) have(n *wnode, key string, o *version.Object) {
 // the receipt says (D1, E2).
 func (a *attempt) ackedAsSaid() error {
 	r := a.call.reply
-	if r.Outcome != Applied || r.NothingWritten {
+	if r.Outcome != protocol.Applied || r.NothingWritten {
 		return nil
 	}
 	most := 0
@@ -221,7 +223,7 @@ func (t *truth) wrote(c *call, key string, with *token) *attempt {
 }
 
 // gained is the token that a write's answer gives.
-func (a *attempt) gained(r *Reply) *token {
+func (a *attempt) gained(r *step.Reply) *token {
 	out := &token{r.Context, dots{}}
 	for d := range a.knows {
 		out.knows[d] = true
@@ -239,7 +241,9 @@ func (a *attempt) gained(r *Reply) *token {
 	return out
 }
 
-func (a *attempt) acked() bool { return a.call.reply != nil && a.call.reply.Outcome == Applied }
+func (a *attempt) acked() bool {
+	return a.call.reply != nil && a.call.reply.Outcome == protocol.Applied
+}
 
 // finalKey holds what is left of a key, after everything is quiet, against all that
 // was written: LOST is an acked write that is neither there nor overwritten by one
@@ -296,7 +300,7 @@ func (t *truth) explained(d version.Dot, present, tried dots) bool {
 // outcomes: a write that was said not to be applied was never minted.
 func (t *truth) outcomes() error {
 	for _, a := range t.attempts {
-		if r := a.call.reply; r != nil && r.Outcome == NotApplied && len(a.mints) > 0 {
+		if r := a.call.reply; r != nil && r.Outcome == protocol.NotApplied && len(a.mints) > 0 {
 			return fmt.Errorf("%s of %s: answered %v not_applied (%s), and minted as %v", a.call.req.Value, a.key, r.Code, r.Detail, a.dots())
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/quorum/strong"
-	"github.com/quoratedb/quorate/quorum/version"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Reads take turns, to bound their memory. A read holds its replies until it is answered, and a listing
@@ -72,7 +72,7 @@ func (t *turns) release(p reservation) {
 
 // slices returns how many partitions a listing with values may ask at a time, given the rows per slice.
 func (t *turns) slices(rows int) int {
-	return max(1, t.budget/max(1, t.size, min(rows*t.size, LoadSliceBytes)))
+	return max(1, t.budget/max(1, t.size, min(rows*t.size, step.LoadSliceBytes)))
 }
 
 // deadline returns when a waiting read may next be admitted, or 0 if none is waiting.
@@ -91,26 +91,26 @@ type turn struct {
 	k        *kernel
 	id       uint64
 	origin   origin
-	req      *Request
+	req      *step.Request
 	keys     int
 	deadline time.Duration
 }
 
 // keysOf returns how many values a request may hold at a time.
-func (k *kernel) keysOf(r *Request) int {
+func (k *kernel) keysOf(r *step.Request) int {
 	switch {
-	case r.Op == OpGet, r.Op == OpDelete && !r.HasContext:
+	case r.Op == protocol.OpGet, r.Op == protocol.OpDelete && !r.HasContext:
 		return 1
-	case r.Op == OpList && r.List.Values:
+	case r.Op == protocol.OpList && r.List.Values:
 		return len(k.ring.Partitions)
-	case r.Op == OpAtomic && r.stepsRead():
+	case r.Op == protocol.OpAtomic && r.StepsRead():
 		return len(r.Steps) // as in the average, a step without a value counts
 	}
 	return 0
 }
 
 // takeTurn reports whether a client's request can start now, and queues it otherwise.
-func (k *kernel) takeTurn(to *origin, r *Request) bool {
+func (k *kernel) takeTurn(to *origin, r *step.Request) bool {
 	n := k.keysOf(r)
 	if n == 0 {
 		return true
@@ -130,7 +130,7 @@ func (k *kernel) takeTurn(to *origin, r *Request) bool {
 }
 
 // endTurn releases a request's budget. It is called for every reply to a local client.
-func (k *kernel) endTurn(to *origin, r *Reply) {
+func (k *kernel) endTurn(to *origin, r *step.Reply) {
 	if to.reserved.keys == 0 {
 		return
 	}
@@ -141,13 +141,13 @@ func (k *kernel) endTurn(to *origin, r *Reply) {
 	case r.Strong != nil && r.Strong.Values != nil:
 		total := 0
 		for _, v := range r.Strong.Values {
-			total += bytesOf(nil, v)
+			total += step.BytesOf(nil, v)
 		}
 		for range r.Strong.Values { // one by one, the last steps would hide a large value in the first
 			k.turns.observe(total / len(r.Strong.Values))
 		}
 	case r.Strong != nil:
-		k.turns.observe(bytesOf(nil, r.Strong.Value))
+		k.turns.observe(step.BytesOf(nil, r.Strong.Value))
 	default:
 		k.turns.observe(r.Object.Size())
 	}
@@ -157,20 +157,9 @@ const noTurn = "this node has reached its limit on concurrent reads of large val
 
 func (t *turn) onTimer(_ timerKind) {
 	delete(t.k.ops, t.id)
-	t.k.refuse(t.origin, t.req, 0, Overloaded, noTurn)
+	t.k.refuse(t.origin, t.req, 0, protocol.Overloaded, noTurn)
 }
 
-func (t *turn) onMessage(*Message)  {}
-func (t *turn) onDurable()          {}
-func (t *turn) onDown(hashring.SID) {}
-
-// size returns the approximate size of the row's value.
-func (r *Row) size() int { return bytesOf(r.Object, r.Strong) }
-
-func bytesOf(o *version.Object, s *strong.Value) int {
-	n := o.Size()
-	if s != nil {
-		n += len(s.Data)
-	}
-	return n
-}
+func (t *turn) onMessage(*step.Message) {}
+func (t *turn) onDurable()              {}
+func (t *turn) onDown(hashring.SID)     {}

@@ -2,13 +2,15 @@ package core
 
 import (
 	"fmt"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"testing"
 	"time"
 )
 
 // holdReads keeps back what replicas answer to reads of others.
-func holdReads(_, _ *wnode, m *Message) fate {
-	if m.Kind == MsgReadReply {
+func holdReads(_, _ *wnode, m *step.Message) fate {
+	if m.Kind == step.MsgReadReply {
 		return hold
 	}
 	return deliver
@@ -37,7 +39,7 @@ func TestLargeReadsTakeTurns(t *testing.T) {
 		}
 		w.letGo()
 		for i, c := range calls {
-			if r := w.wait(c); r.Code != OK {
+			if r := w.wait(c); r.Code != protocol.OK {
 				t.Fatalf("%s %d: %v", key, i, r.Code)
 			}
 		}
@@ -56,21 +58,21 @@ func TestLargeReadsOfOneStep(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.put("b", "strict", "k", "", sized(1<<20), wOf(3))
 	a := w.node("a")
-	w.onStep = func(n *wnode, r *Ready) {
+	w.onStep = func(n *wnode, r *step.Ready) {
 		if len(r.Now) > maxReading>>20+16 { // before it is known how large they are, 16 more
 			t.Errorf("%d answers in one step", len(r.Now))
 		}
 	}
-	var events []Event
+	var events []step.Event
 	var calls []*call
 	for range 200 {
-		c := &call{req: w.request(OpGet, "strict", "k", "", []opt{rOf(1)}), node: a}
+		c := &call{req: w.request(protocol.OpGet, "strict", "k", "", []opt{rOf(1)}), node: a}
 		c.req.Waiter = c
-		calls, events = append(calls, c), append(events, Event{Request: c.req})
+		calls, events = append(calls, c), append(events, step.Event{Request: c.req})
 	}
 	w.step(a, events...)
 	for _, c := range calls {
-		w.expect("value", fmt.Sprint(w.wait(c).Code), fmt.Sprint(OK))
+		w.expect("value", fmt.Sprint(w.wait(c).Code), fmt.Sprint(protocol.OK))
 	}
 }
 
@@ -110,7 +112,7 @@ func TestTurnThatDoesNotCome(t *testing.T) {
 	}
 	w.letGo()
 	w.run(time.Second)
-	w.expect("then", fmt.Sprint(w.get("a", "strict", "k").Code), fmt.Sprint(OK))
+	w.expect("then", fmt.Sprint(w.get("a", "strict", "k").Code), fmt.Sprint(protocol.OK))
 }
 
 // Reads that cannot end, since replicas are silent, do not keep others waiting for long.
@@ -123,7 +125,7 @@ func TestStuckReadsLetOthersPass(t *testing.T) {
 	}
 	began := w.now
 	r := w.get("a", "strict", "k", rOf(1), in(10*time.Second))
-	if took := w.now - began; r.Code != OK || took > 4*turnFor { // some of the 30 had to wait as well
+	if took := w.now - began; r.Code != protocol.OK || took > 4*turnFor { // some of the 30 had to wait as well
 		t.Errorf("%v after %v", r.Code, took)
 	}
 }
@@ -138,17 +140,17 @@ func TestListingsOfLargeValues(t *testing.T) {
 	a := w.node("a")
 	a.core.turns.budget, a.core.turns.size = 512<<10, 64<<10
 	most := 0
-	w.onStep = func(*wnode, *Ready) {
+	w.onStep = func(*wnode, *step.Ready) {
 		for _, o := range a.core.ops {
 			if o, ok := o.(*listOp); ok {
 				most = max(most, o.open)
 			}
 		}
 	}
-	rows, l := 0, ListRequest{Limit: 16, Values: true}
+	rows, l := 0, step.ListRequest{Limit: 16, Values: true}
 	for {
-		r := w.do(a, &Request{Op: OpList, Bucket: "strict", List: l})
-		if r.Code != OK || !r.List.Complete {
+		r := w.do(a, &step.Request{Op: protocol.OpList, Bucket: "strict", List: l})
+		if r.Code != protocol.OK || !r.List.Complete {
 			t.Fatalf("%+v", r)
 		}
 		rows += len(r.List.Rows)
@@ -165,10 +167,10 @@ func TestListingsOfLargeValues(t *testing.T) {
 func TestLostRepliesAreAskedForAgain(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.put("b", "strict", "k", "v", wOf(3))
-	for _, r := range []Count{2, 3} {
+	for _, r := range []protocol.Count{2, 3} {
 		lost := map[*wnode]int{}
-		w.fate = func(from, _ *wnode, m *Message) fate {
-			if m.Kind == MsgReadReply && lost[from] < 2 {
+		w.fate = func(from, _ *wnode, m *step.Message) fate {
+			if m.Kind == step.MsgReadReply && lost[from] < 2 {
 				lost[from]++
 				return drop
 			}

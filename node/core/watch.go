@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A watch lives at the node that its client is connected to. The front end pulls its changes with one OpWatch
@@ -23,46 +25,6 @@ const (
 	watchIdle = 30 * time.Second
 )
 
-// WatchRequest pulls the next changes of a watch. If the shard does not have the watch, it begins it. The reply
-// comes once there is something to tell and every partition has been tried, or else at the request's deadline.
-type WatchRequest struct {
-	ID      uint64 // chosen by the front end, which pulls one at a time
-	Bucket  hashring.BucketID
-	Prefix  []byte
-	Values  bool       // only the caller's rules depend on it: rows always have their values
-	Initial bool       // a watch without From, and any watch after a reset, first reports the keys that exist
-	From    []Position // by partition; nil: from now on
-	History uint64     // Changes.History of the last reply that From includes
-	// SinceMS is when the caller's credentials were made, in Unix milliseconds, or 0. Instead of showing a value that
-	// was written before then and is no longer current, the watch is reset (N8).
-	SinceMS int64
-	Close   bool // end the watch
-}
-
-// Changes answers a WatchRequest.
-type Changes struct {
-	// Reset means that changes were missed. The watch has begun anew, and its earlier positions are void (N5).
-	Reset   bool
-	Updates []Update
-	// Open means that every partition has a position. No Update has rows before those positions.
-	Open bool
-	// Synced means that every partition has caught up at some time since the watch began or was reset.
-	Synced bool
-	// Unavailable counts the partitions that have not been served yet, or not for heldAfter (N7).
-	Unavailable int
-	// History is the nonce of the process that has answered (D6). The positions count only in a cluster that knows it.
-	History uint64
-}
-
-// Update is what has changed in one partition up to position To.
-type Update struct {
-	Partition uint32
-	// Rows have Key, and Object or Strong unless the key is absent. In a strong bucket Gen is the log index, or 0
-	// for a row from a scan.
-	Rows []Row
-	To   Position
-}
-
 // watchers holds the watches of this shard's clients.
 type watchers struct {
 	*kernel
@@ -74,14 +36,14 @@ type watchers struct {
 type watchOp struct {
 	c       *watchers
 	id      uint64 // key in ops
-	req     WatchRequest
+	req     step.WatchRequest
 	strong  bool
 	parts   []watchPart
 	next    int // the partition whose turn is next
 	polls   uint64
 	due     bool
 	wake    time.Duration // when its timer fires; 0: none is set
-	out     Changes
+	out     step.Changes
 	bytes   int  // of out
 	news    bool // out has something that must not wait
 	pull    *origin
@@ -89,28 +51,28 @@ type watchOp struct {
 }
 
 // onPull handles an OpWatch.
-func (c *watchers) onPull(to origin, r *Request) {
+func (c *watchers) onPull(to origin, r *step.Request) {
 	o := c.byID[r.Watch.ID]
 	bucket, found := c.ring.BucketByID(r.Watch.Bucket)
 	switch {
 	case r.Watch.Close:
 		if o != nil {
-			o.end(Draining, "the watch was closed")
+			o.end(protocol.Draining, "the watch was closed")
 		}
-		c.answer(to, &Reply{})
+		c.answer(to, &step.Reply{})
 		return
 	case o != nil && o.pull != nil, r.Watch.From != nil && len(r.Watch.From) != len(c.ring.Partitions):
-		c.refuse(to, r, 0, InvalidArgument, "the watch is already being read, or its positions do not match the ring")
+		c.refuse(to, r, 0, protocol.InvalidArgument, "the watch is already being read, or its positions do not match the ring")
 		return
 	case o != nil:
 	case c.ring.Feature < hashring.FeatureExpiry:
-		c.refuse(to, r, 0, NotSupported, "watches are not supported until all nodes are upgraded")
+		c.refuse(to, r, 0, protocol.NotSupported, "watches are not supported until all nodes are upgraded")
 		return
 	case !found && c.ring.Version < uint64(r.Watch.Bucket):
-		c.refuse(to, r, 0, Starting, "this node does not know the bucket yet")
+		c.refuse(to, r, 0, protocol.Starting, "this node does not know the bucket yet")
 		return
 	case !found:
-		c.refuse(to, r, 0, BucketNotFound, "the bucket was deleted")
+		c.refuse(to, r, 0, protocol.BucketNotFound, "the bucket was deleted")
 		return
 	default:
 		o = &watchOp{c: c, req: *r.Watch, strong: bucket.Mode == hashring.Strong}
@@ -126,8 +88,8 @@ func (c *watchers) onPull(to origin, r *Request) {
 }
 
 // begin starts all partitions at their positions in from, or anew if it is nil.
-func (o *watchOp) begin(from []Position) {
-	o.out = Changes{}
+func (o *watchOp) begin(from []step.Position) {
+	o.out = step.Changes{}
 	o.charge(-o.bytes)
 	for i := range o.parts {
 		p := &o.parts[i]
@@ -140,7 +102,7 @@ func (o *watchOp) begin(from []Position) {
 		if from != nil && from[i].Open {
 			p.at = from[i]
 		} else if o.req.Initial {
-			p.at.Scan = ScanLive
+			p.at.Scan = step.ScanLive
 		}
 	}
 	if from == nil { // it will be shown nothing that is older than itself, except current values
@@ -155,11 +117,11 @@ func (o *watchOp) reset() {
 }
 
 // add queues an update for the next pull.
-func (o *watchOp) add(u Update) {
+func (o *watchOp) add(u step.Update) {
 	o.out.Updates = append(o.out.Updates, u)
 	o.charge(updateBytes)
 	for i := range u.Rows {
-		o.charge(updateBytes + len(u.Rows[i].Key) + u.Rows[i].size())
+		o.charge(updateBytes + len(u.Rows[i].Key) + u.Rows[i].Size())
 	}
 	o.news = o.news || len(u.Rows) > 0 || o.bytes >= watchBytes
 }
@@ -188,7 +150,7 @@ func (c *watchers) advanceDue() {
 func (o *watchOp) advance() {
 	now := o.c.now.Mono
 	if o.pull == nil && (now >= o.pullEnd || o.bytes > 0 && o.c.bytes > maxUnpulled/o.c.cfg.Shards) {
-		o.end(OK, "")
+		o.end(protocol.OK, "")
 		return
 	}
 	s := o.survey()
@@ -202,7 +164,7 @@ func (o *watchOp) advance() {
 	if o.pull != nil && (urgent || now >= o.pullEnd) {
 		out := o.out
 		out.History = o.c.history()
-		o.c.answer(*o.pull, &Reply{Changes: &out})
+		o.c.answer(*o.pull, &step.Reply{Changes: &out})
 		o.pull, o.pullEnd, o.out.Reset, o.out.Updates, o.news = nil, now+watchIdle, false, nil, false
 		o.charge(-o.bytes)
 	}
@@ -213,7 +175,7 @@ func (o *watchOp) advance() {
 }
 
 // end forgets the watch, and refuses its pull if there is one.
-func (o *watchOp) end(code Code, detail string) {
+func (o *watchOp) end(code protocol.Code, detail string) {
 	delete(o.c.ops, o.id)
 	delete(o.c.byID, o.req.ID)
 	o.charge(-o.bytes)
@@ -231,14 +193,14 @@ func (c *watchers) each(f func(*watchOp)) {
 
 // drain ends all watches.
 func (c *watchers) drain() {
-	c.each(func(o *watchOp) { o.end(Draining, "this node is stopping") })
+	c.each(func(o *watchOp) { o.end(protocol.Draining, "this node is stopping") })
 }
 
 // onRing ends the watches of deleted buckets, and gives up the polls of stores that are no longer sources.
 func (c *watchers) onRing(old *hashring.Ring) {
 	c.each(func(o *watchOp) {
 		if _, ok := c.ring.BucketByID(o.req.Bucket); !ok {
-			o.end(BucketNotFound, "the bucket was deleted")
+			o.end(protocol.BucketNotFound, "the bucket was deleted")
 			return
 		}
 		o.giveUp(func(p uint32, s hashring.SID) bool { return !c.ring.Kept(p, old) && !slices.Contains(o.sources(p), s) })

@@ -7,6 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -23,7 +25,7 @@ const (
 	// limitGrowth is the factor by which a partition's limit grows, from briefBytes to pollBytes, while it has more.
 	limitGrowth = 4
 	// pollTimeout is how long an answer may take, beyond the time that the poll waits for a change.
-	pollTimeout = DefaultDeadline + 2*tickEvery
+	pollTimeout = protocol.DefaultDeadline + 2*tickEvery
 	// largePollTimeout replaces it for a poll that may bring the largest value. A distant connection needs many
 	// round trips to reach its speed.
 	largePollTimeout = 3 * pollTimeout
@@ -39,11 +41,11 @@ const (
 
 // watchPart is a watch's state in one partition.
 type watchPart struct {
-	at   Position
+	at   step.Position
 	to   hashring.SID  // the store being polled
 	seq  uint64        // of the outstanding poll; 0: there is none
 	due  time.Duration // when that poll times out, or the next one may be sent
-	kind PollKind      // of the last poll
+	kind step.PollKind // of the last poll
 
 	// Following the changes and scanning succeed or fail on their own, so that one cannot hide the other's trouble.
 	following pollTrack
@@ -71,17 +73,17 @@ type pollTrack struct {
 func lasted(since, d, now time.Duration) bool { return since != 0 && now >= since+d }
 
 // track returns the history that polls of a kind belong to.
-func (p *watchPart) track(kind PollKind) *pollTrack {
-	if kind == PollScan {
+func (p *watchPart) track(kind step.PollKind) *pollTrack {
+	if kind == step.PollScan {
 		return &p.scanning
 	}
 	return &p.following
 }
 
 // windowShare returns how much of watchWindow a poll of this kind takes.
-func (p *watchPart) windowShare(kind PollKind) int {
+func (p *watchPart) windowShare(kind step.PollKind) int {
 	limit := p.track(kind).limit
-	if kind != PollScan && limit == briefBytes {
+	if kind != step.PollScan && limit == briefBytes {
 		return 0
 	}
 	return limit
@@ -148,7 +150,7 @@ func (o *watchOp) assignTurns() {
 			continue
 		}
 		room -= p.scanning.limit
-		if p.seq != 0 && p.kind == PollWait { // its answer will no longer match
+		if p.seq != 0 && p.kind == step.PollWait { // its answer will no longer match
 			p.seq = 0
 			p.due = 0
 		}
@@ -187,18 +189,18 @@ func (o *watchOp) pollDue(s watchSurvey) (wake time.Duration) {
 
 // nextKind returns the kind of the partition's next poll. A scan takes turns with following the changes, so that
 // neither starves the other.
-func (p *watchPart) nextKind() PollKind {
+func (p *watchPart) nextKind() step.PollKind {
 	switch {
-	case p.hasTurn && p.served && p.kind != PollScan:
-		return PollScan
+	case p.hasTurn && p.served && p.kind != step.PollScan:
+		return step.PollScan
 	case p.hasTurn, p.behind:
-		return PollNow
+		return step.PollNow
 	}
-	return PollWait
+	return step.PollWait
 }
 
 // poll polls a partition's source. It fails at once if there is none.
-func (o *watchOp) poll(i uint32, kind PollKind) {
+func (o *watchOp) poll(i uint32, kind step.PollKind) {
 	p := &o.parts[i]
 	p.kind = kind
 	p.to = o.pick(i)
@@ -207,14 +209,14 @@ func (o *watchOp) poll(i uint32, kind PollKind) {
 		return
 	}
 	at, limit := p.at, p.track(kind).limit
-	m := &Message{Kind: MsgPoll, To: p.to, ID: o.id, Partition: i, Bucket: o.req.Bucket, Prefix: o.req.Prefix,
+	m := &step.Message{Kind: step.MsgPoll, To: p.to, ID: o.id, Partition: i, Bucket: o.req.Bucket, Prefix: o.req.Prefix,
 		Poll: kind, Position: &at, Limit: uint32(limit)}
 	if !p.synced { // afterwards, every change is newer than the watch, and so than its credentials
 		m.SinceMS = o.req.SinceMS
 	}
 	timeout := pollTimeout
 	switch {
-	case kind == PollWait: // at random, so that the polls of many watches do not end together
+	case kind == step.PollWait: // at random, so that the polls of many watches do not end together
 		m.Timeout = maxPollWait/2 + time.Duration(o.c.cfg.Rand.Int64N(int64(maxPollWait/2)))
 	case limit == pollBytes:
 		timeout = largePollTimeout
@@ -284,8 +286,8 @@ func (o *watchOp) giveUp(lost func(uint32, hashring.SID) bool) {
 	}
 }
 
-func (o *watchOp) onMessage(m *Message) {
-	if m.Kind != MsgPollReply || int(m.Partition) >= len(o.parts) {
+func (o *watchOp) onMessage(m *step.Message) {
+	if m.Kind != step.MsgPollReply || int(m.Partition) >= len(o.parts) {
 		return
 	}
 	p := &o.parts[m.Partition]
@@ -304,13 +306,13 @@ func (o *watchOp) onMessage(m *Message) {
 		o.fail(p)
 	default:
 		p.answered(m, o.c.now.Mono)
-		o.add(Update{m.Partition, m.Rows, p.at})
+		o.add(step.Update{m.Partition, m.Rows, p.at})
 	}
 }
 
 // passOver reports whether to ignore the answer of an owner that is behind, and ask another. A watch keeps the source
 // that it has, because a change costs a scan. It takes a new one that is behind only if all are.
-func (o *watchOp) passOver(m *Message) bool {
+func (o *watchOp) passOver(m *step.Message) bool {
 	p := &o.parts[m.Partition]
 	if p.at.Store == m.Position.Store && p.at.Boot == m.Position.Boot {
 		return false
@@ -323,10 +325,10 @@ func (o *watchOp) passOver(m *Message) bool {
 }
 
 // answered takes the position that a source has returned.
-func (p *watchPart) answered(m *Message, now time.Duration) {
+func (p *watchPart) answered(m *step.Message, now time.Duration) {
 	heldBefore := p.following.held
 	hasMore := m.More
-	if p.kind == PollScan {
+	if p.kind == step.PollScan {
 		hasMore = m.Position.Scan != 0
 	}
 	track := p.track(p.kind)
@@ -349,7 +351,7 @@ func (p *watchPart) answered(m *Message, now time.Duration) {
 	p.due = 0
 	p.tried = true
 	p.served = true
-	p.behind = m.More || p.kind == PollScan // the log has what a scan omits
+	p.behind = m.More || p.kind == step.PollScan // the log has what a scan omits
 	caughtUp := !p.behind && p.at.Scan == 0
 	if !m.Behind || plant.Is(plant.WatchIgnoresLag) {
 		p.lagging = nil

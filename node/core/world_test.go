@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -30,17 +32,17 @@ type world struct {
 	links map[[2]*wnode]time.Duration // last delivery, for the order
 
 	// fate decides what happens to each message between two nodes; nil delivers all.
-	fate  func(from, to *wnode, m *Message) fate
+	fate  func(from, to *wnode, m *step.Message) fate
 	held  []parcel
 	delay func() time.Duration // of one message or sync
 	// onStep sees every Ready before it is carried out.
-	onStep func(n *wnode, r *Ready)
+	onStep func(n *wnode, r *step.Ready)
 	// onSync sees what has just become durable.
-	onSync func(n *wnode, b []*Batch)
+	onSync func(n *wnode, b []*step.Batch)
 	// deaf sees each message of an exchange first; true: it is lost, whatever its fate.
-	deaf func(from, to *wnode, m *Message) bool
+	deaf func(from, to *wnode, m *step.Message) bool
 	// propose takes what a node wants committed to the ring.
-	propose func(n *wnode, p Proposal)
+	propose func(n *wnode, p step.Proposal)
 	// words takes what a node says of strong partitions.
 	words        func(n *wnode, word strong.Report)
 	strong       strong.Options
@@ -64,7 +66,7 @@ const (
 
 type parcel struct {
 	to *wnode
-	m  *Message
+	m  *step.Message
 }
 
 // wnode is one node with one shard.
@@ -83,20 +85,20 @@ type wnode struct {
 	hearsFor time.Duration // and a message until it is looked at
 	holdSync bool          // nothing becomes durable
 	syncing  bool
-	inFlight []*Batch
-	pending  []*Batch
-	gated    []Gated
+	inFlight []*step.Batch
+	pending  []*step.Batch
+	gated    []step.Gated
 	durable  uint64
 	calls    []*call
 }
 
 // call is one client request under way.
 type call struct {
-	req   *Request
+	req   *step.Request
 	node  *wnode
 	began time.Duration
 	ended time.Duration
-	reply *Reply
+	reply *step.Reply
 	lost  bool   // its node crashed
 	then  func() // when it is answered
 }
@@ -187,12 +189,12 @@ func (w *world) start(n *wnode, confirmed bool) {
 	n.core = New(Config{Self: n.sid, Shards: 1, Rand: rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())), HLCBound: n.disk.bound, HintBytes: n.hintBytes, HintAge: n.hintAge, Starts: uint64(n.boot), PurgeEvery: w.purgeEvery, ScrubEvery: w.scrubEvery,
 		RepairFloor: w.repairFloor, RepairTarget: w.repairTarget, Strong: w.strong}, n.disk)
 	w.note("%s starts, confirmed %v", n.name, confirmed)
-	events := []Event{}
+	events := []step.Event{}
 	if w.ring != nil {
-		events = append(events, Event{Ring: w.ring})
+		events = append(events, step.Event{Ring: w.ring})
 	}
 	if confirmed {
-		events = append(events, Event{Confirmed: true})
+		events = append(events, step.Event{Confirmed: true})
 	}
 	w.step(n, events...)
 }
@@ -215,20 +217,20 @@ func (w *world) crash(n *wnode, survived bool) {
 func (w *world) tellDown(n *wnode) {
 	for _, o := range w.nodes {
 		if o != n {
-			w.at(w.now, func() { w.step(o, Event{Down: n.sid}) })
+			w.at(w.now, func() { w.step(o, step.Event{Down: n.sid}) })
 		}
 	}
 }
 
 // view tells at (or all nodes, if it is empty) that just these are alive.
 func (w *world) view(at, alive string) {
-	v := &View{Alive: map[hashring.SID]bool{}}
+	v := &step.View{Alive: map[hashring.SID]bool{}}
 	for _, n := range w.nodes {
 		v.Alive[n.sid] = strings.Contains(alive, n.name)
 	}
 	for _, n := range w.nodes {
 		if at == "" || at == n.name {
-			w.step(n, Event{View: v})
+			w.step(n, step.Event{View: v})
 		}
 	}
 }
@@ -239,11 +241,11 @@ func (w *world) at(t time.Duration, do func()) {
 }
 
 // step is one turn of a node's driver.
-func (w *world) step(n *wnode, events ...Event) {
+func (w *world) step(n *wnode, events ...step.Event) {
 	if n.core == nil {
 		return
 	}
-	r := n.core.Step(Now{Mono: w.now, WallMS: epochMS + w.now.Milliseconds() + n.skewMS, Boot: w.now}, events)
+	r := n.core.Step(step.Now{Mono: w.now, WallMS: epochMS + w.now.Milliseconds() + n.skewMS, Boot: w.now}, events)
 	if w.onStep != nil {
 		w.onStep(n, r)
 	}
@@ -267,7 +269,7 @@ func (w *world) step(n *wnode, events ...Event) {
 		w.at(w.now+w.delay(), func() {
 			if n.core != nil && n.boot == boot {
 				loaded := n.disk.load(l)
-				w.step(n, Event{Loaded: &loaded})
+				w.step(n, step.Event{Loaded: &loaded})
 			}
 		})
 	}
@@ -282,7 +284,7 @@ func (w *world) step(n *wnode, events ...Event) {
 		}
 	}
 	if r.WantRing != 0 && w.ring != nil && !w.deafTo[n] {
-		w.at(w.now+w.delay(), func() { w.step(n, Event{Ring: w.ring}) })
+		w.at(w.now+w.delay(), func() { w.step(n, step.Event{Ring: w.ring}) })
 	}
 	n.deadline = r.Deadline
 	w.sync(n)
@@ -306,7 +308,7 @@ func (w *world) sync(n *wnode) {
 		}
 		w.apply(n)
 		n.durable, n.inFlight = n.inFlight[len(n.inFlight)-1].Seq, nil
-		w.step(n, Event{Synced: n.durable})
+		w.step(n, step.Event{Synced: n.durable})
 		kept := n.gated[:0]
 		for _, g := range n.gated {
 			if g.Seq <= n.durable {
@@ -329,7 +331,7 @@ func (w *world) apply(n *wnode) {
 
 func (w *world) release(n *wnode) { n.holdSync = false; w.sync(n) }
 
-func (w *world) emit(n *wnode, o Out) {
+func (w *world) emit(n *wnode, o step.Out) {
 	if o.Message == nil {
 		w.answered(n, o.Waiter.(*call), o.Reply)
 		return
@@ -341,7 +343,7 @@ func (w *world) emit(n *wnode, o Out) {
 		boot := n.boot
 		w.at(w.now, func() {
 			if n.boot == boot {
-				w.step(n, Event{Message: &m})
+				w.step(n, step.Event{Message: &m})
 			}
 		})
 		return
@@ -353,7 +355,7 @@ func (w *world) emit(n *wnode, o Out) {
 	if w.fate != nil {
 		f = w.fate(n, to, &m)
 	}
-	if m.Kind == MsgExchange && w.deaf != nil && w.deaf(n, to, &m) {
+	if m.Kind == step.MsgExchange && w.deaf != nil && w.deaf(n, to, &m) {
 		f = drop
 	}
 	w.note("%s>%s %v %d/%d %v %v", n.name, to.name, m.Kind, m.Epoch, m.ID&0xff, m.Object, f)
@@ -367,11 +369,11 @@ func (w *world) emit(n *wnode, o Out) {
 
 // carry delivers later, in order per link; a process that was restarted meanwhile
 // gets what was meant for the one before it, as over a new connection.
-func (w *world) carry(from, to *wnode, m *Message) {
+func (w *world) carry(from, to *wnode, m *step.Message) {
 	link := [2]*wnode{from, to}
 	at := max(w.now+w.delay()+to.hearsFor, w.links[link])
 	w.links[link] = at
-	w.at(at, func() { w.step(to, Event{Message: m}) })
+	w.at(at, func() { w.step(to, step.Event{Message: m}) })
 }
 
 // letGo delivers what was held, and stops holding.
@@ -383,13 +385,13 @@ func (w *world) letGo() {
 	}
 }
 
-func (w *world) answered(n *wnode, c *call, r *Reply) {
+func (w *world) answered(n *wnode, c *call, r *step.Reply) {
 	w.note("%s answers %v %v: %v %v %v", n.name, c.req.Op, c.req.Key, r.Code, r.Outcome, r.Receipt)
 	if c.reply != nil {
 		w.t.Fatalf("%s answered twice: %+v, then %+v", n.name, c.reply, r)
 	}
-	isWrite := c.req.isWrite()
-	if isWrite != (r.Outcome != OutcomeNone) || isWrite && r.Code == OK && r.Outcome != Applied || r.Outcome == Applied && r.Code != OK {
+	isWrite := c.req.IsWrite()
+	if isWrite != (r.Outcome != protocol.OutcomeNone) || isWrite && r.Code == protocol.OK && r.Outcome != protocol.Applied || r.Outcome == protocol.Applied && r.Code != protocol.OK {
 		w.t.Fatalf("op %d: %v with outcome %q", c.req.Op, r.Code, r.Outcome)
 	}
 	c.reply, c.ended = r, w.now
@@ -400,12 +402,12 @@ func (w *world) answered(n *wnode, c *call, r *Reply) {
 }
 
 // ask gives a request to a node; the reply comes later.
-func (w *world) ask(n *wnode, r *Request) *call {
+func (w *world) ask(n *wnode, r *step.Request) *call {
 	c := &call{req: r, node: n, began: w.now}
 	r.Waiter = c
 	n.calls = append(n.calls, c)
 	w.note("%s is asked %v %s", n.name, r.Op, r.Key)
-	w.step(n, Event{Request: r})
+	w.step(n, step.Event{Request: r})
 	return c
 }
 
@@ -448,13 +450,13 @@ func (w *world) until(what string, cond func() bool) {
 	}
 }
 
-func (w *world) wait(c *call) *Reply {
+func (w *world) wait(c *call) *step.Reply {
 	w.t.Helper()
 	w.until("a reply", func() bool { return c.reply != nil || c.lost })
 	return c.reply
 }
 
-func (w *world) do(n *wnode, r *Request) *Reply {
+func (w *world) do(n *wnode, r *step.Request) *step.Reply {
 	w.t.Helper()
 	return w.wait(w.ask(n, r))
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -49,7 +49,7 @@ func (c *conn) authorize(q *wire.ClientRequest, size int, now time.Time) *api.Fa
 		c.goAway() // credentials belong to the connection, so new ones need a new connection
 	}
 	if no == nil && q.Op != wire.ClientRing {
-		no = api.Permit(v.who.Rules(), &core.Request{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key})
+		no = api.Permit(v.who.Rules(), &step.Request{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key})
 	}
 	if no == nil {
 		no = v.who.Admit(now)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -39,7 +39,7 @@ type conn struct {
 	s       *Server
 	nc      net.Conn
 	name    string
-	client  *core.Client
+	client  *step.Client
 	visitor visitor
 	// version is the message version negotiated in the handshake.
 	version uint16
@@ -74,7 +74,7 @@ type conn struct {
 // answer is the result of a request: a reply from the core or a local fault.
 type answer struct {
 	p     *pending
-	reply *core.Reply
+	reply *step.Reply
 	fault *api.Fault
 	body  []byte // for a ring request
 	size  int64  // counted in unsent
@@ -82,7 +82,7 @@ type answer struct {
 
 // pending is a request in flight. The core may keep it after replying.
 type pending struct {
-	req   core.Request
+	req   step.Request
 	c     *conn
 	id    uint32
 	op    wire.ClientOp
@@ -97,10 +97,10 @@ type pending struct {
 }
 
 // Request implements Waiter.
-func (p *pending) Request() *core.Request { return &p.req }
+func (p *pending) Request() *step.Request { return &p.req }
 
 // Reply implements Waiter. It queues the reply for the connection's writer.
-func (p *pending) Reply(r *core.Reply) {
+func (p *pending) Reply(r *step.Reply) {
 	size := r.Object.Size()
 	if r.Strong != nil && r.Strong.Value != nil {
 		size += len(r.Strong.Value.Data)
@@ -109,7 +109,7 @@ func (p *pending) Reply(r *core.Reply) {
 }
 
 func newConn(s *Server, nc net.Conn, h *hello) *conn {
-	return &conn{s: s, nc: nc, name: h.name, client: core.ClientAt(nc.RemoteAddr().String()), version: min(h.max, wire.ClientMax), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1), born: time.Now()}
+	return &conn{s: s, nc: nc, name: h.name, client: step.ClientAt(nc.RemoteAddr().String()), version: min(h.max, wire.ClientMax), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1), born: time.Now()}
 }
 
 // complete hands an answer to the writer. The request stops counting against the server-wide limit now,

@@ -8,8 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The example in docs/FRAMES.md matches this package's output.
@@ -24,7 +24,7 @@ func TestDocumentedExample(t *testing.T) {
 		h.nonce[i] = byte(i)
 	}
 	q := wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("cart:17"), Value: []byte("milk"), ContentType: "text/plain", W: 2}
-	r := wire.ClientReply{Status: 204, Outcome: core.Applied, HasETag: true, ETag: 0x9c1f5a3b7d2e4f60, Context: "AQzK", ServedBy: "n1",
+	r := wire.ClientReply{Status: 204, Outcome: protocol.Applied, HasETag: true, ETag: 0x9c1f5a3b7d2e4f60, Context: "AQzK", ServedBy: "n1",
 		Receipt: wire.ClientReceipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2}, RingVersion: 12, HasPlace: true, Epoch: 1, Partition: 41}
 	for i := range r.RequestID {
 		r.RequestID[i] = 0xa0 + byte(i)

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -60,7 +60,7 @@ func (f *fetcher) run() {
 		}
 		f.s.Backend.RefreshRing(f.s.ctx)
 		ring := f.s.Backend.Ring()
-		var batch []*core.Request
+		var batch []*step.Request
 		for i := range todo {
 			w := &todo[i]
 			if _, fault := f.s.prepare(w.p, &w.q, ring); fault == nil {

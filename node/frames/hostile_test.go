@@ -12,8 +12,8 @@ import (
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // pipes is a listener in memory, so that the tests below run in virtual time.
@@ -144,7 +144,7 @@ func (p *peer) large(id uint32, q wire.ClientRequest) {
 // TestAnnouncedRequestsCostNothing: six clients that each announce sixteen requests of
 // 4 MiB, and send one byte of each, take nothing from others, and are cut off.
 func TestAnnouncedRequestsCostNothing(t *testing.T) {
-	inBubble(t, Config{MaxValue: core.MaxValue}, func(t *testing.T, b *bubble) {
+	inBubble(t, Config{MaxValue: protocol.MaxValue}, func(t *testing.T, b *bubble) {
 		for range 6 {
 			p := b.dial()
 			for id := range uint32(maxParts) {
@@ -156,7 +156,7 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 		}
 		c := b.dial()
 		for id := range uint32(20) {
-			c.large(id, put("k", make([]byte, core.MaxValue)))
+			c.large(id, put("k", make([]byte, protocol.MaxValue)))
 			if _, rep := c.reply(); rep.Status != 204 {
 				t.Fatalf("%+v", rep)
 			}
@@ -171,7 +171,7 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 // When partial requests fill the memory, stalled ones are evicted for one that is making progress. They
 // are refused as not applied, and their clients' other requests are still served.
 func TestHalfRequestsGiveWay(t *testing.T) {
-	inBubble(t, Config{MaxValue: core.MaxValue, Requests: intake.New(8<<20, nil)}, func(t *testing.T, b *bubble) {
+	inBubble(t, Config{MaxValue: protocol.MaxValue, Requests: intake.New(8<<20, nil)}, func(t *testing.T, b *bubble) {
 		slow := b.dial()
 		q := put("slow", make([]byte, 1<<20))
 		whole := wire.AppendClientRequest(nil, &q)
@@ -187,7 +187,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 		}
 		time.Sleep(3 * time.Second)
 		c := b.dial()
-		c.large(1, put("k", make([]byte, core.MaxValue)))
+		c.large(1, put("k", make([]byte, protocol.MaxValue)))
 		if _, rep := c.reply(); rep.Status != 204 {
 			t.Fatalf("%+v", rep)
 		}
@@ -202,7 +202,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 			}
 			got, rep := slow.reply()
 			switch {
-			case got == id && rep.Code == "overloaded" && rep.Outcome == core.NotApplied && rep.Retryable:
+			case got == id && rep.Code == "overloaded" && rep.Outcome == protocol.NotApplied && rep.Retryable:
 				refused++
 			case got != id || rep.Status != 204:
 				t.Errorf("request %d: %d, %+v", id, got, rep)
@@ -218,7 +218,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 	const places = 64
 	answers := intake.New(6<<20, nil)
-	inBubble(t, Config{MaxValue: core.MaxValue, MaxTotal: places, Answers: answers}, func(t *testing.T, b *bubble) {
+	inBubble(t, Config{MaxValue: protocol.MaxValue, MaxTotal: places, Answers: answers}, func(t *testing.T, b *bubble) {
 		c := b.dial()
 		c.large(1, put("big", make([]byte, 1<<20)))
 		if _, rep := c.reply(); rep.Status != 204 {
@@ -252,7 +252,7 @@ func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 // A write has been carried out by then, and refused as overloaded it would count as not
 // applied (S14).
 func TestWritesAreAnsweredWithoutRoom(t *testing.T) {
-	inBubble(t, Config{MaxValue: core.MaxValue, Answers: intake.New(1, nil)}, func(t *testing.T, b *bubble) {
+	inBubble(t, Config{MaxValue: protocol.MaxValue, Answers: intake.New(1, nil)}, func(t *testing.T, b *bubble) {
 		c := b.dial()
 		c.large(1, put("big", make([]byte, freeUnsent-1024)))
 		if _, rep := c.reply(); rep.Status != 204 {

@@ -12,8 +12,9 @@ import (
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -25,7 +26,7 @@ type reader struct {
 	large assembly
 	texts wire.TextCache
 	in    wire.ClientRequest
-	batch []*core.Request
+	batch []*step.Request
 	ring  *hashring.Ring
 	now   time.Time
 }
@@ -228,9 +229,9 @@ func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring)
 	}
 	p.match = q.IfMatch
 	switch p.req.Op {
-	case core.OpPut:
+	case protocol.OpPut:
 		f = api.PutValue(&p.req, q.Value, q.ContentType, q.IdempotencyKey, s.MaxValue)
-	case core.OpDelete:
+	case protocol.OpDelete:
 		api.BindID(&p.req, q.IdempotencyKey)
 	}
 	p.req.Waiter, p.req.Client = p, p.c.client
@@ -259,18 +260,18 @@ func Params(q *wire.ClientRequest) api.Params {
 }
 
 // coreOp returns the core's operation for a client's, or 0 if there is none.
-func coreOp(op wire.ClientOp) core.Op {
+func coreOp(op wire.ClientOp) protocol.Op {
 	switch op {
 	case wire.ClientGet, wire.ClientHead:
-		return core.OpGet
+		return protocol.OpGet
 	case wire.ClientPut:
-		return core.OpPut
+		return protocol.OpPut
 	case wire.ClientDelete:
-		return core.OpDelete
+		return protocol.OpDelete
 	case wire.ClientIncrement:
-		return core.OpIncrement
+		return protocol.OpIncrement
 	case wire.ClientExpire:
-		return core.OpExpire
+		return protocol.OpExpire
 	}
 	return 0
 }

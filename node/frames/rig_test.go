@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -53,7 +54,7 @@ type fake struct {
 	refreshed int
 	values    map[string]*version.Object
 	hold      bool
-	held      []*core.Request
+	held      []*step.Request
 	batches   []int // sizes of what came together
 }
 
@@ -76,7 +77,7 @@ func (f *fake) RefreshRing(context.Context) {
 	}
 }
 
-func (f *fake) Submit(_ *hashring.Ring, reqs []*core.Request) {
+func (f *fake) Submit(_ *hashring.Ring, reqs []*step.Request) {
 	f.mu.Lock()
 	f.batches = append(f.batches, len(reqs))
 	if f.hold {
@@ -107,24 +108,24 @@ func (f *fake) holding() int {
 	return len(f.held)
 }
 
-func (f *fake) answer(r *core.Request) {
+func (f *fake) answer(r *step.Request) {
 	f.mu.Lock()
 	o := f.values[string(r.Key)]
-	rep := &core.Reply{Code: core.OK, Object: o, RingVersion: f.ring.Version, Epoch: 1, Partition: 2, ServedBy: testSID(1),
+	rep := &step.Reply{Code: protocol.OK, Object: o, RingVersion: f.ring.Version, Epoch: 1, Partition: 2, ServedBy: testSID(1),
 		Receipt: quorum.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1}}
 	switch r.Op {
-	case core.OpPut:
+	case protocol.OpPut:
 		dot := version.Dot{Actor: 1, Counter: 1}
 		o = &version.Object{Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: bytes.Clone(r.Value), Sum: r.Sum, ContentType: r.ContentType}}}
 		f.values[string(r.Key)] = o
-		rep.Object, rep.Outcome, rep.Receipt.Synced = o, core.Applied, 1
+		rep.Object, rep.Outcome, rep.Receipt.Synced = o, protocol.Applied, 1
 		rep.Context = version.Context{Seen: o.Context}
-	case core.OpDelete:
+	case protocol.OpDelete:
 		delete(f.values, string(r.Key))
-		rep.Outcome = core.Applied
+		rep.Outcome = protocol.Applied
 	default:
 		if o == nil {
-			rep.Code = core.KeyNotFound
+			rep.Code = protocol.KeyNotFound
 		}
 	}
 	f.mu.Unlock()

@@ -16,8 +16,9 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -46,7 +47,7 @@ type Backend interface {
 	// Submit hands requests to their shards without blocking. Each request's Waiter field holds a Waiter
 	// that gets exactly one reply, from any goroutine and possibly before Submit returns. There are no
 	// replies after the shards have stopped.
-	Submit(ring *hashring.Ring, reqs []*core.Request)
+	Submit(ring *hashring.Ring, reqs []*step.Request)
 	// Ring returns the newest ring known locally, or nil if there is none yet.
 	Ring() *hashring.Ring
 	// RefreshRing fetches the latest ring state. It returns within a bounded time.
@@ -55,8 +56,8 @@ type Backend interface {
 
 // Waiter receives the reply to one request. Reply must not block.
 type Waiter interface {
-	Request() *core.Request
-	Reply(*core.Reply)
+	Request() *step.Request
+	Reply(*step.Reply)
 }
 
 // Served is one answered request, for metrics.
@@ -97,7 +98,7 @@ func (c *Config) fill() {
 	if c.MaxValue <= 0 {
 		c.MaxValue = 1 << 20
 	}
-	c.MaxValue = min(c.MaxValue, core.MaxValue)
+	c.MaxValue = min(c.MaxValue, protocol.MaxValue)
 	for _, d := range []struct {
 		v         *int
 		byDefault int

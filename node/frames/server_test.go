@@ -16,8 +16,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -28,7 +29,7 @@ func TestPutGetDelete(t *testing.T) {
 		t.Errorf("%+v", i)
 	}
 	w := do(t, c, put("k", []byte("value")))
-	if w.Status != 204 || w.Outcome != core.Applied || !w.HasETag || w.Context == "" || w.ServedBy != "n1" || w.RingVersion == 0 ||
+	if w.Status != 204 || w.Outcome != protocol.Applied || !w.HasETag || w.Context == "" || w.ServedBy != "n1" || w.RingVersion == 0 ||
 		!w.HasPlace || w.Partition != 2 || w.Receipt != (wire.ClientReceipt{N: 1, Need: 1, Acks: 1, Owners: 1, Synced: 1}) || w.RequestID == [16]byte{} {
 		t.Errorf("%+v", w)
 	}
@@ -50,7 +51,7 @@ func TestPutGetDelete(t *testing.T) {
 	if d := do(t, c, del); d.Status != 204 {
 		t.Errorf("%+v", d)
 	}
-	if g := do(t, c, get("k")); g.Status != 404 || g.Code != "key_not_found" || g.Outcome != core.OutcomeNone {
+	if g := do(t, c, get("k")); g.Status != 404 || g.Code != "key_not_found" || g.Outcome != protocol.OutcomeNone {
 		t.Errorf("%+v", g)
 	}
 }
@@ -95,7 +96,7 @@ func TestPipelining(t *testing.T) {
 
 // Many goroutines on one connection, values of all sizes, each read back.
 func TestManyAtOnce(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.MaxValue = core.MaxValue })
+	r := newRig(t, func(c *Config) { c.MaxValue = protocol.MaxValue })
 	c := r.dial(DialConfig{})
 	var all sync.WaitGroup
 	for g := range 32 {
@@ -128,25 +129,25 @@ func TestManyAtOnce(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.dial(DialConfig{})
-	long := strings.Repeat("k", core.MaxKey+1)
+	long := strings.Repeat("k", protocol.MaxKey+1)
 	for _, x := range []struct {
 		code    string
 		status  uint16
-		outcome core.Outcome
+		outcome protocol.Outcome
 		q       wire.ClientRequest
 	}{
-		{"invalid_argument", 400, core.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "UPPER", Key: []byte("k")}},
-		{"invalid_argument", 400, core.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default"}},
-		{"key_too_long", 414, core.NotApplied, get(long)},
-		{"bucket_not_found", 404, core.OutcomeNone, wire.ClientRequest{Op: wire.ClientGet, Bucket: "none", Key: []byte("k")}},
-		{"bucket_not_found", 404, core.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "none", Key: []byte("k")}},
-		{"value_too_large", 413, core.NotApplied, put("k", make([]byte, 1<<20+1))},
-		{"value_too_large", 413, core.NotApplied, put("k", make([]byte, core.MaxValue+100<<10))},
-		{"context_invalid", 400, core.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("k"), Context: "junk"}},
-		{"conditional_needs_strong", 422, core.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("k"), IfNoneMatch: "*"}},
-		{"unknown_parameter", 400, core.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("k"), W: 2}},
-		{"invalid_argument", 400, core.NotApplied, wire.ClientRequest{Op: wire.ClientDelete, Bucket: "default", Key: []byte("k"), Value: []byte("v")}},
-		{"invalid_argument", 400, core.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("k"), Consistency: "one", R: 2}},
+		{"invalid_argument", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "UPPER", Key: []byte("k")}},
+		{"invalid_argument", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default"}},
+		{"key_too_long", 414, protocol.NotApplied, get(long)},
+		{"bucket_not_found", 404, protocol.OutcomeNone, wire.ClientRequest{Op: wire.ClientGet, Bucket: "none", Key: []byte("k")}},
+		{"bucket_not_found", 404, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "none", Key: []byte("k")}},
+		{"value_too_large", 413, protocol.NotApplied, put("k", make([]byte, 1<<20+1))},
+		{"value_too_large", 413, protocol.NotApplied, put("k", make([]byte, protocol.MaxValue+100<<10))},
+		{"context_invalid", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("k"), Context: "junk"}},
+		{"conditional_needs_strong", 422, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("k"), IfNoneMatch: "*"}},
+		{"unknown_parameter", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("k"), W: 2}},
+		{"invalid_argument", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientDelete, Bucket: "default", Key: []byte("k"), Value: []byte("v")}},
+		{"invalid_argument", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("k"), Consistency: "one", R: 2}},
 	} {
 		if rep := do(t, c, x.q); rep.Code != x.code || rep.Status != x.status || rep.Outcome != x.outcome || rep.Detail == "" || rep.ServedBy != "n1" || rep.RequestID == [16]byte{} {
 			t.Errorf("want %s, got %+v", x.code, rep)
@@ -206,7 +207,7 @@ func TestLimits(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			codes[rep.Code]++
-			if rep.Code == "overloaded" && (rep.Outcome != core.NotApplied || !rep.Retryable || rep.RetryAfter != 100*time.Millisecond || rep.Status != 503) {
+			if rep.Code == "overloaded" && (rep.Outcome != protocol.NotApplied || !rep.Retryable || rep.RetryAfter != 100*time.Millisecond || rep.Status != 503) {
 				t.Errorf("%+v", rep)
 			}
 		})
@@ -303,9 +304,9 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 
 // A client that does not read its replies is first paused and then disconnected.
 func TestSlowReader(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.MaxValue, c.Stall = core.MaxValue, tick })
+	r := newRig(t, func(c *Config) { c.MaxValue, c.Stall = protocol.MaxValue, tick })
 	c := r.dial(DialConfig{})
-	do(t, c, put("big", make([]byte, core.MaxValue)))
+	do(t, c, put("big", make([]byte, protocol.MaxValue)))
 	nc := rawDial(t, r)
 	defer nc.Close()
 	q := get("big")
@@ -402,7 +403,7 @@ func TestExpiryByTheClustersTime(t *testing.T) {
 	o := &version.Object{Siblings: []version.Sibling{{Dot: version.Dot{Actor: 1, Counter: 1}, ExpiryMS: 5000}}}
 	for at, status := range map[int64]uint16{4999: 200, 5000: 404} {
 		var p Printer
-		if rep := p.Print(wire.ClientGet, hashring.Eventual, &core.Reply{Code: core.OK, Object: o, AtMS: at}, &self, ring); rep.Status != status {
+		if rep := p.Print(wire.ClientGet, hashring.Eventual, &step.Reply{Code: protocol.OK, Object: o, AtMS: at}, &self, ring); rep.Status != status {
 			t.Errorf("at %d: %+v", at, rep)
 		}
 	}

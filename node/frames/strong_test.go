@@ -8,8 +8,9 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -18,8 +19,8 @@ import (
 type scripted struct {
 	ring *hashring.Ring
 	mu   sync.Mutex
-	rep  *core.Reply
-	got  core.Request
+	rep  *step.Reply
+	got  step.Request
 }
 
 func newScripted(t *testing.T) *scripted {
@@ -31,7 +32,7 @@ func newScripted(t *testing.T) *scripted {
 
 func (s *scripted) Ring() *hashring.Ring        { return s.ring }
 func (s *scripted) RefreshRing(context.Context) {}
-func (s *scripted) Submit(_ *hashring.Ring, reqs []*core.Request) {
+func (s *scripted) Submit(_ *hashring.Ring, reqs []*step.Request) {
 	for _, r := range reqs {
 		s.mu.Lock()
 		s.got = *r
@@ -41,14 +42,14 @@ func (s *scripted) Submit(_ *hashring.Ring, reqs []*core.Request) {
 	}
 }
 
-func (s *scripted) answer(code core.Code, r *core.StrongReply) {
+func (s *scripted) answer(code protocol.Code, r *step.StrongReply) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.rep = &core.Reply{Code: code, Strong: r, RingVersion: 60, Epoch: 7, Partition: 5, ServedBy: testSID(1),
+	s.rep = &step.Reply{Code: code, Strong: r, RingVersion: 60, Epoch: 7, Partition: 5, ServedBy: testSID(1),
 		Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2}}
 }
 
-func (s *scripted) last() core.Request {
+func (s *scripted) last() step.Request {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.got
@@ -66,7 +67,7 @@ func TestStrongBuckets(t *testing.T) {
 		return do(t, c, q)
 	}
 	v := strong.Version{Incarnation: 1, Epoch: 7, Index: 9}
-	s.answer(core.OK, &core.StrongReply{Version: v, Again: true, Count: -2})
+	s.answer(protocol.OK, &step.StrongReply{Version: v, Again: true, Count: -2})
 	for name, c := range map[string]struct {
 		got  wire.ClientReply
 		want wire.ClientStrong
@@ -82,15 +83,15 @@ func TestStrongBuckets(t *testing.T) {
 		}
 	}
 	ask(wire.ClientIncrement, func(q *wire.ClientRequest) { q.Delta, q.IdempotencyKey, q.IfMatch = -5, "7-a", "*" })
-	if got := s.last(); got.Op != core.OpIncrement || got.Delta != -5 || got.StrongID != api.StrongID("7-a") || !got.If.IfPresent {
+	if got := s.last(); got.Op != protocol.OpIncrement || got.Delta != -5 || got.StrongID != api.StrongID("7-a") || !got.If.IfPresent {
 		t.Errorf("%+v", got)
 	}
 
 	value := &strong.Value{Version: v, Data: []byte("x"), ContentType: "text/plain", Sum: api.Checksum([]byte("x"))}
-	s.answer(core.OK, &core.StrongReply{Version: v, Value: value, Level: core.LevelStale, Applied: 12})
-	label := wire.ClientStrong{Version: v, Level: core.LevelStale, Stale: true, Applied: 12}
+	s.answer(protocol.OK, &step.StrongReply{Version: v, Value: value, Level: protocol.LevelStale, Applied: 12})
+	label := wire.ClientStrong{Version: v, Level: protocol.LevelStale, Stale: true, Applied: 12}
 	g := ask(wire.ClientGet, func(q *wire.ClientRequest) { q.Consistency = "stale" })
-	if g.Status != 200 || string(g.Value) != "x" || g.ContentType != "text/plain" || g.Strong != label || s.last().Level != core.LevelStale {
+	if g.Status != 200 || string(g.Value) != "x" || g.ContentType != "text/plain" || g.Strong != label || s.last().Level != protocol.LevelStale {
 		t.Errorf("%+v", g)
 	}
 	if g = ask(wire.ClientHead, nil); g.Status != 200 || g.Value != nil || g.Size != 1 || g.Strong != label {
@@ -102,15 +103,15 @@ func TestStrongBuckets(t *testing.T) {
 	if g = ask(wire.ClientGet, func(q *wire.ClientRequest) { q.IfMatch = `"1.7.8"` }); g.Status != 412 || g.Code != "precondition_failed" || g.Strong != label {
 		t.Errorf("%+v", g)
 	}
-	s.answer(core.OK, &core.StrongReply{Level: core.LevelStale, Applied: 12})
-	if g = ask(wire.ClientGet, nil); g.Status != 404 || g.Code != "key_not_found" || g.Strong != (wire.ClientStrong{Level: core.LevelStale, Stale: true, Applied: 12}) {
+	s.answer(protocol.OK, &step.StrongReply{Level: protocol.LevelStale, Applied: 12})
+	if g = ask(wire.ClientGet, nil); g.Status != 404 || g.Code != "key_not_found" || g.Strong != (wire.ClientStrong{Level: protocol.LevelStale, Stale: true, Applied: 12}) {
 		t.Errorf("%+v", g)
 	}
-	s.answer(core.OK, &core.StrongReply{Version: v, Value: &strong.Value{Version: v, Counter: true, Data: []byte("-2")}})
-	if g = ask(wire.ClientGet, nil); string(g.Value) != "-2" || !g.Strong.Counted || g.Strong.Count != -2 || g.Strong.Level != core.LevelLeader {
+	s.answer(protocol.OK, &step.StrongReply{Version: v, Value: &strong.Value{Version: v, Counter: true, Data: []byte("-2")}})
+	if g = ask(wire.ClientGet, nil); string(g.Value) != "-2" || !g.Strong.Counted || g.Strong.Count != -2 || g.Strong.Level != protocol.LevelLeader {
 		t.Errorf("%+v", g)
 	}
-	s.answer(core.PreconditionFailed, &core.StrongReply{Version: v})
+	s.answer(protocol.PreconditionFailed, &step.StrongReply{Version: v})
 	if g = ask(wire.ClientPut, func(q *wire.ClientRequest) { q.IfNoneMatch = "*" }); g.Status != 412 || g.Code != "precondition_failed" || g.Strong.Version != v {
 		t.Errorf("%+v", g)
 	}
@@ -142,8 +143,8 @@ func TestStrongBucketsNeedVersion2(t *testing.T) {
 // A client of version 2 rejects a reply with either flag.
 func TestHotKeysNeedVersion3(t *testing.T) {
 	for version, told := range map[uint16]bool{2: false, 3: true} {
-		rep := wire.ClientReply{AgeMS: 5, Strong: wire.ClientStrong{Level: core.LevelLeader, Hot: true}}
-		if downgrade(&rep, version); (rep.AgeMS != 0) != told || rep.Strong.Hot != told || rep.Strong.Level != core.LevelLeader {
+		rep := wire.ClientReply{AgeMS: 5, Strong: wire.ClientStrong{Level: protocol.LevelLeader, Hot: true}}
+		if downgrade(&rep, version); (rep.AgeMS != 0) != told || rep.Strong.Hot != told || rep.Strong.Level != protocol.LevelLeader {
 			t.Errorf("version %d: %+v", version, rep)
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -131,7 +132,7 @@ func (w *writer) add(a *answer) {
 	}
 	rep, code := w.p.print(a, w.ring)
 	downgrade(rep, w.c.version)
-	if code == api.Internal && a.fault == nil && a.reply.Code == core.OK {
+	if code == api.Internal && a.fault == nil && a.reply.Code == protocol.OK {
 		w.c.s.Log.Error("value failed its checksum while being served", "request", p.req.ID, "partition", a.reply.Partition)
 	}
 	switch size := wire.ClientReplySize(rep); {
@@ -227,7 +228,7 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 }
 
 // count adds the value of a counter in an eventual bucket as a number.
-func (x *printer) count(rep *core.Reply) {
+func (x *printer) count(rep *step.Reply) {
 	n, fault := api.CounterOf(rep)
 	x.rep.Strong.Count, x.rep.Strong.Counted = n, fault == nil
 }
@@ -281,7 +282,7 @@ func (x *printer) fault(f *api.Fault, p *pending, ring *hashring.Ring) {
 }
 
 // common sets the fields that every core reply has.
-func (x *printer) common(rep *core.Reply, ring *hashring.Ring) {
+func (x *printer) common(rep *step.Reply, ring *hashring.Ring) {
 	r := &x.rep
 	if !rep.Context.IsZero() {
 		x.token = rep.Context.AppendToken(x.token[:0])
@@ -317,7 +318,7 @@ type Printer struct {
 
 // Print returns the reply that a client of self would get for op on a bucket of the given mode. It is
 // valid until the next call.
-func (p *Printer) Print(op wire.ClientOp, mode hashring.Mode, rep *core.Reply, self *api.Self, ring *hashring.Ring) *wire.ClientReply {
+func (p *Printer) Print(op wire.ClientOp, mode hashring.Mode, rep *step.Reply, self *api.Self, ring *hashring.Ring) *wire.ClientReply {
 	p.x.self, p.p.op, p.p.mode = self, op, mode
 	out, _ := p.x.print(&answer{p: &p.p, reply: rep}, ring)
 	return out

@@ -3,8 +3,9 @@ package frames
 import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // isStrong reports whether the reply is for a strong bucket.
@@ -48,17 +49,17 @@ func (x *printer) strongRead(a *answer, ring *hashring.Ring) *api.Fault {
 }
 
 // label sets the consistency level at which a strong read was served.
-func (x *printer) label(rep *core.Reply) {
+func (x *printer) label(rep *step.Reply) {
 	s := rep.Strong
 	if s == nil {
 		return
 	}
 	to := &x.rep.Strong
 	to.Hot, to.TTL = s.Hot, s.TTL
-	if to.Level = s.Level; s.Level == core.LevelDefault {
-		to.Level = core.LevelLeader
+	if to.Level = s.Level; s.Level == protocol.LevelDefault {
+		to.Level = protocol.LevelLeader
 	}
-	if to.Stale = s.Level == core.LevelStale; to.Stale {
+	if to.Stale = s.Level == protocol.LevelStale; to.Stale {
 		to.Applied = s.Applied
 	}
 }

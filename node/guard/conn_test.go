@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/trust/trusttest"
+	"github.com/quoratedb/quorate/internal/testing/trusttest"
 )
 
 // pipeListener accepts one end of a pipe.

@@ -9,9 +9,10 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // need is what an operation requires of its caller on a node with a guard. Every operation of a route must
@@ -136,7 +137,7 @@ func (c *call) mayUse(bucket string) bool {
 }
 
 // permit checks a request for the node against the caller's rules.
-func (c *call) permit(req *core.Request) *api.Fault {
+func (c *call) permit(req *step.Request) *api.Fault {
 	if c.who == nil {
 		return nil
 	}
@@ -145,7 +146,7 @@ func (c *call) permit(req *core.Request) *api.Fault {
 }
 
 // permitOne is like permit for one key of a batch, and may be called concurrently.
-func (c *call) permitOne(req *core.Request) *api.Fault {
+func (c *call) permitOne(req *step.Request) *api.Fault {
 	if c.who == nil {
 		return nil
 	}
@@ -207,7 +208,7 @@ func (c *call) owed() time.Duration {
 	}
 	wait := c.who.Charge(0, c.moved)
 	c.moved = 0
-	return min(wait, core.MaxDeadline)
+	return min(wait, protocol.MaxDeadline)
 }
 
 // holdBack waits, unless the node stops, and then checks the credentials.

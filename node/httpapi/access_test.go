@@ -22,8 +22,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -417,7 +417,7 @@ func TestRefusalsDoNotSayWhatExists(t *testing.T) {
 
 func TestListsAndBatchesStayInsideTheirRules(t *testing.T) {
 	g := newGuarded(t)
-	g.b.answer(&core.Reply{List: &core.ListPage{Complete: true}})
+	g.b.answer(&step.Reply{List: &step.ListPage{Complete: true}})
 	secret := g.allowing("list,write:fixed/in/", "read:fixed/in/open/")
 	for query, status := range map[string]int{"": 403, "prefix=in": 403, "start=in/": 403, "start=in/&end=in0": 403, "end=in0&reverse": 403, "prefix=in/": 200, "prefix=in/&values=true": 403, "prefix=in/open/&values=true": 200} {
 		g.expect(status, g.tls, secret, "GET /v1/kv/fixed?"+query, "")
@@ -439,7 +439,7 @@ func TestAtomicBatchesStayInsideTheirRules(t *testing.T) {
 	g.b.ring = hashring.NewRing(state)
 	g.b.mu.Unlock()
 	g.change(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "tagged", Mode: hashring.Strong, Tags: true}})
-	g.b.answer(strongReply(&core.StrongReply{Values: make([]*strong.Value, 2)}))
+	g.b.answer(strongReply(&step.StrongReply{Values: make([]*strong.Value, 2)}))
 	secret := g.allowing("write:tagged/w", "read:tagged/r")
 	for second, status := range map[string]int{`"delete","key":"w{t}2"`: 200, `"get","key":"r{t}"`: 200, `"check","key":"r{t}","if_match":"*"`: 200,
 		`"delete","key":"r{t}"`: 403, `"get","key":"w{t}2"`: 403, `"check","key":"w{t}2","if_match":"*"`: 403} {
@@ -598,12 +598,12 @@ func TestRevocationEndsAStream(t *testing.T) {
 	g := newGuarded(t)
 	secret := g.token(access.Token{Name: "lister"}, "list:*")
 	pages := 0
-	g.b.reply = func(*core.Request) *core.Reply { // a long listing, which ends so that a failure does not hang
+	g.b.reply = func(*step.Request) *step.Reply { // a long listing, which ends so that a failure does not hang
 		g.revoke("lister")
 		if pages++; pages == 100 {
-			return &core.Reply{List: &core.ListPage{Complete: true}}
+			return &step.Reply{List: &step.ListPage{Complete: true}}
 		}
-		return &core.Reply{List: &core.ListPage{Complete: true, Next: []byte("k")}}
+		return &step.Reply{List: &step.ListPage{Complete: true, Next: []byte("k")}}
 	}
 	req := must(http.NewRequest("GET", "https://"+g.addr+"/v1/kv/fixed", nil))
 	req.Header = http.Header{"Authorization": {"bearer " + secret}, "Accept": {typeNDJSON}}

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // enter admits a request, or defers admission until its body has been read. If the node is at its limit,
@@ -47,7 +47,7 @@ func (c *call) full() *api.Fault {
 
 // checkQueue sheds a request whose shard has been falling behind. Queueing it would only add latency for
 // everyone.
-func (c *call) checkQueue(req *core.Request) *api.Fault {
+func (c *call) checkQueue(req *step.Request) *api.Fault {
 	if c.a.b.Admit(req) {
 		return nil
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A shard that does not keep up sheds before the body is read: nothing has happened.
@@ -140,7 +140,7 @@ func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	a := r.h.(*apiHandler)
 	big, small := okReply(object(sibling(1, 1, 1, "", strings.Repeat("v", size)))), okReply(object(sibling(1, 1, 1, "", "small")))
 	r.b.mu.Lock()
-	r.b.reply = func(req *core.Request) *core.Reply {
+	r.b.reply = func(req *step.Request) *step.Reply {
 		if string(req.Key) == "big" {
 			return big
 		}

@@ -19,8 +19,8 @@ import (
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -63,7 +63,7 @@ func (o *Options) fill() {
 	if o.MaxValue <= 0 {
 		o.MaxValue = DefaultMaxValue
 	}
-	o.MaxValue = min(o.MaxValue, core.MaxValue)
+	o.MaxValue = min(o.MaxValue, protocol.MaxValue)
 	if o.MaxInFlight <= 0 {
 		o.MaxInFlight = DefaultMaxInFlight
 	}

@@ -7,17 +7,17 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Backend is the front end's interface to the node. All methods are safe for concurrent use.
 type Backend interface {
 	// Do hands a request to its shard and waits for the reply, which is never nil. If ctx ends first, Do
 	// returns an Internal or timeout reply with an unknown outcome.
-	Do(ctx context.Context, req *core.Request) *core.Reply
+	Do(ctx context.Context, req *step.Request) *step.Reply
 	// Admit reports whether the request's shard is keeping up. It is called before any expensive work, and
 	// its result may change at any time.
-	Admit(req *core.Request) bool
+	Admit(req *step.Request) bool
 	// Ring returns the newest ring known locally, or nil if there is none yet.
 	Ring() *hashring.Ring
 	// RefreshRing fetches the latest ring state. It returns within a bounded time.

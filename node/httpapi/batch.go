@@ -10,7 +10,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -75,8 +76,8 @@ type batchReply struct {
 	Results []batchResult `json:"results"`
 }
 
-func (c *call) newBatch(kind core.Op) (*batchRun, *api.Fault) {
-	b := &batchRun{c: c, base: core.Request{Op: kind}}
+func (c *call) newBatch(kind protocol.Op) (*batchRun, *api.Fault) {
+	b := &batchRun{c: c, base: step.Request{Op: kind}}
 	name, _ := bucketAction(mux.Vars(c.r)["bucket"])
 	var f *api.Fault
 	if b.base.Bucket, f = parseBucket(name); f != nil {
@@ -106,7 +107,7 @@ func (c *call) newBatch(kind core.Op) (*batchRun, *api.Fault) {
 
 func (c *call) multiGet() {
 	c.write = false // a POST only because the keys do not fit a URL
-	b, f := c.newBatch(core.OpGet)
+	b, f := c.newBatch(protocol.OpGet)
 	var body multiGetBody
 	if f == nil {
 		f = c.decode(&body, maxKeysBody)
@@ -124,7 +125,7 @@ func (c *call) multiGet() {
 		return
 	}
 	b.begin(n)
-	b.answer(func(i int) (*core.Request, *api.Fault) {
+	b.answer(func(i int) (*step.Request, *api.Fault) {
 		var key *string
 		key64 := ""
 		if i < len(body.Keys) {
@@ -142,7 +143,7 @@ func (c *call) multiGet() {
 }
 
 func (c *call) batch() {
-	b, f := c.newBatch(core.OpPut)
+	b, f := c.newBatch(protocol.OpPut)
 	var body batchBody
 	if f == nil {
 		f = c.decode(&body, maxBatchBody)
@@ -161,7 +162,7 @@ func (c *call) batch() {
 	b.begin(len(body.Operations))
 	b.largest = 1 // writes return no values
 	b.orderByKey(body.Operations)
-	b.run(0, func(i int) (*core.Request, *api.Fault) { return b.operation(i, &body.Operations[i]) })
+	b.run(0, func(i int) (*step.Request, *api.Fault) { return b.operation(i, &body.Operations[i]) })
 	for i := range body.Operations {
 		b.results[i].Problem.nameRewrittenETag(body.Operations[i].ifMatch())
 	}
@@ -176,7 +177,7 @@ func checkBatch(n int, what string) *api.Fault {
 }
 
 // request returns the request for one key, with the batch's shared parameters.
-func (b *batchRun) request(key *string, key64 string) (*core.Request, *api.Fault) {
+func (b *batchRun) request(key *string, key64 string) (*step.Request, *api.Fault) {
 	req := b.base
 	var f *api.Fault
 	if req.Key, f = jsonKey(key, key64); f != nil {
@@ -185,7 +186,7 @@ func (b *batchRun) request(key *string, key64 string) (*core.Request, *api.Fault
 	return &req, b.c.permitOne(&req)
 }
 
-func (b *batchRun) operation(i int, o *batchOperation) (*core.Request, *api.Fault) {
+func (b *batchRun) operation(i int, o *batchOperation) (*step.Request, *api.Fault) {
 	b.results[i].Key, b.results[i].Key64 = o.Key, o.Key64
 	req, f := b.request(o.Key, o.Key64)
 	if f != nil {
@@ -230,13 +231,13 @@ func (b *batchRun) key(i int, o *batchOperation) string {
 }
 
 // fill validates an operation and sets its value, content type and TTL in req.
-func (b *batchRun) fill(req *core.Request, o *batchOperation) *api.Fault {
+func (b *batchRun) fill(req *step.Request, o *batchOperation) *api.Fault {
 	switch o.Op {
 	case "delete":
 		if o.Value != nil || o.ContentType != "" || o.expires() {
 			return api.Refuse(api.InvalidArgument, "a delete must not have a value, content_type or ttl_ms")
 		}
-		req.Op = core.OpDelete
+		req.Op = protocol.OpDelete
 		return nil
 	case "put":
 	default:
@@ -251,11 +252,11 @@ func (b *batchRun) fill(req *core.Request, o *batchOperation) *api.Fault {
 		return api.Refuse(api.InvalidArgument, "value is not base64")
 	case len(value) > b.c.a.MaxValue:
 		return api.TooLarge(int64(len(value)), b.c.a.MaxValue)
-	case len(o.ContentType) > core.MaxContentType || !printable(o.ContentType):
+	case len(o.ContentType) > protocol.MaxContentType || !printable(o.ContentType):
 		return api.Refuse(api.InvalidArgument, "content_type must be at most 256 printable characters")
 	case o.TTLMS == nil:
 	case *o.TTLMS == 0:
-		req.TTL = core.Forever
+		req.TTL = step.Forever
 	case *o.TTLMS < 0 || *o.TTLMS > api.MaxTTL.Milliseconds():
 		return api.Refuse(api.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
 	default:

@@ -5,7 +5,8 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -18,7 +19,7 @@ func (b *batchRun) atomic(ops []batchOperation) {
 		return
 	}
 	b.begin(len(ops))
-	steps := make([]core.Request, len(ops))
+	steps := make([]step.Request, len(ops))
 	for i := range ops {
 		b.results[i].Key, b.results[i].Key64 = ops[i].Key, ops[i].Key64
 		if f := b.step(&steps[i], &ops[i]); f != nil {
@@ -32,7 +33,7 @@ func (b *batchRun) atomic(ops []batchOperation) {
 		req.StrongID = strong.RequestID{}
 	}
 	switch rep := c.do(c.ctx, &req); {
-	case rep.Code == core.OK:
+	case rep.Code == protocol.OK:
 		for i := range steps {
 			b.showStep(i, &steps[i], rep)
 		}
@@ -45,17 +46,17 @@ func (b *batchRun) atomic(ops []batchOperation) {
 }
 
 // step validates one operation of an atomic batch and fills in its step.
-func (b *batchRun) step(step *core.Request, o *batchOperation) (f *api.Fault) {
-	*step = core.Request{Op: core.OpPut, Bucket: b.base.Bucket}
-	if step.Key, f = jsonKey(o.Key, o.Key64); f != nil {
+func (b *batchRun) step(req *step.Request, o *batchOperation) (f *api.Fault) {
+	*req = step.Request{Op: protocol.OpPut, Bucket: b.base.Bucket}
+	if req.Key, f = jsonKey(o.Key, o.Key64); f != nil {
 		return f
 	}
 	switch o.Op {
 	case "put", "delete":
-		f = b.fill(step, o)
+		f = b.fill(req, o)
 	case "get", "check":
-		if step.Op = core.OpGet; o.Op == "check" {
-			step.Op = core.OpCheck
+		if req.Op = protocol.OpGet; o.Op == "check" {
+			req.Op = protocol.OpCheck
 		}
 		if o.Value != nil || o.ContentType != "" || o.expires() {
 			f = api.Refuse(api.InvalidArgument, "a "+o.Op+" must not have a value, content_type or ttl_ms")
@@ -75,24 +76,24 @@ func (b *batchRun) step(step *core.Request, o *batchOperation) (f *api.Fault) {
 	case o.Op == "check" && a.IfMatch == "" && a.IfNoneMatch == "":
 		return api.Refuse(api.InvalidArgument, "a check needs if_match or if_none_match")
 	}
-	if f = a.FillStep(step); f != nil {
+	if f = a.FillStep(req); f != nil {
 		return f
 	}
-	return b.c.permit(step)
+	return b.c.permit(req)
 }
 
 // showStep records the result of step i of a batch that has succeeded.
-func (b *batchRun) showStep(i int, step *core.Request, rep *core.Reply) {
+func (b *batchRun) showStep(i int, req *step.Request, rep *step.Reply) {
 	res, s := &b.results[i], rep.Strong
 	switch {
-	case step.Op == core.OpCheck:
+	case req.Op == protocol.OpCheck:
 		res.Status = http.StatusNoContent
-	case step.Op != core.OpGet:
-		b.showStrong(res, step, rep)
+	case req.Op != protocol.OpGet:
+		b.showStrong(res, req, rep)
 	case s.Again && s.Values[i] == nil:
 		b.fail(res, api.Refuse(api.Conflict, "an earlier attempt has applied the batch, and what it read of this key is no longer known"))
 	default:
-		b.showStrong(res, step, &core.Reply{Strong: &core.StrongReply{Value: s.Values[i], TTL: core.Remaining(s.Values[i].Expiry(), rep.LatestMS)}})
+		b.showStrong(res, req, &step.Reply{Strong: &step.StrongReply{Value: s.Values[i], TTL: step.Remaining(s.Values[i].Expiry(), rep.LatestMS)}})
 	}
 	if res.Problem != nil {
 		res.Problem.Outcome = "" // the batch has been applied

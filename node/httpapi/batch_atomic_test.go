@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -19,7 +19,7 @@ const mixedBatch = `{"atomic":true,"operations":[
 func TestAtomicResults(t *testing.T) {
 	for again, missing := range map[bool]string{false: "404  ", true: "409  "} {
 		r := newStrongRig(t)
-		r.b.answer(strongReply(&core.StrongReply{Version: strongVersion(9), Again: again, Values: []*strong.Value{3: held(4, "x").Strong.Value, 4: nil}}))
+		r.b.answer(strongReply(&step.StrongReply{Version: strongVersion(9), Again: again, Values: []*strong.Value{3: held(4, "x").Strong.Value, 4: nil}}))
 		var got []string
 		for _, res := range decodeInto[batchReply](t, r.want(200, "", "POST", "/v1/kv/s:batch", mixedBatch, "Idempotency-Key: 1600000000000-all")).Results {
 			got = append(got, fmt.Sprintf("%d %s %s", res.Status, res.ETag, res.Value))

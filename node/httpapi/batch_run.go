@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -34,7 +35,7 @@ const (
 // batchRun executes the operations of one request.
 type batchRun struct {
 	c        *call
-	base     core.Request // everything except key and value
+	base     step.Request // everything except key and value
 	results  []batchResult
 	deadline time.Time  // excludes time spent waiting for the client
 	width    int        // operations in progress, at most
@@ -48,7 +49,7 @@ type batchRun struct {
 }
 
 // maker builds the request for operation i.
-type maker func(i int) (*core.Request, *api.Fault)
+type maker func(i int) (*step.Request, *api.Fault)
 
 // begin allocates the results of n operations and sets their deadline.
 func (b *batchRun) begin(n int) {
@@ -56,10 +57,10 @@ func (b *batchRun) begin(n int) {
 	b.c.chargeKeys(n)
 	trip := b.c.a.RoundTrip()
 	b.width = trip.Widen(batchWidth, farWidth)
-	if b.base.Op == core.OpGet {
+	if b.base.Op == protocol.OpGet {
 		b.width = trip.Widen(batchWidth, farReadWidth)
 	}
-	b.deadline = b.c.start.Add(cmp.Or(b.base.Timeout, trip.Stretch(core.DefaultDeadline, batchTrips)))
+	b.deadline = b.c.start.Add(cmp.Or(b.base.Timeout, trip.Stretch(protocol.DefaultDeadline, batchTrips)))
 }
 
 // orderByKey makes operations on the same key run in request order, so that the last write wins.
@@ -155,7 +156,7 @@ func (b *batchRun) one(ctx context.Context, i int, build maker, refused *api.Fau
 }
 
 // limit gives a request the batch's remaining time, or refuses it if none is left.
-func (b *batchRun) limit(req *core.Request) *api.Fault {
+func (b *batchRun) limit(req *step.Request) *api.Fault {
 	if req.Timeout = b.deadline.Sub(b.c.a.Now()); req.Timeout <= 0 {
 		return api.Refuse(api.Overloaded, "the batch's deadline passed before this operation started")
 	}
@@ -163,15 +164,15 @@ func (b *batchRun) limit(req *core.Request) *api.Fault {
 }
 
 // do executes one request and records its result.
-func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) {
+func (b *batchRun) do(ctx context.Context, res *batchResult, req *step.Request) {
 	rep := b.c.do(ctx, req)
 	switch {
-	case rep.Code != core.OK:
+	case rep.Code != protocol.OK:
 		b.fail(res, api.FromReply(rep))
 	case b.c.strong():
 		res.Receipt = rep.Receipt.String()
 		b.showStrong(res, req, rep)
-	case req.Op == core.OpGet:
+	case req.Op == protocol.OpGet:
 		b.show(res, rep)
 	default:
 		res.Status, res.ETag, res.Context, res.Receipt = http.StatusNoContent, api.ETag(rep.Object.Hash()), rep.Context.Token(), rep.Receipt.String()
@@ -184,7 +185,7 @@ func (b *batchRun) do(ctx context.Context, res *batchResult, req *core.Request) 
 	}
 }
 
-func (b *batchRun) show(res *batchResult, rep *core.Reply) {
+func (b *batchRun) show(res *batchResult, rep *step.Reply) {
 	var scratch api.Scratch
 	v, f := api.Present(rep, rep.AtMS, "", b.c.p.newest, &scratch)
 	if f != nil {

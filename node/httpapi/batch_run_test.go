@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 const multiGetHead = "POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nQuorate-Timeout: 60s\r\nContent-Length: %d\r\n\r\n%s"
@@ -18,7 +18,7 @@ func (r *rig) bigValues(n int) {
 	rep := okReply(object(sibling(1, 1, 1, "", strings.Repeat("v", n))))
 	r.b.mu.Lock()
 	defer r.b.mu.Unlock()
-	r.b.reply = func(*core.Request) *core.Reply { return rep }
+	r.b.reply = func(*step.Request) *step.Reply { return rep }
 }
 
 func keysBody(n int) string {

@@ -4,7 +4,8 @@ import (
 	"net/http"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // strongParams returns the conditions of an operation on a strong bucket.
@@ -27,7 +28,7 @@ func (o *batchOperation) strongParams() (a api.StrongParams, f *api.Fault) {
 }
 
 // strong sets the conditions and the id of an operation on a strong bucket.
-func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *api.Fault {
+func (b *batchRun) strong(i int, req *step.Request, o *batchOperation) *api.Fault {
 	a, f := o.strongParams()
 	if f != nil {
 		return f
@@ -40,8 +41,8 @@ func (b *batchRun) strong(i int, req *core.Request, o *batchOperation) *api.Faul
 }
 
 // showStrong records the result of a request to a strong bucket.
-func (b *batchRun) showStrong(res *batchResult, req *core.Request, rep *core.Reply) {
-	if req.Op != core.OpGet {
+func (b *batchRun) showStrong(res *batchResult, req *step.Request, rep *step.Reply) {
+	if req.Op != protocol.OpGet {
 		if res.Status = http.StatusNoContent; api.Created(req) {
 			res.Status = http.StatusCreated
 		}
@@ -52,7 +53,7 @@ func (b *batchRun) showStrong(res *batchResult, req *core.Request, rep *core.Rep
 	}
 	if s := rep.Strong; s != nil {
 		res.TTLMS = s.TTL.Milliseconds()
-		if res.Consistency = api.LevelName(s.Level); s.Level == core.LevelStale {
+		if res.Consistency = api.LevelName(s.Level); s.Level == protocol.LevelStale {
 			res.Stale = string(api.AppendStale(nil, s))
 		}
 	}

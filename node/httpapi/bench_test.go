@@ -10,7 +10,8 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // discard is a ResponseWriter that costs next to nothing.
@@ -60,7 +61,7 @@ func hotCall(t testing.TB, method string) (run func(), d *discard) {
 // benchBackend answers at once, without a lock, and keeps nothing.
 type benchBackend struct {
 	*fakeBackend
-	got, put *core.Reply
+	got, put *step.Reply
 }
 
 func (benchBackend) Hints(context.Context, int) []NodeHints       { return nil }
@@ -73,14 +74,14 @@ func newBenchBackend(t testing.TB) benchBackend {
 	return benchBackend{newFake(t), okReply(object(sibling(1, 4, 1000, "text/plain", value))), okReply(object(sibling(1, 4, 1000, "text/plain", "")))}
 }
 
-func (b benchBackend) Do(_ context.Context, req *core.Request) *core.Reply {
-	if req.Op == core.OpGet {
+func (b benchBackend) Do(_ context.Context, req *step.Request) *step.Reply {
+	if req.Op == protocol.OpGet {
 		return b.got
 	}
 	return b.put
 }
 
-func (b benchBackend) Admit(*core.Request) bool { return true }
+func (b benchBackend) Admit(*step.Request) bool { return true }
 func (b benchBackend) Ring() *hashring.Ring     { return b.ring }
 
 // Allocations per request, excluding net/http and mux but including the core request, key and value. Any

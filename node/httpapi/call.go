@@ -11,8 +11,9 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/console"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -51,7 +52,7 @@ type callState struct {
 	length   int64 // body length, or -1 if unknown
 	src      io.Reader
 	ctx      context.Context
-	client   *core.Client
+	client   *step.Client
 
 	visit
 
@@ -80,7 +81,7 @@ var calls = sync.Pool{New: func() any { return new(call) }}
 func (a *apiHandler) newCall(w http.ResponseWriter, r *http.Request, o *operation) *call {
 	c := calls.Get().(*call)
 	c.callState = callState{a: a, w: w, r: r, method: r.Method, rawQuery: r.URL.RawQuery, h: netHeaders(r.Header), length: r.ContentLength, src: r.Body,
-		ctx: r.Context(), client: core.ClientAt(r.RemoteAddr), op: o, start: a.Now(), write: isWrite(r.Method)}
+		ctx: r.Context(), client: step.ClientAt(r.RemoteAddr), op: o, start: a.Now(), write: isWrite(r.Method)}
 	return c
 }
 
@@ -136,9 +137,9 @@ func (c *call) finish() {
 }
 
 // do hands a request to the node on behalf of the call's client.
-func (c *call) do(ctx context.Context, req *core.Request) *core.Reply {
+func (c *call) do(ctx context.Context, req *step.Request) *step.Reply {
 	if c.who != nil && api.Permit(c.who.Rules(), req) != nil { // the handler should have refused it
-		return &core.Reply{Code: core.Internal, Outcome: core.NotApplied, Detail: "the request was not checked against the caller's rules"}
+		return &step.Reply{Code: protocol.Internal, Outcome: protocol.NotApplied, Detail: "the request was not checked against the caller's rules"}
 	}
 	req.Client = c.client
 	rep := c.a.b.Do(ctx, req)
@@ -184,7 +185,7 @@ func (c *call) catchUp(seen uint64) {
 }
 
 // parseForBucket parses the parameters that depend on the bucket's mode.
-func (c *call) parseForBucket(req *core.Request, b *hashring.Bucket, ring *hashring.Ring) *api.Fault {
+func (c *call) parseForBucket(req *step.Request, b *hashring.Bucket, ring *hashring.Ring) *api.Fault {
 	if b.Mode == hashring.Strong {
 		return parseStrong(c.h, &c.q, req, &c.p)
 	}
@@ -194,7 +195,7 @@ func (c *call) parseForBucket(req *core.Request, b *hashring.Bucket, ring *hashr
 	}
 	api.Resolve(req, c.p.consistency, b, ring)
 	key := ""
-	if req.Op == core.OpIncrement {
+	if req.Op == protocol.OpIncrement {
 		key, _, _ = one(c.h, hdrIdempotencyKey) // validated by requestID
 	}
 	return api.EventualIncrement(req, key)

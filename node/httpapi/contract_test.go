@@ -18,8 +18,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
 	"github.com/getkin/kin-openapi/routers/gorillamux"
-
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // contract is the API document, made strict for tests: members it does not name
@@ -260,7 +259,7 @@ func TestContractCatchesDeviations(t *testing.T) {
 	if err := checkContract(r.request("GET", "/v1/kv/default/k?consistency=most", "", nil), a); err == nil {
 		t.Error("an accepted request outside the document was not caught")
 	}
-	if got := r.b.last(t); got.Op != core.OpGet {
+	if got := r.b.last(t); got.Op != protocol.OpGet {
 		t.Errorf("op %v", got.Op)
 	}
 }

@@ -11,7 +11,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -328,11 +329,11 @@ func TestLocate(t *testing.T) {
 func TestInspect(t *testing.T) {
 	r := newRig(t)
 	o := object(sibling(1, 1, 1000, "", "v"))
-	r.b.answer(&core.Reply{RingVersion: 60, Epoch: 2, Partition: 5, AtMS: 3500, Inspect: []core.InspectRow{
-		{Store: testSID(1), State: core.Present, Hash: o.Hash(), Dots: []version.Dot{{Actor: 1, Counter: 1}}, Size: 40, HLC: version.HLCFromMS(1000), InSync: true},
-		{Store: testSID(2), State: core.Absent},
-		{Store: testSID(3), State: core.Unreachable},
-		{Store: testSID(4), State: core.TombstoneState, Hash: 7, Fallback: true},
+	r.b.answer(&step.Reply{RingVersion: 60, Epoch: 2, Partition: 5, AtMS: 3500, Inspect: []step.InspectRow{
+		{Store: testSID(1), State: step.Present, Hash: o.Hash(), Dots: []version.Dot{{Actor: 1, Counter: 1}}, Size: 40, HLC: version.HLCFromMS(1000), InSync: true},
+		{Store: testSID(2), State: step.Absent},
+		{Store: testSID(3), State: step.Unreachable},
+		{Store: testSID(4), State: step.TombstoneState, Hash: 7, Fallback: true},
 	}})
 	got := decodeInto[inspectJSON](t, r.want(200, "", "GET", "/v1/inspect/default/a/b", ""))
 	if got.Key != "a/b" || got.Partition != 5 || got.Epoch != 2 || len(got.Replicas) != 4 {
@@ -347,7 +348,7 @@ func TestInspect(t *testing.T) {
 	if x := got.Replicas[3]; x.Role != "fallback" || x.State != "tombstone" || x.Node != "n4" {
 		t.Errorf("%+v", x)
 	}
-	if req := r.b.last(t); req.Op != core.OpInspect || string(req.Key) != "a/b" {
+	if req := r.b.last(t); req.Op != protocol.OpInspect || string(req.Key) != "a/b" {
 		t.Errorf("%+v", req)
 	}
 	got = decodeInto[inspectJSON](t, r.want(200, "", "GET", "/v1/inspect/default?key64=_w", ""))

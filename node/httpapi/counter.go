@@ -6,7 +6,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // maxCounterBody bounds the JSON of an increment.
@@ -25,7 +26,7 @@ type counterJSON struct {
 
 // increment adds to a counter. A missing counter starts at 0.
 func (c *call) increment() {
-	req, f := c.data(core.OpIncrement)
+	req, f := c.data(protocol.OpIncrement)
 	var body counterBody
 	if f == nil {
 		f = c.decode(&body, maxCounterBody)
@@ -57,7 +58,7 @@ func (c *call) increment() {
 
 // counter reads a counter.
 func (c *call) counter() {
-	req, f := c.data(core.OpGet)
+	req, f := c.data(protocol.OpGet)
 	if f != nil {
 		c.fail(f)
 		return
@@ -74,7 +75,7 @@ func (c *call) counter() {
 }
 
 // counterStatus returns 200 or 304 for a read that found a value.
-func (c *call) counterStatus(rep *core.Reply) (int, *api.Fault) {
+func (c *call) counterStatus(rep *step.Reply) (int, *api.Fault) {
 	if c.strong() {
 		v, f := c.presentStrong(rep)
 		return v.Status, f
@@ -83,7 +84,7 @@ func (c *call) counterStatus(rep *core.Reply) (int, *api.Fault) {
 	return v.Status, f
 }
 
-func (c *call) counterHeaders(rep *core.Reply) *headerList {
+func (c *call) counterHeaders(rep *step.Reply) *headerList {
 	h := c.headers()
 	if c.strong() {
 		h.version(rep)
@@ -95,7 +96,7 @@ func (c *call) counterHeaders(rep *core.Reply) *headerList {
 	return h
 }
 
-func (c *call) showCounter(rep *core.Reply) {
+func (c *call) showCounter(rep *step.Reply) {
 	n, f := api.CounterOf(rep)
 	if f != nil {
 		c.fail(f)

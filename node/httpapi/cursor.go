@@ -8,7 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The first byte of a cursor.
@@ -25,7 +26,7 @@ type listCursor struct {
 
 // text encodes the cursor as base64url: its first byte, the bucket id, the last key and a checksum. The id
 // invalidates the cursor if the bucket is deleted and re-created.
-func (c listCursor) text(id hashring.BucketID, of *core.ListRequest) string {
+func (c listCursor) text(id hashring.BucketID, of *step.ListRequest) string {
 	b := []byte{cursorWhole}
 	if c.partial {
 		b[0] = cursorPartial
@@ -37,7 +38,7 @@ func (c listCursor) text(id hashring.BucketID, of *core.ListRequest) string {
 // cursorSum is the CRC-32C of a cursor. For a list with an end or in reverse it also covers the direction and
 // the range, so that a client that forgets one of them gets an error instead of other keys. The cursor of any
 // other list has always worked without its prefix and start.
-func cursorSum(body []byte, of *core.ListRequest) uint32 {
+func cursorSum(body []byte, of *step.ListRequest) uint32 {
 	if of.Ranged() {
 		body = fmt.Appendf(slices.Clip(body), "%t %x %x %x", of.Reverse, of.Prefix, of.Start, of.End)
 	}
@@ -45,8 +46,8 @@ func cursorSum(body []byte, of *core.ListRequest) uint32 {
 }
 
 // parseCursor undoes text.
-func parseCursor(text string, id hashring.BucketID, of *core.ListRequest) (listCursor, *api.Fault) {
-	const most = 1 + binary.MaxVarintLen64 + core.MaxKey + 4
+func parseCursor(text string, id hashring.BucketID, of *step.ListRequest) (listCursor, *api.Fault) {
+	const most = 1 + binary.MaxVarintLen64 + protocol.MaxKey + 4
 	bad := api.Refuse(api.InvalidArgument, "the cursor is invalid or belongs to another list; repeat the bucket, prefix, start, end and reverse of the first page")
 	if base64.RawURLEncoding.DecodedLen(len(text)) > most {
 		return listCursor{}, bad

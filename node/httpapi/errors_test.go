@@ -10,7 +10,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -26,50 +27,50 @@ var later = map[api.Code]string{
 // the table is seen.
 var wantRows = map[string]struct {
 	status    int
-	outcome   core.Outcome
+	outcome   protocol.Outcome
 	retryable bool
 }{
-	"invalid_argument":         {400, core.NotApplied, false},
-	"unknown_parameter":        {400, core.NotApplied, false},
-	"context_invalid":          {400, core.NotApplied, false},
-	"digest_mismatch":          {400, core.NotApplied, false},
-	"unauthenticated":          {401, core.NotApplied, false},
-	"permission_denied":        {403, core.NotApplied, false},
-	"key_not_found":            {404, core.OutcomeNone, false},
-	"bucket_not_found":         {404, core.NotApplied, false},
-	"not_found":                {404, core.NotApplied, false},
-	"method_not_allowed":       {405, core.NotApplied, false},
-	"unsupported_media":        {415, core.NotApplied, false},
-	"siblings":                 {409, core.OutcomeNone, false},
-	"conflict":                 {409, core.NotApplied, false},
-	"sibling_limit":            {409, core.NotApplied, false},
-	"idempotency_in_flight":    {409, core.NotApplied, false},
-	"idempotency_expired":      {409, core.Unknown, false},
-	"precondition_failed":      {412, core.NotApplied, false},
-	"value_too_large":          {413, core.NotApplied, false},
-	"key_too_long":             {414, core.NotApplied, false},
-	"not_owner":                {421, core.NotApplied, true},
-	"conditional_needs_strong": {422, core.NotApplied, false},
-	"atomic_needs_tag":         {422, core.NotApplied, false},
-	"quorum_impossible":        {422, core.NotApplied, false},
-	"idempotency_mismatch":     {422, core.NotApplied, false},
-	"not_supported":            {422, core.NotApplied, false},
-	"rate_limited":             {429, core.NotApplied, true},
-	"hot_key_throttled":        {429, core.NotApplied, true},
-	"overloaded":               {503, core.NotApplied, true},
-	"draining":                 {503, core.NotApplied, true},
-	"starting":                 {503, core.NotApplied, true},
-	"quorum_unavailable":       {503, core.NotApplied, true},
-	"primary_unavailable":      {503, core.NotApplied, true},
-	"stale_replica":            {503, core.OutcomeNone, true},
-	"read_quorum_timeout":      {504, core.OutcomeNone, true},
-	"write_quorum_timeout":     {504, core.Unknown, true},
-	"replica_failure":          {503, core.Unknown, true},
-	"primary_changed":          {503, core.Unknown, true},
-	"insufficient_storage":     {507, core.NotApplied, false},
-	"internal":                 {500, core.Unknown, false},
-	"limit_reached":            {409, core.NotApplied, false},
-	"clock_skew":               {503, core.NotApplied, true},
+	"invalid_argument":         {400, protocol.NotApplied, false},
+	"unknown_parameter":        {400, protocol.NotApplied, false},
+	"context_invalid":          {400, protocol.NotApplied, false},
+	"digest_mismatch":          {400, protocol.NotApplied, false},
+	"unauthenticated":          {401, protocol.NotApplied, false},
+	"permission_denied":        {403, protocol.NotApplied, false},
+	"key_not_found":            {404, protocol.OutcomeNone, false},
+	"bucket_not_found":         {404, protocol.NotApplied, false},
+	"not_found":                {404, protocol.NotApplied, false},
+	"method_not_allowed":       {405, protocol.NotApplied, false},
+	"unsupported_media":        {415, protocol.NotApplied, false},
+	"siblings":                 {409, protocol.OutcomeNone, false},
+	"conflict":                 {409, protocol.NotApplied, false},
+	"sibling_limit":            {409, protocol.NotApplied, false},
+	"idempotency_in_flight":    {409, protocol.NotApplied, false},
+	"idempotency_expired":      {409, protocol.Unknown, false},
+	"precondition_failed":      {412, protocol.NotApplied, false},
+	"value_too_large":          {413, protocol.NotApplied, false},
+	"key_too_long":             {414, protocol.NotApplied, false},
+	"not_owner":                {421, protocol.NotApplied, true},
+	"conditional_needs_strong": {422, protocol.NotApplied, false},
+	"atomic_needs_tag":         {422, protocol.NotApplied, false},
+	"quorum_impossible":        {422, protocol.NotApplied, false},
+	"idempotency_mismatch":     {422, protocol.NotApplied, false},
+	"not_supported":            {422, protocol.NotApplied, false},
+	"rate_limited":             {429, protocol.NotApplied, true},
+	"hot_key_throttled":        {429, protocol.NotApplied, true},
+	"overloaded":               {503, protocol.NotApplied, true},
+	"draining":                 {503, protocol.NotApplied, true},
+	"starting":                 {503, protocol.NotApplied, true},
+	"quorum_unavailable":       {503, protocol.NotApplied, true},
+	"primary_unavailable":      {503, protocol.NotApplied, true},
+	"stale_replica":            {503, protocol.OutcomeNone, true},
+	"read_quorum_timeout":      {504, protocol.OutcomeNone, true},
+	"write_quorum_timeout":     {504, protocol.Unknown, true},
+	"replica_failure":          {503, protocol.Unknown, true},
+	"primary_changed":          {503, protocol.Unknown, true},
+	"insufficient_storage":     {507, protocol.NotApplied, false},
+	"internal":                 {500, protocol.Unknown, false},
+	"limit_reached":            {409, protocol.NotApplied, false},
+	"clock_skew":               {503, protocol.NotApplied, true},
 }
 
 func TestErrorTableIsTheContract(t *testing.T) {
@@ -100,7 +101,7 @@ func TestErrorTableIsTheContract(t *testing.T) {
 	if len(enum) != len(wantRows) || len(seen) != 0 {
 		t.Errorf("the API document has %d codes, lacks %v", len(enum), seen)
 	}
-	for c := core.Code(0); c < core.CodeCount; c++ {
+	for c := protocol.Code(0); c < protocol.CodeCount; c++ {
 		if name := api.Table[api.CodeOf(c)].Name; name != c.String() {
 			t.Errorf("core code %v maps to %s", c, name)
 		}
@@ -157,7 +158,7 @@ func checkProblem(t *testing.T, c api.Code, a *answer) {
 			t.Errorf("%s: Retry-After %q, %d ms", row.Name, a.Header.Get("Retry-After"), p.RetryAfterMS)
 		}
 	}
-	if a.Request == nil && p.Outcome == "" && row.Outcome == core.Unknown {
+	if a.Request == nil && p.Outcome == "" && row.Outcome == protocol.Unknown {
 		t.Errorf("%s: a write without an outcome", row.Name)
 	}
 }
@@ -188,13 +189,13 @@ var producers = map[string]func(*rig) *answer{
 
 // byCore scripts the core's reply; nil if no core code maps to c.
 func byCore(c api.Code) func(*rig) *answer {
-	for k := core.KeyNotFound; k < core.CodeCount; k++ {
+	for k := protocol.KeyNotFound; k < protocol.CodeCount; k++ {
 		if api.CodeOf(k) != c {
 			continue
 		}
 		return func(r *rig) *answer {
 			method := http.MethodPut
-			if api.Table[c].Outcome == core.OutcomeNone {
+			if api.Table[c].Outcome == protocol.OutcomeNone {
 				method = http.MethodGet
 			}
 			r.b.answer(failure(k, method == http.MethodPut))
@@ -208,14 +209,14 @@ func byCore(c api.Code) func(*rig) *answer {
 	return nil
 }
 
-func failure(k core.Code, write bool) *core.Reply {
-	rep := &core.Reply{Code: k, Detail: "scripted", RingVersion: 60, Epoch: 3, Partition: 7, ServedBy: testSID(2),
+func failure(k protocol.Code, write bool) *step.Reply {
+	rep := &step.Reply{Code: k, Detail: "scripted", RingVersion: 60, Epoch: 3, Partition: 7, ServedBy: testSID(2),
 		Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Synced: 1},
 		Failed:  []quorum.Failure{{Store: testSID(3), Reason: quorum.ReasonTimeout}, {Store: testSID(77), Reason: quorum.ReasonUnreachable}}}
 	if write {
 		rep.Outcome = api.Table[api.CodeOf(k)].Outcome
 	}
-	if k == core.NotOwner {
+	if k == protocol.NotOwner {
 		rep.Owners = []hashring.SID{testSID(3), testSID(1)}
 	}
 	return rep
@@ -223,7 +224,7 @@ func failure(k core.Code, write bool) *core.Reply {
 
 func TestProblemMembers(t *testing.T) {
 	r := newRig(t)
-	rep := failure(core.WriteTimeout, true)
+	rep := failure(protocol.WriteTimeout, true)
 	rep.RetryAfter = 1500 * time.Millisecond
 	r.b.answer(rep)
 	p := r.want(504, "write_quorum_timeout", "PUT", "/keys/k", "v").problem(t)
@@ -235,27 +236,27 @@ func TestProblemMembers(t *testing.T) {
 		q.Failed[0] != (problemFailed{"n3", "timeout"}) || q.Failed[1] != (problemFailed{testSID(77).String(), "unreachable"}) {
 		t.Errorf("%+v", q)
 	}
-	rep = failure(core.QuorumUnavailable, true)
+	rep = failure(protocol.QuorumUnavailable, true)
 	rep.RetryAfter = 1500 * time.Millisecond
 	r.b.answer(rep)
 	a := r.want(503, "quorum_unavailable", "PUT", "/keys/k", "v")
 	if p = a.problem(t); p.RetryAfterMS != 1500 || a.Header.Get("Retry-After") != "2" {
 		t.Errorf("%d ms, header %s", p.RetryAfterMS, a.Header.Get("Retry-After"))
 	}
-	r.b.answer(failure(core.NotOwner, false))
+	r.b.answer(failure(protocol.NotOwner, false))
 	p = r.want(421, "not_owner", "GET", "/keys/k", "", "Quorate-Route: owner").problem(t)
 	if fmt.Sprint(p.Owners) != "[n3 n1]" {
 		t.Errorf("owners %v", p.Owners)
 	}
 	// The outcome that the core reports overrides the table.
-	rep = failure(core.ReplicaFailure, true)
-	rep.Outcome = core.NotApplied
+	rep = failure(protocol.ReplicaFailure, true)
+	rep.Outcome = protocol.NotApplied
 	r.b.answer(rep)
 	if p = r.want(503, "replica_failure", "PUT", "/keys/k", "v").problem(t); p.Outcome != "not_applied" {
 		t.Errorf("outcome %s", p.Outcome)
 	}
 	// A read that fails internally has no outcome.
-	r.b.answer(failure(core.Internal, false))
+	r.b.answer(failure(protocol.Internal, false))
 	if p = r.want(500, "internal", "GET", "/keys/k", "").problem(t); p.Outcome != "" {
 		t.Errorf("outcome %s", p.Outcome)
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // fastHeaders are the headers that affect a single-key request.
@@ -32,9 +32,9 @@ func (f *fastPath) takes(x *h1.Exchange) bool {
 }
 
 func (f *fastPath) serve(x *h1.Exchange) {
-	client, known := x.PerConn.(*core.Client)
+	client, known := x.PerConn.(*step.Client)
 	if !known {
-		client = core.ClientAt(x.RemoteAddr())
+		client = step.ClientAt(x.RemoteAddr())
 		x.PerConn = client
 	}
 	c := calls.Get().(*call)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // forecast estimates the remaining moves and their cost. It assumes that all replicas have the average
@@ -126,7 +126,7 @@ func (f *forecast) timeToMove(bytes int64) (time.Duration, bool) {
 		return 0, false
 	}
 	records := float64(bytes) / float64(max(1, f.replicaBytes)) * float64(f.records)
-	return time.Duration((float64(bytes) + records*core.RowCost) / float64(f.rate) * float64(time.Second)), true
+	return time.Duration((float64(bytes) + records*step.RowCost) / float64(f.rate) * float64(time.Second)), true
 }
 
 // objection returns why the moves cannot be carried out, or "" if they can.

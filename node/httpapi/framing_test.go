@@ -2,11 +2,10 @@ package httpapi
 
 import (
 	"fmt"
+	"github.com/quoratedb/quorate/protocol"
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // However a body is framed, it is taken whole or not at all: a value is never stored
@@ -63,7 +62,7 @@ func TestNoBodyIsTakenForLess(t *testing.T) {
 				answers := talk(t, r.serve(t), []byte(in))
 				var stored []string
 				for _, req := range r.b.requests() {
-					if req.Op == core.OpPut {
+					if req.Op == protocol.OpPut {
 						stored = append(stored, string(req.Value))
 					}
 				}

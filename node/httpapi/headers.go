@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Header names in canonical form. Indexing http.Header with them avoids the canonicalisation in Get and
@@ -135,7 +135,7 @@ func (h *headerList) number(key string, v uint64) {
 }
 
 // version adds the ETag of a strong reply, if it has one.
-func (h *headerList) version(rep *core.Reply) {
+func (h *headerList) version(rep *step.Reply) {
 	if rep.Strong != nil && !rep.Strong.Version.IsZero() {
 		h.buf = api.AppendVersion(h.buf, rep.Strong.Version)
 		h.done(hdrETag)

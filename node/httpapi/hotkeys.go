@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/internal/topk"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Limits on the lists of /v1/hotkeys.
@@ -204,7 +204,7 @@ func (l *keyLoad) row(hash uint64, bucket string, key []byte) *hotKeyJSON {
 	k := &hotKeyJSON{Bucket: bucket, rateJSON: rateOf(both), Share: share(both.Least(), l.requests()),
 		Reads: rateOf(reads), Writes: rateOf(writes), Bytes: rateOf(l.bytes.Find(hash)),
 		State: keyNormal, HotAt: []string{}, Relief: map[string]float64{}, hash: hash, stored: key}
-	if counter, stripe, ok := core.SplitStripeKey(key); ok {
+	if counter, stripe, ok := step.SplitStripeKey(key); ok {
 		key, k.Stripe = counter, &stripe
 	}
 	k.Key, k.Key64 = keyJSON(key)

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Some relief costs disk or weakens a promise, so the operator must choose it. /v1/hotkeys proposes it
@@ -52,7 +52,7 @@ func (k *hotKeyJSON) anyReplicaReads(b *hashring.Bucket) float64 {
 	if b.Mode != hashring.Strong && b.R == 1 {
 		return k.Reads.Rate
 	}
-	return k.anyReplica + k.Relief[core.ReliefReplicaReads.String()]
+	return k.anyReplica + k.Relief[step.ReliefReplicaReads.String()]
 }
 
 // cache proposes cache_ms for a key that is mostly read. Only reads with r=1 can use it.
@@ -68,7 +68,7 @@ func cache(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAdviceJSO
 // moreReplicas proposes a larger n if single replicas answer most reads. Majority reads gain nothing from
 // it, because the majority grows too.
 func moreReplicas(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAdviceJSON, bool) {
-	reads := k.anyReplicaReads(b) - k.Relief[core.ReliefCache.String()]
+	reads := k.anyReplicaReads(b) - k.Relief[step.ReliefCache.String()]
 	n := min(b.N+2, storesUp(ring), hashring.MaxReplicas)
 	if b.N < ring.Replicas {
 		n = min(n, ring.Replicas)
@@ -88,7 +88,7 @@ func moreReplicas(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAd
 
 // moreStripes proposes stripes for a busy or throttled counter that has none.
 func moreStripes(ring *hashring.Ring, b *hashring.Bucket, k *hotKeyJSON) (hotAdviceJSON, bool) {
-	busy := k.Increments >= busyCounter || k.Increments > 0 && k.Relief[core.ReliefThrottle.String()] > 0
+	busy := k.Increments >= busyCounter || k.Increments > 0 && k.Relief[step.ReliefThrottle.String()] > 0
 	if !busy || k.Stripe != nil || ring.Feature < hashring.FeatureHot {
 		return hotAdviceJSON{}, false
 	}

@@ -6,7 +6,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 type inspectJSON struct {
@@ -33,7 +34,7 @@ type inspectReplica struct {
 
 // inspect shows each owner's and hint holder's copy of a key. It does not repair.
 func (c *call) inspect() {
-	req, f := c.data(core.OpInspect)
+	req, f := c.data(protocol.OpInspect)
 	if f != nil {
 		c.fail(f)
 		return
@@ -60,7 +61,7 @@ func (c *call) inspect() {
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) replica(ring *hashring.Ring, row *core.InspectRow, nowMS int64) inspectReplica {
+func (c *call) replica(ring *hashring.Ring, row *step.InspectRow, nowMS int64) inspectReplica {
 	r := inspectReplica{Node: c.a.self.NodeName(ring, row.Store), SID: row.Store.String(), Role: "owner", State: row.State.String(),
 		Dots: []string{}, Size: row.Size, InSync: row.InSync}
 	if row.Fallback {

@@ -7,13 +7,14 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // data parses a single-key request. The core request is not pooled, because the core may keep it after
 // replying.
-func (c *call) data(kind core.Op) (*core.Request, *api.Fault) {
-	req := &core.Request{Op: kind, Bucket: hashring.DefaultBucket, ID: c.id}
+func (c *call) data(kind protocol.Op) (*step.Request, *api.Fault) {
+	req := &step.Request{Op: kind, Bucket: hashring.DefaultBucket, ID: c.id}
 	bucket, key, named := c.address()
 	if named {
 		var f *api.Fault
@@ -57,7 +58,7 @@ func (c *call) address() (bucket, key string, named bool) {
 
 // get serves GET and HEAD; the server leaves the body of a HEAD out.
 func (c *call) get() {
-	req, f := c.data(core.OpGet)
+	req, f := c.data(protocol.OpGet)
 	if f != nil {
 		c.fail(f)
 		return
@@ -67,7 +68,7 @@ func (c *call) get() {
 }
 
 func (c *call) put() {
-	req, f := c.data(core.OpPut)
+	req, f := c.data(protocol.OpPut)
 	if f == nil {
 		f = checkRepresentation(c.h)
 	}
@@ -91,7 +92,7 @@ func (c *call) put() {
 }
 
 func (c *call) del() {
-	req, f := c.data(core.OpDelete)
+	req, f := c.data(protocol.OpDelete)
 	if f == nil && c.length != 0 {
 		f = api.Refuse(api.InvalidArgument, "a DELETE must not have a body")
 	}
@@ -105,7 +106,7 @@ func (c *call) del() {
 
 // expire changes a key's time to live and keeps its value.
 func (c *call) expire() {
-	req, f := c.data(core.OpExpire)
+	req, f := c.data(protocol.OpExpire)
 	if f == nil && c.length != 0 {
 		f = api.Refuse(api.InvalidArgument, "a change of ttl must not have a body")
 	}
@@ -117,7 +118,7 @@ func (c *call) expire() {
 }
 
 // bindID applies api.BindID if the request has an Idempotency-Key.
-func (c *call) bindID(req *core.Request) {
+func (c *call) bindID(req *step.Request) {
 	if key := c.h.Values(hdrIdempotencyKey); len(key) > 0 {
 		api.BindID(req, key[0])
 		c.id = req.ID
@@ -137,7 +138,7 @@ func contentType(h headers) (string, *api.Fault) {
 }
 
 // showWrite answers a PUT, a DELETE or a change of ttl.
-func (c *call) showWrite(req *core.Request, rep *core.Reply) {
+func (c *call) showWrite(req *step.Request, rep *step.Reply) {
 	if f := api.FromReply(rep); f != nil {
 		c.fail(f)
 		return

@@ -13,7 +13,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -36,10 +37,10 @@ func TestGetOneValue(t *testing.T) {
 		}
 	}
 	got := r.b.last(t)
-	if got.Op != core.OpGet || got.Bucket != "default" || string(got.Key) != "k" || got.ID.String() != a.Header.Get("Quorate-Request-Id") {
+	if got.Op != protocol.OpGet || got.Bucket != "default" || string(got.Key) != "k" || got.ID.String() != a.Header.Get("Quorate-Request-Id") {
 		t.Errorf("request %+v", got)
 	}
-	if got.R != 0 || got.Sloppy != core.Unset || got.Timeout != 0 || got.OwnerOnly || got.HasAfter {
+	if got.R != 0 || got.Sloppy != protocol.Unset || got.Timeout != 0 || got.OwnerOnly || got.HasAfter {
 		t.Errorf("a plain GET carries options: %+v", got)
 	}
 }
@@ -58,7 +59,7 @@ func TestGetAbsentAndDeleted(t *testing.T) {
 	grave := sibling(1, 4, 1000, "", "")
 	grave.Tombstone = true
 	rep := okReply(object(grave))
-	rep.Code = core.KeyNotFound
+	rep.Code = protocol.KeyNotFound
 	r.b.answer(rep)
 	a = r.want(404, "key_not_found", "GET", "/v1/kv/default/k", "")
 	if a.Header.Get("Quorate-Context") != rep.Context.Token() || a.Header.Get("Quorate-Receipt") == "" {
@@ -95,7 +96,7 @@ func TestExpiryByTheClustersTime(t *testing.T) {
 		status, in int
 	}{{4999, 200, 1}, {5000, 404, 0}} {
 		rep := okReply(object(value))
-		rep.AtMS, rep.List = at.ms, &core.ListPage{Rows: []core.ListRow{{Key: []byte("k"), Object: rep.Object}}, Complete: true}
+		rep.AtMS, rep.List = at.ms, &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Object: rep.Object}}, Complete: true}
 		r.b.answer(rep)
 		r.want(at.status, "", "GET", "/keys/k", "")
 		if got := decodeInto[batchReply](t, r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)).Results; got[0].Status != at.status {
@@ -162,7 +163,7 @@ func TestDamagedValueIsNotShown(t *testing.T) {
 	if res := decodeInto[batchReply](t, a).Results[0]; res.Status != 500 || res.Value != nil || res.Problem.Code != "internal" {
 		t.Errorf("%+v", res)
 	}
-	r.b.answer(&core.Reply{List: &core.ListPage{Rows: []core.ListRow{{Key: []byte("k"), Object: object(bad)}}, Complete: true}})
+	r.b.answer(&step.Reply{List: &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Object: object(bad)}}, Complete: true}})
 	r.want(500, "internal", "GET", "/v1/kv/default?values=true", "")
 }
 
@@ -201,20 +202,20 @@ func TestPut(t *testing.T) {
 	r := newRig(t)
 	brief := object(sibling(1, 4, 1000, "text/plain", "")) // the core leaves the values out
 	rep := okReply(brief)
-	rep.Outcome = core.Applied
+	rep.Outcome = protocol.Applied
 	r.b.answer(rep)
 	a := r.want(204, "", "PUT", "/v1/kv/default/k", "hello", "Content-Type: text/x")
 	if a.Header.Get("ETag") != api.ETag(brief.Hash()) || a.Header.Get("Quorate-Context") == "" || a.Header.Get("Quorate-Served-By") != "n2" {
 		t.Errorf("headers %v", a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != core.OpPut || string(got.Value) != "hello" || got.ContentType != "text/x" || got.Sum != api.Checksum([]byte("hello")) || got.HasContext {
+	if got.Op != protocol.OpPut || string(got.Value) != "hello" || got.ContentType != "text/x" || got.Sum != api.Checksum([]byte("hello")) || got.HasContext {
 		t.Errorf("request %+v", got)
 	}
 	token := rep.Context.Token()
 	r.want(204, "", "PUT", "/v1/kv/default/k?w=3&pw=1&ttl=90s&sloppy=false", "", "Quorate-Context: "+token, "Quorate-Timeout: 250ms", "Quorate-Route: owner")
 	got = r.b.last(t)
-	if got.W != 3 || got.PW != 1 || got.TTL != 90*time.Second || got.Sloppy != core.No || !got.HasContext || got.Context.Token() != token ||
+	if got.W != 3 || got.PW != 1 || got.TTL != 90*time.Second || got.Sloppy != protocol.No || !got.HasContext || got.Context.Token() != token ||
 		got.Timeout != 250*time.Millisecond || !got.OwnerOnly || got.ContentType != "application/octet-stream" || got.Value == nil {
 		t.Errorf("request %+v", got)
 	}
@@ -223,13 +224,13 @@ func TestPut(t *testing.T) {
 func TestTTLOfZeroIsForEver(t *testing.T) {
 	r := newRig(t)
 	r.b.answer(okReply(object(sibling(1, 4, 1000, "text/plain", ""))))
-	for text, want := range map[string]time.Duration{"": 0, "?ttl=0": core.Forever, "?ttl=0s": core.Forever, "?ttl=5s": 5 * time.Second} {
+	for text, want := range map[string]time.Duration{"": 0, "?ttl=0": step.Forever, "?ttl=0s": step.Forever, "?ttl=5s": 5 * time.Second} {
 		r.want(204, "", "PUT", "/v1/kv/default/k"+text, "v")
 		if got := r.b.last(t).TTL; got != want {
 			t.Errorf("%q: %v", text, got)
 		}
 	}
-	for text, want := range map[string]time.Duration{"": 0, `,"ttl_ms":0`: core.Forever, `,"ttl_ms":5000`: 5 * time.Second} {
+	for text, want := range map[string]time.Duration{"": 0, `,"ttl_ms":0`: step.Forever, `,"ttl_ms":5000`: 5 * time.Second} {
 		r.want(200, "", "POST", "/v1/kv/default:batch", `{"operations":[{"op":"put","key":"k","value":"AA=="`+text+`}]}`)
 		if got := r.b.last(t).TTL; got != want {
 			t.Errorf("%q: %v", text, got)
@@ -240,7 +241,7 @@ func TestTTLOfZeroIsForEver(t *testing.T) {
 func TestDelete(t *testing.T) {
 	r := newRig(t)
 	rep := okReply(nil)
-	rep.NothingWritten, rep.Outcome, rep.Context = true, core.Applied, version.Context{Bucket: 7, KeyHash: 9}
+	rep.NothingWritten, rep.Outcome, rep.Context = true, protocol.Applied, version.Context{Bucket: 7, KeyHash: 9}
 	r.b.answer(rep)
 	a := r.want(204, "", "DELETE", "/v1/kv/default/k?w=2&sloppy=true", "")
 	if a.Header.Get("ETag") != `"0000000000000000"` {
@@ -249,7 +250,7 @@ func TestDelete(t *testing.T) {
 	if got := a.Header.Get("Quorate-Context"); got != rep.Context.Token() {
 		t.Errorf("context %q: not that of a client that has seen nothing", got)
 	}
-	if got := r.b.last(t); got.Op != core.OpDelete || got.W != 2 || got.Sloppy != core.Yes || len(got.Value) != 0 {
+	if got := r.b.last(t); got.Op != protocol.OpDelete || got.W != 2 || got.Sloppy != protocol.Yes || len(got.Value) != 0 {
 		t.Errorf("request %+v", got)
 	}
 	r.want(400, "invalid_argument", "DELETE", "/v1/kv/default/k", "body")
@@ -352,17 +353,17 @@ func TestConsistency(t *testing.T) {
 	r := newRig(t)
 	for _, c := range []struct {
 		method, target, header string
-		r, w                   core.Count
+		r, w                   protocol.Count
 	}{
 		{"GET", "/v1/kv/default/k", "", 0, 0},
 		{"GET", "/v1/kv/default/k?r=2", "one", 2, 0}, // query beats header
-		{"GET", "/v1/kv/default/k?consistency=all", "one", core.All, 0},
+		{"GET", "/v1/kv/default/k?consistency=all", "one", protocol.All, 0},
 		{"GET", "/v1/kv/default/k", "one", 1, 0},
-		{"GET", "/v1/kv/default/k", "all", core.All, 0},
+		{"GET", "/v1/kv/default/k", "all", protocol.All, 0},
 		{"GET", "/v1/kv/default/k", "quorum", 0, 0}, // the bucket's default is a majority
 		{"GET", "/v1/kv/fixed/k", "quorum", 2, 0},   // its default is r=1
 		{"GET", "/v1/kv/default/k?r=100000", "", 127, 0},
-		{"PUT", "/v1/kv/default/k", "all", 0, core.All},
+		{"PUT", "/v1/kv/default/k", "all", 0, protocol.All},
 		{"PUT", "/v1/kv/fixed/k", "quorum", 0, 2},
 		{"PUT", "/v1/kv/default/k?consistency=one", "", 0, 1},
 		{"PUT", "/v1/kv/fixed/k?consistency=2", "", 0, 2},

@@ -11,7 +11,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -72,7 +73,7 @@ type listEnd struct {
 // lister walks a bucket page by page.
 type lister struct {
 	c       *call
-	req     core.Request
+	req     step.Request
 	bucket  *hashring.Bucket
 	left    int        // rows still wanted; below zero: all
 	from    listCursor // the client's
@@ -133,7 +134,7 @@ func (l *lister) status() listStatus {
 // applied.
 func (l *lister) label() {
 	if l.bucket.Mode == hashring.Strong {
-		l.c.w.Header()[hdrConsistency] = []string{api.LevelName(core.LevelStale)}
+		l.c.w.Header()[hdrConsistency] = []string{api.LevelName(protocol.LevelStale)}
 	}
 }
 
@@ -143,7 +144,7 @@ func (c *call) newLister() (l *lister, stream bool, f *api.Fault) {
 	if stream {
 		l.left = -1
 	}
-	l.req = core.Request{Op: core.OpList}
+	l.req = step.Request{Op: protocol.OpList}
 	if l.req.Bucket, f = parseBucket(mux.Vars(c.r)["bucket"]); f != nil {
 		return nil, false, f
 	}
@@ -187,16 +188,16 @@ func (l *lister) parse(stream bool) (f *api.Fault) {
 	q := &l.c.q
 	if v, given := q.get(paramLimit); given {
 		n, err := strconv.Atoi(v)
-		if err != nil || n < 1 || !stream && n > core.MaxListLimit {
-			return api.Refuse(api.InvalidArgument, "limit must be a number from 1 to "+strconv.Itoa(core.MaxListLimit))
+		if err != nil || n < 1 || !stream && n > protocol.MaxListLimit {
+			return api.Refuse(api.InvalidArgument, "limit must be a number from 1 to "+strconv.Itoa(protocol.MaxListLimit))
 		}
 		l.left = n
 	}
 	prefix, _ := q.get(paramPrefix)
 	start, hasStart := q.get(paramStart)
 	end, _ := q.get(paramEnd)
-	if max(len(prefix), len(start), len(end)) > core.MaxKey {
-		return api.Refuse(api.KeyTooLong, "prefix, start and end must be at most "+strconv.Itoa(core.MaxKey)+" bytes")
+	if max(len(prefix), len(start), len(end)) > protocol.MaxKey {
+		return api.Refuse(api.KeyTooLong, "prefix, start and end must be at most "+strconv.Itoa(protocol.MaxKey)+" bytes")
 	}
 	l.req.List.Prefix, l.req.List.End = []byte(prefix), []byte(end)
 	if hasStart {
@@ -217,7 +218,7 @@ func (l *lister) parse(stream bool) (f *api.Fault) {
 
 // page fetches the next rows from the core and advances the cursor.
 func (l *lister) page() ([]listRow, *api.Fault) {
-	want := core.MaxListLimit
+	want := protocol.MaxListLimit
 	if l.req.List.Values {
 		want = valuesPage
 	}
@@ -258,7 +259,7 @@ func (l *lister) page() ([]listRow, *api.Fault) {
 }
 
 // row converts one key. show is false if it has no live value.
-func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f *api.Fault) {
+func (l *lister) row(from *step.ListRow, nowMS int64) (row listRow, show bool, f *api.Fault) {
 	if l.bucket.Mode == hashring.Strong {
 		return l.strongRow(from)
 	}
@@ -295,13 +296,13 @@ func (l *lister) row(from *core.ListRow, nowMS int64) (row listRow, show bool, f
 	return row, true, nil
 }
 
-func (l *lister) context(row *core.ListRow) string {
+func (l *lister) context(row *step.ListRow) string {
 	seen := version.Context{Bucket: uint64(l.bucket.ID), KeyHash: hashring.Hash(l.bucket.Name, row.Key), HLC: row.Object.MaxHLC(), Seen: row.Object.Context, Counter: row.Object.Counter()}
 	return seen.Token()
 }
 
 // strongRow is row for a strong bucket.
-func (l *lister) strongRow(from *core.ListRow) (row listRow, show bool, f *api.Fault) {
+func (l *lister) strongRow(from *step.ListRow) (row listRow, show bool, f *api.Fault) {
 	v := from.Strong
 	if !v.Live() {
 		return row, false, nil

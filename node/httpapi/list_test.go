@@ -16,22 +16,23 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // shelf answers listings like a core would, from keys in order.
 func shelf(t testing.TB, b *fakeBackend, keys ...string) {
 	slices.Sort(keys)
-	b.reply = func(req *core.Request) *core.Reply {
+	b.reply = func(req *step.Request) *step.Reply {
 		keys, after := slices.Clone(keys), req.List.After
 		if req.List.Reverse {
 			slices.Reverse(keys)
 		}
-		if req.Op != core.OpList || req.List.Limit < 1 || req.List.Limit > core.MaxListLimit {
+		if req.Op != protocol.OpList || req.List.Limit < 1 || req.List.Limit > protocol.MaxListLimit {
 			t.Errorf("request %+v", req)
 		}
-		page := &core.ListPage{Complete: true}
+		page := &step.ListPage{Complete: true}
 		for _, k := range keys {
 			switch {
 			case !strings.HasPrefix(k, string(req.List.Prefix)), k < string(req.List.Start), len(req.List.End) > 0 && k >= string(req.List.End),
@@ -39,15 +40,15 @@ func shelf(t testing.TB, b *fakeBackend, keys ...string) {
 				continue
 			case len(page.Rows) == req.List.Limit:
 				page.Next = page.Rows[len(page.Rows)-1].Key
-				return &core.Reply{List: page, RingVersion: 60}
+				return &step.Reply{List: page, RingVersion: 60}
 			}
 			s := sibling(1, 4, 1000, "text/plain", "v-"+k)
 			if !req.List.Values {
 				s.Value = nil
 			}
-			page.Rows = append(page.Rows, core.ListRow{Key: []byte(k), Object: object(s)})
+			page.Rows = append(page.Rows, step.ListRow{Key: []byte(k), Object: object(s)})
 		}
-		return &core.Reply{List: page, RingVersion: 60}
+		return &step.Reply{List: page, RingVersion: 60}
 	}
 }
 
@@ -137,7 +138,7 @@ func TestListRanges(t *testing.T) {
 		}
 	}
 	r.want(400, "invalid_argument", "GET", "/v1/kv/default?reverse=yes", "")
-	r.want(414, "key_too_long", "GET", "/v1/kv/default?end="+strings.Repeat("k", core.MaxKey+1), "")
+	r.want(414, "key_too_long", "GET", "/v1/kv/default?end="+strings.Repeat("k", protocol.MaxKey+1), "")
 }
 
 // Only the last page has "complete", and it speaks for all pages. While older nodes remain, every page has it.
@@ -155,7 +156,7 @@ func TestListIsCompleteOnlyAtItsEnd(t *testing.T) {
 		r, got, query := c.rig, "", ""
 		shelf(t, r.b, "a", "b", "c")
 		whole, pages := r.b.reply, 0
-		r.b.reply = func(req *core.Request) *core.Reply {
+		r.b.reply = func(req *step.Request) *step.Reply {
 			rep := whole(req)
 			pages++
 			rep.List.Complete = pages != c.missed
@@ -182,7 +183,7 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 	r := newRig(t)
 	grave := sibling(1, 1, 1, "", "")
 	grave.Tombstone = true
-	r.b.answer(&core.Reply{List: &core.ListPage{Rows: []core.ListRow{
+	r.b.answer(&step.Reply{List: &step.ListPage{Rows: []step.ListRow{
 		{Key: []byte("a"), Object: object(grave)},
 		{Key: []byte("b\xff"), Object: object(sibling(1, 2, 2, "t/1", "x"), sibling(2, 2, 3, "t/2", ""))},
 		{Key: []byte("c"), Object: object(sibling(1, 3, 3, "", ""))},
@@ -264,18 +265,18 @@ func TestListStream(t *testing.T) {
 func TestListStreamThatFails(t *testing.T) {
 	r := newRig(t)
 	first := true
-	r.b.reply = func(*core.Request) *core.Reply {
+	r.b.reply = func(*step.Request) *step.Reply {
 		if !first {
-			return failure(core.QuorumUnavailable, false)
+			return failure(protocol.QuorumUnavailable, false)
 		}
 		first = false
-		return &core.Reply{List: &core.ListPage{Rows: []core.ListRow{{Key: []byte("a"), Object: object(sibling(1, 1, 1, "", ""))}}, Next: []byte("a"), Complete: true}}
+		return &step.Reply{List: &step.ListPage{Rows: []step.ListRow{{Key: []byte("a"), Object: object(sibling(1, 1, 1, "", ""))}}, Next: []byte("a"), Complete: true}}
 	}
 	rows, end := lines(t, r.want(200, "", "GET", "/v1/kv/default", "", "Accept: text/plain, application/x-ndjson;q=0.9"))
 	if len(rows) != 1 || !end.End || *end.Complete || end.Problem == nil || end.Problem.Code != "quorum_unavailable" {
 		t.Errorf("%+v", end)
 	}
-	r.b.answer(failure(core.QuorumUnavailable, false))
+	r.b.answer(failure(protocol.QuorumUnavailable, false))
 	r.want(503, "quorum_unavailable", "GET", "/v1/kv/default", "", "Accept: application/x-ndjson")
 	r.want(503, "quorum_unavailable", "GET", "/v1/kv/default", "")
 }
@@ -285,17 +286,17 @@ func TestListValuesAreBounded(t *testing.T) {
 	r := newRig(t)
 	big := strings.Repeat("x", 300<<10)
 	n := 0
-	r.b.reply = func(req *core.Request) *core.Reply {
-		page := &core.ListPage{Complete: true}
-		for range min(req.List.Limit, core.ListPageRows) { // as the core does with such values
+	r.b.reply = func(req *step.Request) *step.Reply {
+		page := &step.ListPage{Complete: true}
+		for range min(req.List.Limit, step.ListPageRows) { // as the core does with such values
 			n++
-			page.Rows = append(page.Rows, core.ListRow{Key: fmt.Appendf(nil, "k%05d", n), Object: object(sibling(1, uint64(n), 1, "", big))})
+			page.Rows = append(page.Rows, step.ListRow{Key: fmt.Appendf(nil, "k%05d", n), Object: object(sibling(1, uint64(n), 1, "", big))})
 		}
 		page.Next = page.Rows[len(page.Rows)-1].Key
-		return &core.Reply{List: page}
+		return &step.Reply{List: page}
 	}
 	page := decodeInto[listPage](t, r.raw("GET", "/v1/kv/default?values=true&limit=1000", ""))
-	if len(page.Keys) != core.ListPageRows || page.Cursor == "" {
+	if len(page.Keys) != step.ListPageRows || page.Cursor == "" {
 		t.Errorf("%d keys with 300 KiB each", len(page.Keys))
 	}
 }
@@ -309,7 +310,7 @@ func TestListOfSmallValuesAsksOnce(t *testing.T) {
 	}
 	shelf(t, r.b, keys...)
 	asked, reply := 0, r.b.reply
-	r.b.reply = func(req *core.Request) *core.Reply { asked++; return reply(req) }
+	r.b.reply = func(req *step.Request) *step.Reply { asked++; return reply(req) }
 	page := decodeInto[listPage](t, r.raw("GET", "/v1/kv/default?values=true", ""))
 	if len(page.Keys) != defaultListLimit || asked != 1 {
 		t.Errorf("%d keys in %d requests", len(page.Keys), asked)
@@ -318,14 +319,14 @@ func TestListOfSmallValuesAsksOnce(t *testing.T) {
 
 func TestMultiGet(t *testing.T) {
 	r := newRig(t)
-	r.b.reply = func(req *core.Request) *core.Reply {
+	r.b.reply = func(req *step.Request) *step.Reply {
 		switch string(req.Key) {
 		case "one", "\xff":
 			return okReply(object(sibling(1, 1, 1, "text/plain", "v-"+string(req.Key))))
 		case "two":
 			return okReply(object(sibling(1, 1, 1, "", "a"), sibling(2, 1, 2, "", "b")))
 		case "late":
-			return failure(core.ReadTimeout, false)
+			return failure(protocol.ReadTimeout, false)
 		}
 		return okReply(nil)
 	}
@@ -347,7 +348,7 @@ func TestMultiGet(t *testing.T) {
 	if got[1].Problem.Code != "key_not_found" || len(got[2].Siblings) != 2 || got[2].Context == "" || got[3].Problem.Quorum == nil || got[5].Key64 != "_w" || string(got[5].Value) != "v-\xff" {
 		t.Errorf("%+v", got)
 	}
-	if req := r.b.last(t); req.R != core.All || req.Timeout <= 0 || req.Timeout.Seconds() > 5 {
+	if req := r.b.last(t); req.R != protocol.All || req.Timeout <= 0 || req.Timeout.Seconds() > 5 {
 		t.Errorf("%+v", req)
 	}
 	a = r.want(200, "", "POST", "/v1/kv/default%3Aget?resolve=newest", `{"keys":["two"]}`)
@@ -359,10 +360,10 @@ func TestMultiGet(t *testing.T) {
 func TestBatch(t *testing.T) {
 	r := newRig(t)
 	token := version.Context{Bucket: 1, KeyHash: 2, Seen: version.Vector{{Actor: 1, Counter: 1}}}.Token()
-	r.b.reply = func(req *core.Request) *core.Reply {
+	r.b.reply = func(req *step.Request) *step.Reply {
 		rep := okReply(object(sibling(1, 1, 1, "", "")))
 		if string(req.Key) == "late" {
-			rep = failure(core.WriteTimeout, true)
+			rep = failure(protocol.WriteTimeout, true)
 		}
 		return rep
 	}
@@ -393,7 +394,7 @@ func TestBatch(t *testing.T) {
 	if got[0].ETag == "" || got[0].Context == "" || got[2].Problem.Outcome != "unknown" || got[6].Problem.Code != "context_invalid" || got[3].Problem.Outcome != "not_applied" {
 		t.Errorf("%+v", got)
 	}
-	seen := map[string]core.Request{}
+	seen := map[string]step.Request{}
 	for _, req := range r.b.requests() {
 		seen[string(req.Key)] = req
 	}
@@ -401,10 +402,10 @@ func TestBatch(t *testing.T) {
 		t.Fatalf("%d requests reached the backend", len(seen))
 	}
 	put, del := seen["a"], seen["b"]
-	if put.Op != core.OpPut || string(put.Value) != "hi" || put.Sum != api.Checksum([]byte("hi")) || put.TTL.Seconds() != 5 || !put.HasContext || put.W != 2 || put.PW != 1 || put.ContentType != "text/plain" {
+	if put.Op != protocol.OpPut || string(put.Value) != "hi" || put.Sum != api.Checksum([]byte("hi")) || put.TTL.Seconds() != 5 || !put.HasContext || put.W != 2 || put.PW != 1 || put.ContentType != "text/plain" {
 		t.Errorf("%+v", put)
 	}
-	if del.Op != core.OpDelete || del.ID == put.ID || del.HasContext {
+	if del.Op != protocol.OpDelete || del.ID == put.ID || del.HasContext {
 		t.Errorf("%+v", del)
 	}
 	first := put.ID
@@ -419,7 +420,7 @@ func TestBatch(t *testing.T) {
 // Operations on one key run in request order, so the last write wins.
 func TestBatchWritesAKeyInOrder(t *testing.T) {
 	r := newRig(t)
-	r.b.reply = func(*core.Request) *core.Reply { return okReply(object(sibling(1, 1, 1, "", ""))) }
+	r.b.reply = func(*step.Request) *step.Reply { return okReply(object(sibling(1, 1, 1, "", ""))) }
 	var ops []string
 	for i := range 300 {
 		key := []string{`"key":"k"`, `"key64":"aw"`, `"key":"l"`}[i%3] // "aw" is k, too
@@ -482,7 +483,7 @@ func TestBatchBounds(t *testing.T) {
 		keys[i] = fmt.Sprintf("k%d", i)
 	}
 	in, gate := make(chan struct{}, MaxBatch), make(chan struct{})
-	r.b.reply = func(*core.Request) *core.Reply {
+	r.b.reply = func(*step.Request) *step.Reply {
 		in <- struct{}{}
 		<-gate
 		return okReply(object(sibling(1, 1, 1, "", "v")))
@@ -516,7 +517,7 @@ func TestBatchBounds(t *testing.T) {
 func TestBatchDeadline(t *testing.T) {
 	var now atomic.Int64
 	r := newRig(t, func(o *Options) { o.Now = func() time.Time { return time.UnixMilli(now.Load()) } })
-	r.b.reply = func(*core.Request) *core.Reply {
+	r.b.reply = func(*step.Request) *step.Reply {
 		now.Add(100) // each operation takes its share of the clock
 		return okReply(object(sibling(1, 1, 1, "", "")))
 	}

@@ -5,7 +5,8 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestPagesOfOtherOriginsAreRefused(t *testing.T) {
@@ -49,8 +50,8 @@ func TestEveryReplyForbidsChangesAndEmbedding(t *testing.T) {
 
 func TestA412NamesARewrittenETag(t *testing.T) {
 	r := newStrongRig(t)
-	failed := strongReply(&core.StrongReply{Version: strongVersion(9)})
-	failed.Code = core.PreconditionFailed
+	failed := strongReply(&step.StrongReply{Version: strongVersion(9)})
+	failed.Code = protocol.PreconditionFailed
 	r.b.answer(failed)
 	tag := api.VersionETag(strongVersion(9))
 	open := strings.TrimSuffix(tag, `"`)

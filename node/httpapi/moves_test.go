@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // movingRig is the cluster of testState with stores that can move places; n4 owns nothing yet.
@@ -393,7 +393,7 @@ func TestEstimatesCountRecords(t *testing.T) {
 	nodes := NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
 	room := int64(1 << 30)
 	for i := range nodes[:3] { // a second for the bytes, eight for the records
-		nodes[i].Room, nodes[i].Disk, nodes[i].Keys, nodes[i].Rate = &room, 1<<20, 8<<20/core.RowCost, 1<<20
+		nodes[i].Room, nodes[i].Disk, nodes[i].Keys, nodes[i].Rate = &room, 1<<20, 8<<20/step.RowCost, 1<<20
 	}
 	r.b.status = ClusterStatus{Nodes: nodes}
 	a := r.want(200, "", "POST", "/v1/cluster/plans", `{"drain":["n1"]}`)

@@ -10,8 +10,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func (r *rig) overview(query string) (o overviewJSON) {
@@ -66,7 +67,7 @@ func TestMeterCountsDataRequestsAndBackups(t *testing.T) {
 	r.want(404, "key_not_found", "GET", "/keys/k", "")
 	r.want(200, "", "GET", "/v1/cluster", "")
 	r.want(200, "", "GET", "/console/", "")
-	r.b.answer(&core.Reply{Code: core.OK, Slice: &core.Slice{}})
+	r.b.answer(&step.Reply{Code: protocol.OK, Slice: &step.Slice{}})
 	b, _ := r.b.ring.Bucket("fixed")
 	if a := r.raw("POST", "/v1/snapshots/fixed/scan", string((&snapshot.Message{Bucket: b.ID, Partition: 5}).Encode())); a.StatusCode != 200 {
 		t.Fatalf("%s", a.body)

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -30,7 +31,7 @@ func parseKey(path string, q *query) ([]byte, *api.Fault) {
 			return nil, api.Refuse(api.InvalidArgument, "the key is given both in the path and in key64")
 		}
 		// Do not decode text that is too long to be a key.
-		if len(k64) > (core.MaxKey+2)*4/3+2 {
+		if len(k64) > (protocol.MaxKey+2)*4/3+2 {
 			return nil, api.TooLong(len(k64) * 3 / 4)
 		}
 		var ok bool
@@ -63,7 +64,7 @@ func parseBucket(path string) (string, *api.Fault) {
 
 // parseEventual fills req and out with the parameters specific to eventual buckets. The query overrides
 // headers. The core applies the bucket's defaults.
-func parseEventual(h headers, q *query, req *core.Request, out *parsed) *api.Fault {
+func parseEventual(h headers, q *query, req *step.Request, out *parsed) *api.Fault {
 	write := req.Op.Writes()
 	if f := parseConditions(h, write, out); f != nil {
 		return f
@@ -81,7 +82,7 @@ func parseEventual(h headers, q *query, req *core.Request, out *parsed) *api.Fau
 }
 
 // parseCommon reads the headers that every data route has.
-func parseCommon(h headers, req *core.Request, out *parsed) *api.Fault {
+func parseCommon(h headers, req *step.Request, out *parsed) *api.Fault {
 	if v, given, f := one(h, hdrTimeout); f != nil {
 		return f
 	} else if given {
@@ -134,7 +135,7 @@ func parseConditions(h headers, write bool, out *parsed) *api.Fault {
 }
 
 // parseTokens parses the causal token. The core checks that it belongs to this key, using its own ring.
-func parseTokens(h headers, write bool, req *core.Request) *api.Fault {
+func parseTokens(h headers, write bool, req *step.Request) *api.Fault {
 	name := hdrReadAfter
 	if write {
 		name = hdrContext
@@ -157,7 +158,7 @@ func parseTokens(h headers, write bool, req *core.Request) *api.Fault {
 
 // parseConsistency parses the consistency level. r or w overrides the header, but is rejected as ambiguous
 // if the query also has consistency.
-func parseConsistency(h headers, q *query, write bool, req *core.Request, out *parsed) *api.Fault {
+func parseConsistency(h headers, q *query, write bool, req *step.Request, out *parsed) *api.Fault {
 	v, given, f := one(h, hdrConsistency)
 	if f != nil {
 		return f
@@ -190,7 +191,7 @@ func parseConsistency(h headers, q *query, write bool, req *core.Request, out *p
 }
 
 // parseCount parses a replica count. The core rejects counts above n.
-func parseCount(name, v string, least int) (core.Count, *api.Fault) {
+func parseCount(name, v string, least int) (protocol.Count, *api.Fault) {
 	n, err := strconv.ParseUint(v, 10, 31)
 	if err != nil || int(n) < least {
 		return 0, api.Refuse(api.InvalidArgument, name+" must be a number of replicas, at least "+strconv.Itoa(least))
@@ -198,7 +199,7 @@ func parseCount(name, v string, least int) (core.Count, *api.Fault) {
 	return api.Count(uint32(n)), nil
 }
 
-func parseOptions(q *query, req *core.Request, out *parsed) (f *api.Fault) {
+func parseOptions(q *query, req *step.Request, out *parsed) (f *api.Fault) {
 	if v, given := q.get(paramPW); given {
 		if req.PW, f = parseCount("pw", v, 0); f != nil {
 			return f
@@ -207,9 +208,9 @@ func parseOptions(q *query, req *core.Request, out *parsed) (f *api.Fault) {
 	if v, given := q.get(paramSloppy); given {
 		switch v {
 		case "true":
-			req.Sloppy = core.Yes
+			req.Sloppy = protocol.Yes
 		case "false":
-			req.Sloppy = core.No
+			req.Sloppy = protocol.No
 		default:
 			return api.Refuse(api.InvalidArgument, "sloppy must be true or false")
 		}
@@ -223,7 +224,7 @@ func parseOptions(q *query, req *core.Request, out *parsed) (f *api.Fault) {
 	return parseTTL(q, req)
 }
 
-func parseTTL(q *query, req *core.Request) *api.Fault {
+func parseTTL(q *query, req *step.Request) *api.Fault {
 	v, given := q.get(paramTTL)
 	if !given {
 		return nil
@@ -233,7 +234,7 @@ func parseTTL(q *query, req *core.Request) *api.Fault {
 	case err != nil:
 		d = 0 // report it as out of range
 	case d == 0:
-		d = core.Forever
+		d = step.Forever
 	}
 	req.TTL = d
 	return api.CheckTTL(d)

@@ -10,7 +10,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -115,7 +116,7 @@ func TestBadRequestsReachNobody(t *testing.T) {
 			}
 		}
 		a := r.want(row.Status, c.code, c.method, c.target, "", c.headers...)
-		if p := a.problem(t); row.Outcome == core.NotApplied && row.Status != 404 && p.Outcome != "not_applied" {
+		if p := a.problem(t); row.Outcome == protocol.NotApplied && row.Status != 404 && p.Outcome != "not_applied" {
 			t.Errorf("%s %s %v: outcome %q", c.method, c.target, c.headers, p.Outcome)
 		}
 		if n := len(r.b.requests()); n != 0 {
@@ -155,12 +156,12 @@ func FuzzParseRequest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		op, allowed := core.OpGet, readParams
+		op, allowed := protocol.OpGet, readParams
 		switch method {
 		case http.MethodPut:
-			op, allowed = core.OpPut, writeParams
+			op, allowed = protocol.OpPut, writeParams
 		case http.MethodDelete:
-			op, allowed = core.OpDelete, writeParams
+			op, allowed = protocol.OpDelete, writeParams
 		}
 		h := http.Header{}
 		for name, v := range map[string]string{hdrTimeout: timeout, hdrContext: token, hdrReadAfter: token, hdrConsistency: consistency, hdrIdempotencyKey: idempotency} {
@@ -172,19 +173,19 @@ func FuzzParseRequest(f *testing.F) {
 		if q.parse(raw, allowed) != nil {
 			return
 		}
-		if _, f := requestID(h, op != core.OpGet); f != nil {
+		if _, f := requestID(h, op != protocol.OpGet); f != nil {
 			return
 		}
 		key, fault := parseKey(strings.TrimPrefix(u.EscapedPath(), "/v1/kv/default/"), &q)
 		if fault != nil {
 			return
 		}
-		req, p := core.Request{Op: op, Bucket: "default", Key: key}, parsed{}
+		req, p := step.Request{Op: op, Bucket: "default", Key: key}, parsed{}
 		if parseCommon(h, &req, &p) != nil || parseEventual(h, &q, &req, &p) != nil {
 			return
 		}
-		if len(key) == 0 || len(key) > core.MaxKey || req.R < 0 || req.W < 0 || req.PW < 0 || req.TTL < 0 || req.TTL > api.MaxTTL ||
-			req.Timeout < 0 || req.Timeout > core.MaxDeadline || req.HasContext && op == core.OpGet || req.HasAfter && op != core.OpGet {
+		if len(key) == 0 || len(key) > protocol.MaxKey || req.R < 0 || req.W < 0 || req.PW < 0 || req.TTL < 0 || req.TTL > api.MaxTTL ||
+			req.Timeout < 0 || req.Timeout > protocol.MaxDeadline || req.HasContext && op == protocol.OpGet || req.HasAfter && op != protocol.OpGet {
 			t.Errorf("accepted %q %q: %+v", path, raw, req)
 		}
 		if req.HasContext && !req.Context.Seen.Valid() || req.HasAfter && !req.After.Seen.Valid() {
@@ -199,7 +200,7 @@ func FuzzServe(f *testing.F) {
 	f.Add("POST", "/v1/kv/default:batch", `{"operations":[{"op":"put","key":"a","value":"AA=="}]}`)
 	f.Add("POST", "/v1/kv/default:get", `{"keys":["a"],"keys64":["YQ"]}`)
 	f.Add("PATCH", "/v1/buckets/default", `{"r":1}`)
-	f.Add("GET", "/v1/kv/default?cursor="+listCursor{last: []byte("k")}.text(10, &core.ListRequest{}), "")
+	f.Add("GET", "/v1/kv/default?cursor="+listCursor{last: []byte("k")}.text(10, &step.ListRequest{}), "")
 	f.Add("POST", "/v1/kv/s:batch", `{"operations":[{"op":"put","key":"a","value":"AA==","if_match":"\"1.2.3\"","idempotency_key":"1-a"}]}`)
 	f.Add("POST", "/v1/counter/s/k", `{"delta":-1}`)
 	f.Add("GET", "/v1/kv/s/k?consistency=stale", "")
@@ -207,15 +208,15 @@ func FuzzServe(f *testing.F) {
 	b.ring = hashring.NewRing(strongState(f))
 	b.propose = ErrNotProposed // no input may change what the next one meets
 	empty := make(chan struct{}, 1)
-	b.reply = func(req *core.Request) *core.Reply {
-		if len(req.Key) == 0 && req.Op != core.OpList {
+	b.reply = func(req *step.Request) *step.Reply {
+		if len(req.Key) == 0 && req.Op != protocol.OpList {
 			select {
 			case empty <- struct{}{}:
 			default:
 			}
 		}
 		rep := okReply(nil)
-		rep.List, rep.Strong = &core.ListPage{Complete: true}, &core.StrongReply{Version: strongVersion(1)}
+		rep.List, rep.Strong = &step.ListPage{Complete: true}, &step.StrongReply{Version: strongVersion(1)}
 		return rep
 	}
 	h := New(forgetful{b}, Options{})
@@ -240,7 +241,7 @@ func FuzzServe(f *testing.F) {
 
 // FuzzParseCursor: only what listCursor.text made is taken.
 func FuzzParseCursor(f *testing.F) {
-	of := &core.ListRequest{End: []byte("z"), Reverse: true}
+	of := &step.ListRequest{End: []byte("z"), Reverse: true}
 	f.Add(listCursor{last: []byte("k"), partial: true}.text(7, of))
 	f.Add("AQdrAAAAAA")
 	f.Fuzz(func(t *testing.T, text string) {
@@ -260,4 +261,4 @@ func FuzzParseCursor(f *testing.F) {
 // forgetful keeps no request.
 type forgetful struct{ *fakeBackend }
 
-func (b forgetful) Do(_ context.Context, req *core.Request) *core.Reply { return b.reply(req) }
+func (b forgetful) Do(_ context.Context, req *step.Request) *step.Reply { return b.reply(req) }

@@ -8,8 +8,9 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // problem is an error body: RFC 9457 plus this API's extension members.
@@ -99,10 +100,10 @@ func (c *call) problem(f *api.Fault) *problem {
 }
 
 // outcome returns the fate of the request, which is unknown if it was partly applied.
-func (c *call) outcome(f *api.Fault) core.Outcome {
+func (c *call) outcome(f *api.Fault) protocol.Outcome {
 	o := f.Outcome(c.write)
-	if c.changed && o == core.NotApplied { // an earlier step was applied
-		return core.Unknown
+	if c.changed && o == protocol.NotApplied { // an earlier step was applied
+		return protocol.Unknown
 	}
 	return o
 }
@@ -187,7 +188,7 @@ func (c *call) send(status int, h *headerList, body []byte) {
 }
 
 // replyHeaders appends the headers that every core reply has.
-func (c *call) replyHeaders(h *headerList, rep *core.Reply) {
+func (c *call) replyHeaders(h *headerList, rep *step.Reply) {
 	if !rep.Context.IsZero() {
 		h.buf = rep.Context.AppendToken(h.buf)
 		h.done(hdrContext)

@@ -5,12 +5,12 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // showRead answers a GET or HEAD from the joined object.
-func (c *call) showRead(rep *core.Reply) {
+func (c *call) showRead(rep *step.Reply) {
 	if c.strong() {
 		c.showStrong(rep)
 		return
@@ -31,7 +31,7 @@ func (c *call) showRead(rep *core.Reply) {
 }
 
 // logDamage logs f if it is a checksum failure.
-func (c *call) logDamage(f *api.Fault, rep *core.Reply) {
+func (c *call) logDamage(f *api.Fault, rep *step.Reply) {
 	if f.Damaged {
 		c.a.Log.Error("value failed its checksum while being served", "request", c.id, "partition", rep.Partition)
 	}
@@ -39,7 +39,7 @@ func (c *call) logDamage(f *api.Fault, rep *core.Reply) {
 
 // readHeaders builds the headers of a 200 or 304. An empty kind omits Content-Type, and a negative length
 // omits Content-Length.
-func (c *call) readHeaders(rep *core.Reply, v *api.View, kind string, length int) *headerList {
+func (c *call) readHeaders(rep *step.Reply, v *api.View, kind string, length int) *headerList {
 	h := c.headers()
 	h.buf = api.AppendETag(h.buf, v.Hash)
 	h.done(hdrETag)

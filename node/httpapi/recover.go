@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // This file implements forced recovery of strong partitions (T5). An operator requests it when a majority
@@ -268,7 +268,7 @@ func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why 
 }
 
 // StrongLogsOf converts the ends of strong logs, by partition, to their JSON form.
-func StrongLogsOf(ends map[uint32]core.StrongLog) map[uint32]StrongLog {
+func StrongLogsOf(ends map[uint32]step.StrongLog) map[uint32]StrongLog {
 	out := make(map[uint32]StrongLog, len(ends))
 	for p, l := range ends {
 		out[p] = StrongLog{Epoch: l.Last.Epoch, Index: l.Last.Index, Commit: l.Commit, Full: l.Full}

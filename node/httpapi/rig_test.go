@@ -18,7 +18,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -33,8 +34,8 @@ type fakeBackend struct {
 	ring       *hashring.Ring
 	newer      *hashring.Ring // what RefreshRing finds
 	dead       map[hashring.SID]bool
-	reply      func(*core.Request) *core.Reply
-	got        []core.Request
+	reply      func(*step.Request) *step.Reply
+	got        []step.Request
 	refreshed  int
 	propose    error // when set, Propose fails with it
 	taken      int   // proposals that are carried out before propose is the answer
@@ -89,10 +90,10 @@ func testState(t testing.TB) *hashring.State {
 
 func newFake(t testing.TB) *fakeBackend {
 	return &fakeBackend{ring: hashring.NewRing(testState(t)), dead: map[hashring.SID]bool{}, reg: prometheus.NewRegistry(),
-		reply: func(*core.Request) *core.Reply { return okReply(nil) }}
+		reply: func(*step.Request) *step.Reply { return okReply(nil) }}
 }
 
-func (b *fakeBackend) Do(_ context.Context, req *core.Request) *core.Reply {
+func (b *fakeBackend) Do(_ context.Context, req *step.Request) *step.Reply {
 	b.mu.Lock()
 	b.got = append(b.got, *req)
 	reply := b.reply
@@ -100,7 +101,7 @@ func (b *fakeBackend) Do(_ context.Context, req *core.Request) *core.Reply {
 	return reply(req)
 }
 
-func (b *fakeBackend) Admit(*core.Request) bool {
+func (b *fakeBackend) Admit(*step.Request) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.judged++
@@ -181,14 +182,14 @@ func (b *fakeBackend) Self() Self {
 	return Self{SID: testSID(1), Node: "n1", Version: "0.1.0", Cluster: testSID(99), Manual: b.manual}
 }
 
-func (b *fakeBackend) requests() []core.Request {
+func (b *fakeBackend) requests() []step.Request {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Clone(b.got)
 }
 
 // last is the newest request that reached the backend.
-func (b *fakeBackend) last(t testing.TB) core.Request {
+func (b *fakeBackend) last(t testing.TB) step.Request {
 	t.Helper()
 	got := b.requests()
 	if len(got) == 0 {
@@ -213,8 +214,8 @@ func object(siblings ...version.Sibling) *version.Object {
 }
 
 // okReply is what the core says of a request that met its quorum.
-func okReply(o *version.Object) *core.Reply {
-	r := &core.Reply{Code: core.OK, Object: o, Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
+func okReply(o *version.Object) *step.Reply {
+	r := &step.Reply{Code: protocol.OK, Object: o, Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
 		RingVersion: 60, Epoch: 1, Partition: 5, ServedBy: testSID(2), Context: version.Context{Bucket: 10, KeyHash: 7}}
 	if o != nil {
 		r.Context.HLC, r.Context.Seen = o.MaxHLC(), o.Context
@@ -222,10 +223,10 @@ func okReply(o *version.Object) *core.Reply {
 	return r
 }
 
-func (b *fakeBackend) answer(rep *core.Reply) {
+func (b *fakeBackend) answer(rep *step.Reply) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.reply = func(*core.Request) *core.Reply { return rep }
+	b.reply = func(*step.Request) *step.Reply { return rep }
 }
 
 // rig is a handler under test. Every call through it is checked against the API

@@ -7,7 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // ring serves this node's ring state. Its ETag is the ring version.
@@ -64,7 +65,7 @@ func (c *call) locate() {
 		key, f = c.queryKey()
 	}
 	if f == nil {
-		f = c.permit(&core.Request{Op: core.OpInspect, Bucket: name, Key: key})
+		f = c.permit(&step.Request{Op: protocol.OpInspect, Bucket: name, Key: key})
 	}
 	var b *hashring.Bucket
 	var r *hashring.Ring

@@ -14,9 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/node/step"
 	"pgregory.net/rapid"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // twins are two servers that must give the same responses: plain net/http, and the h1 loop.
@@ -37,10 +36,10 @@ func newTwins(t testing.TB, change ...func(*rig)) twins {
 		transport = to.transport
 		r := newRig(t, func(o *Options) { o.MaxValue = 1000 })
 		r.b.propose = ErrNotProposed // no request may change what the next one meets
-		r.b.reply = func(req *core.Request) *core.Reply {
+		r.b.reply = func(req *step.Request) *step.Reply {
 			value := fmt.Sprintf("%d %s %q %s", req.Op, req.Bucket, req.Key, req.Value)
 			rep := okReply(object(sibling(1, 1, 1, req.ContentType, value)))
-			rep.List = &core.ListPage{Complete: true}
+			rep.List = &step.ListPage{Complete: true}
 			return rep
 		}
 		for _, f := range change {

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -15,13 +15,13 @@ const (
 	// headerTimeout closes connections that trickle their headers.
 	headerTimeout = 10 * time.Second
 	// readTimeout covers headers and body: the largest value at 100 KB/s.
-	readTimeout = core.MaxDeadline
+	readTimeout = protocol.MaxDeadline
 	// writeTimeout starts after the headers. It covers reading the body, the longest deadline, and as long
 	// again for the response. Streams extend it with each page.
-	writeTimeout = readTimeout + 2*core.MaxDeadline
+	writeTimeout = readTimeout + 2*protocol.MaxDeadline
 	// answerTimeout limits writing a complete response. The largest object is twice the largest value, so
 	// it gets twice readTimeout.
-	answerTimeout = 2 * core.MaxDeadline
+	answerTimeout = 2 * protocol.MaxDeadline
 	// idleTimeout exceeds that of common clients and load balancers, so that they close idle connections
 	// first and the server never closes one just as a request arrives.
 	idleTimeout = 3 * time.Minute

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 func dial(t *testing.T, addr string) (*net.TCPConn, *bufio.Reader) {
@@ -115,7 +115,7 @@ func TestRawPaths(t *testing.T) {
 
 func TestPipelining(t *testing.T) {
 	r := newRig(t)
-	r.b.reply = func(req *core.Request) *core.Reply {
+	r.b.reply = func(req *step.Request) *step.Reply {
 		return okReply(object(sibling(1, 1, 1, "text/plain", "value of "+string(req.Key))))
 	}
 	c, in := dial(t, r.serve(t))
@@ -163,7 +163,7 @@ func TestPipelining(t *testing.T) {
 func TestAdmission(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.MaxInFlight = 2 })
 	in, gate := make(chan struct{}, 2), make(chan struct{})
-	r.b.reply = func(*core.Request) *core.Reply {
+	r.b.reply = func(*step.Request) *step.Reply {
 		in <- struct{}{}
 		<-gate
 		return okReply(nil)

@@ -10,8 +10,9 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The routes of "quorate backup". Package snapshot has their logic.
@@ -63,7 +64,7 @@ func (c *call) serveSnapshot(kind snapshot.Call) {
 
 func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
 	name, f := c.bucketName()
-	var common core.Request
+	var common step.Request
 	if f == nil {
 		f = parseCommon(c.h, &common, &c.p)
 	}
@@ -86,8 +87,8 @@ func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
 	if f != nil {
 		return nil, f
 	}
-	deadline := c.a.Now().Add(cmp.Or(common.Timeout, core.DeadlineAt(c.a.RoundTrip())))
-	out, failed := snapshot.Serve(kind, b, m, func(reqs []*core.Request) ([]*core.Reply, *core.Reply) { return c.doAll(reqs, deadline) })
+	deadline := c.a.Now().Add(cmp.Or(common.Timeout, step.DeadlineAt(c.a.RoundTrip())))
+	out, failed := snapshot.Serve(kind, b, m, func(reqs []*step.Request) ([]*step.Reply, *step.Reply) { return c.doAll(reqs, deadline) })
 	if failed != nil {
 		return nil, api.FromReply(failed)
 	}
@@ -101,16 +102,16 @@ func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
 }
 
 // doAll is a snapshot.Shards. It starts no request after one has failed.
-func (c *call) doAll(reqs []*core.Request, deadline time.Time) ([]*core.Reply, *core.Reply) {
-	all := make([]*core.Reply, len(reqs))
+func (c *call) doAll(reqs []*step.Request, deadline time.Time) ([]*step.Reply, *step.Reply) {
+	all := make([]*step.Reply, len(reqs))
 	var next atomic.Int64
-	var failed atomic.Pointer[core.Reply]
+	var failed atomic.Pointer[step.Reply]
 	var wg sync.WaitGroup
 	for range min(len(reqs), c.a.RoundTrip().Widen(snapshotWidth, farWidth)) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < int64(len(reqs)) && failed.Load() == nil; i = next.Add(1) - 1 {
 				if reqs[i].Timeout = deadline.Sub(c.a.Now()); reqs[i].Timeout <= 0 {
-					all[i] = &core.Reply{Code: core.Overloaded, Detail: "the deadline passed before all keys were served"}
+					all[i] = &step.Reply{Code: protocol.Overloaded, Detail: "the deadline passed before all keys were served"}
 				} else {
 					all[i] = c.do(c.ctx, reqs[i])
 				}

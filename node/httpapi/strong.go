@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // countParams are the parameters that apply only to eventual buckets.
@@ -14,7 +15,7 @@ var countParams = [...]param{paramR, paramW, paramPW, paramSloppy}
 
 // parseStrong fills req and out with the parameters specific to strong buckets. The query overrides
 // headers.
-func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *api.Fault) {
+func parseStrong(h headers, q *query, req *step.Request, out *parsed) (f *api.Fault) {
 	var a api.StrongParams
 	if q.given != 0 {
 		for _, p := range countParams {
@@ -26,7 +27,7 @@ func parseStrong(h headers, q *query, req *core.Request, out *parsed) (f *api.Fa
 			return api.Refuse(api.InvalidArgument, `resolve must be "newest"`)
 		}
 		if v, _ := q.get(paramTTL); v == "keep" {
-			req.TTL = core.KeepTTL
+			req.TTL = step.KeepTTL
 		} else if f = parseTTL(q, req); f != nil {
 			return f
 		}
@@ -92,7 +93,7 @@ func tagList(h headers, name string) (string, *api.Fault) {
 }
 
 // presentStrong returns the client's view of a strong read.
-func (c *call) presentStrong(rep *core.Reply) (api.StrongResult, *api.Fault) {
+func (c *call) presentStrong(rep *step.Reply) (api.StrongResult, *api.Fault) {
 	v, f := api.PresentStrong(rep, c.p.match, c.p.noneMatch)
 	if f != nil {
 		c.logDamage(f, rep)
@@ -101,7 +102,7 @@ func (c *call) presentStrong(rep *core.Reply) (api.StrongResult, *api.Fault) {
 }
 
 // showStrong answers a GET or HEAD of a key in a strong bucket.
-func (c *call) showStrong(rep *core.Reply) {
+func (c *call) showStrong(rep *step.Reply) {
 	v, f := c.presentStrong(rep)
 	if f != nil {
 		c.fail(f)
@@ -129,7 +130,7 @@ func (c *call) showStrong(rep *core.Reply) {
 }
 
 // strongHeaders adds the consistency level at which a strong read was served, and the time that its value has left.
-func (c *call) strongHeaders(h *headerList, rep *core.Reply) {
+func (c *call) strongHeaders(h *headerList, rep *step.Reply) {
 	s := rep.Strong
 	if s == nil || c.write {
 		return
@@ -142,7 +143,7 @@ func (c *call) strongHeaders(h *headerList, rep *core.Reply) {
 	if s.Hot {
 		h.text(hdrHot, "1")
 	}
-	if s.Level == core.LevelStale {
+	if s.Level == protocol.LevelStale {
 		h.buf = api.AppendStale(h.buf, s)
 		h.done(hdrStale)
 	}

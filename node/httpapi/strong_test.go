@@ -9,7 +9,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -52,27 +53,27 @@ func strongVersion(i uint64) strong.Version {
 }
 
 // strongReply is what the core says of a request on a strong bucket that was done.
-func strongReply(s *core.StrongReply) *core.Reply {
-	return &core.Reply{Code: core.OK, Strong: s, Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
+func strongReply(s *step.StrongReply) *step.Reply {
+	return &step.Reply{Code: protocol.OK, Strong: s, Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
 		RingVersion: 60, Epoch: 7, Partition: 5, ServedBy: testSID(2)}
 }
 
 // held is a reply to a read.
-func held(index uint64, value string) *core.Reply {
+func held(index uint64, value string) *step.Reply {
 	v := &strong.Value{Version: strongVersion(index), Data: []byte(value), ContentType: "text/plain", Sum: api.Checksum([]byte(value))}
-	return strongReply(&core.StrongReply{Version: v.Version, Value: v, Level: core.LevelLeader, Applied: index})
+	return strongReply(&step.StrongReply{Version: v.Version, Value: v, Level: protocol.LevelLeader, Applied: index})
 }
 
 func TestStrongWrites(t *testing.T) {
 	r := newStrongRig(t)
-	r.b.answer(strongReply(&core.StrongReply{Version: strongVersion(9)}))
+	r.b.answer(strongReply(&step.StrongReply{Version: strongVersion(9)}))
 	a := r.want(204, "", "PUT", "/v1/kv/s/k", "v")
 	if a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Quorate-Context") != "" || a.Header.Get("Quorate-Consistency") != "" ||
 		a.Header.Get("Quorate-Receipt") != "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2" || a.Header.Get("Quorate-Epoch") != "7" {
 		t.Errorf("%v", a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != core.OpPut || string(got.Value) != "v" || got.Sum != api.Checksum([]byte("v")) || !got.StrongID.IsZero() || got.If.IfNoneMatch || got.HasContext {
+	if got.Op != protocol.OpPut || string(got.Value) != "v" || got.Sum != api.Checksum([]byte("v")) || !got.StrongID.IsZero() || got.If.IfNoneMatch || got.HasContext {
 		t.Errorf("%+v", got)
 	}
 	never := strong.Version{Incarnation: 1<<64 - 1, Epoch: 1<<64 - 1, Index: 1<<64 - 1}
@@ -166,8 +167,8 @@ func TestStrongRefusals(t *testing.T) {
 func TestStrongReads(t *testing.T) {
 	r := newStrongRig(t)
 	r.b.answer(held(9, "hello"))
-	for word, level := range map[string]core.Level{"": core.LevelDefault, "leader": core.LevelLeader, "quorum": core.LevelQuorum,
-		"replica": core.LevelReplica, "stale": core.LevelStale, "lease": core.LevelLease} {
+	for word, level := range map[string]protocol.Level{"": protocol.LevelDefault, "leader": protocol.LevelLeader, "quorum": protocol.LevelQuorum,
+		"replica": protocol.LevelReplica, "stale": protocol.LevelStale, "lease": protocol.LevelLease} {
 		target := "/v1/kv/s/k?resolve=newest"
 		if word != "" {
 			target += "&consistency=" + word
@@ -175,9 +176,9 @@ func TestStrongReads(t *testing.T) {
 		r.want(200, "", "GET", target, "", "Quorate-Consistency: quorum")
 		got := r.b.last(t)
 		if word == "" {
-			level = core.LevelQuorum // the header's
+			level = protocol.LevelQuorum // the header's
 		}
-		if got.Op != core.OpGet || got.Level != level {
+		if got.Op != protocol.OpGet || got.Level != level {
 			t.Errorf("%s: %+v", word, got)
 		}
 	}
@@ -191,13 +192,13 @@ func TestStrongReads(t *testing.T) {
 		t.Errorf("%v", a.Header)
 	}
 	rep := held(9, "hello")
-	rep.Strong.Level = core.LevelLease
+	rep.Strong.Level = protocol.LevelLease
 	r.b.answer(rep)
 	if a = r.want(200, "", "GET", "/v1/kv/s/k?consistency=lease", ""); a.Header.Get("Quorate-Consistency") != "lease" {
 		t.Errorf("%v", a.Header)
 	}
 	rep = held(9, "hello")
-	rep.Strong.Level, rep.Strong.Applied = core.LevelStale, 12
+	rep.Strong.Level, rep.Strong.Applied = protocol.LevelStale, 12
 	r.b.answer(rep)
 	a = r.want(200, "", "GET", "/v1/kv/s/k?consistency=stale", "")
 	if a.Header.Get("Quorate-Consistency") != "stale" || a.Header.Get("Quorate-Stale") != "applied=12" {
@@ -226,10 +227,10 @@ func TestStrongReads(t *testing.T) {
 func TestStrongAbsence(t *testing.T) {
 	r := newStrongRig(t)
 	gone := &strong.Value{Version: strongVersion(9), Tombstone: true}
-	for _, rep := range []*core.Reply{
-		strongReply(&core.StrongReply{Level: core.LevelStale, Applied: 12}),
-		strongReply(&core.StrongReply{Level: core.LevelStale, Applied: 12, Value: gone, Version: gone.Version}),
-		{Code: core.KeyNotFound, Strong: &core.StrongReply{Level: core.LevelStale, Applied: 12}, RingVersion: 60, ServedBy: testSID(2)},
+	for _, rep := range []*step.Reply{
+		strongReply(&step.StrongReply{Level: protocol.LevelStale, Applied: 12}),
+		strongReply(&step.StrongReply{Level: protocol.LevelStale, Applied: 12, Value: gone, Version: gone.Version}),
+		{Code: protocol.KeyNotFound, Strong: &step.StrongReply{Level: protocol.LevelStale, Applied: 12}, RingVersion: 60, ServedBy: testSID(2)},
 	} {
 		r.b.answer(rep)
 		a := r.want(404, "key_not_found", "GET", "/v1/kv/s/k", "")
@@ -245,22 +246,22 @@ func TestStrongAbsence(t *testing.T) {
 func TestStrongFates(t *testing.T) {
 	r := newStrongRig(t)
 	for _, c := range []struct {
-		code    core.Code
+		code    protocol.Code
 		name    string
 		status  int
 		outcome string
 	}{
-		{core.PreconditionFailed, "precondition_failed", 412, "not_applied"},
-		{core.Conflict, "conflict", 409, "not_applied"},
-		{core.IdempotencyExpired, "idempotency_expired", 409, "unknown"},
-		{core.IdempotencyMismatch, "idempotency_mismatch", 422, "not_applied"},
-		{core.Contention, "hot_key_throttled", 429, "not_applied"},
-		{core.PrimaryUnavailable, "primary_unavailable", 503, "not_applied"},
-		{core.PrimaryChanged, "primary_changed", 503, "unknown"},
-		{core.WriteTimeout, "write_quorum_timeout", 504, "unknown"},
+		{protocol.PreconditionFailed, "precondition_failed", 412, "not_applied"},
+		{protocol.Conflict, "conflict", 409, "not_applied"},
+		{protocol.IdempotencyExpired, "idempotency_expired", 409, "unknown"},
+		{protocol.IdempotencyMismatch, "idempotency_mismatch", 422, "not_applied"},
+		{protocol.Contention, "hot_key_throttled", 429, "not_applied"},
+		{protocol.PrimaryUnavailable, "primary_unavailable", 503, "not_applied"},
+		{protocol.PrimaryChanged, "primary_changed", 503, "unknown"},
+		{protocol.WriteTimeout, "write_quorum_timeout", 504, "unknown"},
 	} {
 		rep := failure(c.code, true)
-		rep.Strong = &core.StrongReply{Version: strongVersion(9)}
+		rep.Strong = &step.StrongReply{Version: strongVersion(9)}
 		r.b.answer(rep)
 		for _, call := range [][3]string{{"PUT", "/v1/kv/s/k", "v"}, {"DELETE", "/v1/kv/s/k", ""}, {"POST", "/v1/counter/s/k", `{"delta":1}`}} {
 			a := r.want(c.status, c.name, call[0], call[1], call[2])
@@ -268,7 +269,7 @@ func TestStrongFates(t *testing.T) {
 			if p.Outcome != c.outcome {
 				t.Errorf("%s: outcome %s", c.name, p.Outcome)
 			}
-			if has := c.code == core.PreconditionFailed; (a.Header.Get("ETag") == `"1.7.9"`) != has || (p.ETag == `"1.7.9"`) != has {
+			if has := c.code == protocol.PreconditionFailed; (a.Header.Get("ETag") == `"1.7.9"`) != has || (p.ETag == `"1.7.9"`) != has {
 				t.Errorf("%s: ETag %q, %q", c.name, a.Header.Get("ETag"), p.ETag)
 			}
 			if c.status == 429 && a.Header.Get("Retry-After") == "" {
@@ -277,13 +278,13 @@ func TestStrongFates(t *testing.T) {
 		}
 	}
 	// Where the key holds nothing there is no ETag to carry.
-	rep := failure(core.PreconditionFailed, true)
-	rep.Strong = &core.StrongReply{}
+	rep := failure(protocol.PreconditionFailed, true)
+	rep.Strong = &step.StrongReply{}
 	r.b.answer(rep)
 	if a := r.want(412, "precondition_failed", "PUT", "/v1/kv/s/k", "v", `If-Match: "1.1.1"`); a.Header["Etag"] != nil || a.problem(t).ETag != "" {
 		t.Errorf("%v", a.Header)
 	}
-	rep = failure(core.NotOwner, true)
+	rep = failure(protocol.NotOwner, true)
 	r.b.answer(rep)
 	p := r.want(421, "not_owner", "PUT", "/v1/kv/s/k", "v", "Quorate-Route: owner").problem(t)
 	if fmt.Sprint(p.Owners) != "[n3 n1]" || !r.b.last(t).OwnerOnly {
@@ -293,15 +294,15 @@ func TestStrongFates(t *testing.T) {
 
 func TestCounters(t *testing.T) {
 	r := newStrongRig(t)
-	added := strongReply(&core.StrongReply{Version: strongVersion(9), Count: -3})
-	added.Outcome = core.Applied
+	added := strongReply(&step.StrongReply{Version: strongVersion(9), Count: -3})
+	added.Outcome = protocol.Applied
 	r.b.answer(added)
 	a := r.want(200, "", "POST", "/v1/counter/s/a/b", `{"delta":-5}`, "Idempotency-Key: 1700000000000-abc", `If-Match: "1.7.8"`)
 	if got := decodeInto[counterJSON](t, a); got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Quorate-Receipt") == "" {
 		t.Errorf("%s %v", a.body, a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != core.OpIncrement || got.Delta != -5 || string(got.Key) != "a/b" || got.StrongID.StampMS != 1700000000000 || got.If.IfMatch != strongVersion(8) {
+	if got.Op != protocol.OpIncrement || got.Delta != -5 || string(got.Key) != "a/b" || got.StrongID.StampMS != 1700000000000 || got.If.IfMatch != strongVersion(8) {
 		t.Errorf("%+v", got)
 	}
 	r.want(200, "", "POST", "/v1/counter/s/?key64=YQ", `{"delta":9223372036854775807}`)
@@ -327,7 +328,7 @@ func TestCounters(t *testing.T) {
 	rep.Strong.Value = &strong.Value{Version: strongVersion(9), Counter: true, Data: []byte("-3")}
 	r.b.answer(rep)
 	a = r.want(200, "", "GET", "/v1/counter/s/k?consistency=replica", "")
-	if got := decodeInto[counterJSON](t, a); got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || r.b.last(t).Level != core.LevelReplica {
+	if got := decodeInto[counterJSON](t, a); got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || r.b.last(t).Level != protocol.LevelReplica {
 		t.Errorf("%s %v", a.body, a.Header)
 	}
 	r.want(304, "", "GET", "/v1/counter/s/k", "", `If-None-Match: "1.7.9"`)
@@ -340,13 +341,13 @@ func TestCounters(t *testing.T) {
 
 func TestStrongBatches(t *testing.T) {
 	r := newStrongRig(t)
-	r.b.reply = func(req *core.Request) *core.Reply {
+	r.b.reply = func(req *step.Request) *step.Reply {
 		if string(req.Key) == "lost" {
-			rep := failure(core.PreconditionFailed, true)
-			rep.Strong = &core.StrongReply{Version: strongVersion(4)}
+			rep := failure(protocol.PreconditionFailed, true)
+			rep.Strong = &step.StrongReply{Version: strongVersion(4)}
 			return rep
 		}
-		return strongReply(&core.StrongReply{Version: strongVersion(9)})
+		return strongReply(&step.StrongReply{Version: strongVersion(9)})
 	}
 	a := r.want(200, "", "POST", "/v1/kv/s:batch", `{"operations":[
 		{"op":"put","key":"a","value":"AA==","if_none_match":"*"},
@@ -379,17 +380,17 @@ func TestStrongBatches(t *testing.T) {
 	if stamps["a"] != 1600000000000 || stamps["b"] != 1700000000000 || len(ids) != 5 {
 		t.Errorf("%v %v", stamps, ids)
 	}
-	r.b.reply = func(req *core.Request) *core.Reply {
+	r.b.reply = func(req *step.Request) *step.Reply {
 		if string(req.Key) == "none" {
-			return strongReply(&core.StrongReply{Level: core.LevelStale})
+			return strongReply(&step.StrongReply{Level: protocol.LevelStale})
 		}
 		rep := held(9, string(req.Key))
-		rep.Strong.Level = core.LevelStale
+		rep.Strong.Level = protocol.LevelStale
 		return rep
 	}
 	a = r.want(200, "", "POST", "/v1/kv/s:get?consistency=stale", `{"keys":["a","none"]}`)
 	res := decodeInto[batchReply](t, a).Results
-	if res[0].Status != 200 || string(res[0].Value) != "a" || res[0].ETag != `"1.7.9"` || res[0].Stale != "applied=9" || res[0].Consistency != "stale" || res[1].Status != 404 || res[1].Consistency != "stale" || r.b.last(t).Level != core.LevelStale {
+	if res[0].Status != 200 || string(res[0].Value) != "a" || res[0].ETag != `"1.7.9"` || res[0].Stale != "applied=9" || res[0].Consistency != "stale" || res[1].Status != 404 || res[1].Consistency != "stale" || r.b.last(t).Level != protocol.LevelStale {
 		t.Errorf("%s", a.body)
 	}
 	r.want(400, "invalid_argument", "POST", "/v1/kv/s:batch?w=1", `{"operations":[{"op":"delete","key":"c"}]}`)
@@ -404,8 +405,8 @@ func TestStrongListAndInspect(t *testing.T) {
 	r := newStrongRig(t)
 	rep := strongReply(nil)
 	v := held(9, "hello").Strong.Value
-	rep.List = &core.ListPage{Complete: true, Rows: []core.ListRow{{Key: []byte("a"), Strong: v}, {Key: []byte("b"), Strong: &strong.Value{Tombstone: true}}}}
-	rep.Inspect = []core.InspectRow{{Store: testSID(1), State: core.Present, Version: v.Version, Size: 5, InSync: true}, {Store: testSID(2), State: core.Absent}}
+	rep.List = &step.ListPage{Complete: true, Rows: []step.ListRow{{Key: []byte("a"), Strong: v}, {Key: []byte("b"), Strong: &strong.Value{Tombstone: true}}}}
+	rep.Inspect = []step.InspectRow{{Store: testSID(1), State: step.Present, Version: v.Version, Size: 5, InSync: true}, {Store: testSID(2), State: step.Absent}}
 	r.b.answer(rep)
 	a := r.want(200, "", "GET", "/v1/kv/s?values=true", "", "Quorate-Consistency: stale")
 	page := decodeInto[listPage](t, a)
@@ -534,11 +535,11 @@ func TestStrongSameAsNetHTTP(t *testing.T) {
 	}
 	tw := newTwins(t, func(r *rig) {
 		r.b.ring = hashring.NewRing(strongState(t))
-		r.b.reply = func(req *core.Request) *core.Reply {
+		r.b.reply = func(req *step.Request) *step.Reply {
 			rep := held(9, fmt.Sprintf("%d %q %s", req.Op, req.Key, req.Value))
 			rep.Strong.Level = req.Level
 			if string(req.Key) == "lost" {
-				rep.Code, rep.Outcome, rep.Strong.Value = core.PreconditionFailed, core.NotApplied, nil
+				rep.Code, rep.Outcome, rep.Strong.Value = protocol.PreconditionFailed, protocol.NotApplied, nil
 			}
 			return rep
 		}
@@ -563,7 +564,7 @@ func TestStrongAllocations(t *testing.T) {
 	}
 	r := newStrongRig(t)
 	one := object(sibling(1, 1, 1000, "text/plain", "v"))
-	measure := func(method, target string, rep *core.Reply) float64 {
+	measure := func(method, target string, rep *step.Reply) float64 {
 		r.b.answer(rep)
 		req := r.request(method, target, "v", nil)
 		return testing.AllocsPerRun(200, func() {

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 )
 
 // transport is how a rig's requests reach the handler. Every test in this package runs over each transport.

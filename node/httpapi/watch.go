@@ -8,7 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -30,7 +31,7 @@ const (
 type watcher struct {
 	c      *call
 	bucket *hashring.Bucket
-	req    core.WatchRequest // From is where the events written so far end
+	req    step.WatchRequest // From is where the events written so far end
 	open   bool              // the client has been sent positions for all partitions
 	synced bool              // and that it has caught up
 	held   bool              // and that some partitions are unavailable
@@ -79,7 +80,7 @@ func (c *call) watch() {
 
 // newWatcher parses the request. foreign means that its cursor is from an earlier bucket of that name.
 func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f *api.Fault) {
-	var common core.Request
+	var common step.Request
 	name, f := c.bucketName()
 	if f == nil {
 		f = parseCommon(c.h, &common, &c.p)
@@ -90,7 +91,7 @@ func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f 
 		from, f = w.parse(name)
 	}
 	if f == nil {
-		f = c.permit(&core.Request{Op: core.OpWatch, Bucket: name, Watch: &w.req})
+		f = c.permit(&step.Request{Op: protocol.OpWatch, Bucket: name, Watch: &w.req})
 	}
 	if f != nil {
 		return nil, 0, false, f
@@ -127,7 +128,7 @@ func (w *watcher) knowsHistory() bool {
 func (w *watcher) parse(bucket string) (from watchCursor, f *api.Fault) {
 	q := &w.c.q
 	prefix, _ := q.get(paramPrefix)
-	if w.req.Prefix = []byte(prefix); len(prefix) > core.MaxKey {
+	if w.req.Prefix = []byte(prefix); len(prefix) > protocol.MaxKey {
 		return from, api.Refuse(api.KeyTooLong, "the prefix is longer than any key")
 	}
 	if w.req.Initial, f = q.boolean(paramInitial); f != nil {
@@ -145,12 +146,12 @@ func (w *watcher) parse(bucket string) (from watchCursor, f *api.Fault) {
 }
 
 // request returns a request for the watch's shard, which its key selects.
-func (w *watcher) request(r core.WatchRequest) *core.Request {
-	return &core.Request{Op: core.OpWatch, Bucket: w.bucket.Name, Key: binary.BigEndian.AppendUint64(nil, r.ID), Watch: &r}
+func (w *watcher) request(r step.WatchRequest) *step.Request {
+	return &step.Request{Op: protocol.OpWatch, Bucket: w.bucket.Name, Key: binary.BigEndian.AppendUint64(nil, r.ID), Watch: &r}
 }
 
 // pull waits for the next changes, at most for timeout.
-func (w *watcher) pull(timeout time.Duration) (*core.Changes, *api.Fault) {
+func (w *watcher) pull(timeout time.Duration) (*step.Changes, *api.Fault) {
 	req := w.request(w.req)
 	req.Timeout = timeout
 	rep := w.c.a.b.Do(w.c.ctx, req)
@@ -166,13 +167,13 @@ func (w *watcher) pull(timeout time.Duration) (*core.Changes, *api.Fault) {
 
 // close frees the watch in its shard, which would otherwise do so after a while.
 func (w *watcher) close() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.c.ctx), core.DefaultDeadline)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.c.ctx), protocol.DefaultDeadline)
 	defer cancel()
-	w.c.a.b.Do(ctx, w.request(core.WatchRequest{ID: w.req.ID, Close: true}))
+	w.c.a.b.Do(ctx, w.request(step.WatchRequest{ID: w.req.ID, Close: true}))
 }
 
 // stream writes changes until the client goes away or a fault ends the stream.
-func (w *watcher) stream(ch *core.Changes) {
+func (w *watcher) stream(ch *step.Changes) {
 	c := w.c
 	for {
 		c.openAnswer()
@@ -213,7 +214,7 @@ func (w *watcher) pace(unavailable int) *api.Fault {
 }
 
 // next pulls until the next cursor is due. It waits for a busy shard: a new watch would cost it more.
-func (w *watcher) next() (*core.Changes, *api.Fault) {
+func (w *watcher) next() (*step.Changes, *api.Fault) {
 	for end := w.c.a.Now().Add(progressEvery); ; {
 		ch, f := w.pull(max(w.cursorDue(), time.Millisecond))
 		if f == nil || f.Code != api.Overloaded || w.c.a.Now().After(end) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -18,7 +18,7 @@ const watchCursorVersion = 1
 type watchCursor struct {
 	cluster uint32 // see clusterTag
 	bucket  hashring.BucketID
-	at      []core.Position
+	at      []step.Position
 	history uint64 // see core.Changes.History
 }
 

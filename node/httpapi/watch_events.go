@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // changeEvent is the data of a put or delete event.
@@ -39,7 +39,7 @@ func (b *eventBuffer) add(name string, id *string, data any) {
 }
 
 // write writes the events for ch. If it returns a fault, the watcher's positions still match what was written.
-func (w *watcher) write(ch *core.Changes) (gone bool, f *api.Fault) {
+func (w *watcher) write(ch *step.Changes) (gone bool, f *api.Fault) {
 	var b eventBuffer
 	if ch.Reset {
 		w.req.From, w.open, w.synced, w.cursor = nil, false, false, ""
@@ -69,7 +69,7 @@ func (w *watcher) write(ch *core.Changes) (gone bool, f *api.Fault) {
 }
 
 // update appends the events of one partition, all or none, and advances its position.
-func (w *watcher) update(b *eventBuffer, u *core.Update) (f *api.Fault) {
+func (w *watcher) update(b *eventBuffer, u *step.Update) (f *api.Fault) {
 	before := b.Len()
 	for i := 0; i < len(u.Rows) && f == nil; i++ {
 		f = w.change(b, u.Partition, &u.Rows[i])
@@ -82,7 +82,7 @@ func (w *watcher) update(b *eventBuffer, u *core.Update) (f *api.Fault) {
 		return f
 	}
 	if w.req.From == nil {
-		w.req.From = make([]core.Position, len(w.c.a.b.Ring().Partitions))
+		w.req.From = make([]step.Position, len(w.c.a.b.Ring().Partitions))
 	}
 	w.req.From[u.Partition], w.unsent = u.To, w.unsent+b.Len()-before
 	w.c.a.metrics.watchEvents.Add(float64(len(u.Rows)))
@@ -90,9 +90,9 @@ func (w *watcher) update(b *eventBuffer, u *core.Update) (f *api.Fault) {
 }
 
 // change appends the event for one key. A put shows what a list would.
-func (w *watcher) change(b *eventBuffer, partition uint32, r *core.Row) *api.Fault {
-	l := lister{bucket: w.bucket, req: core.Request{List: core.ListRequest{Values: w.req.Values}}}
-	row, live, f := l.row(&core.ListRow{Key: r.Key, Object: r.Object, Strong: r.Strong}, w.nowMS)
+func (w *watcher) change(b *eventBuffer, partition uint32, r *step.Row) *api.Fault {
+	l := lister{bucket: w.bucket, req: step.Request{List: step.ListRequest{Values: w.req.Values}}}
+	row, live, f := l.row(&step.ListRow{Key: r.Key, Object: r.Object, Strong: r.Strong}, w.nowMS)
 	if f != nil {
 		return f
 	}
@@ -114,7 +114,7 @@ func (w *watcher) change(b *eventBuffer, partition uint32, r *core.Row) *api.Fau
 }
 
 // expiryOf returns when a live key's last value expires, in Unix milliseconds, or 0 if it never does.
-func expiryOf(r *core.Row, nowMS int64) int64 {
+func expiryOf(r *step.Row, nowMS int64) int64 {
 	last := r.Strong.Expiry()
 	for _, s := range r.Object.Live(nowMS) {
 		if s.ExpiryMS == 0 {

@@ -9,39 +9,40 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // pulls makes the node answer a watch's pulls with these changes, and then stop. It calls before first.
-func (b *fakeBackend) pulls(before func(pull int), changes ...core.Changes) {
+func (b *fakeBackend) pulls(before func(pull int), changes ...step.Changes) {
 	state := *b.ring.State
 	state.Feature = hashring.FeatureExpiry
 	b.ring = hashring.NewRing(&state)
 	n := 0
-	b.reply = func(req *core.Request) *core.Reply {
+	b.reply = func(req *step.Request) *step.Reply {
 		if req.Watch.Close || n == len(changes) {
-			return &core.Reply{Code: core.Draining}
+			return &step.Reply{Code: protocol.Draining}
 		}
 		before(n)
 		n++
-		return &core.Reply{Changes: &changes[n-1]}
+		return &step.Reply{Changes: &changes[n-1]}
 	}
 }
 
 // opening returns the updates with which a watch begins.
-func (b *fakeBackend) opening() (all []core.Update) {
+func (b *fakeBackend) opening() (all []step.Update) {
 	for p := range b.ring.Partitions {
-		all = append(all, core.Update{Partition: uint32(p), To: core.Position{Open: true}})
+		all = append(all, step.Update{Partition: uint32(p), To: step.Position{Open: true}})
 	}
 	return all
 }
 
 // wrote is an update that gives the key "in/k" a value.
-func wrote(index uint64, value string) core.Update {
+func wrote(index uint64, value string) step.Update {
 	dot := version.Dot{Actor: 1, Counter: index}
 	o := version.Write(nil, nil, version.Sibling{Dot: dot, Value: []byte(value), Sum: api.Checksum([]byte(value))})
-	return core.Update{Rows: []core.Row{{Key: []byte("in/k"), Object: o}}, To: core.Position{Open: true, Index: index}}
+	return step.Update{Rows: []step.Row{{Key: []byte("in/k"), Object: o}}, To: step.Position{Open: true, Index: index}}
 }
 
 // eventsOf lists the names of a stream's events, each with the first partition's index if it has a cursor.
@@ -62,19 +63,19 @@ func eventsOf(t *testing.T, body []byte, prefix string) string {
 
 func TestCursorsOfAWatch(t *testing.T) {
 	open := newFake(t).opening()
-	with := func(u ...core.Update) core.Changes { return core.Changes{Open: true, Updates: u} }
+	with := func(u ...step.Update) step.Changes { return step.Changes{Open: true, Updates: u} }
 	damaged := wrote(3, "v")
 	damaged.Rows[0].Object.Siblings[0].Sum++
 	for _, c := range []struct {
 		name    string
-		changes []core.Changes
+		changes []step.Changes
 		want    string
 	}{
-		{"a cursor precedes the first event", []core.Changes{with(append(slices.Clip(open), wrote(1, "v"))...)}, "progress@0 put end@1"},
-		{"one follows many bytes", []core.Changes{with(open...), with(wrote(1, strings.Repeat("v", cursorBytes)))}, "progress@0 put progress@1 end@1"},
-		{"synced comes once", []core.Changes{with(open...), {Open: true, Synced: true}, {Open: true, Synced: true}}, "progress@0 synced@0 end@0"},
-		{"a reset voids it", []core.Changes{with(open...), with(wrote(1, "v")), {Reset: true}}, "progress@0 put reset end"},
-		{"it stays before a damaged value", []core.Changes{with(open...), with(wrote(2, "v"), damaged, wrote(4, "v"))}, "progress@0 put end@2"},
+		{"a cursor precedes the first event", []step.Changes{with(append(slices.Clip(open), wrote(1, "v"))...)}, "progress@0 put end@1"},
+		{"one follows many bytes", []step.Changes{with(open...), with(wrote(1, strings.Repeat("v", cursorBytes)))}, "progress@0 put progress@1 end@1"},
+		{"synced comes once", []step.Changes{with(open...), {Open: true, Synced: true}, {Open: true, Synced: true}}, "progress@0 synced@0 end@0"},
+		{"a reset voids it", []step.Changes{with(open...), with(wrote(1, "v")), {Reset: true}}, "progress@0 put reset end"},
+		{"it stays before a damaged value", []step.Changes{with(open...), with(wrote(2, "v"), damaged, wrote(4, "v"))}, "progress@0 put end@2"},
 	} {
 		g := newGuarded(t) // its clock stands still
 		g.b.pulls(func(int) {}, c.changes...)
@@ -91,7 +92,7 @@ func TestAWatchFollowsItsToken(t *testing.T) {
 		if pull == 2 {
 			g.revoke("watcher")
 		}
-	}, core.Changes{Open: true, Updates: g.b.opening()}, core.Changes{Updates: []core.Update{wrote(1, "v")}}, core.Changes{Updates: []core.Update{wrote(2, "v")}})
+	}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Updates: []step.Update{wrote(1, "v")}}, step.Changes{Updates: []step.Update{wrote(2, "v")}})
 	secret := g.token(access.Token{Name: "watcher"}, "list:fixed/in/")
 	g.expect(403, g.tls, secret, "GET /v1/watch/fixed?prefix=in/", "") // values need read
 	a := must(g.try(g.tls, secret, "GET /v1/watch/fixed?prefix=in/&values=false", ""))
@@ -107,7 +108,7 @@ func TestAThrottledWatchSendsItsCursorAndEndsWithItsNode(t *testing.T) {
 		if pull == 2 {
 			g.api.stop()
 		}
-	}, core.Changes{Open: true, Updates: g.b.opening()}, core.Changes{Updates: []core.Update{wrote(1, strings.Repeat("v", 100_000))}}, core.Changes{Updates: []core.Update{wrote(2, "v")}})
+	}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Updates: []step.Update{wrote(1, strings.Repeat("v", 100_000))}}, step.Changes{Updates: []step.Update{wrote(2, "v")}})
 	secret := g.token(access.Token{Limits: access.Limits{Bytes: 1000}}, "read,list:*")
 	a := must(g.try(g.tls, secret, "GET /v1/watch/fixed", ""))
 	if got, want := eventsOf(t, a.body, ""), "progress@0 put progress@1 end@1"; got != want {
@@ -117,13 +118,13 @@ func TestAThrottledWatchSendsItsCursorAndEndsWithItsNode(t *testing.T) {
 
 func TestAWatchThatCannotBegin(t *testing.T) {
 	r := newRig(t)
-	r.b.pulls(func(int) {}, core.Changes{})
+	r.b.pulls(func(int) {}, step.Changes{})
 	r.want(503, "quorum_unavailable", "GET", "/v1/watch/fixed", "")
 	if got := r.b.requests(); len(got) != 2 || !got[1].Watch.Close || got[1].Watch.ID != got[0].Watch.ID {
 		t.Errorf("the watch was not closed: %+v", got)
 	}
 	r.want(404, "bucket_not_found", "GET", "/v1/watch/none", "")
-	r.want(414, "key_too_long", "GET", "/v1/watch/fixed?prefix="+strings.Repeat("p", core.MaxKey+1), "")
+	r.want(414, "key_too_long", "GET", "/v1/watch/fixed?prefix="+strings.Repeat("p", protocol.MaxKey+1), "")
 	for _, query := range []string{"cursor=", "cursor=x", "cursor=" + watchCursor{}.text("other", nil), "initial=1", "values=no"} {
 		r.want(400, "invalid_argument", "GET", "/v1/watch/fixed?"+query, "")
 	}
@@ -131,7 +132,7 @@ func TestAWatchThatCannotBegin(t *testing.T) {
 
 func TestWatchesLeaveConnectionsForOthers(t *testing.T) {
 	r := newRig(t, func(o *Options) { o.MaxConns = 2 })
-	r.b.pulls(func(int) { r.want(503, "overloaded", "GET", "/v1/watch/fixed", "") }, core.Changes{Open: true, Updates: r.b.opening()})
+	r.b.pulls(func(int) { r.want(503, "overloaded", "GET", "/v1/watch/fixed", "") }, step.Changes{Open: true, Updates: r.b.opening()})
 	if a := r.do("HEAD", "/v1/watch/fixed", ""); a.StatusCode != 200 {
 		t.Errorf("status %d", a.StatusCode)
 	}
@@ -139,7 +140,7 @@ func TestWatchesLeaveConnectionsForOthers(t *testing.T) {
 
 func TestAWatchKnowsTheAgeOfItsToken(t *testing.T) {
 	g := newGuarded(t)
-	g.b.pulls(func(int) {}, core.Changes{Open: true, Updates: g.b.opening()})
+	g.b.pulls(func(int) {}, step.Changes{Open: true, Updates: g.b.opening()})
 	must(g.try(g.tls, g.token(access.Token{CreatedMS: 1234}, "read,list:*"), "GET /v1/watch/fixed", ""))
 	if got := g.b.requests()[0].Watch.SinceMS; got != 1234 {
 		t.Errorf("SinceMS is %d, want 1234", got)
@@ -149,7 +150,7 @@ func TestAWatchKnowsTheAgeOfItsToken(t *testing.T) {
 // The clock stands still, so no progress event is due otherwise.
 func TestAWatchSaysAtOnceThatPartitionsAreHeldUp(t *testing.T) {
 	g := newGuarded(t)
-	g.b.pulls(func(int) {}, core.Changes{Open: true, Updates: g.b.opening()}, core.Changes{Open: true, Unavailable: 2}, core.Changes{Open: true})
+	g.b.pulls(func(int) {}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Open: true, Unavailable: 2}, step.Changes{Open: true})
 	a := must(g.try(g.tls, g.token(access.Token{Name: "watcher"}, "read,list:*"), "GET /v1/watch/fixed", ""))
 	got := regexp.MustCompile(`"unavailable":\d`).FindAllString(string(a.body), -1)
 	if want := []string{`"unavailable":0`, `"unavailable":2`, `"unavailable":0`}; !slices.Equal(got, want) {
@@ -161,11 +162,11 @@ func TestAWatchSaysAtOnceThatPartitionsAreHeldUp(t *testing.T) {
 }
 
 func TestANodeThatIsCutOffDoesNotVoidACursor(t *testing.T) {
-	for status, second := range map[int]core.Changes{503: {}, 200: {Open: true, Updates: newFake(t).opening()}} {
+	for status, second := range map[int]step.Changes{503: {}, 200: {Open: true, Updates: newFake(t).opening()}} {
 		g := newGuarded(t)
-		g.b.pulls(func(int) {}, core.Changes{Reset: true}, second)
+		g.b.pulls(func(int) {}, step.Changes{Reset: true}, second)
 		bucket, _ := g.b.ring.Bucket("fixed")
-		unknown := watchCursor{clusterTag(g.b.ring.Cluster), bucket.ID, make([]core.Position, len(g.b.ring.Partitions)), 77}
+		unknown := watchCursor{clusterTag(g.b.ring.Cluster), bucket.ID, make([]step.Position, len(g.b.ring.Partitions)), 77}
 		a := must(g.try(g.tls, g.allowing("read,list:*"), "GET /v1/watch/fixed?cursor="+unknown.text("fixed", nil), ""))
 		if a.StatusCode != status || strings.Contains(string(a.body), "event: reset") != (status == 200) {
 			t.Errorf("status %d, want %d, and a reset only with 200: %s", a.StatusCode, status, a.body)

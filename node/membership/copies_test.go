@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 )
 
 // imageOf returns a stopped single node, as found in a machine image.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/freeport"
-	"github.com/quoratedb/quorate/internal/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/freeport"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
 )

@@ -15,6 +15,7 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/node/wire"
 )
@@ -36,17 +37,17 @@ func newChangeNode(b *testing.B, name string) *changeNode {
 	sid := s.Identity().SID
 	for i := range 2 {
 		n.cores = append(n.cores, core.New(core.Config{Self: sid, Shard: i, Shards: 2, Rand: rand.New(rand.NewPCG(1, uint64(i))), Starts: 1}, s))
-		n.step(core.Event{Confirmed: true})
+		n.step(step.Event{Confirmed: true})
 	}
 	n.life = New(Config{Name: name, Peer: name, Store: s, Feature: wire.ProtocolMax, Log: slog.New(slog.DiscardHandler),
-		OnFatal: func(err error) { b.Error(err) }, OnRing: func(r *hashring.Ring) { n.step(core.Event{Ring: r}) }})
+		OnFatal: func(err error) { b.Error(err) }, OnRing: func(r *hashring.Ring) { n.step(step.Event{Ring: r}) }})
 	return n
 }
 
-func (n *changeNode) step(e core.Event) {
+func (n *changeNode) step(e step.Event) {
 	at := time.Since(n.began)
 	for _, c := range n.cores {
-		c.Step(core.Now{Mono: at, WallMS: time.Now().UnixMilli()}, []core.Event{e})
+		c.Step(step.Now{Mono: at, WallMS: time.Now().UnixMilli()}, []step.Event{e})
 	}
 }
 

@@ -5,7 +5,8 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/internal/framing"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -37,7 +38,7 @@ func TestReceiveAllocs(t *testing.T) {
 		wire, _ = appendFrame(wire, write(sid(2), uint64(i), 80))
 	}
 	got := 0
-	tr := &Transport{cfg: Config{Deliver: func(*core.Message) { got++ }}}
+	tr := &Transport{cfg: Config{Deliver: func(*step.Message) { got++ }}}
 	c := &conn{link: &link{p: &peer{t: tr}}}
 	var chunks assembly
 	var src bytes.Reader
@@ -57,9 +58,9 @@ func TestReceiveAllocs(t *testing.T) {
 // TestLargeValuesAreNotCopied: the outbox holds the value itself and counts its bytes.
 func TestLargeValuesAreNotCopied(t *testing.T) {
 	l := &link{wake: make(chan struct{}, 1)}
-	m := write(sid(2), 1, core.MaxValue)
+	m := write(sid(2), 1, protocol.MaxValue)
 	l.putLarge(m)
-	if parts := l.queue[0]; &parts[len(parts)-1][0] != &m.Object.Siblings[0].Value[0] || l.queued < core.MaxValue {
+	if parts := l.queue[0]; &parts[len(parts)-1][0] != &m.Object.Siblings[0].Value[0] || l.queued < protocol.MaxValue {
 		t.Errorf("%d parts, counted as %d bytes", len(parts), l.queued)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -153,7 +153,7 @@ func (c *conn) frames(in *framing.Reader, chunks *assembly) error {
 // intact frame is a bug in the sender; it is dropped and the connection stays open.
 func (c *conn) deliver(b []byte) {
 	t := c.link.p.t
-	m := new(core.Message)
+	m := new(step.Message)
 	var err error
 	if *m, err = wire.DecodeMessage(b); err != nil {
 		t.count.malformed.Add(1)

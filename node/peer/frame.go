@@ -3,7 +3,7 @@ package peer
 import (
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -18,7 +18,7 @@ const (
 var codec = framing.Format{MaxKind: frameNext}
 
 // appendFrame appends m as one frame. If m does not fit, it returns dst unchanged and false.
-func appendFrame(dst []byte, m *core.Message) ([]byte, bool) {
+func appendFrame(dst []byte, m *step.Message) ([]byte, bool) {
 	at := len(dst)
 	dst = wire.AppendMessage(codec.Begin(dst, 0), m)
 	if len(dst)-at-codec.HeaderSize() > framing.MaxPayload {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leaktest"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -30,7 +30,7 @@ type station struct {
 	*Transport
 	t        testing.TB
 	sid      hashring.SID
-	messages chan *core.Message
+	messages chan *step.Message
 	ups      chan Hello
 	downs    chan hashring.SID
 	logs     *lines
@@ -51,10 +51,10 @@ func start(t testing.TB, n byte, change ...func(*Config)) *station {
 }
 
 func startOn(t testing.TB, ln net.Listener, n byte, change ...func(*Config)) *station {
-	s := &station{t: t, sid: sid(n), messages: make(chan *core.Message, 1<<16), ups: make(chan Hello, 1<<10), downs: make(chan hashring.SID, 1<<10), logs: &lines{}}
+	s := &station{t: t, sid: sid(n), messages: make(chan *step.Message, 1<<16), ups: make(chan Hello, 1<<10), downs: make(chan hashring.SID, 1<<10), logs: &lines{}}
 	cfg := Config{
 		Self:    func() Hello { return hello(n) },
-		Deliver: func(m *core.Message) { s.messages <- m },
+		Deliver: func(m *step.Message) { s.messages <- m },
 		Up:      func(h Hello) { s.ups <- h },
 		Down:    func(d hashring.SID) { s.downs <- d },
 		Log:     slog.New(slog.NewTextHandler(s.logs, nil)),
@@ -87,9 +87,9 @@ func (s *station) waitDown(want hashring.SID) {
 	await(s.t, "down", s.downs, func(d hashring.SID) bool { return d == want })
 }
 
-func (s *station) waitMessage() *core.Message {
+func (s *station) waitMessage() *step.Message {
 	s.t.Helper()
-	return await(s.t, "message", s.messages, func(*core.Message) bool { return true })
+	return await(s.t, "message", s.messages, func(*step.Message) bool { return true })
 }
 
 func await[T any](t testing.TB, what string, c <-chan T, ok func(T) bool) (x T) {
@@ -122,18 +122,18 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-func ping(to hashring.SID, id uint64) *core.Message {
-	return &core.Message{Kind: core.MsgHintNotice, To: to, ID: id}
+func ping(to hashring.SID, id uint64) *step.Message {
+	return &step.Message{Kind: step.MsgHintNotice, To: to, ID: id}
 }
 
 // write is a message with a value of size bytes.
-func write(to hashring.SID, id uint64, size int) *core.Message {
+func write(to hashring.SID, id uint64, size int) *step.Message {
 	value := make([]byte, size)
 	for i := range value {
 		value[i] = byte(i * 7)
 	}
 	dot := version.Dot{Actor: 5, Counter: 1}
-	return &core.Message{Kind: core.MsgWrite, To: to, ID: id, Key: []byte("key"), Bucket: 3, Object: &version.Object{
+	return &step.Message{Kind: step.MsgWrite, To: to, ID: id, Key: []byte("key"), Bucket: 3, Object: &version.Object{
 		Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: value}}}}
 }
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -83,7 +83,7 @@ const (
 )
 
 // put appends m to the outbox as a frame.
-func (l *link) put(m *core.Message) putResult {
+func (l *link) put(m *step.Message) putResult {
 	l.mu.Lock()
 	if v, ok := l.mayPut(len(l.buf) >= outboxBytes); !ok {
 		l.mu.Unlock()
@@ -121,7 +121,7 @@ func (l *link) mayPut(isFull bool) (putResult, bool) {
 
 // putLarge encodes m on the caller's goroutine, outside the lock, and queues it.
 // Its large values are not copied.
-func (l *link) putLarge(m *core.Message) putResult {
+func (l *link) putLarge(m *step.Message) putResult {
 	size := wire.SizeHint(m)
 	l.mu.Lock()
 	v, ok := l.mayPut(l.queued > 0 && l.queued+size > bulkBytes)

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/framing"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -58,7 +58,7 @@ func (p *peer) link(k kind) *link {
 }
 
 // send queues m on the link for its size. It returns false if p is gone and must be re-created.
-func (p *peer) send(m *core.Message) bool {
+func (p *peer) send(m *step.Message) bool {
 	if wire.SizeHint(m) <= framing.MaxPayload {
 		if v := p.small.put(m); v != tooLong {
 			return v == done

@@ -42,7 +42,7 @@ import (
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 const (
@@ -69,7 +69,7 @@ type Config struct {
 	Check func(Hello) error
 	// Deliver is called on the connection's goroutine and must not block. It takes ownership of the
 	// message and its bytes.
-	Deliver func(*core.Message)
+	Deliver func(*step.Message)
 	// Member reports whether a store is a known member of the cluster. Only a few others may connect, and
 	// only briefly. If nil, every store is a member.
 	Member func(hashring.SID) bool
@@ -204,7 +204,7 @@ func (t *Transport) Reach(sid hashring.SID) (connected bool, refused string) {
 // Send queues m for the store m.To and never blocks on the network. A message that does not fit or cannot
 // be delivered is dropped and counted; the caller finds out through its own deadline or Down. Large values
 // are not copied and must not be modified afterwards.
-func (t *Transport) Send(m *core.Message) {
+func (t *Transport) Send(m *step.Message) {
 	if p := (*t.peers.Load())[m.To]; p != nil && p.send(m) {
 		return
 	}

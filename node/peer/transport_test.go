@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestMessagesArriveInOrderBothWays(t *testing.T) {
@@ -27,7 +28,7 @@ func TestMessagesArriveInOrderBothWays(t *testing.T) {
 		if m.ID != i || m.From != a.sid || m.To != b.sid || !bytes.Equal(m.Object.Siblings[0].Value, want.Object.Siblings[0].Value) {
 			t.Fatalf("message %d: %+v", i, m)
 		}
-		if m := a.waitMessage(); m.ID != i || m.From != b.sid || m.Kind != core.MsgHintNotice {
+		if m := a.waitMessage(); m.ID != i || m.From != b.sid || m.Kind != step.MsgHintNotice {
 			t.Fatalf("message %d back: %+v", i, m)
 		}
 	}
@@ -163,7 +164,7 @@ func TestUnreachableDropsAndReports(t *testing.T) {
 func TestLargeValueGoesInChunksBesideSmallOnes(t *testing.T) {
 	a, b := start(t, 1), start(t, 2)
 	a.know(b)
-	big := write(b.sid, 1, core.MaxValue)
+	big := write(b.sid, 1, protocol.MaxValue)
 	a.Send(big)
 	for i := range uint64(50) {
 		a.Send(ping(b.sid, 100+i))

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/testing/trusttest"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/internal/trust/trusttest"
 )
 
 // trusting secures a station. Store n belongs to node n.

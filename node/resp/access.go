@@ -5,8 +5,8 @@ import (
 
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // setCaller records who the client is. With nil, it has loginTimeout to show credentials.
@@ -56,7 +56,7 @@ func (c *call) admit() *failure {
 }
 
 // permit checks that the client's rules allow a request in the selected database.
-func (c *call) permit(req core.Request) *failure {
+func (c *call) permit(req step.Request) *failure {
 	if c.who == nil {
 		return nil
 	}

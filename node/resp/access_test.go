@@ -12,10 +12,10 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/internal/trust/trusttest"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/resptest"
+	"github.com/quoratedb/quorate/internal/testing/trusttest"
 	"github.com/quoratedb/quorate/node/guard"
-	"github.com/quoratedb/quorate/node/resp/resptest"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // guarded is a rig with tokens whose secrets are their names.
@@ -112,7 +112,7 @@ func TestTokens(t *testing.T) {
 
 func TestOldConnectionsEndBetweenCommands(t *testing.T) {
 	inGuardedRig(t, func(g *guarded) {
-		g.tell(func(*core.Request) *core.Reply { time.Sleep(2 * time.Second); return holds("v") })
+		g.tell(func(*step.Request) *step.Reply { time.Sleep(2 * time.Second); return holds("v") })
 		c := g.secure()
 		g.play(c, "AUTH writer => +OK")
 		time.Sleep(guard.SpentAfter - time.Second)

@@ -7,7 +7,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -132,10 +133,10 @@ func (c *call) checkKeys(keys [][]byte) (f *failure) {
 	for _, key := range keys {
 		f = fromFault(api.CheckKey(key), false)
 		if f == nil && c.cmd.verbs&read != 0 {
-			f = c.permit(core.Request{Op: core.OpGet, Key: key})
+			f = c.permit(step.Request{Op: protocol.OpGet, Key: key})
 		}
 		if f == nil && c.cmd.verbs&write != 0 {
-			f = c.permit(core.Request{Op: core.OpPut, Key: key})
+			f = c.permit(step.Request{Op: protocol.OpPut, Key: key})
 		}
 		if f != nil {
 			return f

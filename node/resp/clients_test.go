@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quoratedb/quorate/node/resp/resptest"
+	"github.com/quoratedb/quorate/internal/testing/resptest"
 )
 
 // What clients send when they connect, and what they need to hear. The libraries' lines were recorded from the

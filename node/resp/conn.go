@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 const (
@@ -36,7 +36,7 @@ type conn struct {
 	s      *Server
 	nc     net.Conn
 	id     int64
-	client *core.Client
+	client *step.Client
 	in     parser
 	out    printer
 	mem    memory
@@ -63,7 +63,7 @@ type conn struct {
 }
 
 func newConn(s *Server, nc net.Conn, id int64) *conn {
-	c := &conn{s: s, nc: nc, id: id, client: core.ClientAt(nc.RemoteAddr().String())}
+	c := &conn{s: s, nc: nc, id: id, client: step.ClientAt(nc.RemoteAddr().String())}
 	c.mem = memory{budget: s.Memory, evict: func() {
 		c.evicted.Store(true)
 		_ = nc.SetDeadline(longAgo)

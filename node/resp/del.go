@@ -6,7 +6,8 @@ import (
 	"sync/atomic"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // DEL key [key ...], and UNLINK
@@ -33,9 +34,9 @@ func (c *call) remove(key []byte) (found bool, _ *failure) {
 	if c.strong() {
 		req.If.IfPresent = true
 		switch rep := c.do(req); rep.Code {
-		case core.PreconditionFailed:
+		case protocol.PreconditionFailed:
 			return false, nil
-		case core.Conflict:
+		case protocol.Conflict:
 			return c.removeStriped(key)
 		default:
 			return true, fromFault(api.FromReply(rep), true)
@@ -62,7 +63,7 @@ func (c *call) removeStriped(key []byte) (found bool, _ *failure) {
 
 // GETDEL key
 func getdel(c *call, args [][]byte) *failure {
-	old, f := c.update(args[0], func(old *value) (*core.Request, *failure) {
+	old, f := c.update(args[0], func(old *value) (*step.Request, *failure) {
 		if !old.found {
 			return nil, nil
 		}
@@ -80,7 +81,7 @@ func delex(c *call, args [][]byte) *failure {
 		return unsupported("DELEX supports only IFEQ")
 	}
 	equal := false
-	_, f := c.update(args[0], func(old *value) (*core.Request, *failure) {
+	_, f := c.update(args[0], func(old *value) (*step.Request, *failure) {
 		if equal = old.found && bytes.Equal(old.data, args[2]); !equal {
 			return nil, nil
 		}

@@ -1,11 +1,11 @@
 package resp
 
 import (
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // timeUnit says how a command gives an expiry.
@@ -35,7 +35,7 @@ func (c *call) parseTTL(arg []byte, unit timeUnit) (time.Duration, *failure) {
 		now = c.s.Backend.ClusterTime().EarliestMS // the key must not go before its time
 	}
 	switch {
-	case n >= (now+core.Forever.Milliseconds())/unit.ms:
+	case n >= (now+step.Forever.Milliseconds())/unit.ms:
 		return 0, invalid("invalid expire time in '" + c.cmd.name + "' command: the limit is 100 years")
 	case n <= now/unit.ms:
 		return passed, nil
@@ -52,11 +52,11 @@ func (c *call) positiveTTL(arg []byte, unit timeUnit) (time.Duration, *failure) 
 }
 
 // expiry returns the request that changes a key's TTL.
-func expiry(key []byte, ttl time.Duration) *core.Request {
+func expiry(key []byte, ttl time.Duration) *step.Request {
 	if ttl == passed {
 		return deletion(key)
 	}
-	return &core.Request{Op: core.OpExpire, Key: key, TTL: ttl}
+	return &step.Request{Op: protocol.OpExpire, Key: key, TTL: ttl}
 }
 
 // TTL key, and PTTL
@@ -107,7 +107,7 @@ func expire(unit timeUnit) func(*call, [][]byte) *failure {
 		slices.Sort(words)
 		if holds := ttlConditions[strings.Join(words, " ")]; holds != nil {
 			// A few comparisons would tell what TTL returns.
-			if f := c.permit(core.Request{Op: core.OpGet, Key: args[0]}); f != nil {
+			if f := c.permit(step.Request{Op: protocol.OpGet, Key: args[0]}); f != nil {
 				return f
 			}
 			return c.setTTL(args[0], ttl, holds)
@@ -118,7 +118,7 @@ func expire(unit timeUnit) func(*call, [][]byte) *failure {
 
 // PERSIST key
 func persist(c *call, args [][]byte) *failure {
-	return c.setTTL(args[0], core.Forever, ttlConditions["xx"])
+	return c.setTTL(args[0], step.Forever, ttlConditions["xx"])
 }
 
 // setTTL changes the TTL of a key that exists and meets the condition, if any, and prints whether it did.
@@ -129,7 +129,7 @@ func (c *call) setTTL(key []byte, ttl time.Duration, holds ttlCondition) (f *fai
 		req.If.IfPresent = true
 		done, f = c.write(req)
 	} else {
-		_, f = c.update(key, func(old *value) (*core.Request, *failure) {
+		_, f = c.update(key, func(old *value) (*step.Request, *failure) {
 			if done = old.found && holds(old.ttl, ttl); !done {
 				return nil, nil
 			}
@@ -149,7 +149,7 @@ func getex(c *call, args [][]byte) (f *failure) {
 	case len(args) == 1:
 		return get(c, args)
 	case len(args) == 2 && keyword(args[1]) == "persist":
-		ttl = core.Forever
+		ttl = step.Forever
 	case len(args) == 3 && timeOptions[keyword(args[1])].ms != 0:
 		ttl, f = c.positiveTTL(args[2], timeOptions[keyword(args[1])])
 	default:
@@ -158,8 +158,8 @@ func getex(c *call, args [][]byte) (f *failure) {
 	if f != nil {
 		return f
 	}
-	old, f := c.update(args[0], func(old *value) (*core.Request, *failure) {
-		if !old.found || ttl == core.Forever && old.ttl == 0 {
+	old, f := c.update(args[0], func(old *value) (*step.Request, *failure) {
+		if !old.found || ttl == step.Forever && old.ttl == 0 {
 			return nil, nil
 		}
 		return expiry(args[0], ttl), nil

@@ -2,7 +2,7 @@ package resp
 
 import (
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // An error's first word tells the fate of the command. None of them makes a client repeat it. The words that
@@ -44,7 +44,7 @@ func fromFault(f *api.Fault, write bool) *failure {
 	}
 	word := wordRefused
 	switch outcome := f.Outcome(write); {
-	case write && outcome != core.NotApplied:
+	case write && outcome != protocol.NotApplied:
 		word = wordUnknown
 	case f.Code == api.Unauthenticated:
 		word = "NOAUTH"

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -96,7 +96,7 @@ func (p *parser) bulk(limit int, refused *failure) (arg []byte, _ *failure, err 
 	case err != nil:
 		return nil, nil, err
 	case refused != nil:
-	case size > max(p.maxValue, core.MaxKey):
+	case size > max(p.maxValue, protocol.MaxKey):
 		refused = fromFault(api.TooLarge(int64(size), p.maxValue), false)
 	case size > limit:
 		refused = tooLarge("the command is larger than 16 MiB, or than 16 KiB before AUTH")

@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -36,10 +37,10 @@ type value struct {
 
 // do sends a request to the selected bucket. A strong write gets a request id, so the node can repeat it after
 // a failover, and it still takes effect once.
-func (c *call) do(req *core.Request) *core.Reply {
+func (c *call) do(req *step.Request) *step.Reply {
 	left := c.left()
 	if left <= 0 {
-		return &core.Reply{Code: core.Overloaded, Outcome: core.NotApplied, Detail: "no time was left after the connection's earlier requests"}
+		return &step.Reply{Code: protocol.Overloaded, Outcome: protocol.NotApplied, Detail: "no time was left after the connection's earlier requests"}
 	}
 	if req.Timeout == 0 {
 		req.Timeout = left
@@ -55,7 +56,7 @@ func (c *call) do(req *core.Request) *core.Reply {
 
 // read returns what a key holds. A counter is its decimal text.
 func (c *call) read(key []byte) (v value, _ *failure) {
-	rep := c.do(&core.Request{Op: core.OpGet, Key: key})
+	rep := c.do(&step.Request{Op: protocol.OpGet, Key: key})
 	var f *api.Fault
 	if c.strong() {
 		var r api.StrongResult
@@ -65,8 +66,8 @@ func (c *call) read(key []byte) (v value, _ *failure) {
 	} else {
 		var r api.View
 		if r, f = api.Present(rep, rep.AtMS, "", true, new(api.Scratch)); f == nil {
-			v = value{found: true, data: r.Value.Value, context: rep.Context, stripes: core.ListRow{Object: rep.Object}.Stripes()}
-			v.ttl = core.Remaining(r.Value.ExpiryMS, rep.LatestMS)
+			v = value{found: true, data: r.Value.Value, context: rep.Context, stripes: step.ListRow{Object: rep.Object}.Stripes()}
+			v.ttl = step.Remaining(r.Value.ExpiryMS, rep.LatestMS)
 		}
 	}
 	if f != nil && f.Code != api.KeyNotFound {
@@ -85,29 +86,29 @@ func (c *call) fetch(key []byte) (value, *failure) {
 }
 
 // write sends a write, and reports whether its condition held.
-func (c *call) write(req *core.Request) (done bool, _ *failure) {
+func (c *call) write(req *step.Request) (done bool, _ *failure) {
 	rep := c.do(req)
-	if rep.Code == core.PreconditionFailed {
+	if rep.Code == protocol.PreconditionFailed {
 		return false, nil
 	}
-	return rep.Code == core.OK, fromFault(api.FromReply(rep), true)
+	return rep.Code == protocol.OK, fromFault(api.FromReply(rep), true)
 }
 
 // put returns the request that stores a value. It marks numbers, so that INCR needs no read.
-func (c *call) put(key, data []byte, ttl time.Duration) (*core.Request, *failure) {
-	req, kind := &core.Request{Op: core.OpPut, Key: key, TTL: ttl}, ""
+func (c *call) put(key, data []byte, ttl time.Duration) (*step.Request, *failure) {
+	req, kind := &step.Request{Op: protocol.OpPut, Key: key, TTL: ttl}, ""
 	if _, ok := integer(data); ok && c.strong() {
 		kind = strong.TypeInteger
 	}
 	return req, fromFault(api.PutValue(req, data, kind, "", c.s.MaxValue), false)
 }
 
-func deletion(key []byte) *core.Request { return &core.Request{Op: core.OpDelete, Key: key} }
+func deletion(key []byte) *step.Request { return &step.Request{Op: protocol.OpDelete, Key: key} }
 
 // update changes a key of a strong bucket atomically, and returns what it held before. change returns the write
 // that follows from the key's value, or nil for none. If the key changes in between, the write is refused for
 // certain, and update starts over. It never does so after a write whose outcome is unknown.
-func (c *call) update(key []byte, change func(old *value) (*core.Request, *failure)) (value, *failure) {
+func (c *call) update(key []byte, change func(old *value) (*step.Request, *failure)) (value, *failure) {
 	charged := 0
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
 		old, f := c.read(key)

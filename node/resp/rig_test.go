@@ -11,9 +11,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/internal/testing/resptest"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
-	"github.com/quoratedb/quorate/node/resp/resptest"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -29,8 +29,8 @@ type rig struct {
 
 	mu     sync.Mutex
 	ring   *hashring.Ring
-	answer func(*core.Request) *core.Reply // nil: every request succeeds
-	asked  []*core.Request
+	answer func(*step.Request) *step.Reply // nil: every request succeeds
+	asked  []*step.Request
 }
 
 // inRig runs f with a server whose configuration change may adjust. change returns the listener to use.
@@ -71,7 +71,7 @@ func (r *rig) ClusterTime() clustertime.Time {
 }
 func (r *rig) NoQuorum() string { return "" }
 
-func (r *rig) Do(_ context.Context, req *core.Request) *core.Reply {
+func (r *rig) Do(_ context.Context, req *step.Request) *step.Reply {
 	r.mu.Lock()
 	r.asked = append(r.asked, req)
 	answer := r.answer
@@ -83,7 +83,7 @@ func (r *rig) Do(_ context.Context, req *core.Request) *core.Reply {
 }
 
 // tell sets how the backend answers, and forgets the requests so far.
-func (r *rig) tell(answer func(*core.Request) *core.Reply) {
+func (r *rig) tell(answer func(*step.Request) *step.Reply) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.answer, r.asked = answer, nil
@@ -96,9 +96,9 @@ func (r *rig) requests() int {
 }
 
 // holds returns a successful reply to any request.
-func holds(data string) *core.Reply {
+func holds(data string) *step.Reply {
 	v := &strong.Value{Version: strong.Version{Epoch: 1, Index: 1}, Data: []byte(data), Sum: api.Checksum([]byte(data))}
-	return &core.Reply{Strong: &core.StrongReply{Value: v}, List: &core.ListPage{Complete: true}}
+	return &step.Reply{Strong: &step.StrongReply{Value: v}, List: &step.ListPage{Complete: true}}
 }
 
 func (r *rig) Accept() (net.Conn, error) {

@@ -5,7 +5,8 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 
 // page lists the keys with a prefix that follow after. next is nil at the end.
 func (c *call) page(prefix, after []byte, limit int) (keys [][]byte, next []byte, _ *failure) {
-	req := &core.Request{Op: core.OpList, List: core.ListRequest{Prefix: prefix, After: after, Limit: limit}}
+	req := &step.Request{Op: protocol.OpList, List: step.ListRequest{Prefix: prefix, After: after, Limit: limit}}
 	if f := c.permit(*req); f != nil {
 		return nil, nil, f
 	}
@@ -84,7 +85,7 @@ func scan(c *call, args [][]byte) *failure {
 	if err != nil || !known {
 		return invalid("invalid cursor: this node has not issued it for this database, or has forgotten it; start again at 0")
 	}
-	keys, next, f := c.page(literalPrefix(o.pattern), after, int(min(o.count, core.MaxListLimit)))
+	keys, next, f := c.page(literalPrefix(o.pattern), after, int(min(o.count, protocol.MaxListLimit)))
 	if f != nil {
 		return f
 	}
@@ -114,7 +115,7 @@ func scan(c *call, args [][]byte) *failure {
 func dbsize(c *call, _ [][]byte) *failure {
 	var after []byte
 	for total := 0; ; c.charge(1) {
-		keys, next, f := c.page(nil, after, core.MaxListLimit)
+		keys, next, f := c.page(nil, after, protocol.MaxListLimit)
 		if f != nil {
 			return f
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 const (
@@ -35,7 +35,7 @@ const (
 // Backend is the server's interface to the node. All methods are safe for concurrent use.
 type Backend interface {
 	// Do serves a request and returns its reply, which is never nil. It gives up when ctx ends.
-	Do(ctx context.Context, req *core.Request) *core.Reply
+	Do(ctx context.Context, req *step.Request) *step.Reply
 	// Ring returns the newest ring known locally, or nil if there is none yet.
 	Ring() *hashring.Ring
 	// RefreshRing fetches the latest ring state.

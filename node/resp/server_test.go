@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/internal/testing/resptest"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
-	"github.com/quoratedb/quorate/node/resp/resptest"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestWhatCannotBeKeptIsRefused(t *testing.T) {
@@ -44,9 +45,9 @@ func TestWhatCannotBeKeptIsRefused(t *testing.T) {
 
 // Whatever a shard answers, the first word tells the fate of a write, and no client repeats it.
 func TestErrorWords(t *testing.T) {
-	for code := core.KeyNotFound; code < core.CodeCount; code++ {
-		for outcome, words := range map[core.Outcome][]string{core.NotApplied: {"ERR", "UNAVAILABLE"}, core.Unknown: {"UNKNOWN"}, core.OutcomeNone: {"ERR", "UNAVAILABLE"}} {
-			f := fromFault(api.FromReply(&core.Reply{Code: code, Outcome: outcome}), outcome != core.OutcomeNone)
+	for code := protocol.KeyNotFound; code < protocol.CodeCount; code++ {
+		for outcome, words := range map[protocol.Outcome][]string{protocol.NotApplied: {"ERR", "UNAVAILABLE"}, protocol.Unknown: {"UNKNOWN"}, protocol.OutcomeNone: {"ERR", "UNAVAILABLE"}} {
+			f := fromFault(api.FromReply(&step.Reply{Code: code, Outcome: outcome}), outcome != protocol.OutcomeNone)
 			if !slices.Contains(words, f.word) || f.word == "ERR" && api.Table[f.code].Retryable {
 				t.Errorf("%v with outcome %q: %s", code, outcome, f.word)
 			}
@@ -56,10 +57,10 @@ func TestErrorWords(t *testing.T) {
 
 // A write of several keys is "not applied" only if that holds for every key.
 func TestPartialWritesAreUnknown(t *testing.T) {
-	replies := map[string]*core.Reply{"ok": holds(""), "no": {Code: core.PrimaryUnavailable, Outcome: core.NotApplied},
-		"maybe": {Code: core.WriteTimeout, Outcome: core.Unknown}}
+	replies := map[string]*step.Reply{"ok": holds(""), "no": {Code: protocol.PrimaryUnavailable, Outcome: protocol.NotApplied},
+		"maybe": {Code: protocol.WriteTimeout, Outcome: protocol.Unknown}}
 	inRig(t, nil, func(r *rig) {
-		r.tell(func(req *core.Request) *core.Reply {
+		r.tell(func(req *step.Request) *step.Reply {
 			fate, after, _ := strings.Cut(string(req.Key), "@")
 			d, _ := time.ParseDuration(after)
 			time.Sleep(d)
@@ -77,19 +78,19 @@ func TestPartialWritesAreUnknown(t *testing.T) {
 
 func TestAnUpdateIsRepeatedOnlyAfterARefusal(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
-		writesGet := func(rep *core.Reply) {
-			r.tell(func(req *core.Request) *core.Reply {
-				if req.Op == core.OpGet {
+		writesGet := func(rep *step.Reply) {
+			r.tell(func(req *step.Request) *step.Reply {
+				if req.Op == protocol.OpGet {
 					return holds("v")
 				}
 				return rep
 			})
 		}
-		writesGet(&core.Reply{Code: core.PrimaryChanged, Outcome: core.Unknown})
+		writesGet(&step.Reply{Code: protocol.PrimaryChanged, Outcome: protocol.Unknown})
 		if r.play(r.dial(), "APPEND k x => -UNKNOWN ..."); r.requests() != 2 {
 			t.Errorf("%d requests", r.requests())
 		}
-		writesGet(&core.Reply{Code: core.PreconditionFailed, Outcome: core.NotApplied})
+		writesGet(&step.Reply{Code: protocol.PreconditionFailed, Outcome: protocol.NotApplied})
 		began := time.Now()
 		if r.play(r.dial(), "GETDEL k => -UNAVAILABLE hot_key_throttled..."); r.requests() < 10 || time.Since(began) >= 4*time.Second {
 			t.Errorf("%d requests in %v", r.requests(), time.Since(began))
@@ -100,7 +101,7 @@ func TestAnUpdateIsRepeatedOnlyAfterARefusal(t *testing.T) {
 // The bucket may be replaced by an eventual one after the command has looked it up.
 func TestAnIncrementInAReplacedBucket(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
-		r.tell(func(*core.Request) *core.Reply { return &core.Reply{Outcome: core.Applied} })
+		r.tell(func(*step.Request) *step.Reply { return &step.Reply{Outcome: protocol.Applied} })
 		r.play(r.dial(), "INCR k => -UNKNOWN ...")
 	})
 }
@@ -112,7 +113,7 @@ func TestPipelinesRunInOrder(t *testing.T) {
 		for i := range 100 {
 			commands = append(commands, fmt.Sprintf("SET k%d v", i))
 		}
-		r.tell(func(req *core.Request) *core.Reply {
+		r.tell(func(req *step.Request) *step.Reply {
 			time.Sleep(time.Duration(200-len(done)) * time.Millisecond)
 			done = append(done, fmt.Sprintf("SET %s v", req.Key))
 			return holds("")
@@ -125,10 +126,10 @@ func TestPipelinesRunInOrder(t *testing.T) {
 
 func TestListingsAreBoundedAndComplete(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
-		page := &core.ListPage{Rows: slices.Repeat([]core.ListRow{{Strong: holds("").Strong.Value}}, 1000), Next: []byte("k"), Complete: true}
-		r.tell(func(*core.Request) *core.Reply { return &core.Reply{List: page} })
+		page := &step.ListPage{Rows: slices.Repeat([]step.ListRow{{Strong: holds("").Strong.Value}}, 1000), Next: []byte("k"), Complete: true}
+		r.tell(func(*step.Request) *step.Reply { return &step.Reply{List: page} })
 		r.play(r.dial(), "DBSIZE => -ERR DBSIZE has stopped counting after 100000 keys...")
-		r.tell(func(*core.Request) *core.Reply { return &core.Reply{List: &core.ListPage{}} })
+		r.tell(func(*step.Request) *step.Reply { return &step.Reply{List: &step.ListPage{}} })
 		r.play(r.dial(), "DBSIZE => -UNAVAILABLE ...\nSCAN 0 => -UNAVAILABLE ...")
 	})
 }
@@ -136,7 +137,7 @@ func TestListingsAreBoundedAndComplete(t *testing.T) {
 func TestSlowClientsHarmOnlyThemselves(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
 		large := strings.Repeat("v", 1<<20)
-		r.tell(func(*core.Request) *core.Reply { return holds(large) })
+		r.tell(func(*step.Request) *step.Reply { return holds(large) })
 		idle := r.dial()
 		r.play(idle, "MGET a b c d e => -UNAVAILABLE overloaded: the memory limit...")
 		synctest.Wait()
@@ -164,7 +165,7 @@ func TestLimitsShedCommandsAndKeepTheConnection(t *testing.T) {
 		c.MaxInFlight, c.MaxConns, c.Memory = 1, 2, intake.New(100<<10, nil)
 		return r
 	}, func(r *rig) {
-		r.tell(func(*core.Request) *core.Reply { time.Sleep(time.Second); return holds("v") })
+		r.tell(func(*step.Request) *step.Reply { time.Sleep(time.Second); return holds("v") })
 		first, second := r.dial(), r.dial()
 		_, _ = first.Write(resptest.Encode("GET a"))
 		synctest.Wait()
@@ -181,7 +182,7 @@ func TestLimitsShedCommandsAndKeepTheConnection(t *testing.T) {
 
 func TestShutdownAnswersWhatItHasRead(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
-		r.tell(func(*core.Request) *core.Reply { time.Sleep(time.Second); return holds("v") })
+		r.tell(func(*step.Request) *step.Reply { time.Sleep(time.Second); return holds("v") })
 		c := r.dial()
 		_, _ = c.Write(resptest.Encode("SET a 1", "SET b 2"))
 		go func() { _ = r.Shutdown(r.t.Context()) }()

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -31,7 +32,7 @@ func (c *call) parseSet(args [][]byte) (o setOptions, f *failure) {
 		case word == "get":
 			o.get = true
 		case word == "keepttl" && o.ttl == 0:
-			o.ttl = core.KeepTTL
+			o.ttl = step.KeepTTL
 		case timed && o.ttl == 0 && len(args) > 1:
 			args = args[1:]
 			o.ttl, f = c.positiveTTL(args[0], unit)
@@ -104,7 +105,7 @@ func (c *call) set(key, data []byte, o setOptions) *failure {
 
 // store writes a value if the options allow it. old is set only if they require a read.
 func (c *call) store(key, data []byte, o setOptions) (old value, done bool, f *failure) {
-	if !c.strong() && (o.condition != "" || o.get || o.ttl == core.KeepTTL) {
+	if !c.strong() && (o.condition != "" || o.get || o.ttl == step.KeepTTL) {
 		return old, false, c.needsStrong("set with NX, XX, IFEQ, GET or KEEPTTL")
 	}
 	req, f := c.put(key, data, o.ttl)
@@ -119,10 +120,10 @@ func (c *call) store(key, data []byte, o setOptions) (old value, done bool, f *f
 		done, f = c.write(req)
 		return old, done, f
 	}
-	if f = c.permit(core.Request{Op: core.OpGet, Key: key}); f != nil {
+	if f = c.permit(step.Request{Op: protocol.OpGet, Key: key}); f != nil {
 		return old, false, f
 	}
-	old, f = c.update(key, func(old *value) (*core.Request, *failure) {
+	old, f = c.update(key, func(old *value) (*step.Request, *failure) {
 		if done = o.allows(old); !done {
 			return nil, nil
 		}
@@ -134,7 +135,7 @@ func (c *call) store(key, data []byte, o setOptions) (old value, done bool, f *f
 // MSET key value [key value ...]
 func mset(c *call, args [][]byte) (f *failure) {
 	var keys [][]byte
-	var puts []core.Request
+	var puts []step.Request
 	seen := map[string]bool{}
 	for i := len(args) - 2; i >= 0; i -= 2 { // the last value of a key counts
 		req, f := c.put(args[i], args[i+1], 0)
@@ -161,8 +162,8 @@ func mset(c *call, args [][]byte) (f *failure) {
 
 // APPEND key value
 func appendTo(c *call, args [][]byte) *failure {
-	old, f := c.update(args[0], func(old *value) (*core.Request, *failure) {
-		req, f := c.put(args[0], slices.Concat(old.data, args[1]), core.KeepTTL)
+	old, f := c.update(args[0], func(old *value) (*step.Request, *failure) {
+		req, f := c.put(args[0], slices.Concat(old.data, args[1]), step.KeepTTL)
 		if old.kind != "" && old.kind != strong.TypeInteger && old.kind != api.TypeOctets { // it was written over HTTP
 			req.ContentType = old.kind
 		}
@@ -197,17 +198,17 @@ func incr(sign int64) func(*call, [][]byte) *failure {
 
 // add adds to a counter or to a string that is a number, and returns the sum.
 func (c *call) add(key []byte, delta int64) (sum int64, f *failure) {
-	switch rep := c.do(&core.Request{Op: core.OpIncrement, Key: key, Delta: delta}); rep.Code {
-	case core.OK:
+	switch rep := c.do(&step.Request{Op: protocol.OpIncrement, Key: key, Delta: delta}); rep.Code {
+	case protocol.OK:
 		if rep.Strong == nil {
 			return 0, &failure{wordUnknown, "the bucket was replaced by an eventual one meanwhile", api.Internal}
 		}
 		return rep.Strong.Count, nil
-	case core.Conflict: // an overflow, or a value that is not marked as a number
+	case protocol.Conflict: // an overflow, or a value that is not marked as a number
 	default:
 		return 0, fromFault(api.FromReply(rep), true)
 	}
-	_, f = c.update(key, func(old *value) (*core.Request, *failure) {
+	_, f = c.update(key, func(old *value) (*step.Request, *failure) {
 		n, ok := integer(old.data)
 		switch sum = n + delta; {
 		case old.found && !ok:
@@ -215,7 +216,7 @@ func (c *call) add(key []byte, delta int64) (sum int64, f *failure) {
 		case (sum > n) != (delta > 0):
 			return nil, overflows
 		}
-		return c.put(key, strconv.AppendInt(nil, sum, 10), core.KeepTTL)
+		return c.put(key, strconv.AppendInt(nil, sum, 10), step.KeepTTL)
 	})
 	return sum, f
 }

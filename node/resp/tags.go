@@ -6,7 +6,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // oneTag reports whether several keys lie together, so that a command for them can be atomic. It then must be:
@@ -16,23 +17,23 @@ func (c *call) oneTag(keys [][]byte) bool {
 	return c.bucket.Tags && len(keys) > 1 && tag != nil && !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(hashring.Tag(key), tag) })
 }
 
-func batch(steps []core.Request) *core.Request {
-	req := new(core.Request)
+func batch(steps []step.Request) *step.Request {
+	req := new(step.Request)
 	req.Atomic(steps)
 	return req
 }
 
 // fetchTogether reads keys with one tag at one instant.
 func (c *call) fetchTogether(keys [][]byte) ([]value, *failure) {
-	var steps []core.Request
+	var steps []step.Request
 	stepOf := map[string]int{} // a batch may name a key only once
 	for _, key := range keys {
 		if _, seen := stepOf[string(key)]; !seen {
-			stepOf[string(key)], steps = len(steps), append(steps, core.Request{Op: core.OpGet, Key: key})
+			stepOf[string(key)], steps = len(steps), append(steps, step.Request{Op: protocol.OpGet, Key: key})
 		}
 	}
 	rep := c.do(batch(steps))
-	if rep.Code != core.OK {
+	if rep.Code != protocol.OK {
 		return nil, fromFault(api.FromReply(rep), false)
 	}
 	values := make([]value, len(keys))

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // sliceKeys bounds the work for one slice, during which a shard serves no client.
@@ -35,17 +35,17 @@ type Copy struct {
 	Limit int
 
 	known []Record // the keys of Base that follow the last slice
-	cut   core.Cut
+	cut   step.Cut
 }
 
 // Run makes the copy and returns its cut, which is zero in an eventual bucket.
-func (c *Copy) Run() (core.Cut, error) {
+func (c *Copy) Run() (step.Cut, error) {
 	most := cmp.Or(c.Limit, sliceKeys)
 	var after []byte
 	for limit, more := most, true; more; {
 		s, err := c.slice(after, limit)
 		if err != nil {
-			return core.Cut{}, err
+			return step.Cut{}, err
 		}
 		// Large values end a slice early. The owners that send none should not walk much further.
 		after, more, limit = s.End, s.More, min(most, 2*s.Walked+8)
@@ -54,7 +54,7 @@ func (c *Copy) Run() (core.Cut, error) {
 	for behind := c.Bucket.Mode == hashring.Strong; behind; {
 		s, err := c.scan(&Message{})
 		if err != nil {
-			return core.Cut{}, err
+			return step.Cut{}, err
 		}
 		behind = s.Behind
 	}

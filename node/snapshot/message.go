@@ -7,7 +7,8 @@ import (
 	"hash/crc32"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Source describes a cluster to a backup or a restore.
@@ -54,8 +55,8 @@ const (
 
 // Limits of a Message.
 const (
-	MaxRecords = core.MaxListLimit // in each of its lists
-	MaxMessage = 32 << 20          // bytes
+	MaxRecords = protocol.MaxListLimit // in each of its lists
+	MaxMessage = 32 << 20              // bytes
 )
 
 // Message is the request or the response of a Call.
@@ -67,7 +68,7 @@ type Message struct {
 	Partition uint32   `json:"partition,omitempty"`
 	After     []byte   `json:"after,omitempty"`
 	Limit     int      `json:"limit,omitempty"`
-	Since     core.Cut `json:"since,omitzero"`
+	Since     step.Cut `json:"since,omitzero"`
 	Known     []uint64 `json:"-"`
 
 	// Its response.
@@ -75,7 +76,7 @@ type Message struct {
 	End     []byte   `json:"end,omitempty"`
 	More    bool     `json:"more,omitempty"`
 	Walked  int      `json:"walked,omitempty"`
-	Cut     core.Cut `json:"cut,omitzero"`
+	Cut     step.Cut `json:"cut,omitzero"`
 	Behind  bool     `json:"behind,omitempty"`
 	Log     []Record `json:"-"`
 
@@ -108,7 +109,7 @@ func Decode(b []byte) (*Message, error) {
 		return nil, ErrMalformed
 	}
 	line, rest, _ := bytes.Cut(b[:n], []byte{'\n'})
-	if json.Unmarshal(line, m) != nil || m.Limit < 0 || m.Limit > MaxRecords || len(m.After) > core.MaxKey {
+	if json.Unmarshal(line, m) != nil || m.Limit < 0 || m.Limit > MaxRecords || len(m.After) > protocol.MaxKey {
 		return nil, ErrMalformed
 	}
 	d := decoder{b: rest}

@@ -8,7 +8,8 @@ import (
 	"errors"
 	"math"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -33,7 +34,7 @@ type Value struct {
 
 // Limits of a decoded record. They exceed those of a write, because merges drop nothing (E15).
 const (
-	maxValues = 16 * core.MaxSiblings
+	maxValues = 16 * protocol.MaxSiblings
 	maxWraps  = 64 // a counter's sum is below 2^70
 )
 
@@ -130,7 +131,7 @@ func (d *decoder) fixed64() uint64 {
 }
 
 func (d *decoder) record() (r Record) {
-	if r.Key = d.take(d.uvarint(core.MaxKey)); len(r.Key) == 0 {
+	if r.Key = d.take(d.uvarint(protocol.MaxKey)); len(r.Key) == 0 {
 		d.fail()
 	}
 	r.Fingerprint = d.fixed64()
@@ -149,7 +150,7 @@ func (d *decoder) value() Value {
 		}
 		return v
 	case kindCounter:
-		return Value{Counter: true, Sum: version.Sum{Low: d.varint(math.MaxUint64), Wraps: d.varint(2 * maxWraps)}, Stripes: uint8(d.uvarint(core.MaxStripes))}
+		return Value{Counter: true, Sum: version.Sum{Low: d.varint(math.MaxUint64), Wraps: d.varint(2 * maxWraps)}, Stripes: uint8(d.uvarint(step.MaxStripes))}
 	}
-	return Value{ExpiryMS: int64(d.uvarint(math.MaxInt64)), ContentType: string(d.take(d.uvarint(core.MaxContentType))), Data: d.take(d.uvarint(core.MaxValue))}
+	return Value{ExpiryMS: int64(d.uvarint(math.MaxInt64)), ContentType: string(d.take(d.uvarint(protocol.MaxContentType))), Data: d.take(d.uvarint(protocol.MaxValue))}
 }

@@ -7,12 +7,13 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // Shards carries out requests concurrently. It returns their replies, or else one reply that is not Answered.
-type Shards func([]*core.Request) (all []*core.Reply, failed *core.Reply)
+type Shards func([]*step.Request) (all []*step.Reply, failed *step.Reply)
 
 const (
 	readWidth = 16      // keys that a Read reads at a time
@@ -21,27 +22,27 @@ const (
 
 // Serve carries out a call on bucket b. It returns the response, or else a reply that says why it failed.
 // Every call may be repeated.
-func Serve(call Call, b *hashring.Bucket, m *Message, shards Shards) (*Message, *core.Reply) {
+func Serve(call Call, b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply) {
 	switch {
 	case m.Bucket > b.ID, m.Incarnation > b.Restore.Incarnation:
-		return nil, &core.Reply{Code: core.Starting, Detail: "this node does not know the bucket's newest state yet"}
+		return nil, &step.Reply{Code: protocol.Starting, Detail: "this node does not know the bucket's newest state yet"}
 	case m.Bucket != b.ID:
-		return nil, &core.Reply{Code: core.BucketNotFound, Detail: "the bucket was deleted, and another one has its name"}
+		return nil, &step.Reply{Code: protocol.BucketNotFound, Detail: "the bucket was deleted, and another one has its name"}
 	case call == Scan:
 		return scan(b, m, shards)
 	case call == Read:
 		return read(b, m, shards)
 	case m.Incarnation == 0 || m.Incarnation != b.Restore.Incarnation:
-		return nil, &core.Reply{Code: core.Conflict, Detail: "this is not the bucket's newest restore"}
+		return nil, &step.Reply{Code: protocol.Conflict, Detail: "this is not the bucket's newest restore"}
 	}
 	return restore(b, m, shards)
 }
 
-var damaged = &core.Reply{Code: core.Internal, Detail: "a value failed its checksum and was not returned"}
+var damaged = &step.Reply{Code: protocol.Internal, Detail: "a value failed its checksum and was not returned"}
 
-func scan(b *hashring.Bucket, m *Message, shards Shards) (*Message, *core.Reply) {
-	q := &core.ScanRequest{Partition: m.Partition, After: m.After, Limit: m.Limit, Known: m.Known, Since: m.Since}
-	all, failed := shards([]*core.Request{{Op: core.OpScan, Bucket: b.Name, Scan: q, Backup: true, Sloppy: strict(b)}})
+func scan(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply) {
+	q := &step.ScanRequest{Partition: m.Partition, After: m.After, Limit: m.Limit, Known: m.Known, Since: m.Since}
+	all, failed := shards([]*step.Request{{Op: protocol.OpScan, Bucket: b.Name, Scan: q, Backup: true, Sloppy: strict(b)}})
 	if failed != nil {
 		return nil, failed
 	}
@@ -63,26 +64,26 @@ func scan(b *hashring.Bucket, m *Message, shards Shards) (*Message, *core.Reply)
 }
 
 // strict returns the Sloppy of a request that only owners may answer.
-func strict(b *hashring.Bucket) core.Tri {
+func strict(b *hashring.Bucket) protocol.Tri {
 	if b.Mode == hashring.Strong {
-		return core.Unset
+		return protocol.Unset
 	}
-	return core.No
+	return protocol.No
 }
 
-func read(b *hashring.Bucket, m *Message, shards Shards) (*Message, *core.Reply) {
+func read(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply) {
 	out, size := &Message{}, 0
 	for keys := range slices.Chunk(m.Records, readWidth) {
-		reqs := make([]*core.Request, len(keys))
+		reqs := make([]*step.Request, len(keys))
 		for i := range keys {
-			reqs[i] = &core.Request{Op: core.OpGet, Bucket: b.Name, Key: keys[i].Key, Backup: true, Sloppy: strict(b)}
+			reqs[i] = &step.Request{Op: protocol.OpGet, Bucket: b.Name, Key: keys[i].Key, Backup: true, Sloppy: strict(b)}
 		}
 		all, failed := shards(reqs)
 		if failed != nil {
 			return nil, failed
 		}
 		for i, rep := range all {
-			row := core.Row{Key: keys[i].Key, Object: rep.Object}
+			row := step.Row{Key: keys[i].Key, Object: rep.Object}
 			if rep.Strong != nil {
 				row.Strong = rep.Strong.Value
 			}
@@ -99,7 +100,7 @@ func read(b *hashring.Bucket, m *Message, shards Shards) (*Message, *core.Reply)
 }
 
 // recordOf returns what a client sees of a row at time nowMS, and whether the values match their checksums.
-func recordOf(row *core.Row, nowMS int64) (r Record, intact bool) {
+func recordOf(row *step.Row, nowMS int64) (r Record, intact bool) {
 	r.Key, intact = row.Key, true
 	plain := func(data []byte, contentType string, expiryMS int64, sum uint32) {
 		r.Values = append(r.Values, Value{Data: data, ContentType: contentType, ExpiryMS: expiryMS})
@@ -126,18 +127,18 @@ func recordOf(row *core.Row, nowMS int64) (r Record, intact bool) {
 	return r, intact
 }
 
-func restore(b *hashring.Bucket, m *Message, shards Shards) (*Message, *core.Reply) {
-	reqs := make([]*core.Request, len(m.Records))
+func restore(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply) {
+	reqs := make([]*step.Request, len(m.Records))
 	for i, r := range m.Records {
 		if len(r.Values) == 0 {
-			return nil, &core.Reply{Code: core.InvalidArgument, Detail: "a record has no value; nothing was written"}
+			return nil, &step.Reply{Code: protocol.InvalidArgument, Detail: "a record has no value; nothing was written"}
 		}
-		reqs[i] = &core.Request{Op: core.OpPut, Bucket: b.Name, Key: r.Key, Sloppy: strict(b),
-			Restore: &core.Restore{Incarnation: m.Incarnation, Merge: b.Restore.Merge, Values: objectOf(r.Values, m.Incarnation)}}
+		reqs[i] = &step.Request{Op: protocol.OpPut, Bucket: b.Name, Key: r.Key, Sloppy: strict(b),
+			Restore: &step.Restore{Incarnation: m.Incarnation, Merge: b.Restore.Merge, Values: objectOf(r.Values, m.Incarnation)}}
 	}
 	if _, failed := shards(reqs); failed != nil {
 		whole := *failed
-		whole.Outcome = core.Unknown // other records may have been written
+		whole.Outcome = protocol.Unknown // other records may have been written
 		return nil, &whole
 	}
 	return &Message{}, nil

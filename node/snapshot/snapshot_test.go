@@ -9,7 +9,8 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -37,7 +38,7 @@ func TestRecordFormat(t *testing.T) {
 }
 
 func TestMessageDetectsEveryFlippedBit(t *testing.T) {
-	m := &Message{Bucket: 7, After: []byte("a"), Limit: 3, Since: core.Cut{Incarnation: 1, Index: 2}, Known: []uint64{9}, Records: []Record{sample}, Log: []Record{{Key: []byte("k")}}}
+	m := &Message{Bucket: 7, After: []byte("a"), Limit: 3, Since: step.Cut{Incarnation: 1, Index: 2}, Known: []uint64{9}, Records: []Record{sample}, Log: []Record{{Key: []byte("k")}}}
 	b := m.Encode()
 	if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, m) {
 		t.Fatalf("got %+v, %v", got, err)
@@ -83,21 +84,21 @@ func TestRestoredCounterJoinsToItsSum(t *testing.T) {
 func TestServeRefuses(t *testing.T) {
 	b := &hashring.Bucket{ID: 7, Name: "b", Mode: hashring.Strong, Restore: hashring.Restore{Incarnation: 5}}
 	rotten := &strong.Value{Data: []byte("value"), Sum: 1}
-	shards := func([]*core.Request) ([]*core.Reply, *core.Reply) {
-		return []*core.Reply{{Strong: &core.StrongReply{Value: rotten}, Slice: &core.Slice{Log: []core.Row{{Strong: rotten}}}}}, nil
+	shards := func([]*step.Request) ([]*step.Reply, *step.Reply) {
+		return []*step.Reply{{Strong: &step.StrongReply{Value: rotten}, Slice: &step.Slice{Log: []step.Row{{Strong: rotten}}}}}, nil
 	}
 	for name, c := range map[string]struct {
 		call Call
 		m    Message
-		want core.Code
+		want protocol.Code
 	}{
-		"an earlier bucket of that name": {Scan, Message{Bucket: 6}, core.BucketNotFound},
-		"a later one":                    {Scan, Message{Bucket: 8}, core.Starting},
-		"a damaged value in a slice":     {Scan, Message{Bucket: 7}, core.Internal},
-		"a damaged value in a read":      {Read, Message{Bucket: 7, Records: []Record{sample}}, core.Internal},
-		"an earlier restore":             {Restore, Message{Bucket: 7, Incarnation: 4}, core.Conflict},
-		"a later restore":                {Restore, Message{Bucket: 7, Incarnation: 6}, core.Starting},
-		"a record without values":        {Restore, Message{Bucket: 7, Incarnation: 5, Records: []Record{{Key: []byte("k")}}}, core.InvalidArgument},
+		"an earlier bucket of that name": {Scan, Message{Bucket: 6}, protocol.BucketNotFound},
+		"a later one":                    {Scan, Message{Bucket: 8}, protocol.Starting},
+		"a damaged value in a slice":     {Scan, Message{Bucket: 7}, protocol.Internal},
+		"a damaged value in a read":      {Read, Message{Bucket: 7, Records: []Record{sample}}, protocol.Internal},
+		"an earlier restore":             {Restore, Message{Bucket: 7, Incarnation: 4}, protocol.Conflict},
+		"a later restore":                {Restore, Message{Bucket: 7, Incarnation: 6}, protocol.Starting},
+		"a record without values":        {Restore, Message{Bucket: 7, Incarnation: 5, Records: []Record{{Key: []byte("k")}}}, protocol.InvalidArgument},
 	} {
 		if _, failed := Serve(c.call, b, &c.m, shards); failed == nil || failed.Code != c.want {
 			t.Errorf("%s: %+v", name, failed)

@@ -5,8 +5,8 @@ package store
 import (
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // allocsCommit is what a turn of 20 writes may allocate: goleveldb's own list of
@@ -17,7 +17,7 @@ func TestCommitAllocs(t *testing.T) {
 	s := openMem(t, crashfs.New(1), Options{})
 	defer func() { _ = s.Close() }()
 	const writes = 20
-	batches := make([]*core.Batch, writes)
+	batches := make([]*step.Batch, writes)
 	for i := range batches {
 		batches[i] = load100(i, value100)
 	}
@@ -39,7 +39,7 @@ func TestStrongCommitAllocs(t *testing.T) {
 	defer func() { _ = s.Close() }()
 	const steps = 20
 	const stride = 256 * 64 // of strongSteps
-	batches := make([]*core.Batch, steps)
+	batches := make([]*step.Batch, steps)
 	steps100 := strongSteps(steps)
 	commit := func() {
 		for i := range batches {
@@ -65,7 +65,7 @@ func TestReadAllocs(t *testing.T) {
 	}
 	defer func() { _ = s.Close() }()
 	b := load100(1, value100)
-	if err := s.Commit(0, []*core.Batch{b}); err != nil {
+	if err := s.Commit(0, []*step.Batch{b}); err != nil {
 		t.Fatal(err)
 	}
 	w := &b.Records[0]
@@ -77,7 +77,7 @@ func TestReadAllocs(t *testing.T) {
 		t.Fatalf("%v allocations for one cached record, at most 2 were needed", n)
 	}
 	x := strongSteps(1)()
-	if err := s.Commit(0, []*core.Batch{x}); err != nil {
+	if err := s.Commit(0, []*step.Batch{x}); err != nil {
 		t.Fatal(err)
 	}
 	row := &x.Strong[1].Row

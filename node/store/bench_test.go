@@ -6,27 +6,27 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // load100 is the batch of one PUT of 100 bytes: record, leaf row, counters.
-func load100(i int, value string) *core.Batch {
+func load100(i int, value string) *step.Batch {
 	key := fmt.Sprintf("key-%016d", i)
 	p := hashring.PartitionOf(hashring.Hash("b", []byte(key)), 64)
-	return &core.Batch{Records: []core.RecordWrite{record(p, 1, key, object(uint64(i+1), value))},
-		Counters: []core.CountersWrite{{Partition: p, Counters: core.Counters{Keys: uint64(i), Bytes: uint64(i) * 100}}}}
+	return &step.Batch{Records: []step.RecordWrite{record(p, 1, key, object(uint64(i+1), value))},
+		Counters: []step.CountersWrite{{Partition: p, Counters: step.Counters{Keys: uint64(i), Bytes: uint64(i) * 100}}}}
 }
 
 var value100 = string(make([]byte, 100))
 
 // strongSteps generates primaries' steps for 64 partitions in turn, each a 100-byte PUT: entry, value and
 // hard row. Every 256th cuts the log. A step's memory is reused after reuse further steps.
-func strongSteps(reuse int) func() *core.Batch {
+func strongSteps(reuse int) func() *step.Batch {
 	const partitions, stride = 64, 256
-	var ring []*core.Batch
+	var ring []*step.Batch
 	n := 0
-	return func() *core.Batch {
+	return func() *step.Batch {
 		if len(ring) < reuse {
 			key := fmt.Sprintf("key-%016d", n)
 			e := strongEntry(3, 0, key, value100)
@@ -49,7 +49,7 @@ func strongSteps(reuse int) func() *core.Batch {
 
 // BenchmarkCommit measures concurrent synced commits of one batch each.
 func BenchmarkCommit(b *testing.B) {
-	benchmarkCommits(b, func(i int) *core.Batch { return load100(i, value100) })
+	benchmarkCommits(b, func(i int) *step.Batch { return load100(i, value100) })
 }
 
 // BenchmarkStrongCommit measures writes that each carry several steps of strong primaries.
@@ -61,7 +61,7 @@ func BenchmarkStrongCommit(b *testing.B) {
 				b.Fatal(err)
 			}
 			defer func() { _ = s.Close() }()
-			step, batches := strongSteps(turn), make([]*core.Batch, turn)
+			step, batches := strongSteps(turn), make([]*step.Batch, turn)
 			b.ReportAllocs()
 			b.ResetTimer()
 			for range b.N {
@@ -77,7 +77,7 @@ func BenchmarkStrongCommit(b *testing.B) {
 	}
 }
 
-func benchmarkCommits(b *testing.B, batch func(i int) *core.Batch) {
+func benchmarkCommits(b *testing.B, batch func(i int) *step.Batch) {
 	for _, writers := range []int{1, 16, 64} {
 		b.Run(fmt.Sprint(writers), func(b *testing.B) {
 			s, err := openWithLog(b.TempDir(), Options{})
@@ -86,9 +86,9 @@ func benchmarkCommits(b *testing.B, batch func(i int) *core.Batch) {
 			}
 			defer func() { _ = s.Close() }()
 			const ready = 4096 // batches made beforehand, so that only commits are measured
-			batches := make([][]*core.Batch, ready)
+			batches := make([][]*step.Batch, ready)
 			for i := range batches {
-				batches[i] = []*core.Batch{batch(i)}
+				batches[i] = []*step.Batch{batch(i)}
 			}
 			before := s.Stats()
 			b.ReportAllocs()
@@ -119,7 +119,7 @@ func BenchmarkRecordGet(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer func() { _ = s.Close() }()
-	group := make([]*core.Batch, 0, 1000)
+	group := make([]*step.Batch, 0, 1000)
 	type at struct {
 		p   uint32
 		key []byte

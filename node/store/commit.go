@@ -7,7 +7,7 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -21,7 +21,7 @@ const (
 
 // commit holds the buffers of one CommitAll.
 type commit struct {
-	busy       []*core.RecordWrite // held back, one per key
+	busy       []*step.RecordWrite // held back, one per key
 	batch      leveldb.Batch
 	key, value []byte
 	garbage    []garbage // to sweep once the batch is durable
@@ -31,11 +31,11 @@ type commit struct {
 // Staged holds the pending batches of one shard.
 type Staged struct {
 	Shard   int
-	Batches []*core.Batch
+	Batches []*step.Batch
 }
 
 // Commit is CommitAll for one shard.
-func (s *Store) Commit(shard int, batches []*core.Batch) error {
+func (s *Store) Commit(shard int, batches []*step.Batch) error {
 	return s.CommitAll([]Staged{{shard, batches}})
 }
 
@@ -140,7 +140,7 @@ func (s *Store) release(c *commit) {
 	s.writers.Put(c)
 }
 
-func (c *commit) add(shard int, b *core.Batch) {
+func (c *commit) add(shard int, b *step.Batch) {
 	for i := range b.Records {
 		if w := &b.Records[i]; !c.holdBack(w) {
 			c.record(w)
@@ -167,7 +167,7 @@ const maxBusy = 8
 
 // holdBack keeps a busy key's record until the write, in place of the key's previous one. All records of one
 // write become durable together, so only the last one matters (K1).
-func (c *commit) holdBack(w *core.RecordWrite) bool {
+func (c *commit) holdBack(w *step.RecordWrite) bool {
 	for i, old := range c.busy {
 		if old.Leaf == w.Leaf && old.Partition == w.Partition && old.Bucket == w.Bucket && bytes.Equal(old.Key, w.Key) {
 			c.busy[i] = w
@@ -187,7 +187,7 @@ func (c *commit) forgetBusy() {
 }
 
 // record adds a record and its leaf row to the same batch (D5).
-func (c *commit) record(w *core.RecordWrite) {
+func (c *commit) record(w *step.RecordWrite) {
 	c.key = appendRecordKey(c.key[:0], w.Partition, w.Bucket, w.Key)
 	if w.Object == nil {
 		c.batch.Delete(c.key)
@@ -202,7 +202,7 @@ func (c *commit) record(w *core.RecordWrite) {
 	c.batch.Put(c.key, c.value)
 }
 
-func (c *commit) hint(w *core.HintWrite) {
+func (c *commit) hint(w *step.HintWrite) {
 	c.key = appendHintKey(c.key[:0], w.Partition, w.Target, w.Bucket, w.Key)
 	if w.Object == nil {
 		c.batch.Delete(c.key)

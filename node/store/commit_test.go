@@ -3,22 +3,22 @@ package store
 import (
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // Of the records of a busy key only the last is written, even if that one is not marked or drops the key.
 func TestBusyRecordsAreWrittenOnce(t *testing.T) {
 	for _, dropped := range []bool{false, true} {
-		var batches []*core.Batch
-		last := core.RecordWrite{Bucket: 1, Key: []byte("k")}
+		var batches []*step.Batch
+		last := step.RecordWrite{Bucket: 1, Key: []byte("k")}
 		for i := range uint64(10) {
 			last.Object = version.Write(nil, nil, version.Sibling{Dot: version.Dot{Actor: 1, Counter: i + 1}})
 			if last.Busy = i < 9; !last.Busy && dropped {
 				last.Object = nil
 			}
-			batches = append(batches, &core.Batch{Seq: i + 1, Records: []core.RecordWrite{last}})
+			batches = append(batches, &step.Batch{Seq: i + 1, Records: []step.RecordWrite{last}})
 		}
 		var c commit
 		for _, b := range batches {

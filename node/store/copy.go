@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -18,7 +18,7 @@ type Holdings struct {
 	Ring  *hashring.State // the newest saved ring, or nil
 	Keys  uint64          // live keys of eventual buckets
 	Bytes uint64          // size of their records
-	Logs  map[uint32]core.StrongLog
+	Logs  map[uint32]step.StrongLog
 }
 
 // Holdings reads the database of a rolled-back store. It returns a *DamagedError or any error from opening
@@ -28,7 +28,7 @@ func (w *Suspect) Holdings() (h Holdings, err error) {
 		if h.Ring, err = s.RingState(); err != nil || h.Ring == nil {
 			return err
 		}
-		h.Logs = map[uint32]core.StrongLog{}
+		h.Logs = map[uint32]step.StrongLog{}
 		for p := range uint32(len(h.Ring.Partitions)) {
 			if h.Ring.Partitions[p].Strong != nil {
 				h.Logs[p] = s.LogEnd(p)
@@ -54,7 +54,7 @@ func (s *Store) Size(partitions int) (keys, bytes uint64, err error) {
 
 // LogEnd returns where a strong partition's log ends on disk. Full is false if the log is unreadable. No
 // shard may be writing to it.
-func (s *Store) LogEnd(p uint32) (end core.StrongLog) {
+func (s *Store) LogEnd(p uint32) (end step.StrongLog) {
 	if !s.inUse.enter() {
 		return end
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -32,11 +32,11 @@ func (m *shardModel) strongPart(p uint32) *strongModel {
 }
 
 // nextStrong adds a step of one strong partition to a batch.
-func (m *shardModel) nextStrong(b *core.Batch) {
+func (m *shardModel) nextStrong(b *step.Batch) {
 	p := m.partition(m.rng.IntN(2))
 	sp := m.strongPart(p)
 	h, last := sp.hard, sp.hard.Base.Index+uint64(len(sp.log))
-	stage := func(w strong.Write) { b.Strong = append(b.Strong, core.StrongWrite{Partition: p, Write: w}) }
+	stage := func(w strong.Write) { b.Strong = append(b.Strong, step.StrongWrite{Partition: p, Write: w}) }
 	h.Promised = max(h.Promised, 1)
 	if h.Generation == 0 {
 		h.Generation = b.Seq<<8 | 1
@@ -128,7 +128,7 @@ func (sp *strongModel) apply(w *strong.Write) {
 }
 
 // strongRows applies a write to the expected rows.
-func strongRows(rows map[string]string, w *core.StrongWrite) {
+func strongRows(rows map[string]string, w *step.StrongWrite) {
 	p := w.Partition
 	cut := func(kind Kind, g uint64, is func(Key) bool) {
 		for key := range rows {

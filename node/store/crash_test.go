@@ -14,9 +14,9 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/internal/logdb"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -52,7 +52,7 @@ const crashShards = 2
 type shardModel struct {
 	id    int
 	rng   *rand.Rand
-	all   []*core.Batch
+	all   []*step.Batch
 	acked int // Commit returned
 	sent  int // handed to Commit
 
@@ -61,26 +61,26 @@ type shardModel struct {
 
 func (m *shardModel) partition(i int) uint32 { return uint32(m.id*2 + i) }
 
-func (m *shardModel) next() *core.Batch {
-	b := &core.Batch{Seq: uint64(len(m.all) + 1)}
+func (m *shardModel) next() *step.Batch {
+	b := &step.Batch{Seq: uint64(len(m.all) + 1)}
 	for range 1 + m.rng.IntN(4) {
 		key := fmt.Appendf(nil, "key-%d", m.rng.IntN(12))
 		p, bucket := m.partition(m.rng.IntN(2)), hashring.BucketID(1+m.rng.IntN(2))
-		w := core.RecordWrite{Partition: p, Bucket: bucket, Key: key, Leaf: core.LeafOf(hashring.Hash("b", key))}
+		w := step.RecordWrite{Partition: p, Bucket: bucket, Key: key, Leaf: step.LeafOf(hashring.Hash("b", key))}
 		if m.rng.IntN(6) > 0 {
 			w.Object = m.object(b.Seq)
 		}
 		b.Records = append(b.Records, w)
 	}
 	if m.rng.IntN(3) == 0 {
-		h := core.HintWrite{Partition: m.partition(0), Bucket: 1, Key: fmt.Appendf(nil, "key-%d", m.rng.IntN(5)),
+		h := step.HintWrite{Partition: m.partition(0), Bucket: 1, Key: fmt.Appendf(nil, "key-%d", m.rng.IntN(5)),
 			Target: hashring.SID{byte(1 + m.rng.IntN(3))}, Gen: b.Seq}
 		if m.rng.IntN(3) > 0 {
 			h.Object = m.object(b.Seq)
 		}
 		b.Hints = append(b.Hints, h)
 	}
-	b.Counters = []core.CountersWrite{{Partition: m.partition(0), Counters: core.Counters{Keys: b.Seq, Bytes: m.rng.Uint64N(1000),
+	b.Counters = []step.CountersWrite{{Partition: m.partition(0), Counters: step.Counters{Keys: b.Seq, Bytes: m.rng.Uint64N(1000),
 		Hints: []antientropy.HintLine{{Target: hashring.SID{1}, Hints: b.Seq, Bytes: 7}}}}}
 	if m.rng.IntN(4) == 0 {
 		b.HLCBound = version.HLC(b.Seq << 20)
@@ -212,7 +212,7 @@ func (w *world) work(s *Store) {
 	for _, m := range w.shards {
 		wg.Go(func() {
 			for {
-				var group []*core.Batch
+				var group []*step.Batch
 				for range 1 + m.rng.IntN(4) {
 					group = append(group, m.next())
 				}
@@ -350,7 +350,7 @@ func checkLeaves(all map[string]string) error {
 			if err != nil {
 				return wrong("record %x: %v", key, err)
 			}
-			leaf := appendLeafKey(nil, k.Partition, core.LeafOf(hashring.Hash("b", k.Key)), k.Bucket, k.Key)
+			leaf := appendLeafKey(nil, k.Partition, step.LeafOf(hashring.Hash("b", k.Key)), k.Bucket, k.Key)
 			want[string(leaf)] = string(binary.BigEndian.AppendUint64(nil, o.Hash()))
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/atomicfile"
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/internal/logdb"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 )
 
 // Disk is a locked data directory. Tests substitute one that simulates power loss.

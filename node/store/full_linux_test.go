@@ -2,12 +2,11 @@ package store
 
 import (
 	"fmt"
+	"github.com/quoratedb/quorate/node/step"
 	"math/rand/v2"
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 func cpuTime() time.Duration {
@@ -32,13 +31,13 @@ func fillAndRead(b *testing.B, size, large int) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		read := func(batch *core.Batch, want bool) {
+		read := func(batch *step.Batch, want bool) {
 			w := &batch.Records[0]
 			if o, err := s.Record(w.Partition, w.Bucket, w.Key); err != nil || (o != nil) != want {
 				b.Fatal(o, err)
 			}
 		}
-		random, value, turn := rand.NewChaCha8([32]byte{}), make([]byte, size), make([]*core.Batch, 64)
+		random, value, turn := rand.NewChaCha8([32]byte{}), make([]byte, size), make([]*step.Batch, 64)
 		began := cpuTime()
 		for i := range keys {
 			_, _ = random.Read(value)

@@ -13,8 +13,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -50,7 +50,7 @@ func TestGoldenKeys(t *testing.T) {
 }
 
 func TestGoldenValues(t *testing.T) {
-	c := core.Counters{Keys: 300, Tombstones: 2, Bytes: 70000, Expiring: 5, Hints: []antientropy.HintLine{{Target: hashring.SID{1}, Hints: 3, Bytes: 40, OldestMS: 300, Dirty: 1 << 20}}}
+	c := step.Counters{Keys: 300, Tombstones: 2, Bytes: 70000, Expiring: 5, Hints: []antientropy.HintLine{{Target: hashring.SID{1}, Hints: 3, Bytes: 40, OldestMS: 300, Dirty: 1 << 20}}}
 	for _, v := range []struct {
 		name string
 		got  []byte
@@ -77,7 +77,7 @@ func counters1() []byte {
 // A store of the first format opens. Fields that its counters lack are computed once, or are 0.
 func TestCountersOfTheFirstFormat(t *testing.T) {
 	c, format, err := decodeCountersOf(counters1())
-	want := core.Counters{Keys: 300, Tombstones: 2, Bytes: 70000, Hints: []antientropy.HintLine{{Target: hashring.SID{1}, Hints: 3, Bytes: 40}}}
+	want := step.Counters{Keys: 300, Tombstones: 2, Bytes: 70000, Hints: []antientropy.HintLine{{Target: hashring.SID{1}, Hints: 3, Bytes: 40}}}
 	if err != nil || format != countersFormat1 || !reflect.DeepEqual(c, want) {
 		t.Fatalf("%+v of format %d, %v", c, format, err)
 	}
@@ -88,7 +88,7 @@ func TestCountersOfTheFirstFormat(t *testing.T) {
 	expiring.Siblings[0].ExpiryMS = 5000
 	dead.Siblings[0] = version.Sibling{Dot: dead.Siblings[0].Dot, Tombstone: true}
 	for p := range uint32(3) {
-		b := core.Batch{Seq: uint64(p + 1), Counters: []core.CountersWrite{{Partition: p, Counters: core.Counters{Keys: 1, Expiring: 77}}}}
+		b := step.Batch{Seq: uint64(p + 1), Counters: []step.CountersWrite{{Partition: p, Counters: step.Counters{Keys: 1, Expiring: 77}}}}
 		for i := range p + 1 {
 			b.Records = append(b.Records, record(p, 9, fmt.Sprint("soon", i), expiring))
 		}
@@ -122,7 +122,7 @@ func drawKey(t *rapid.T, label string) Key {
 		Key:    rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 'a', 0xff}), 1, 4).Draw(t, label+"key")}
 	switch k.Kind {
 	case KindLeaf:
-		k.Leaf = rapid.Uint16Range(0, core.Leaves-1).Draw(t, label+"leaf")
+		k.Leaf = rapid.Uint16Range(0, step.Leaves-1).Draw(t, label+"leaf")
 	case KindHint:
 		k.Target = hashring.SID{rapid.Byte().Draw(t, label+"target")}
 	case KindEntry, KindHard, KindDone:
@@ -213,7 +213,7 @@ func FuzzDecodeKey(f *testing.F) {
 }
 
 func FuzzValues(f *testing.F) {
-	f.Add(appendCounters(nil, &core.Counters{Keys: 1, Hints: []antientropy.HintLine{{Hints: 2}}}))
+	f.Add(appendCounters(nil, &step.Counters{Keys: 1, Hints: []antientropy.HintLine{{Hints: 2}}}))
 	f.Add(counters1())
 	f.Add(appendHint(nil, 5, object(1, "v")))
 	f.Add(appendOwner(nil, hashring.SID{1}, 3))

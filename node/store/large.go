@@ -1,7 +1,7 @@
 package store
 
 import (
-	"github.com/quoratedb/quorate/internal/logdb"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 )
 

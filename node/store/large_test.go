@@ -11,9 +11,9 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/internal/logdb"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 )
 
 // Summaries and key listings do not read the log. A damaged value there affects only its record, not the
@@ -23,7 +23,7 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	s := openMem(t, fs, Options{})
 	defer shut(t, s)
 	value := strings.Repeat("large", 10_000) // too large for the row cache
-	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "a", object(1, value)), record(1, 2, "b", object(2, value))}})
+	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, value)), record(1, 2, "b", object(2, value))}})
 	log := fs.Dir(logdb.SegmentsDir)
 	segment, _ := log.ReadFile("000001.log")
 	log.Flip("000001.log", bytes.Index(segment, []byte(value)), 0)
@@ -34,15 +34,15 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	if !s.RecordCached(1, 2, []byte("a"), true) || s.RecordCached(1, 2, []byte("a"), false) {
 		t.Error("the row cache must have the summary, and must not take it for the record")
 	}
-	list := core.Load{Kind: core.LoadRecords, Partition: 1, Bucket: 2}
-	if _, err := s.Record(1, 2, []byte("a")); !errors.Is(err, core.ErrCorrupt) || !errors.Is(s.Load(list).Err, core.ErrCorrupt) {
+	list := step.Load{Kind: step.LoadRecords, Partition: 1, Bucket: 2}
+	if _, err := s.Record(1, 2, []byte("a")); !errors.Is(err, step.ErrCorrupt) || !errors.Is(s.Load(list).Err, step.ErrCorrupt) {
 		t.Error("the damage was not reported:", err)
 	}
 	list.Brief = true
 	if out := s.Load(list); out.Err != nil || len(out.Rows) != 2 || out.Rows[0].Object.Hash() != object(1, value).Hash() {
 		t.Errorf("keys: %+v", out)
 	}
-	if out := s.Load(core.Load{Kind: core.LoadScrubRecords, Partition: 1}); out.Err != nil || len(out.Rows) != 1 || string(out.Rows[0].Key) != "a" {
+	if out := s.Load(step.Load{Kind: step.LoadScrubRecords, Partition: 1}); out.Err != nil || len(out.Rows) != 1 || string(out.Rows[0].Key) != "a" {
 		t.Errorf("scrub: %+v", out)
 	}
 	if len(s.Damaged()) > 0 {
@@ -68,10 +68,10 @@ func TestLogWaitsForTheFeatureLevel(t *testing.T) {
 
 func TestShippedRowsAreNotCached(t *testing.T) {
 	s := fresh(t)
-	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "a", object(1, "v"))}})
+	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, "v"))}})
 	s.rows = newRowCache(0)
 	for _, merging := range []bool{false, true} {
-		s.Load(core.Load{Kind: core.LoadObjects, Partition: 1, Keys: []core.Row{{Bucket: 2, Key: []byte("a")}}, Brief: merging})
+		s.Load(step.Load{Kind: step.LoadObjects, Partition: 1, Keys: []step.Row{{Bucket: 2, Key: []byte("a")}}, Brief: merging})
 		if _, _, cached := s.rows.get(appendRecordKey(nil, 1, 2, []byte("a"))); cached != merging {
 			t.Errorf("merging %v, cached %v", merging, cached)
 		}
@@ -104,8 +104,8 @@ func TestScrubTellsFailedReadsFromDamage(t *testing.T) {
 		if err != nil || useLog(s) != nil {
 			t.Fatal("no store with a log:", err)
 		}
-		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "a", object(1, strings.Repeat("large", 100)))}})
-		for _, l := range []core.Load{{Kind: core.LoadScrubRecords, Partition: 1}, {Kind: core.LoadScrubLeaves, Partition: 1}} {
+		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, strings.Repeat("large", 100)))}})
+		for _, l := range []step.Load{{Kind: step.LoadScrubRecords, Partition: 1}, {Kind: step.LoadScrubLeaves, Partition: 1}} {
 			if out := s.Load(l); len(out.Rows) != damaged || errors.Is(out.Err, cause) != (damaged == 0) {
 				t.Errorf("%v: %d rows are called damaged: %v", cause, len(out.Rows), out.Err)
 			}

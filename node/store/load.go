@@ -8,8 +8,8 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb/util"
 
-	"github.com/quoratedb/quorate/internal/logdb"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -20,9 +20,9 @@ const loadRows = 1000
 // Load reads one slice of durable rows: at most MaxRows and about MaxBytes, but at least one row. Each
 // slice seeks again, so no iterator pins old tables between slices. At a corrupt row it returns the
 // preceding rows and core.ErrCorrupt. A corrupt hint is returned as a Damaged row instead.
-func (s *Store) Load(l core.Load) core.Loaded {
+func (s *Store) Load(l step.Load) step.Loaded {
 	if !s.inUse.enter() {
-		return core.Loaded{Token: l.Token, Err: ErrClosed}
+		return step.Loaded{Token: l.Token, Err: ErrClosed}
 	}
 	defer s.inUse.leave()
 	out := s.load(l)
@@ -30,37 +30,37 @@ func (s *Store) Load(l core.Load) core.Loaded {
 	return out
 }
 
-func (s *Store) load(l core.Load) core.Loaded {
+func (s *Store) load(l step.Load) step.Loaded {
 	if l.MaxRows <= 0 {
 		l.MaxRows = loadRows
 	}
 	if l.MaxBytes <= 0 {
-		l.MaxBytes = core.LoadSliceBytes
+		l.MaxBytes = step.LoadSliceBytes
 	}
 	switch l.Kind {
-	case core.LoadLeafRows:
+	case step.LoadLeafRows:
 		return s.loadLeafRows(&l)
-	case core.LoadObjects:
+	case step.LoadObjects:
 		return s.loadObjects(&l)
-	case core.LoadPurgeable:
+	case step.LoadPurgeable:
 		return s.loadPurgeable(&l)
-	case core.LoadScrubRecords, core.LoadScrubLeaves:
+	case step.LoadScrubRecords, step.LoadScrubLeaves:
 		return s.loadScrub(&l)
-	case core.LoadStrong:
+	case step.LoadStrong:
 		return s.loadStrong(&l)
-	case core.LoadStrongLive:
+	case step.LoadStrongLive:
 		return s.loadStrongLive(&l)
 	}
 	var it *logdb.Iterator
-	var row func(it *logdb.Iterator, brief bool) (core.Row, error)
+	var row func(it *logdb.Iterator, brief bool) (step.Row, error)
 	switch l.Kind {
-	case core.LoadRecords:
+	case step.LoadRecords:
 		it, row = s.keysOf(&l, appendRecordKey(nil, l.Partition, l.Bucket, nil)), recordRow
-	case core.LoadHints:
+	case step.LoadHints:
 		r := hintRange(&l)
 		it, row = s.db.NewIterator(&r), hintRow
 	default:
-		return core.Loaded{Token: l.Token, Err: fmt.Errorf("unknown kind of load %d", l.Kind)}
+		return step.Loaded{Token: l.Token, Err: fmt.Errorf("unknown kind of load %d", l.Kind)}
 	}
 	defer it.Release()
 	out := walk(it, &l, row)
@@ -68,7 +68,7 @@ func (s *Store) load(l core.Load) core.Loaded {
 	return out
 }
 
-func walk(it *logdb.Iterator, l *core.Load, row func(it *logdb.Iterator, brief bool) (core.Row, error)) (out core.Loaded) {
+func walk(it *logdb.Iterator, l *step.Load, row func(it *logdb.Iterator, brief bool) (step.Row, error)) (out step.Loaded) {
 	size := 0
 	for it.Next() {
 		if len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
@@ -88,7 +88,7 @@ func walk(it *logdb.Iterator, l *core.Load, row func(it *logdb.Iterator, brief b
 }
 
 // keysOf iterates over the rows that l selects, in its direction. Their keys are head followed by a client's key.
-func (s *Store) keysOf(l *core.Load, head []byte) *logdb.Iterator {
+func (s *Store) keysOf(l *step.Load, head []byte) *logdb.Iterator {
 	r := util.Range{Start: slices.Concat(head, l.Prefix)}
 	r.Limit = upper(r.Start)
 	if at := slices.Concat(head, l.Start); bytes.Compare(at, r.Start) > 0 {
@@ -107,7 +107,7 @@ func (s *Store) keysOf(l *core.Load, head []byte) *logdb.Iterator {
 }
 
 // hintRange returns the target's hints after the cursor, which is the suffix of the last row's key.
-func hintRange(l *core.Load) util.Range {
+func hintRange(l *step.Load) util.Range {
 	prefix := append(appendHead(nil, l.Partition, KindHint), l.Target[:]...)
 	start := prefix
 	if len(l.After) > 0 {
@@ -116,33 +116,33 @@ func hintRange(l *core.Load) util.Range {
 	return util.Range{Start: start, Limit: upper(prefix)}
 }
 
-func recordRow(it *logdb.Iterator, brief bool) (core.Row, error) {
+func recordRow(it *logdb.Iterator, brief bool) (step.Row, error) {
 	k, err := DecodeKey(it.Key())
 	if err != nil {
-		return core.Row{}, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+		return step.Row{}, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 	}
 	o, err := decodeAt(it, brief, wire.DecodeSummary)
 	if err != nil {
-		return core.Row{}, err
+		return step.Row{}, err
 	}
-	return core.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Object: trim(o, brief)}, nil
+	return step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Object: trim(o, brief)}, nil
 }
 
-func hintRow(it *logdb.Iterator, brief bool) (core.Row, error) {
+func hintRow(it *logdb.Iterator, brief bool) (step.Row, error) {
 	k, err := DecodeKey(it.Key())
 	if err != nil {
-		return core.Row{}, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+		return step.Row{}, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 	}
 	cursor := appendBucketKey(nil, k.Bucket, k.Key)
 	row, err := rowAt(it, brief)
-	if err != nil && !errors.Is(err, core.ErrCorrupt) {
-		return core.Row{}, err
+	if err != nil && !errors.Is(err, step.ErrCorrupt) {
+		return step.Row{}, err
 	}
 	o, gen, err := decodeHint(row)
 	if err != nil { // a damaged hint must not block the following ones
-		return core.Row{Bucket: k.Bucket, Key: cursor[8:], Target: k.Target, Cursor: cursor, Damaged: true}, nil
+		return step.Row{Bucket: k.Bucket, Key: cursor[8:], Target: k.Target, Cursor: cursor, Damaged: true}, nil
 	}
-	return core.Row{Bucket: k.Bucket, Key: cursor[8:], Object: trim(o, brief), Target: k.Target, Gen: gen, Cursor: cursor}, nil
+	return step.Row{Bucket: k.Bucket, Key: cursor[8:], Object: trim(o, brief), Target: k.Target, Gen: gen, Cursor: cursor}, nil
 }
 
 // trim drops the values of a freshly decoded object.

@@ -10,8 +10,8 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/internal/logdb"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -29,8 +29,8 @@ const (
 )
 
 // loadLeafRows walks the leaf rows of Leaves, or of all leaves, in one pass.
-func (s *Store) loadLeafRows(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (s *Store) loadLeafRows(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	r := leafRange(l)
 	it := s.db.NewIterator(&r)
 	defer it.Release()
@@ -59,7 +59,7 @@ func (s *Store) loadLeafRows(l *core.Load) core.Loaded {
 			out.More = true
 			return out
 		}
-		row := core.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Version: version, Leaf: k.Leaf}
+		row := step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Version: version, Leaf: k.Leaf}
 		size += headSize + 2 + 8 + 8 + len(row.Key)
 		out.Rows = append(out.Rows, row)
 		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: row.Key}
@@ -75,14 +75,14 @@ func leafRow(it *logdb.Iterator) (Key, uint64, error) {
 		return Key{}, 0, err
 	}
 	k, err := DecodeKey(it.Key())
-	if err != nil || len(row) != 8 || k.Leaf >= core.Leaves {
-		return k, 0, fmt.Errorf("%w: a leaf row of %d and %d bytes", core.ErrCorrupt, len(it.Key()), len(row))
+	if err != nil || len(row) != 8 || k.Leaf >= step.Leaves {
+		return k, 0, fmt.Errorf("%w: a leaf row of %d and %d bytes", step.ErrCorrupt, len(it.Key()), len(row))
 	}
 	return k, binary.BigEndian.Uint64(row), nil
 }
 
 // leafRange starts after LeafAfter or at the first of Leaves, whichever is later, and ends at LeafUpto.
-func leafRange(l *core.Load) util.Range {
+func leafRange(l *step.Load) util.Range {
 	head := appendHead(nil, l.Partition, KindLeaf)
 	r := util.Range{Start: head, Limit: upper(head)}
 	if a := l.LeafAfter; a.Compare(antientropy.Pos{}) > 0 {
@@ -93,15 +93,15 @@ func leafRange(l *core.Load) util.Range {
 			r.Start = first
 		}
 	}
-	if u := l.LeafUpto; u.Compare(antientropy.Pos{}) > 0 && u.Leaf < core.Leaves {
+	if u := l.LeafUpto; u.Compare(antientropy.Pos{}) > 0 && u.Leaf < step.Leaves {
 		r.Limit = append(appendLeafKey(nil, l.Partition, u.Leaf, u.Bucket, u.Key), 0)
 	}
 	return r
 }
 
 // loadObjects reads the records of the given keys. A damaged record does not fail the others.
-func (s *Store) loadObjects(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (s *Store) loadObjects(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	size, keep := 0, cacheNothing
 	if l.Brief { // a shard is about to merge these keys
 		keep = cacheAbsentToo
@@ -111,10 +111,10 @@ func (s *Store) loadObjects(l *core.Load) core.Loaded {
 			out.More = true
 			break
 		}
-		row := core.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
+		row := step.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
 		o, err := s.record(l.Partition, row.Bucket, row.Key, l.Summaries, keep)
 		switch {
-		case errors.Is(err, core.ErrCorrupt):
+		case errors.Is(err, step.ErrCorrupt):
 			row.Damaged = true
 		case err != nil:
 			out.Err = err
@@ -137,8 +137,8 @@ func trimmed(o *version.Object, brief bool) *version.Object {
 
 // loadPurgeable scans the partition for records that hold only tombstones or expire by AtMS. It skips a
 // corrupt record, which stays until it is repaired. A damaged table ends the slice.
-func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (s *Store) loadPurgeable(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	r := purgeRange(l)
 	var before *cacheEpochs
 	if l.Warm {
@@ -154,7 +154,7 @@ func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
 		}
 		k, err := DecodeKey(it.Key())
 		if err != nil {
-			out.Err = fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+			out.Err = fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 			return out
 		}
 		brief, _ := rowAt(it, true) // an unreadable row fails to decode below
@@ -172,13 +172,13 @@ func (s *Store) loadPurgeable(l *core.Load) core.Loaded {
 			s.rows.fillScanned(it.Key(), brief, before)
 		}
 		size += len(key) + o.Size()
-		out.Rows = append(out.Rows, core.Row{Bucket: k.Bucket, Key: key, Object: trim(o, l.Brief)})
+		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Object: trim(o, l.Brief)})
 	}
 	out.Err = readError(it.Error())
 	return out
 }
 
-func purgeRange(l *core.Load) util.Range {
+func purgeRange(l *step.Load) util.Range {
 	head := appendHead(nil, l.Partition, KindRecord)
 	r := util.Range{Start: head, Limit: upper(head)}
 	if a := l.LeafAfter; a.Bucket != 0 || len(a.Key) > 0 {

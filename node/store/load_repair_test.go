@@ -11,14 +11,14 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // Leaf rows come in order for any choice of leaves, bounds and slices.
 func TestLoadLeafRows(t *testing.T) {
 	s := fresh(t)
-	batch := &core.Batch{}
+	batch := &step.Batch{}
 	var all []antientropy.Pos
 	versions := map[string]uint64{}
 	for i := range 300 {
@@ -35,9 +35,9 @@ func TestLoadLeafRows(t *testing.T) {
 	commitAll(t, s, 0, batch)
 	slices.SortFunc(all, antientropy.Pos.Compare)
 	rapid.Check(t, func(t *rapid.T) {
-		l := core.Load{Kind: core.LoadLeafRows, Partition: 7, MaxRows: rapid.IntRange(1, 200).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 5000).Draw(t, "bytes")}
+		l := step.Load{Kind: step.LoadLeafRows, Partition: 7, MaxRows: rapid.IntRange(1, 200).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 5000).Draw(t, "bytes")}
 		if rapid.Bool().Draw(t, "some leaves") {
-			l.Leaves = rapid.SliceOfNDistinct(rapid.Map(rapid.Uint16Max(41), func(n uint16) uint16 { return min(n*100, core.Leaves-1) }), 1, 30, rapid.ID).Draw(t, "leaves")
+			l.Leaves = rapid.SliceOfNDistinct(rapid.Map(rapid.Uint16Max(41), func(n uint16) uint16 { return min(n*100, step.Leaves-1) }), 1, 30, rapid.ID).Draw(t, "leaves")
 			slices.Sort(l.Leaves)
 		}
 		if rapid.Bool().Draw(t, "behind") {
@@ -86,7 +86,7 @@ func TestLoadLeafRows(t *testing.T) {
 // Rows come in key order. Absent keys have no object, and damaged ones are flagged.
 func TestLoadObjects(t *testing.T) {
 	s := fresh(t)
-	batch := &core.Batch{}
+	batch := &step.Batch{}
 	for i := range 10 {
 		batch.Records = append(batch.Records, record(7, 1, fmt.Sprint(i), object(uint64(i+1), "value")))
 	}
@@ -101,8 +101,8 @@ func TestLoadObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.rows.drop(at)
-	keys := []core.Row{{Bucket: 1, Key: []byte("5")}, {Bucket: 1, Key: []byte("3")}, {Bucket: 1, Key: []byte("none")}, {Bucket: 2, Key: []byte("5")}, {Bucket: 1, Key: []byte("0")}}
-	out := s.Load(core.Load{Kind: core.LoadObjects, Partition: 7, Keys: keys})
+	keys := []step.Row{{Bucket: 1, Key: []byte("5")}, {Bucket: 1, Key: []byte("3")}, {Bucket: 1, Key: []byte("none")}, {Bucket: 2, Key: []byte("5")}, {Bucket: 1, Key: []byte("0")}}
+	out := s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: keys})
 	if out.Err != nil || out.More || len(out.Rows) != len(keys) {
 		t.Fatalf("%+v", out)
 	}
@@ -112,10 +112,10 @@ func TestLoadObjects(t *testing.T) {
 			t.Errorf("%d: %+v", i, r)
 		}
 	}
-	if out := s.Load(core.Load{Kind: core.LoadObjects, Partition: 7, Keys: keys, MaxRows: 2}); len(out.Rows) != 2 || !out.More {
+	if out := s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: keys, MaxRows: 2}); len(out.Rows) != 2 || !out.More {
 		t.Errorf("%+v", out)
 	}
-	if out := s.Load(core.Load{Kind: core.LoadObjects, Partition: 7, Keys: keys, MaxBytes: 1}); len(out.Rows) != 1 || !out.More {
+	if out := s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: keys, MaxBytes: 1}); len(out.Rows) != 1 || !out.More {
 		t.Errorf("%+v", out)
 	}
 }
@@ -125,7 +125,7 @@ func TestLoadObjectsWarms(t *testing.T) {
 	s := fresh(t)
 	key := []byte("k")
 	load := func() {
-		s.Load(core.Load{Kind: core.LoadObjects, Partition: 7, Keys: []core.Row{{Bucket: 1, Key: key}}, Brief: true})
+		s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: []step.Row{{Bucket: 1, Key: key}}, Brief: true})
 	}
 	known := func() bool { _, _, ok := s.rows.get(appendRecordKey(nil, 7, 1, key)); return ok }
 	for _, o := range []*version.Object{object(1, "value"), nil, object(2, "again")} {
@@ -133,7 +133,7 @@ func TestLoadObjectsWarms(t *testing.T) {
 		if !known() {
 			t.Error("it is looked up again")
 		}
-		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(7, 1, "k", o)}})
+		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(7, 1, "k", o)}})
 		if got, err := s.Record(7, 1, key); err != nil || (got == nil) != (o == nil) {
 			t.Errorf("%v, %v after %v was written", got, err, o)
 		}
@@ -146,10 +146,10 @@ func TestLoadPurgeableWarms(t *testing.T) {
 	deleted, expired := object(1, ""), object(2, string(make([]byte, 1000)))
 	deleted.Siblings[0] = version.Sibling{Dot: deleted.Siblings[0].Dot, Tombstone: true}
 	expired.Siblings[0].ExpiryMS = 1
-	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(7, 1, "deleted", deleted), record(7, 1, "expired", expired), record(7, 1, "live", object(3, "v"))}})
+	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(7, 1, "deleted", deleted), record(7, 1, "expired", expired), record(7, 1, "live", object(3, "v"))}})
 	s.rows = newRowCache(cacheBytes)
 	for _, warm := range []bool{false, true} {
-		s.Load(core.Load{Kind: core.LoadPurgeable, Partition: 7, AtMS: 1, Brief: true, Warm: warm})
+		s.Load(step.Load{Kind: step.LoadPurgeable, Partition: 7, AtMS: 1, Brief: true, Warm: warm})
 		for key, want := range map[string]bool{"deleted": warm, "expired": warm, "live": false} {
 			if s.RecordCached(7, 1, []byte(key), true) != want {
 				t.Errorf("with Warm %v, %s is cached: %v", warm, key, !want)
@@ -163,7 +163,7 @@ func TestLoadPurgeableWarms(t *testing.T) {
 
 func TestLoadPurgeable(t *testing.T) {
 	s := fresh(t)
-	batch := &core.Batch{}
+	batch := &step.Batch{}
 	var want []string
 	for i := range 10_000 {
 		o := object(uint64(i+1), "value")
@@ -183,7 +183,7 @@ func TestLoadPurgeable(t *testing.T) {
 	batch.Records = append(batch.Records, record(6, 1, "other", object(1, "x")), record(8, 1, "other", object(1, "x")))
 	commitAll(t, s, 0, batch)
 	for _, rows := range []int{1, 3, 100} {
-		l := core.Load{Kind: core.LoadPurgeable, Partition: 7, MaxRows: rows, AtMS: 500}
+		l := step.Load{Kind: step.LoadPurgeable, Partition: 7, MaxRows: rows, AtMS: 500}
 		var got []string
 		slices := 0
 		for {
@@ -207,7 +207,7 @@ func TestLoadPurgeable(t *testing.T) {
 			t.Errorf("%d slices of %d rows: %v, want %v", slices, rows, got, want)
 		}
 	}
-	l := core.Load{Kind: core.LoadPurgeable, Partition: 7}
+	l := step.Load{Kind: step.LoadPurgeable, Partition: 7}
 	if out := s.Load(l); len(out.Rows) != 5 || !out.More {
 		t.Errorf("without a time: %d rows, more %v", len(out.Rows), out.More)
 	}

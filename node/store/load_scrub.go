@@ -10,8 +10,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/logdb"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -20,8 +20,8 @@ const scrubRows = 1024
 
 // loadScrub verifies records against their checksums and leaf rows, or leaf rows against their records. It
 // reads a snapshot, and writes replace both rows atomically, so any mismatch is damage.
-func (s *Store) loadScrub(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (s *Store) loadScrub(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	snap, err := s.db.Snapshot()
 	if err != nil {
 		out.Err = readError(err)
@@ -33,7 +33,7 @@ func (s *Store) loadScrub(l *core.Load) core.Loaded {
 		sc.names[k.Bucket] = string(k.Key)
 	}
 	r := purgeRange(l)
-	if l.Kind == core.LoadScrubLeaves {
+	if l.Kind == step.LoadScrubLeaves {
 		r = leafRange(l)
 	}
 	sc.walk(&out, &r)
@@ -42,12 +42,12 @@ func (s *Store) loadScrub(l *core.Load) core.Loaded {
 
 type scrubber struct {
 	snap  *logdb.Snapshot
-	l     *core.Load
+	l     *step.Load
 	names map[hashring.BucketID]string
 	buf   []byte
 }
 
-func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
+func (s *scrubber) walk(out *step.Loaded, r *util.Range) {
 	it := s.snap.NewIterator(r)
 	defer it.Release()
 	for it.Next() {
@@ -57,7 +57,7 @@ func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
 		}
 		k, err := DecodeKey(it.Key())
 		if err != nil {
-			out.Err = errors.Join(core.ErrCorrupt, err)
+			out.Err = errors.Join(step.ErrCorrupt, err)
 			return
 		}
 		key := bytes.Clone(k.Key)
@@ -74,7 +74,7 @@ func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
 		}
 		out.Bytes += uint64(len(it.Key()) + len(row) + read)
 		if !intact {
-			out.Rows = append(out.Rows, core.Row{Bucket: k.Bucket, Key: key, Damaged: true})
+			out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Damaged: true})
 		}
 	}
 	out.Err = readError(it.Error())
@@ -83,12 +83,12 @@ func (s *scrubber) walk(out *core.Loaded, r *util.Range) {
 // isDamage reports whether a failed read means that the row is lost. Only then may the copies of
 // other owners replace it: they may lack a write.
 func isDamage(err error) bool {
-	return errors.Is(readError(err), core.ErrCorrupt) || errors.Is(err, syscall.EIO)
+	return errors.Is(readError(err), step.ErrCorrupt) || errors.Is(err, syscall.EIO)
 }
 
 // verify reports whether a record and its leaf row match, given either one, and how many extra bytes it
 // read. It adds a matching record to counted.
-func (s *scrubber) verify(k *Key, value []byte, counted *core.Counters) (intact bool, read int, err error) {
+func (s *scrubber) verify(k *Key, value []byte, counted *step.Counters) (intact bool, read int, err error) {
 	record, leaf := value, value
 	if k.Kind == KindRecord {
 		name, ok := s.names[k.Bucket]
@@ -99,7 +99,7 @@ func (s *scrubber) verify(k *Key, value []byte, counted *core.Counters) (intact 
 			}
 			return err == nil, 0, nil
 		}
-		s.buf = appendLeafKey(s.buf[:0], k.Partition, core.LeafOf(hashring.Hash(name, k.Key)), k.Bucket, k.Key)
+		s.buf = appendLeafKey(s.buf[:0], k.Partition, step.LeafOf(hashring.Hash(name, k.Key)), k.Bucket, k.Key)
 		leaf, err = s.snap.Get(s.buf)
 		read = len(leaf)
 	} else {

@@ -9,11 +9,11 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // pages walks a load to its end, checking the bounds of each slice.
-func pages(t *rapid.T, s *Store, l core.Load) (rows []core.Row) {
+func pages(t *rapid.T, s *Store, l step.Load) (rows []step.Row) {
 	for range 1000 {
 		out := s.Load(l)
 		if out.Err != nil || len(out.Rows) > l.MaxRows || out.More && len(out.Rows) == 0 {
@@ -24,12 +24,12 @@ func pages(t *rapid.T, s *Store, l core.Load) (rows []core.Row) {
 			return rows
 		}
 		last := out.Rows[len(out.Rows)-1]
-		if l.Reverse && l.Kind == core.LoadRecords {
+		if l.Reverse && l.Kind == step.LoadRecords {
 			l.End = last.Key
 			continue
 		}
 		l.Start = nil
-		if l.After = last.Key; l.Kind == core.LoadHints {
+		if l.After = last.Key; l.Kind == step.LoadHints {
 			l.After = last.Cursor
 		}
 	}
@@ -47,12 +47,12 @@ func TestLoads(t *testing.T) {
 		}
 	}
 	targets := []hashring.SID{{}, {1}, {1, 1}}
-	batch := &core.Batch{}
+	batch := &step.Batch{}
 	for i, k := range keys {
 		for b := range hashring.BucketID(3) {
 			batch.Records = append(batch.Records, record(7, b, k, object(uint64(i+1), fmt.Sprint(k, b))))
 			for _, target := range targets {
-				batch.Hints = append(batch.Hints, core.HintWrite{Partition: 7, Bucket: b, Key: []byte(k), Target: target, Gen: uint64(i + 1),
+				batch.Hints = append(batch.Hints, step.HintWrite{Partition: 7, Bucket: b, Key: []byte(k), Target: target, Gen: uint64(i + 1),
 					Object: object(uint64(i+1), fmt.Sprint(k, b))})
 			}
 		}
@@ -62,7 +62,7 @@ func TestLoads(t *testing.T) {
 	slices.Sort(keys)
 	draw := rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]byte{0, 'a', 'b', 0xff}), 0, 2), func(b []byte) string { return string(b) })
 	rapid.Check(t, func(t *rapid.T) {
-		l := core.Load{Kind: core.LoadRecords, Partition: 7, Bucket: 1, MaxRows: rapid.IntRange(1, 30).Draw(t, "rows"),
+		l := step.Load{Kind: step.LoadRecords, Partition: 7, Bucket: 1, MaxRows: rapid.IntRange(1, 30).Draw(t, "rows"),
 			MaxBytes: rapid.IntRange(1, 2000).Draw(t, "bytes"), Brief: rapid.Bool().Draw(t, "brief")}
 		prefix, start := draw.Draw(t, "prefix"), draw.Draw(t, "start")
 		l.Prefix, l.Start = []byte(prefix), []byte(start)
@@ -92,7 +92,7 @@ func TestLoads(t *testing.T) {
 			t.Fatalf("prefix %q, start %q: %q, want %q", prefix, start, got, want)
 		}
 
-		l.Kind, l.Target = core.LoadHints, rapid.SampledFrom(targets).Draw(t, "target")
+		l.Kind, l.Target = step.LoadHints, rapid.SampledFrom(targets).Draw(t, "target")
 		rows := pages(t, s, l)
 		if len(rows) != 3*len(keys) {
 			t.Fatalf("%d hints, want %d", len(rows), 3*len(keys))
@@ -107,7 +107,7 @@ func TestLoads(t *testing.T) {
 
 func TestLoadBounds(t *testing.T) {
 	s := fresh(t)
-	batch := &core.Batch{}
+	batch := &step.Batch{}
 	for i := range 1200 {
 		batch.Records = append(batch.Records, record(1, 1, fmt.Sprintf("%05d", i), object(1, "v")))
 	}
@@ -115,13 +115,13 @@ func TestLoadBounds(t *testing.T) {
 		batch.Records = append(batch.Records, record(1, 2, fmt.Sprint(i), object(1, string(bytes.Repeat([]byte("x"), 300<<10)))))
 	}
 	commitAll(t, s, 0, batch)
-	if out := s.Load(core.Load{Kind: core.LoadRecords, Partition: 1, Bucket: 1}); len(out.Rows) != loadRows || !out.More {
+	if out := s.Load(step.Load{Kind: step.LoadRecords, Partition: 1, Bucket: 1}); len(out.Rows) != loadRows || !out.More {
 		t.Fatalf("%d rows, more %v", len(out.Rows), out.More)
 	}
-	if out := s.Load(core.Load{Kind: core.LoadRecords, Partition: 1, Bucket: 2}); len(out.Rows) != 1 || !out.More {
+	if out := s.Load(step.Load{Kind: step.LoadRecords, Partition: 1, Bucket: 2}); len(out.Rows) != 1 || !out.More {
 		t.Fatalf("%d big rows, more %v", len(out.Rows), out.More)
 	}
-	if out := s.Load(core.Load{Kind: 99}); out.Err == nil {
+	if out := s.Load(step.Load{Kind: 99}); out.Err == nil {
 		t.Fatal("an unknown kind of load")
 	}
 }
@@ -130,9 +130,9 @@ func TestLoadBounds(t *testing.T) {
 func TestADamagedHintIsARow(t *testing.T) {
 	s := fresh(t)
 	target := hashring.SID{4}
-	batch := &core.Batch{Seq: 1}
+	batch := &step.Batch{Seq: 1}
 	for i, k := range []string{"a", "b", "c"} {
-		batch.Hints = append(batch.Hints, core.HintWrite{Partition: 7, Bucket: 2, Key: []byte(k), Target: target, Gen: uint64(i + 1), Object: object(1, k)})
+		batch.Hints = append(batch.Hints, step.HintWrite{Partition: 7, Bucket: 2, Key: []byte(k), Target: target, Gen: uint64(i + 1), Object: object(1, k)})
 	}
 	commitAll(t, s, 0, batch)
 	at := appendHintKey(nil, 7, target, 2, []byte("b"))
@@ -144,7 +144,7 @@ func TestADamagedHintIsARow(t *testing.T) {
 	if err := s.put(at, v); err != nil {
 		t.Fatal(err)
 	}
-	l := s.Load(core.Load{Kind: core.LoadHints, Partition: 7, Target: target})
+	l := s.Load(step.Load{Kind: step.LoadHints, Partition: 7, Target: target})
 	if l.Err != nil || len(l.Rows) != 3 {
 		t.Fatalf("%+v", l)
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -282,7 +282,7 @@ func (s *Store) StrongEntry(p uint32, index uint64) (*strong.Entry, error) {
 	}
 	e, err := wire.DecodeStrongEntry(b)
 	if err == nil && e.Index != index {
-		err = fmt.Errorf("%w: found entry %d instead of %d", core.ErrCorrupt, e.Index, index)
+		err = fmt.Errorf("%w: found entry %d instead of %d", step.ErrCorrupt, e.Index, index)
 	}
 	if err != nil {
 		return nil, err
@@ -315,7 +315,7 @@ func (s *Store) entryFrom(lg *partLog, p uint32, index uint64, at location) ([]b
 			return b, nil
 		}
 		if now == at {
-			return nil, fmt.Errorf("%w: entry %d of strong partition %d is missing", core.ErrCorrupt, index, p)
+			return nil, fmt.Errorf("%w: entry %d of strong partition %d is missing", step.ErrCorrupt, index, p)
 		}
 		at = now
 	}
@@ -335,7 +335,7 @@ func (s *Store) entryAt(p uint32, index uint64, at location) ([]byte, error) {
 		return nil, err
 	}
 	if uint64(at.at)+uint64(at.size) > uint64(len(row)) {
-		return nil, fmt.Errorf("%w: pack %d has only %d bytes", core.ErrCorrupt, at.pack.number, len(row))
+		return nil, fmt.Errorf("%w: pack %d has only %d bytes", step.ErrCorrupt, at.pack.number, len(row))
 	}
 	return slices.Clone(row[at.at : at.at+at.size]), nil
 }

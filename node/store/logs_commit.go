@@ -3,7 +3,7 @@ package store
 import (
 	"fmt"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -128,7 +128,7 @@ func (s *Store) move(c *commit, k *pack) error {
 		return nil
 	})
 	if err == nil && k.live != 0 {
-		err = fmt.Errorf("%w: pack %d lacks %d entries", core.ErrCorrupt, k.number, k.live)
+		err = fmt.Errorf("%w: pack %d lacks %d entries", step.ErrCorrupt, k.number, k.live)
 	}
 	if err == nil {
 		l.remove(c, k)

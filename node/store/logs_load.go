@@ -9,7 +9,7 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb/util"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -29,7 +29,7 @@ func (s *Store) loadLogs() error {
 	if err == nil {
 		all, err = s.loadPacks()
 	}
-	if errors.Is(err, core.ErrCorrupt) {
+	if errors.Is(err, step.ErrCorrupt) {
 		s.checkDamage(err)
 		l.broken = fmt.Errorf("the packs of log entries: %w", err)
 		return nil
@@ -39,7 +39,7 @@ func (s *Store) loadLogs() error {
 	}
 	for p, entries := range all {
 		lg, err := s.readLog(p, entries)
-		if err != nil && !errors.Is(err, core.ErrCorrupt) {
+		if err != nil && !errors.Is(err, step.ErrCorrupt) {
 			return s.explain("read the logs", err)
 		}
 		lg.packed, lg.err = true, err
@@ -62,7 +62,7 @@ func (s *Store) loadBegins() error {
 	for it.Next() {
 		rest := it.Key()[len(prefix):]
 		if len(rest) != 4 {
-			return fmt.Errorf("%w: %w", core.ErrCorrupt, ErrKey)
+			return fmt.Errorf("%w: %w", step.ErrCorrupt, ErrKey)
 		}
 		p := binary.BigEndian.Uint32(rest)
 		n, err := decodeAt(it, true, decodeBegin)
@@ -83,7 +83,7 @@ func (s *Store) loadPacks() (map[uint32][]found, error) {
 	for it.Next() {
 		key, err := DecodeKey(it.Key())
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+			return nil, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 		}
 		row, err := decodeAt(it, true, func(row []byte) ([]byte, error) { return openPack(row, key.Index) })
 		if err != nil {
@@ -118,7 +118,7 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 		return lg, err
 	}
 	if hard == nil && len(packed) > 0 {
-		return lg, fmt.Errorf("%w: there is a log but no hard row", core.ErrCorrupt)
+		return lg, fmt.Errorf("%w: there is a log but no hard row", step.ErrCorrupt)
 	}
 	base := uint64(0)
 	if hard != nil {
@@ -133,7 +133,7 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 	slices.SortFunc(all, func(a, b found) int { return cmp.Compare(a.index, b.index) })
 	for i := range all {
 		if want := base + 1 + uint64(i); all[i].index != want {
-			return lg, fmt.Errorf("%w: entry %d where %d should be", core.ErrCorrupt, all[i].index, want)
+			return lg, fmt.Errorf("%w: entry %d where %d should be", step.ErrCorrupt, all[i].index, want)
 		}
 	}
 	lg.first, lg.locations = base+1, make([]location, len(all))
@@ -152,14 +152,14 @@ func (s *Store) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 	for it.Next() {
 		k, err := DecodeKey(it.Key())
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+			return nil, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 		}
 		e, err := decodeAt(it, true, wire.DecodeStrongEntry)
 		if err != nil {
 			return nil, err
 		}
 		if k.Index != e.Index {
-			return nil, fmt.Errorf("%w: entry %d in row %d", core.ErrCorrupt, e.Index, k.Index)
+			return nil, fmt.Errorf("%w: entry %d in row %d", step.ErrCorrupt, e.Index, k.Index)
 		}
 		all = append(all, found{e.Index, location{head: strong.HeaderOf(e)}})
 	}

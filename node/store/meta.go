@@ -8,7 +8,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -38,7 +38,7 @@ func (s *Store) readBounds() (bound version.HLC, err error) {
 
 // damagedRow wraps an error from reading a row that the store cannot run without.
 func (s *Store) damagedRow(what string, err error) error {
-	if errors.Is(err, core.ErrCorrupt) {
+	if errors.Is(err, step.ErrCorrupt) {
 		err = &leveldisk.ErrDamaged{File: "database", Reason: what + ": " + err.Error()}
 	}
 	return s.explain("read "+what, err)

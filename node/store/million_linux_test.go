@@ -3,6 +3,7 @@ package store
 import (
 	"bufio"
 	"fmt"
+	"github.com/quoratedb/quorate/node/step"
 	"io"
 	"os"
 	"os/exec"
@@ -10,8 +11,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 const (
@@ -45,7 +44,7 @@ func millionChild(role, dir string) error {
 		for w := range writers {
 			wg.Go(func() {
 				for i := w; i < million; i += writers {
-					if err := s.Commit(w, []*core.Batch{load100(i, value100)}); err != nil {
+					if err := s.Commit(w, []*step.Batch{load100(i, value100)}); err != nil {
 						errs <- err
 						return
 					}

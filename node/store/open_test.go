@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // filled is a data directory with records in its journal, closed.
@@ -22,7 +22,7 @@ func filled(t *testing.T) string {
 	dir := filepath.Join(t.TempDir(), "deep", "data")
 	s := openAt(t, dir)
 	for i := range 50 {
-		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 1, string(rune('a'+i)), object(uint64(i+1), "value"))}})
+		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 1, string(rune('a'+i)), object(uint64(i+1), "value"))}})
 	}
 	shut(t, s)
 	return dir

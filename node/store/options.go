@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/internal/logdb"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 )
 
 // Options configures Open. Zero fields take their defaults. Sizes are in bytes.

@@ -3,8 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
-
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A pack is one row that holds the log entries of one synced write, from any partitions. Entries live for
@@ -60,7 +59,7 @@ func openPack(row []byte, number uint64) ([]byte, error) {
 		return nil, err
 	}
 	if len(body) < packHead-1 || binary.BigEndian.Uint64(body) != number {
-		return nil, fmt.Errorf("%w: found another row instead of pack %d", core.ErrCorrupt, number)
+		return nil, fmt.Errorf("%w: found another row instead of pack %d", step.ErrCorrupt, number)
 	}
 	return row[:len(row)-4], nil
 }
@@ -70,12 +69,12 @@ func openPack(row []byte, number uint64) ([]byte, error) {
 func eachFrame(row []byte, each func(p uint32, at, size int) error) error {
 	for at := packHead; at < len(row); {
 		if len(row)-at < frameSize {
-			return fmt.Errorf("%w: a pack ends within a frame", core.ErrCorrupt)
+			return fmt.Errorf("%w: a pack ends within a frame", step.ErrCorrupt)
 		}
 		p, size := binary.BigEndian.Uint32(row[at:]), binary.BigEndian.Uint32(row[at+4:])
 		at += frameSize
 		if uint64(size) > uint64(len(row)-at) {
-			return fmt.Errorf("%w: an entry of %d bytes in a pack with %d left", core.ErrCorrupt, size, len(row)-at)
+			return fmt.Errorf("%w: an entry of %d bytes in a pack with %d left", step.ErrCorrupt, size, len(row)-at)
 		}
 		if err := each(p, at, int(size)); err != nil {
 			return err
@@ -94,7 +93,7 @@ func appendBegin(dst []byte, number uint64) []byte {
 func decodeBegin(b []byte) (uint64, error) {
 	body, err := unseal(b)
 	if err == nil && len(body) != 8 {
-		err = fmt.Errorf("%w: a log's start row has %d bytes", core.ErrCorrupt, len(body))
+		err = fmt.Errorf("%w: a log's start row has %d bytes", step.ErrCorrupt, len(body))
 	}
 	if err != nil {
 		return 0, err

@@ -8,8 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -54,7 +54,7 @@ func (w *packWorld) entry(t *rapid.T, index uint64) strong.Write {
 }
 
 // step draws what one partition does in a batch, and carries it out in its plain log.
-func (w *packWorld) step(t *rapid.T, p uint32, l *plainLog) *core.Batch {
+func (w *packWorld) step(t *rapid.T, p uint32, l *plainLog) *step.Batch {
 	var all []strong.Write
 	put := func(n int) {
 		for range n {
@@ -107,7 +107,7 @@ func (w *packWorld) step(t *rapid.T, p uint32, l *plainLog) *core.Batch {
 
 // commit makes a turn of some batches and tells whether it was acknowledged.
 func (w *packWorld) commit(t *rapid.T) bool {
-	var turn []*core.Batch
+	var turn []*step.Batch
 	for range rapid.IntRange(1, 5).Draw(t, "batches") {
 		p := rapid.SampledFrom([]uint32{1, 2, 3, 7}).Draw(t, "partition")
 		turn = append(turn, w.step(t, p, w.logs[p]))
@@ -231,8 +231,8 @@ func TestPacksProperty(t *testing.T) {
 	})
 }
 
-func commitRapid(t *rapid.T, s *Store, b *core.Batch) {
-	if err := s.Commit(0, []*core.Batch{b}); err != nil {
+func commitRapid(t *rapid.T, s *Store, b *step.Batch) {
+	if err := s.Commit(0, []*step.Batch{b}); err != nil {
 		t.Fatal(err)
 	}
 }

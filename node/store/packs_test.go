@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -55,7 +55,7 @@ func FuzzPack(f *testing.F) {
 		for _, row := range [][]byte{b, endSeal(bytes.Clone(b), 0)} {
 			body, err := openPack(row, number)
 			if err != nil {
-				if !errors.Is(err, core.ErrCorrupt) {
+				if !errors.Is(err, step.ErrCorrupt) {
 					t.Fatal(err)
 				}
 				continue
@@ -65,7 +65,7 @@ func FuzzPack(f *testing.F) {
 				again = append(appendFrame(again, p, size), body[at:at+size]...)
 				return nil
 			})
-			if err == nil && !bytes.Equal(again, body) || err != nil && !errors.Is(err, core.ErrCorrupt) {
+			if err == nil && !bytes.Equal(again, body) || err != nil && !errors.Is(err, step.ErrCorrupt) {
 				t.Fatalf("%x is read as %x, %v", body, again, err)
 			}
 		}
@@ -91,12 +91,12 @@ func packsOnDisk(t testing.TB, s *Store) (n, size int) {
 // A write creates one pack, or several if it is large. A pack without live entries is deleted.
 func TestPacks(t *testing.T) {
 	s := fresh(t)
-	var all []*core.Batch
+	var all []*step.Batch
 	const partitions, entries = 8, 100
 	for p := range uint32(partitions) {
 		b := strongBatch(p, putHard(strong.Hard{Promised: 1}))
 		for i := range uint64(entries) {
-			b.Strong = append(b.Strong, core.StrongWrite{Partition: p, Write: putEntry(strongEntry(1, i+1, "k", strings.Repeat("v", 300)))})
+			b.Strong = append(b.Strong, step.StrongWrite{Partition: p, Write: putEntry(strongEntry(1, i+1, "k", strings.Repeat("v", 300)))})
 		}
 		all = append(all, b)
 	}
@@ -104,7 +104,7 @@ func TestPacks(t *testing.T) {
 	if n, size := packsOnDisk(t, s); n != size/packBytes+1 || size < partitions*entries*300 {
 		t.Fatalf("%d packs of %d bytes", n, size)
 	}
-	cut := func(p uint32, to uint64) *core.Batch {
+	cut := func(p uint32, to uint64) *step.Batch {
 		return strongBatch(p, strong.Write{Kind: strong.CutHead, Index: to}, putHard(strong.Hard{Promised: 1, Base: strong.Position{Epoch: 1, Index: to}, Applied: to, Commit: to}))
 	}
 	for p := range uint32(partitions) {
@@ -133,7 +133,7 @@ func TestPacksStayFew(t *testing.T) {
 	value := strings.Repeat("v", 1000)
 	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 1})), strongBatch(2, putHard(strong.Hard{Promised: 1})))
 	for i := range uint64(3000) {
-		b := []*core.Batch{strongBatch(2, putEntry(strongEntry(1, i+1, "k", value))),
+		b := []*step.Batch{strongBatch(2, putEntry(strongEntry(1, i+1, "k", value))),
 			strongBatch(2, strong.Write{Kind: strong.CutHead, Index: i}, putHard(strong.Hard{Promised: 1, Base: strong.Position{Epoch: 1, Index: i}, Commit: i, Applied: i}))}
 		if i%10 == 0 {
 			b = append(b, strongBatch(1, putEntry(strongEntry(1, i/10+1, "k", ""))))
@@ -210,10 +210,10 @@ func TestPackDamage(t *testing.T) {
 			s = openMem(t, fs, Options{})
 			for p := uint32(1); p <= 4; p++ {
 				saved, err := s.StrongSaved(p)
-				if got := errors.Is(err, core.ErrCorrupt); got != slices.Contains(c.damaged, p) {
+				if got := errors.Is(err, step.ErrCorrupt); got != slices.Contains(c.damaged, p) {
 					t.Errorf("partition %d: %+v, %v", p, saved, err)
 				}
-				if _, err := s.StrongEntry(p, 1); errors.Is(err, core.ErrCorrupt) != slices.Contains(c.damaged, p) {
+				if _, err := s.StrongEntry(p, 1); errors.Is(err, step.ErrCorrupt) != slices.Contains(c.damaged, p) {
 					t.Errorf("entry 1 of partition %d: %v", p, err)
 				}
 			}
@@ -232,7 +232,7 @@ func TestPackDamage(t *testing.T) {
 			}
 			s = openMem(t, fs.Reboot(), Options{})
 			for p := uint32(1); p <= 4; p++ {
-				if saved, err := s.StrongSaved(p); errors.Is(err, core.ErrCorrupt) != slices.Contains(c.damaged, p) {
+				if saved, err := s.StrongSaved(p); errors.Is(err, step.ErrCorrupt) != slices.Contains(c.damaged, p) {
 					t.Errorf("partition %d of packs that were moved: %+v, %v", p, saved, err)
 				}
 			}
@@ -259,18 +259,18 @@ func TestPackCannotBeMoved(t *testing.T) {
 	default:
 		t.Fatal("nothing is told")
 	}
-	if _, err := s.StrongEntry(2, 1); !errors.Is(err, core.ErrCorrupt) {
+	if _, err := s.StrongEntry(2, 1); !errors.Is(err, step.ErrCorrupt) {
 		t.Fatal(err)
 	}
 	commitAll(t, s, 0, strongBatch(2, putEntry(strongEntry(1, 2, "b", "over")))) // pack 2 is whole
 	var d *DamagedError
-	if err := s.Commit(0, []*core.Batch{strongBatch(2, putEntry(strongEntry(1, 1, "b", "over")))}); !errors.As(err, &d) {
+	if err := s.Commit(0, []*step.Batch{strongBatch(2, putEntry(strongEntry(1, 1, "b", "over")))}); !errors.As(err, &d) {
 		t.Fatal(err)
 	}
 	if err := <-s.Fatal(); !errors.As(err, &d) {
 		t.Fatal(err)
 	}
-	if err := s.Commit(0, []*core.Batch{strongBatch(3, putEntry(strongEntry(1, 2, "c", "")))}); err == nil {
+	if err := s.Commit(0, []*step.Batch{strongBatch(3, putEntry(strongEntry(1, 2, "c", "")))}); err == nil {
 		t.Fatal("a write after one that has failed")
 	}
 	_ = s.Close()
@@ -323,7 +323,7 @@ func TestReadWhilePacksMove(t *testing.T) {
 	if err := deleteRow(s, appendPackKey(nil, lg.locations[0].pack.number)); err != nil {
 		t.Fatal(err)
 	}
-	if b, err := s.entryFrom(lg, 1, 1, was); !errors.Is(err, core.ErrCorrupt) {
+	if b, err := s.entryFrom(lg, 1, 1, was); !errors.Is(err, step.ErrCorrupt) {
 		t.Fatalf("an entry that is gone: %x, %v", b, err)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	lverrors "github.com/syndtr/goleveldb/leveldb/errors"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/logdb"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -78,11 +78,11 @@ func (s *Store) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.
 }
 
 // Counters returns a partition's counters. Errors: core.ErrCorrupt.
-func (s *Store) Counters(p uint32) (core.Counters, error) {
+func (s *Store) Counters(p uint32) (step.Counters, error) {
 	var buf [keyBufSize]byte
 	v, err := s.get(appendCountersKey(buf[:0], p))
 	if v == nil || err != nil {
-		return core.Counters{}, err
+		return step.Counters{}, err
 	}
 	return decodeCounters(v)
 }
@@ -114,7 +114,7 @@ func (s *Store) read(key []byte, brief bool) (v []byte, err error) {
 // never treated as absent (D4).
 func readError(err error) error {
 	if err != nil && (lverrors.IsCorrupted(err) || errors.Is(err, logdb.ErrDamagedValue)) {
-		return fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+		return fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 	}
 	return err
 }

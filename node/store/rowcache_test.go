@@ -3,10 +3,9 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"github.com/quoratedb/quorate/node/step"
 	"math/rand/v2"
 	"testing"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // TestRowCacheAgainstMap: whatever the cache still has is what was written last.
@@ -119,7 +118,7 @@ func TestRecordThroughTheCache(t *testing.T) {
 			w.Object = nil
 			delete(want, key)
 		}
-		if err := s.Commit(0, []*core.Batch{{Seq: uint64(i + 1), Records: []core.RecordWrite{w}}}); err != nil {
+		if err := s.Commit(0, []*step.Batch{{Seq: uint64(i + 1), Records: []step.RecordWrite{w}}}); err != nil {
 			t.Fatal(err)
 		}
 	}

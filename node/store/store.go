@@ -1,4 +1,4 @@
-// Package store implements core.Engine on internal/logdb. It defines the key layout, synced commits, the
+// Package store implements core.Engine on node/store/internal/logdb. It defines the key layout, synced commits, the
 // identity of a data directory, and the checks that a directory must pass before its store may serve
 // (PROTOCOLS.md 0).
 //
@@ -17,8 +17,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/internal/logdb"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -46,8 +46,8 @@ type Store struct {
 }
 
 var (
-	_ core.Engine       = (*Store)(nil)
-	_ core.StrongEngine = (*Store)(nil)
+	_ step.Engine       = (*Store)(nil)
+	_ step.StrongEngine = (*Store)(nil)
 )
 
 // Open opens the data directory dir and durably increments its boot count. It formats a missing or empty

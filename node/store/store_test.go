@@ -16,8 +16,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -73,11 +73,11 @@ func fresh(t testing.TB) *Store {
 	return s
 }
 
-func record(p uint32, b hashring.BucketID, key string, o *version.Object) core.RecordWrite {
-	return core.RecordWrite{Partition: p, Bucket: b, Key: []byte(key), Leaf: core.LeafOf(hashring.Hash("b", []byte(key))), Object: o}
+func record(p uint32, b hashring.BucketID, key string, o *version.Object) step.RecordWrite {
+	return step.RecordWrite{Partition: p, Bucket: b, Key: []byte(key), Leaf: step.LeafOf(hashring.Hash("b", []byte(key))), Object: o}
 }
 
-func commitAll(t testing.TB, s *Store, shard int, b ...*core.Batch) {
+func commitAll(t testing.TB, s *Store, shard int, b ...*step.Batch) {
 	t.Helper()
 	if err := s.Commit(shard, b); err != nil {
 		t.Fatal(err)
@@ -93,15 +93,15 @@ func TestEngine(t *testing.T) {
 	if o, gen, err := s.Hint(1, 2, []byte("k"), target); o != nil || gen != 0 || err != nil {
 		t.Fatalf("an absent hint: %v, %d, %v", o, gen, err)
 	}
-	if c, err := s.Counters(1); !reflect.DeepEqual(c, core.Counters{}) || err != nil {
+	if c, err := s.Counters(1); !reflect.DeepEqual(c, step.Counters{}) || err != nil {
 		t.Fatalf("absent counters: %v, %v", c, err)
 	}
-	counters := core.Counters{Keys: 1, Tombstones: 2, Bytes: 3, Hints: []antientropy.HintLine{{Target: target, Hints: 1, Bytes: 9}}}
-	commitAll(t, s, 0, &core.Batch{Seq: 1,
-		Records:  []core.RecordWrite{record(1, 2, "k", object(1, "v")), record(1, 2, "gone", object(2, "x"))},
-		Hints:    []core.HintWrite{{Partition: 1, Bucket: 2, Key: []byte("k"), Target: target, Gen: 4, Object: object(3, "h")}},
-		Counters: []core.CountersWrite{{Partition: 1, Counters: counters}},
-	}, &core.Batch{Seq: 2, Records: []core.RecordWrite{record(1, 2, "gone", nil)}})
+	counters := step.Counters{Keys: 1, Tombstones: 2, Bytes: 3, Hints: []antientropy.HintLine{{Target: target, Hints: 1, Bytes: 9}}}
+	commitAll(t, s, 0, &step.Batch{Seq: 1,
+		Records:  []step.RecordWrite{record(1, 2, "k", object(1, "v")), record(1, 2, "gone", object(2, "x"))},
+		Hints:    []step.HintWrite{{Partition: 1, Bucket: 2, Key: []byte("k"), Target: target, Gen: 4, Object: object(3, "h")}},
+		Counters: []step.CountersWrite{{Partition: 1, Counters: counters}},
+	}, &step.Batch{Seq: 2, Records: []step.RecordWrite{record(1, 2, "gone", nil)}})
 	if o, err := s.Record(1, 2, []byte("k")); err != nil || !version.Same(o, object(1, "v")) || string(o.Siblings[0].Value) != "v" {
 		t.Fatalf("%v, %v", o, err)
 	}
@@ -146,9 +146,9 @@ func TestClockBoundAndRingStateSurvive(t *testing.T) {
 	if st, err := s.RingState(); st != nil || err != nil {
 		t.Fatal(st, err)
 	}
-	commitAll(t, s, 0, &core.Batch{HLCBound: 700})
-	commitAll(t, s, 300, &core.Batch{HLCBound: 900})
-	commitAll(t, s, 1, &core.Batch{HLCBound: 800})
+	commitAll(t, s, 0, &step.Batch{HLCBound: 700})
+	commitAll(t, s, 300, &step.Batch{HLCBound: 900})
+	commitAll(t, s, 1, &step.Batch{HLCBound: 800})
 	for v := range uint64(3) {
 		if err := s.SaveRingState(ringState(v + 1)); err != nil {
 			t.Fatal(err)
@@ -168,9 +168,9 @@ func TestClockBoundAndRingStateSurvive(t *testing.T) {
 // read and in a slice.
 func TestCorruptRow(t *testing.T) {
 	s := fresh(t)
-	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "a", object(1, "v")), record(1, 2, "b", object(2, "w"))},
-		Hints:    []core.HintWrite{{Partition: 1, Bucket: 2, Key: []byte("b"), Object: object(3, "h")}},
-		Counters: []core.CountersWrite{{Partition: 1}}})
+	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, "v")), record(1, 2, "b", object(2, "w"))},
+		Hints:    []step.HintWrite{{Partition: 1, Bucket: 2, Key: []byte("b"), Object: object(3, "h")}},
+		Counters: []step.CountersWrite{{Partition: 1}}})
 	for _, key := range [][]byte{appendRecordKey(nil, 1, 2, []byte("b")), appendHintKey(nil, 1, hashring.SID{}, 2, []byte("b")), appendCountersKey(nil, 1)} {
 		v, err := s.db.Get(key)
 		if err != nil {
@@ -182,17 +182,17 @@ func TestCorruptRow(t *testing.T) {
 		}
 	}
 	s.rows = newRowCache(0) // or the damage below it would be met later
-	if _, err := s.Record(1, 2, []byte("b")); !errors.Is(err, core.ErrCorrupt) {
+	if _, err := s.Record(1, 2, []byte("b")); !errors.Is(err, step.ErrCorrupt) {
 		t.Fatal(err)
 	}
-	if _, _, err := s.Hint(1, 2, []byte("b"), hashring.SID{}); !errors.Is(err, core.ErrCorrupt) {
+	if _, _, err := s.Hint(1, 2, []byte("b"), hashring.SID{}); !errors.Is(err, step.ErrCorrupt) {
 		t.Fatal(err)
 	}
-	if _, err := s.Counters(1); !errors.Is(err, core.ErrCorrupt) {
+	if _, err := s.Counters(1); !errors.Is(err, step.ErrCorrupt) {
 		t.Fatal(err)
 	}
-	out := s.Load(core.Load{Token: 6, Kind: core.LoadRecords, Partition: 1, Bucket: 2})
-	if !errors.Is(out.Err, core.ErrCorrupt) || len(out.Rows) != 1 || out.Token != 6 {
+	out := s.Load(step.Load{Token: 6, Kind: step.LoadRecords, Partition: 1, Bucket: 2})
+	if !errors.Is(out.Err, step.ErrCorrupt) || len(out.Rows) != 1 || out.Token != 6 {
 		t.Fatalf("%+v", out)
 	}
 	if o, err := s.Record(1, 2, []byte("a")); err != nil || o == nil {
@@ -204,7 +204,7 @@ func TestCorruptRow(t *testing.T) {
 func TestRowsKeepNoBlocks(t *testing.T) {
 	s := fresh(t)
 	for i := range 200 {
-		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), "value"))}})
+		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), "value"))}})
 	}
 	if err := s.db.Compact(); err != nil {
 		t.Fatal(err)
@@ -220,7 +220,7 @@ func TestLargeRowsAreNotCopied(t *testing.T) {
 	s := fresh(t)
 	value := make([]byte, 1<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // as large when packed
-	commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, "key", object(1, string(value)))}})
+	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "key", object(1, string(value)))}})
 	if err := s.db.Compact(); err != nil {
 		t.Fatal(err)
 	}
@@ -243,7 +243,7 @@ func damagedTables(t *testing.T, n int, o Options) *crashfs.FS {
 		t.Fatal(err)
 	}
 	for i := range n {
-		commitAll(t, s, 0, &core.Batch{Records: []core.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), string(bytes.Repeat([]byte{byte(i)}, 1000))))}})
+		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), string(bytes.Repeat([]byte{byte(i)}, 1000))))}})
 	}
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -267,7 +267,7 @@ func TestCorruptTable(t *testing.T) {
 	for i := range n {
 		o, err := s.Record(1, 2, []byte(fmt.Sprint("key-", i)))
 		switch {
-		case errors.Is(err, core.ErrCorrupt):
+		case errors.Is(err, step.ErrCorrupt):
 			bad++
 		case err != nil || o == nil:
 			t.Fatalf("record %d: %v, %v", i, o, err)
@@ -287,17 +287,17 @@ func TestBigCommit(t *testing.T) {
 	fs := crashfs.New(1)
 	s := openMem(t, fs, Options{WriteBuffer: 32 << 20}) // so that no flush adds its own syncs
 	defer func() { _ = s.Close() }()
-	var small, big []*core.Batch
+	var small, big []*step.Batch
 	value := string(make([]byte, 400<<10))
 	for i := range 10 {
 		k := fmt.Sprint("k", i)
-		small = append(small, &core.Batch{Records: []core.RecordWrite{record(1, 1, k, object(1, "v"))}})
-		big = append(big, &core.Batch{Records: []core.RecordWrite{record(2, 1, k, object(1, value)), record(3, 1, k, object(1, value))}})
+		small = append(small, &step.Batch{Records: []step.RecordWrite{record(1, 1, k, object(1, "v"))}})
+		big = append(big, &step.Batch{Records: []step.RecordWrite{record(2, 1, k, object(1, value)), record(3, 1, k, object(1, value))}})
 	}
 	for _, c := range []struct {
-		batches []*core.Batch
+		batches []*step.Batch
 		syncs   int
-	}{{small, 1}, {big, 5}, {[]*core.Batch{{}}, 0}} {
+	}{{small, 1}, {big, 5}, {[]*step.Batch{{}}, 0}} {
 		before := fs.Count(crashfs.OpSync)
 		commitAll(t, s, 0, c.batches...)
 		if got := fs.Count(crashfs.OpSync) - before; got != c.syncs {
@@ -318,7 +318,7 @@ func TestFailedCommitIsFatal(t *testing.T) {
 	fs := crashfs.New(1)
 	s := openMem(t, fs, Options{})
 	put := func(key string) error {
-		return s.Commit(0, []*core.Batch{{Records: []core.RecordWrite{record(1, 1, key, object(1, "v"))}}})
+		return s.Commit(0, []*step.Batch{{Records: []step.RecordWrite{record(1, 1, key, object(1, "v"))}}})
 	}
 	if err := put("before"); err != nil {
 		t.Fatal(err)
@@ -351,7 +351,7 @@ func TestFullDisk(t *testing.T) {
 	s := openMem(t, fs, Options{})
 	fs.FullAfter(30_000)
 	acked := 0
-	for ; s.Commit(0, []*core.Batch{{Records: []core.RecordWrite{record(1, 1, fmt.Sprint(acked), object(1, "some value"))}}}) == nil; acked++ {
+	for ; s.Commit(0, []*step.Batch{{Records: []step.RecordWrite{record(1, 1, fmt.Sprint(acked), object(1, "some value"))}}}) == nil; acked++ {
 		if acked > 10_000 {
 			t.Fatal("the disk never filled up")
 		}
@@ -377,9 +377,9 @@ func TestCloseWaits(t *testing.T) {
 	for shard := range 4 {
 		wg.Go(func() {
 			for i := 0; ; i++ {
-				err := s.Commit(shard, []*core.Batch{{Records: []core.RecordWrite{record(uint32(shard), 1, fmt.Sprint(i%50), object(1, "v"))}}})
+				err := s.Commit(shard, []*step.Batch{{Records: []step.RecordWrite{record(uint32(shard), 1, fmt.Sprint(i%50), object(1, "v"))}}})
 				if err == nil {
-					err = s.Load(core.Load{Kind: core.LoadRecords, Partition: uint32(shard), Bucket: 1}).Err
+					err = s.Load(step.Load{Kind: step.LoadRecords, Partition: uint32(shard), Bucket: 1}).Err
 				}
 				if err != nil {
 					if !errors.Is(err, ErrClosed) {

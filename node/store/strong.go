@@ -6,7 +6,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -16,7 +16,7 @@ import (
 // read, so the sweeper deletes them later.
 
 // addStrong adds the effects of one step on strong partitions.
-func (s *Store) addStrong(c *commit, writes []core.StrongWrite) error {
+func (s *Store) addStrong(c *commit, writes []step.StrongWrite) error {
 	s.enterLogs(c)
 	for i := range writes {
 		w := &writes[i]
@@ -54,7 +54,7 @@ func (s *Store) addStrong(c *commit, writes []core.StrongWrite) error {
 }
 
 // indexExpiry moves a key's KindExpiry row if a write changes its expiry.
-func (c *commit) indexExpiry(w *core.StrongWrite) {
+func (c *commit) indexExpiry(w *step.StrongWrite) {
 	expiryMS := w.Row.Value.Expiry()
 	if w.OldExpiryMS != 0 && w.OldExpiryMS != expiryMS {
 		c.key = appendExpiryKey(c.key[:0], w.Partition, w.Generation, w.OldExpiryMS, w.Row.Bucket, w.Row.Key)
@@ -95,7 +95,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 	}
 	first := uint64(0)
 	if first, out.Log = s.logs.headers(lg); out.Log != nil && first != out.Hard.Base.Index+1 {
-		return out, fmt.Errorf("%w: the log begins at %d but its base is %d", core.ErrCorrupt, first, out.Hard.Base.Index)
+		return out, fmt.Errorf("%w: the log begins at %d but its base is %d", step.ErrCorrupt, first, out.Hard.Base.Index)
 	}
 	var left []garbage
 	for _, k := range []Kind{KindValue, KindDone, KindExpiry} {
@@ -109,11 +109,11 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 			}
 		}
 		if hard == nil && len(all) > 0 {
-			return out, fmt.Errorf("%w: there are values but no hard row", core.ErrCorrupt)
+			return out, fmt.Errorf("%w: there are values but no hard row", step.ErrCorrupt)
 		}
 	}
 	if hard == nil && len(out.Log) > 0 {
-		return out, fmt.Errorf("%w: there is a log but no hard row", core.ErrCorrupt)
+		return out, fmt.Errorf("%w: there is a log but no hard row", step.ErrCorrupt)
 	}
 	s.sweepUp(left)
 	return out, nil
@@ -137,7 +137,7 @@ func (s *Store) generations(p uint32, k Kind) (out []uint64, err error) {
 	for ok := it.Next(); ok; {
 		at, err := DecodeKey(it.Key())
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+			return nil, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 		}
 		out = append(out, at.Generation)
 		next := upper(appendGeneration(nil, p, k, at.Generation))

@@ -6,15 +6,15 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb/util"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // loadStrong reads a slice of a generation's values, completion records or expiries. The cursor is the part of a
 // row's key after the generation.
-func (s *Store) loadStrong(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (s *Store) loadStrong(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	kind := KindValue
 	switch l.Part {
 	case strong.PartCompletions:
@@ -53,7 +53,7 @@ func (s *Store) loadStrong(l *core.Load) core.Loaded {
 func strongRow(key, value []byte) (strong.Row, error) {
 	k, err := DecodeKey(key)
 	if err != nil {
-		return strong.Row{}, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+		return strong.Row{}, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 	}
 	if k.Kind == KindExpiry {
 		return strong.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Value: &strong.Value{ExpiryMS: k.ExpiryMS}}, nil
@@ -61,7 +61,7 @@ func strongRow(key, value []byte) (strong.Row, error) {
 	if k.Kind == KindDone {
 		c, err := wire.DecodeCompletion(value)
 		if err == nil && c.ID != k.ID {
-			err = fmt.Errorf("%w: a completion record is stored under the wrong id", core.ErrCorrupt)
+			err = fmt.Errorf("%w: a completion record is stored under the wrong id", step.ErrCorrupt)
 		}
 		return strong.Row{Done: c}, err
 	}
@@ -71,15 +71,15 @@ func strongRow(key, value []byte) (strong.Row, error) {
 
 // loadStrongLive reads a slice of one bucket's live values. Skipping tombstones is cheap: they are removed
 // with their log entries, so the log's length bounds their number.
-func (s *Store) loadStrongLive(l *core.Load) core.Loaded {
-	out := core.Loaded{Token: l.Token}
+func (s *Store) loadStrongLive(l *step.Load) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	it := s.keysOf(l, appendValueKey(nil, l.Partition, l.Generation, l.Bucket, nil))
 	defer it.Release()
 	size := 0
 	for it.Next() {
 		k, err := DecodeKey(it.Key())
 		if err != nil {
-			out.Err = fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+			out.Err = fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 			return out
 		}
 		v, err := decodeAt(it, l.Brief, wire.DecodeStrongValue)
@@ -98,7 +98,7 @@ func (s *Store) loadStrongLive(l *core.Load) core.Loaded {
 			v.Data = nil
 		}
 		size += len(k.Key) + v.Size()
-		out.Rows = append(out.Rows, core.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Strong: v})
+		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Strong: v})
 	}
 	out.Err = readError(it.Error())
 	return out

@@ -12,8 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -30,10 +30,10 @@ func completion(stamp int64) *strong.Completion {
 }
 
 // strongBatch is one step's writes to partition p.
-func strongBatch(p uint32, writes ...strong.Write) *core.Batch {
-	b := &core.Batch{}
+func strongBatch(p uint32, writes ...strong.Write) *step.Batch {
+	b := &step.Batch{}
 	for _, w := range writes {
-		b.Strong = append(b.Strong, core.StrongWrite{Partition: p, Write: w})
+		b.Strong = append(b.Strong, step.StrongWrite{Partition: p, Write: w})
 	}
 	return b
 }
@@ -83,7 +83,7 @@ func TestStrongExpiries(t *testing.T) {
 	commitAll(t, s, 0, strongBatch(1, put("renewed", 0, 10), put("kept", 0, 20), put("persisted", 0, 30), put("dropped", 0, 40), put("early", 0, 19), put("never", 0, 0)),
 		strongBatch(1, put("renewed", 10, 300), put("kept", 20, 20), put("persisted", 30, 0), drop))
 	got := ""
-	for _, row := range s.loadStrong(&core.Load{Partition: 1, Generation: 9, Part: strong.PartExpiries, After: []byte{7: 20}, MaxRows: 10, MaxBytes: 1000}).Strong {
+	for _, row := range s.loadStrong(&step.Load{Partition: 1, Generation: 9, Part: strong.PartExpiries, After: []byte{7: 20}, MaxRows: 10, MaxBytes: 1000}).Strong {
 		got += fmt.Sprintf("%s@%d ", row.Key, row.Value.ExpiryMS)
 	}
 	if want := "kept@20 renewed@300 "; got != want {
@@ -205,7 +205,7 @@ var largeValue = strings.Repeat("v", packedMax)
 func TestStrongDamage(t *testing.T) {
 	id := completion(700).ID
 	saved := func(s *Store) error { _, err := s.StrongSaved(1); return err }
-	load := func(l core.Load) func(*Store) error {
+	load := func(l step.Load) func(*Store) error {
 		l.Partition, l.Generation, l.Bucket = 1, 9, 2
 		return func(s *Store) error { return s.Load(l).Err }
 	}
@@ -226,8 +226,8 @@ func TestStrongDamage(t *testing.T) {
 		"entry":             {appendEntryKey(nil, 1, 4), flip, nil, []func(*Store) error{saved, func(s *Store) error { _, err := s.StrongEntry(1, 4); return err }}},
 		"no entry":          {appendEntryKey(nil, 1, 4), drop, nil, []func(*Store) error{saved}},
 		"entry of another":  {appendEntryKey(nil, 1, 4), other, appendEntryKey(nil, 1, 5), []func(*Store) error{saved, func(s *Store) error { _, err := s.StrongEntry(1, 4); return err }}},
-		"value":             {appendValueKey(nil, 1, 9, 2, []byte("a")), flip, nil, []func(*Store) error{func(s *Store) error { _, err := s.StrongValue(1, 9, 2, []byte("a")); return err }, load(core.Load{Kind: core.LoadStrong}), load(core.Load{Kind: core.LoadStrongLive})}},
-		"completion record": {appendDoneKey(nil, 1, 9, id), flip, nil, []func(*Store) error{func(s *Store) error { _, err := s.StrongCompletion(1, 9, id); return err }, load(core.Load{Kind: core.LoadStrong, Part: strong.PartCompletions})}},
+		"value":             {appendValueKey(nil, 1, 9, 2, []byte("a")), flip, nil, []func(*Store) error{func(s *Store) error { _, err := s.StrongValue(1, 9, 2, []byte("a")); return err }, load(step.Load{Kind: step.LoadStrong}), load(step.Load{Kind: step.LoadStrongLive})}},
+		"completion record": {appendDoneKey(nil, 1, 9, id), flip, nil, []func(*Store) error{func(s *Store) error { _, err := s.StrongCompletion(1, 9, id); return err }, load(step.Load{Kind: step.LoadStrong, Part: strong.PartCompletions})}},
 	} {
 		fs := crashfs.New(1)
 		s := openMem(t, fs, Options{})
@@ -252,7 +252,7 @@ func TestStrongDamage(t *testing.T) {
 		}
 		s = openMem(t, fs.Reboot(), Options{})
 		for i, read := range c.reads {
-			if err := read(s); !errors.Is(err, core.ErrCorrupt) {
+			if err := read(s); !errors.Is(err, step.ErrCorrupt) {
 				t.Errorf("%s, read %d: %v", name, i, err)
 			}
 		}
@@ -268,7 +268,7 @@ func TestStrongDamage(t *testing.T) {
 // completion records, in the order of their stamps.
 func TestLoadStrong(t *testing.T) {
 	s := fresh(t)
-	b := &core.Batch{}
+	b := &step.Batch{}
 	var keys []string
 	for i := range 60 {
 		key := fmt.Sprintf("%c%02d\x00", 'a'+i%3, i)
@@ -280,16 +280,16 @@ func TestLoadStrong(t *testing.T) {
 		for _, bucket := range []hashring.BucketID{1, 2, 300} {
 			w := putValue(9, key, v)
 			w.Row.Bucket = bucket
-			b.Strong = append(b.Strong, core.StrongWrite{Partition: 7, Write: w})
+			b.Strong = append(b.Strong, step.StrongWrite{Partition: 7, Write: w})
 			w.Generation = 8
-			b.Strong = append(b.Strong, core.StrongWrite{Partition: 7, Write: w})
+			b.Strong = append(b.Strong, step.StrongWrite{Partition: 7, Write: w})
 		}
-		b.Strong = append(b.Strong, core.StrongWrite{Partition: 7, Write: putDone(9, completion(int64(10*i)))}, core.StrongWrite{Partition: 8, Write: putDone(9, completion(3))})
+		b.Strong = append(b.Strong, step.StrongWrite{Partition: 7, Write: putDone(9, completion(int64(10*i)))}, step.StrongWrite{Partition: 8, Write: putDone(9, completion(3))})
 	}
 	commitAll(t, s, 0, b)
 	slices.Sort(keys)
 	rapid.Check(t, func(t *rapid.T) {
-		l := core.Load{Kind: core.LoadStrong, Partition: 7, Generation: 9, MaxRows: rapid.IntRange(1, 200).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 9000).Draw(t, "bytes")}
+		l := step.Load{Kind: step.LoadStrong, Partition: 7, Generation: 9, MaxRows: rapid.IntRange(1, 200).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 9000).Draw(t, "bytes")}
 		rows := strongPages(t, s, l)
 		if len(rows) != 3*len(keys) {
 			t.Fatalf("%d values", len(rows))
@@ -313,7 +313,7 @@ func TestLoadStrong(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := rapid.SampledFrom([]string{"", "a", "b", "b1", "b11\x00", "b11\x00x", "c", "d"})
 		prefix, start := draw.Draw(t, "prefix"), draw.Draw(t, "start")
-		l := core.Load{Kind: core.LoadStrongLive, Partition: 7, Generation: 9, Bucket: 2, Prefix: []byte(prefix), Start: []byte(start), Brief: rapid.Bool().Draw(t, "brief"),
+		l := step.Load{Kind: step.LoadStrongLive, Partition: 7, Generation: 9, Bucket: 2, Prefix: []byte(prefix), Start: []byte(start), Brief: rapid.Bool().Draw(t, "brief"),
 			MaxRows: rapid.IntRange(1, 30).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 2000).Draw(t, "bytes")}
 		end := draw.Draw(t, "end")
 		l.End, l.Reverse = []byte(end), rapid.Bool().Draw(t, "reverse")
@@ -350,7 +350,7 @@ func TestLoadStrong(t *testing.T) {
 	})
 }
 
-func strongPages(t *rapid.T, s *Store, l core.Load) (all []strong.Row) {
+func strongPages(t *rapid.T, s *Store, l step.Load) (all []strong.Row) {
 	for {
 		out := s.Load(l)
 		if out.Err != nil || len(out.Strong) == 0 || len(out.Strong) > l.MaxRows {
@@ -385,8 +385,8 @@ func TestSweep(t *testing.T) {
 	fill := func(s *Store, p uint32, g uint64) {
 		b := strongBatch(p, putHard(strong.Hard{Promised: 1, Generation: 5}))
 		for i := range rows {
-			b.Strong = append(b.Strong, core.StrongWrite{Partition: p, Write: putValue(g, fmt.Sprint("key", i), strongValue(1, 1, "v"))},
-				core.StrongWrite{Partition: p, Write: putDone(g, completion(int64(i)))})
+			b.Strong = append(b.Strong, step.StrongWrite{Partition: p, Write: putValue(g, fmt.Sprint("key", i), strongValue(1, 1, "v"))},
+				step.StrongWrite{Partition: p, Write: putDone(g, completion(int64(i)))})
 		}
 		commitAll(t, s, 0, b)
 	}
@@ -427,7 +427,7 @@ func TestSweepIsSynced(t *testing.T) {
 		s := openMem(t, fs, crashOptions)
 		b := strongBatch(1, putHard(strong.Hard{Promised: 1, Generation: 5}))
 		for i := range 20 {
-			b.Strong = append(b.Strong, core.StrongWrite{Partition: 1, Write: putValue(4, fmt.Sprint("key", i), strongValue(1, 1, "v"))})
+			b.Strong = append(b.Strong, step.StrongWrite{Partition: 1, Write: putValue(4, fmt.Sprint("key", i), strongValue(1, 1, "v"))})
 		}
 		commitAll(t, s, 0, b)
 		commitAll(t, s, 0, strongBatch(1, strong.Write{Kind: strong.DropGeneration, Generation: 4}))

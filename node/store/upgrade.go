@@ -8,7 +8,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -61,7 +61,7 @@ func (s *Store) countExpiring(p uint32) (n uint64, err error) {
 	defer it.Release()
 	for it.Next() {
 		o, err := decodeAt(it, true, wire.DecodeSummary)
-		if errors.Is(err, core.ErrCorrupt) {
+		if errors.Is(err, step.ErrCorrupt) {
 			continue
 		}
 		if err != nil {
@@ -74,7 +74,7 @@ func (s *Store) countExpiring(p uint32) (n uint64, err error) {
 			}
 		}
 	}
-	if err := readError(it.Error()); err != nil && !errors.Is(err, core.ErrCorrupt) {
+	if err := readError(it.Error()); err != nil && !errors.Is(err, step.ErrCorrupt) {
 		return 0, s.explain("count expiring records", err)
 	}
 	return n, nil

@@ -8,7 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -30,7 +30,7 @@ func endSeal(dst []byte, from int) []byte {
 func unseal(b []byte) ([]byte, error) {
 	body, format, err := unsealOf(b)
 	if err == nil && format != sealFormat {
-		return nil, fmt.Errorf("%w: format %d, expected %d", core.ErrCorrupt, format, sealFormat)
+		return nil, fmt.Errorf("%w: format %d, expected %d", step.ErrCorrupt, format, sealFormat)
 	}
 	return body, err
 }
@@ -38,11 +38,11 @@ func unseal(b []byte) ([]byte, error) {
 // unsealOf is like unseal, but lets the caller check the format.
 func unsealOf(b []byte) (body []byte, format byte, err error) {
 	if len(b) < sealOverhead {
-		return nil, 0, fmt.Errorf("%w: %d bytes", core.ErrCorrupt, len(b))
+		return nil, 0, fmt.Errorf("%w: %d bytes", step.ErrCorrupt, len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if got := crc32.Checksum(body, castagnoli); got != sum {
-		return nil, 0, fmt.Errorf("%w: CRC-32C %08x, stored %08x", core.ErrCorrupt, got, sum)
+		return nil, 0, fmt.Errorf("%w: CRC-32C %08x, stored %08x", step.ErrCorrupt, got, sum)
 	}
 	return body[1:], body[0], nil
 }
@@ -62,16 +62,16 @@ func decodeHint(b []byte) (*version.Object, uint64, error) {
 	}
 	gen, n := binary.Uvarint(body)
 	if n <= 0 {
-		return nil, 0, fmt.Errorf("%w: no generation", core.ErrCorrupt)
+		return nil, 0, fmt.Errorf("%w: no generation", step.ErrCorrupt)
 	}
 	o, err := wire.DecodeObject(body[n:])
 	if err != nil {
-		return nil, 0, fmt.Errorf("%w: %w", core.ErrCorrupt, err)
+		return nil, 0, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 	}
 	return o, gen, nil
 }
 
-func appendCounters(dst []byte, c *core.Counters) []byte {
+func appendCounters(dst []byte, c *step.Counters) []byte {
 	from := len(dst)
 	dst = beginSeal(dst)
 	dst[from] = countersFormat
@@ -98,19 +98,19 @@ const (
 // minHintLine is the minimum encoded size of a hint line, used to validate the line count.
 const minHintLine = len(hashring.SID{}) + 2
 
-func decodeCounters(b []byte) (core.Counters, error) {
+func decodeCounters(b []byte) (step.Counters, error) {
 	c, _, err := decodeCountersOf(b)
 	return c, err
 }
 
 // decodeCountersOf also returns the row's format. Fields that an older format lacks are 0.
-func decodeCountersOf(b []byte) (c core.Counters, format byte, err error) {
+func decodeCountersOf(b []byte) (c step.Counters, format byte, err error) {
 	body, format, err := unsealOf(b)
 	if err != nil {
 		return c, 0, err
 	}
 	if format != countersFormat1 && format != countersFormat {
-		return c, 0, fmt.Errorf("%w: counters of format %d, expected %d or %d", core.ErrCorrupt, format, countersFormat1, countersFormat)
+		return c, 0, fmt.Errorf("%w: counters of format %d, expected %d or %d", step.ErrCorrupt, format, countersFormat1, countersFormat)
 	}
 	d := fields{b: body}
 	c.Keys, c.Tombstones, c.Bytes = d.uvarint(), d.uvarint(), d.uvarint()
@@ -128,7 +128,7 @@ func decodeCountersOf(b []byte) (c core.Counters, format byte, err error) {
 		}
 	}
 	if d.bad || len(d.b) != 0 {
-		return core.Counters{}, 0, fmt.Errorf("%w: counters do not decode", core.ErrCorrupt)
+		return step.Counters{}, 0, fmt.Errorf("%w: counters do not decode", step.ErrCorrupt)
 	}
 	return c, format, nil
 }
@@ -158,7 +158,7 @@ func decodeOwner(b []byte) (sid hashring.SID, boot uint64, err error) {
 	d := fields{b: body}
 	sid, boot = d.sid(), d.uvarint()
 	if d.bad || len(d.b) != 0 {
-		return sid, 0, fmt.Errorf("%w: owner row does not decode", core.ErrCorrupt)
+		return sid, 0, fmt.Errorf("%w: owner row does not decode", step.ErrCorrupt)
 	}
 	return sid, boot, nil
 }
@@ -171,7 +171,7 @@ func appendBound(dst []byte, h version.HLC) []byte {
 func decodeBound(b []byte) (version.HLC, error) {
 	body, err := unseal(b)
 	if err != nil || len(body) != 8 {
-		return 0, fmt.Errorf("%w: clock bound of %d bytes", core.ErrCorrupt, len(b))
+		return 0, fmt.Errorf("%w: clock bound of %d bytes", step.ErrCorrupt, len(b))
 	}
 	return version.HLC(binary.BigEndian.Uint64(body)), nil
 }

@@ -6,13 +6,14 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // read completes the read of a head. The shards' replies may be shared, so it changes only copies.
-func (c *Counters) read(ctx context.Context, req *core.Request, head *core.Reply) *core.Reply {
+func (c *Counters) read(ctx context.Context, req *step.Request, head *step.Reply) *step.Reply {
 	call := c.begin(ctx, req)
 	row, failed := call.sum(rowOf(req, head))
 	if failed != nil {
@@ -28,7 +29,7 @@ func (c *Counters) read(ctx context.Context, req *core.Request, head *core.Reply
 }
 
 // sumRows completes a listing with values. It ends the page early when half of its time has passed.
-func (c *Counters) sumRows(ctx context.Context, req *core.Request, listed *core.Reply) *core.Reply {
+func (c *Counters) sumRows(ctx context.Context, req *step.Request, listed *step.Reply) *step.Reply {
 	rep, page := *listed, *listed.List
 	rep.List, page.Rows = &page, slices.Clone(page.Rows)
 	call := c.begin(ctx, req)
@@ -41,8 +42,8 @@ func (c *Counters) sumRows(ctx context.Context, req *core.Request, listed *core.
 			page.Rows, page.Next = page.Rows[:i], page.Rows[i-1].Key
 			break
 		}
-		call.req = &core.Request{Op: core.OpGet, Bucket: req.Bucket, Key: row.Key}
-		var failed *core.Reply
+		call.req = &step.Request{Op: protocol.OpGet, Bucket: req.Bucket, Key: row.Key}
+		var failed *step.Reply
 		if page.Rows[i], failed = call.sum(row); failed != nil {
 			return failed
 		}
@@ -52,10 +53,10 @@ func (c *Counters) sumRows(ctx context.Context, req *core.Request, listed *core.
 
 // sum returns a head as if it held the whole counter, or a reply that says why it cannot. The version of
 // the result is derived from the sum, so that an ETag changes when the value does.
-func (c *call) sum(head core.ListRow) (core.ListRow, *core.Reply) {
-	all, failed := c.askAll(head.Stripes(), func(*core.Request, uint8) {})
+func (c *call) sum(head step.ListRow) (step.ListRow, *step.Reply) {
+	all, failed := c.askAll(head.Stripes(), func(*step.Request, uint8) {})
 	if failed != nil {
-		return head, failure(failed, core.OutcomeNone)
+		return head, failure(failed, protocol.OutcomeNone)
 	}
 	sum := valueOf(head)
 	for _, rep := range all {
@@ -65,7 +66,7 @@ func (c *call) sum(head core.ListRow) (core.ListRow, *core.Reply) {
 		c.ageMS = max(c.ageMS, rep.Receipt.AgeMS)
 	}
 	if !sum.Fits() {
-		return head, &core.Reply{Code: core.Conflict, Detail: "the sum of the counter's stripes exceeds 64 bits"}
+		return head, &step.Reply{Code: protocol.Conflict, Detail: "the sum of the counter's stripes exceeds 64 bits"}
 	}
 	if v := head.Strong; v != nil {
 		tag := strong.Version{Incarnation: v.Version.Incarnation, Epoch: 1, Index: uint64(sum.Low) ^ 1<<63}
@@ -80,7 +81,7 @@ func (c *call) sum(head core.ListRow) (core.ListRow, *core.Reply) {
 }
 
 // valueOf returns the value of one key's counter, or 0 if it has none.
-func valueOf(row core.ListRow) version.Sum {
+func valueOf(row step.ListRow) version.Sum {
 	if v := row.Strong; v.Live() && v.Counter {
 		n, _ := strconv.ParseInt(string(v.Data), 10, 64) // the primary has formatted it
 		return version.Sum{Low: n}

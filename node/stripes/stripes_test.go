@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -22,7 +23,7 @@ type bucket struct {
 	values     map[string]*strong.Value
 	done       map[string]bool // key and request id
 	headWrites int
-	before     func(*core.Request) *core.Reply // may delay a request, or answer it
+	before     func(*step.Request) *step.Reply // may delay a request, or answer it
 	feature    uint16
 }
 
@@ -35,7 +36,7 @@ func (b *bucket) node() *Counters {
 	return &Counters{Shards: b.do, Ring: func() *hashring.Ring { return ring }}
 }
 
-func (b *bucket) do(_ context.Context, r *core.Request) *core.Reply {
+func (b *bucket) do(_ context.Context, r *step.Request) *step.Reply {
 	if b.before != nil {
 		if rep := b.before(r); rep != nil {
 			return rep
@@ -44,42 +45,42 @@ func (b *bucket) do(_ context.Context, r *core.Request) *core.Reply {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	key := string(r.Key)
-	old, id := core.ListRow{Strong: b.values[key]}, key+string(r.StrongID.Nonce[:])
+	old, id := step.ListRow{Strong: b.values[key]}, key+string(r.StrongID.Nonce[:])
 	switch {
-	case r.Op == core.OpGet && old.Strong == nil:
-		return &core.Reply{Code: core.KeyNotFound}
-	case r.Op == core.OpGet:
-		return &core.Reply{Strong: &core.StrongReply{Value: old.Strong}}
+	case r.Op == protocol.OpGet && old.Strong == nil:
+		return &step.Reply{Code: protocol.KeyNotFound}
+	case r.Op == protocol.OpGet:
+		return &step.Reply{Strong: &step.StrongReply{Value: old.Strong}}
 	case !r.StrongID.IsZero() && b.done[id]:
-	case r.Op == core.OpIncrement:
+	case r.Op == protocol.OpIncrement:
 		b.values[key] = &strong.Value{Counter: true, Stripes: max(old.Stripes(), r.Stripes), Data: strconv.AppendInt(nil, valueOf(old).Low+r.Delta, 10)}
 		if key == "k" {
 			b.headWrites++
 		}
 	case old.Stripes() > r.Stripes:
-		return &core.Reply{Code: core.Conflict, Outcome: core.NotApplied}
+		return &step.Reply{Code: protocol.Conflict, Outcome: protocol.NotApplied}
 	default:
 		delete(b.values, key)
 	}
 	b.done[id] = true
-	return &core.Reply{Outcome: core.Applied}
+	return &step.Reply{Outcome: protocol.Applied}
 }
 
-func add(c *Counters, delta int64, stripes uint8, id byte) *core.Reply {
-	r := &core.Request{Op: core.OpIncrement, Bucket: "b", Key: []byte("k"), Delta: delta, Stripes: stripes}
+func add(c *Counters, delta int64, stripes uint8, id byte) *step.Reply {
+	r := &step.Request{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), Delta: delta, Stripes: stripes}
 	r.StrongID.Nonce[3] = id
 	return c.Do(context.Background(), r)
 }
 
-func remove(c *Counters) *core.Reply {
-	return c.Do(context.Background(), &core.Request{Op: core.OpDelete, Bucket: "b", Key: []byte("k")})
+func remove(c *Counters) *step.Reply {
+	return c.Do(context.Background(), &step.Request{Op: protocol.OpDelete, Bucket: "b", Key: []byte("k")})
 }
 
 func wantSum(t *testing.T, c *Counters, want string) {
 	t.Helper()
-	rep := c.Do(context.Background(), &core.Request{Op: core.OpGet, Bucket: "b", Key: []byte("k")})
+	rep := c.Do(context.Background(), &step.Request{Op: protocol.OpGet, Bucket: "b", Key: []byte("k")})
 	got := rep.Code.String()
-	if rep.Code == core.OK {
+	if rep.Code == protocol.OK {
 		got = string(rep.Strong.Value.Data)
 	}
 	if got != want {
@@ -106,7 +107,7 @@ func TestRetriesReachTheirStripeWhateverOthersAskFor(t *testing.T) {
 	for id := range byte(20) {
 		add(b.node(), 1, 4, id+1)
 	}
-	add(b.node(), 100, core.MaxStripes, 63)
+	add(b.node(), 100, step.MaxStripes, 63)
 	add(b.node(), 1000, 0, 0)
 	for id := range byte(20) {
 		add(b.node(), 1, 4, id+1)
@@ -121,7 +122,7 @@ func TestADeleteLeavesNothingBehind(t *testing.T) {
 		for _, takes := range []time.Duration{0, 300 * time.Millisecond, time.Second} {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBucket()
-				b.before = func(r *core.Request) *core.Reply {
+				b.before = func(r *step.Request) *step.Reply {
 					if r.Delta == 10 {
 						time.Sleep(takes)
 					}
@@ -132,7 +133,7 @@ func TestADeleteLeavesNothingBehind(t *testing.T) {
 				var wg sync.WaitGroup
 				wg.Go(func() { time.Sleep(start); add(c, 10, 2, 0) })
 				time.Sleep(time.Millisecond)
-				if rep := remove(b.node()); rep.Outcome != core.Applied {
+				if rep := remove(b.node()); rep.Outcome != protocol.Applied {
 					t.Error(rep.Code)
 				}
 				wg.Wait()
@@ -151,31 +152,31 @@ func TestFailuresTellTheFate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBucket()
 		c := b.node()
-		failOn := func(key []byte, step core.Reply) {
-			b.before = func(r *core.Request) *core.Reply {
+		failOn := func(key []byte, reply step.Reply) {
+			b.before = func(r *step.Request) *step.Reply {
 				if string(r.Key) == string(key) {
-					return &step
+					return &reply
 				}
 				return nil
 			}
 		}
-		failOn([]byte("k"), core.Reply{Code: core.WriteTimeout, Outcome: core.Unknown})
-		if rep := add(c, 1, 2, 1); rep.Outcome != core.NotApplied || len(b.values) > 0 {
+		failOn([]byte("k"), step.Reply{Code: protocol.WriteTimeout, Outcome: protocol.Unknown})
+		if rep := add(c, 1, 2, 1); rep.Outcome != protocol.NotApplied || len(b.values) > 0 {
 			t.Errorf("without a head: %v, %d keys", rep.Outcome, len(b.values))
 		}
 		b.before = nil
 		add(c, math.MaxInt64, 2, 1)
 		add(c, 1, 2, 2)
 		wantSum(t, c, "conflict")
-		failOn(core.StripeKey([]byte("k"), 1), core.Reply{Code: core.PrimaryUnavailable})
+		failOn(step.StripeKey([]byte("k"), 1), step.Reply{Code: protocol.PrimaryUnavailable})
 		wantSum(t, c, "primary_unavailable")
-		if rep := remove(c); rep.Outcome != core.Unknown {
+		if rep := remove(c); rep.Outcome != protocol.Unknown {
 			t.Errorf("half a delete: %v", rep.Outcome)
 		}
-		if b.before = nil; remove(c).Outcome != core.Applied || len(b.values) > 0 {
+		if b.before = nil; remove(c).Outcome != protocol.Applied || len(b.values) > 0 {
 			t.Errorf("its retry leaves %d keys", len(b.values))
 		}
-		if b.feature = hashring.FeatureLog; add(b.node(), 1, 2, 0).Code != core.NotSupported {
+		if b.feature = hashring.FeatureLog; add(b.node(), 1, 2, 0).Code != protocol.NotSupported {
 			t.Error("stripes below their feature level")
 		}
 	})
@@ -185,9 +186,9 @@ func TestClientsCannotWriteAStripe(t *testing.T) {
 	b := newBucket()
 	c := b.node()
 	add(c, 1, 2, 2)
-	for _, r := range []core.Request{{Op: core.OpPut}, {Op: core.OpIncrement, Delta: 1}, {Op: core.OpIncrement, Delta: 1, Stripes: 2}} {
-		r.Bucket, r.Key = "b", core.StripeKey([]byte("k"), 0)
-		if rep := c.Do(context.Background(), &r); !Spread(&r) || rep.Code != core.InvalidArgument || rep.Outcome != core.NotApplied {
+	for _, r := range []step.Request{{Op: protocol.OpPut}, {Op: protocol.OpIncrement, Delta: 1}, {Op: protocol.OpIncrement, Delta: 1, Stripes: 2}} {
+		r.Bucket, r.Key = "b", step.StripeKey([]byte("k"), 0)
+		if rep := c.Do(context.Background(), &r); !Spread(&r) || rep.Code != protocol.InvalidArgument || rep.Outcome != protocol.NotApplied {
 			t.Errorf("operation %d: %v, %v", r.Op, rep.Code, rep.Outcome)
 		}
 	}
@@ -199,19 +200,19 @@ func TestASumTellsOfCachedStripes(t *testing.T) {
 	b := newBucket()
 	c := b.node()
 	add(c, 1, 2, 0)
-	b.before = func(r *core.Request) *core.Reply {
+	b.before = func(r *step.Request) *step.Reply {
 		if r.HasAfter && r.After.KeyHash != hashring.Hash(r.Bucket, r.Key) {
-			return &core.Reply{Code: core.ContextInvalid}
+			return &step.Reply{Code: protocol.ContextInvalid}
 		}
-		if !r.HasAfter && string(r.Key) == string(core.StripeKey([]byte("k"), 1)) {
-			return &core.Reply{Code: core.KeyNotFound, Receipt: quorum.Receipt{AgeMS: 70}}
+		if !r.HasAfter && string(r.Key) == string(step.StripeKey([]byte("k"), 1)) {
+			return &step.Reply{Code: protocol.KeyNotFound, Receipt: quorum.Receipt{AgeMS: 70}}
 		}
 		return nil
 	}
 	for after, want := range map[bool]int{false: 70, true: 0} {
-		r := &core.Request{Op: core.OpGet, Bucket: "b", Key: []byte("k"), HasAfter: after}
+		r := &step.Request{Op: protocol.OpGet, Bucket: "b", Key: []byte("k"), HasAfter: after}
 		r.After.KeyHash = hashring.Hash(r.Bucket, r.Key)
-		if rep := c.Do(context.Background(), r); rep.Code != core.OK || rep.Receipt.AgeMS != want {
+		if rep := c.Do(context.Background(), r); rep.Code != protocol.OK || rep.Receipt.AgeMS != want {
 			t.Errorf("with Quorate-Read-After %v: %v, %d ms old", after, rep.Code, rep.Receipt.AgeMS)
 		}
 	}
@@ -219,23 +220,23 @@ func TestASumTellsOfCachedStripes(t *testing.T) {
 
 func TestAPageOfSlowSumsEndsEarly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, page := newBucket(), &core.ListPage{Complete: true}
+		b, page := newBucket(), &step.ListPage{Complete: true}
 		for i := range byte(100) {
-			page.Rows = append(page.Rows, core.ListRow{Key: []byte{i}, Strong: &strong.Value{Counter: true, Stripes: 2, Data: []byte("0")}})
+			page.Rows = append(page.Rows, step.ListRow{Key: []byte{i}, Strong: &strong.Value{Counter: true, Stripes: 2, Data: []byte("0")}})
 		}
-		b.before = func(r *core.Request) *core.Reply {
+		b.before = func(r *step.Request) *step.Reply {
 			const takes = 50 * time.Millisecond
 			switch {
-			case r.Op == core.OpList:
-				return &core.Reply{List: page}
+			case r.Op == protocol.OpList:
+				return &step.Reply{List: page}
 			case r.Timeout < takes:
-				return &core.Reply{Code: core.ReadTimeout}
+				return &step.Reply{Code: protocol.ReadTimeout}
 			}
 			time.Sleep(takes)
 			return nil
 		}
-		rep := b.node().Do(context.Background(), &core.Request{Op: core.OpList, Bucket: "b", List: core.ListRequest{Values: true}})
-		if rep.Code != core.OK {
+		rep := b.node().Do(context.Background(), &step.Request{Op: protocol.OpList, Bucket: "b", List: step.ListRequest{Values: true}})
+		if rep.Code != protocol.OK {
 			t.Fatal(rep.Code)
 		}
 		if rows := rep.List.Rows; len(rows) != 20 || string(rep.List.Next) != string(rows[19].Key) {
@@ -253,13 +254,13 @@ func TestTheRetryOfADeleteWaitsForTheLeases(t *testing.T) {
 		add(c, 1, 2, 0)
 		delete(b.values, "k")
 		deleted := new(version.Counter).Add(version.Dot{Actor: 1, Counter: 1}, 0, 2).Deletion()
-		b.before = func(r *core.Request) *core.Reply {
-			if r.Op != core.OpDelete || string(r.Key) != "k" {
+		b.before = func(r *step.Request) *step.Reply {
+			if r.Op != protocol.OpDelete || string(r.Key) != "k" {
 				return nil
 			}
-			return &core.Reply{Outcome: core.Applied, Object: &version.Object{Siblings: []version.Sibling{{Tombstone: true, Counter: deleted}}}}
+			return &step.Reply{Outcome: protocol.Applied, Object: &version.Object{Siblings: []version.Sibling{{Tombstone: true, Counter: deleted}}}}
 		}
-		if rep := remove(b.node()); rep.Outcome != core.Applied {
+		if rep := remove(b.node()); rep.Outcome != protocol.Applied {
 			t.Error(rep.Code)
 		}
 		add(c, 10, 2, 0)
@@ -272,15 +273,15 @@ func TestADeleteStopsWhenItsTimeIsUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBucket()
 		add(b.node(), 1, 2, 0)
-		b.before = func(r *core.Request) *core.Reply {
-			if r.Op == core.OpDelete && r.Stripes != 0 { // the head's
+		b.before = func(r *step.Request) *step.Reply {
+			if r.Op == protocol.OpDelete && r.Stripes != 0 { // the head's
 				defer func() { b.before = nil }()
 				time.Sleep(time.Minute)
-				b.values[string(core.StripeKey(r.Key, 0))] = &strong.Value{Counter: true, Data: []byte("10")}
+				b.values[string(step.StripeKey(r.Key, 0))] = &strong.Value{Counter: true, Data: []byte("10")}
 			}
 			return nil
 		}
-		if rep := remove(b.node()); rep.Outcome != core.Unknown || len(b.values) != 1 {
+		if rep := remove(b.node()); rep.Outcome != protocol.Unknown || len(b.values) != 1 {
 			t.Errorf("%v, %d keys", rep.Outcome, len(b.values))
 		}
 	})

@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -32,28 +33,28 @@ type leaseKey struct {
 	bucket  hashring.BucketID
 	key     string
 	stripes uint8
-	w, pw   core.Count
-	sloppy  core.Tri
+	w, pw   protocol.Count
+	sloppy  protocol.Tri
 }
 
 // lease holds when the newest write of a head was sent, and when the newest successful one was.
 type lease struct{ asked, granted time.Time }
 
-func (c *Counters) increment(ctx context.Context, req *core.Request) *core.Reply {
+func (c *Counters) increment(ctx context.Context, req *step.Request) *step.Reply {
 	bucket, refused := c.check(req)
 	if refused != nil {
 		return refused
 	}
 	call, key := c.begin(ctx, req), leaseKey{bucket, string(req.Key), req.Stripes, req.W, req.PW, req.Sloppy}
 	if failed := call.keepLease(key, true); failed != nil {
-		return failure(failed, core.NotApplied)
+		return failure(failed, protocol.NotApplied)
 	}
-	rep := *call.ask(core.StripeKey(req.Key, stripeOf(req)), nil)
-	if rep.Code != core.OK {
+	rep := *call.ask(step.StripeKey(req.Key, stripeOf(req)), nil)
+	if rep.Code != protocol.OK {
 		return &rep
 	}
 	if failed := call.keepLease(key, false); failed != nil {
-		return failure(failed, core.Unknown)
+		return failure(failed, protocol.Unknown)
 	}
 	if !rep.Context.IsZero() { // the stripe's context does not fit the client's key
 		rep.Context = version.Context{Bucket: uint64(bucket), KeyHash: hashring.Hash(req.Bucket, req.Key)}
@@ -62,33 +63,33 @@ func (c *Counters) increment(ctx context.Context, req *core.Request) *core.Reply
 }
 
 // check returns the id of the increment's bucket, or a refusal.
-func (c *Counters) check(req *core.Request) (hashring.BucketID, *core.Reply) {
-	refuse := func(code core.Code, detail string) (hashring.BucketID, *core.Reply) {
-		return 0, &core.Reply{Code: code, Outcome: core.NotApplied, Detail: detail}
+func (c *Counters) check(req *step.Request) (hashring.BucketID, *step.Reply) {
+	refuse := func(code protocol.Code, detail string) (hashring.BucketID, *step.Reply) {
+		return 0, &step.Reply{Code: code, Outcome: protocol.NotApplied, Detail: detail}
 	}
 	ring := c.Ring()
 	if ring == nil {
-		return refuse(core.Starting, "the node does not know the ring yet")
+		return refuse(protocol.Starting, "the node does not know the ring yet")
 	}
 	bucket, ok := ring.Bucket(req.Bucket)
 	switch {
 	case !ok:
-		return refuse(core.BucketNotFound, "there is no such bucket")
+		return refuse(protocol.BucketNotFound, "there is no such bucket")
 	case ring.Feature < hashring.FeatureHot:
-		return refuse(core.NotSupported, "stripes are not supported until all nodes are upgraded")
+		return refuse(protocol.NotSupported, "stripes are not supported until all nodes are upgraded")
 	case len(req.Key) > MaxKey:
-		return refuse(core.InvalidArgument, fmt.Sprintf("the key of a striped counter must be at most %d bytes", MaxKey))
-	case req.TTL != 0 && req.TTL != core.Forever:
-		return refuse(core.InvalidArgument, "a striped counter cannot expire, so it takes no ttl")
+		return refuse(protocol.InvalidArgument, fmt.Sprintf("the key of a striped counter must be at most %d bytes", MaxKey))
+	case req.TTL != 0 && req.TTL != step.Forever:
+		return refuse(protocol.InvalidArgument, "a striped counter cannot expire, so it takes no ttl")
 	case !req.If.IsZero():
-		return refuse(core.InvalidArgument, "a striped counter has no single version, so it takes no condition")
+		return refuse(protocol.InvalidArgument, "a striped counter has no single version, so it takes no condition")
 	}
 	return bucket.ID, nil
 }
 
 // stripeOf picks an increment's stripe. With an id it depends on nothing but the request, so that a retry
 // reaches the same stripe through every node and at any time.
-func stripeOf(req *core.Request) uint8 {
+func stripeOf(req *step.Request) uint8 {
 	if req.StrongID.IsZero() {
 		return rand.N(req.Stripes)
 	}
@@ -97,7 +98,7 @@ func stripeOf(req *core.Request) uint8 {
 
 // keepLease writes the head unless the node has a lease, and returns the reply if that fails. With early,
 // one of the callers renews a lease that is half over, so that the others need not wait.
-func (c *call) keepLease(key leaseKey, early bool) (failed *core.Reply) {
+func (c *call) keepLease(key leaseKey, early bool) (failed *step.Reply) {
 	c.mu.Lock()
 	l, now := c.leases[key], time.Now()
 	if now.Sub(l.granted) < leaseFor && (!early || now.Sub(l.asked) < leaseFor/2) {
@@ -107,8 +108,8 @@ func (c *call) keepLease(key leaseKey, early bool) (failed *core.Reply) {
 	c.setLease(key, lease{now, l.granted})
 	c.mu.Unlock()
 
-	rep := c.ask(c.req.Key, func(r *core.Request) { r.Delta, r.Stripes, r.StrongID = 0, key.stripes, strong.RequestID{} })
-	if rep.Code != core.OK {
+	rep := c.ask(c.req.Key, func(r *step.Request) { r.Delta, r.Stripes, r.StrongID = 0, key.stripes, strong.RequestID{} })
+	if rep.Code != protocol.OK {
 		return rep
 	}
 	c.mu.Lock()
@@ -128,54 +129,54 @@ func (c *Counters) setLease(key leaseKey, l lease) {
 
 // delete removes a striped counter. It clears the stripes before the head too, so that the retry of a delete
 // that stopped halfway still finds them.
-func (c *Counters) delete(ctx context.Context, req *core.Request) *core.Reply {
+func (c *Counters) delete(ctx context.Context, req *step.Request) *step.Reply {
 	call := c.begin(context.WithoutCancel(ctx), req)
 	// Stopping before the last step would leave increments behind, so that step gets as much time again.
 	last := *call
 	last.deadline = call.deadline.Add(leaseOver + time.Until(call.deadline))
-	head := call.ask(req.Key, func(r *core.Request) {
-		*r = core.Request{Op: core.OpGet, Bucket: r.Bucket, Key: r.Key, Sloppy: r.Sloppy, Timeout: r.Timeout}
+	head := call.ask(req.Key, func(r *step.Request) {
+		*r = step.Request{Op: protocol.OpGet, Bucket: r.Bucket, Key: r.Key, Sloppy: r.Sloppy, Timeout: r.Timeout}
 	})
 	if !head.Answered() {
-		return failure(head, core.NotApplied)
+		return failure(head, protocol.NotApplied)
 	}
 	stripes, done := rowOf(req, head).Stripes(), *head
 	if stripes == 0 { // another delete, or an earlier attempt, has come as far as the head
-		stripes = core.MaxStripes
-		done.Code, done.Detail, done.Outcome, done.Object, done.Strong = core.OK, "", core.Applied, nil, nil
+		stripes = step.MaxStripes
+		done.Code, done.Detail, done.Outcome, done.Object, done.Strong = protocol.OK, "", protocol.Applied, nil, nil
 		done.Context = version.Context{Bucket: head.Context.Bucket, KeyHash: head.Context.KeyHash}
 	} else {
 		listed := stripes
 		if !req.StrongID.IsZero() { // a retry may find a new counter with more stripes, and each must know its id
-			stripes = core.MaxStripes
+			stripes = step.MaxStripes
 		}
 		if _, failed := call.askAll(stripes, asStep(1)); failed != nil {
-			return failure(failed, core.Unknown)
+			return failure(failed, protocol.Unknown)
 		}
-		done = *call.ask(req.Key, func(r *core.Request) {
+		done = *call.ask(req.Key, func(r *step.Request) {
 			asStep(2)(r, 0)
 			r.ID = req.ID // in an eventual bucket, the head recognizes a retry before any step is taken
 			r.Stripes = listed
 		})
-		if done.Code != core.OK {
-			return failure(&done, core.Unknown)
+		if done.Code != protocol.OK {
+			return failure(&done, protocol.Unknown)
 		}
 	}
 	if time.Sleep(leaseOver); time.Now().After(last.deadline) { // the node was paused, and the stripes may hold a new counter
-		return failure(&core.Reply{Code: core.WriteTimeout, Outcome: core.Unknown, Detail: "the stripes had not been cleared by the deadline"}, core.Unknown)
+		return failure(&step.Reply{Code: protocol.WriteTimeout, Outcome: protocol.Unknown, Detail: "the stripes had not been cleared by the deadline"}, protocol.Unknown)
 	}
 	if _, failed := last.askAll(stripes, asStep(3)); failed != nil {
-		return failure(failed, core.Unknown)
+		return failure(failed, protocol.Unknown)
 	}
 	return &done
 }
 
 // asStep gives each write of a delete an id of its own, which is the same in a retry.
-func asStep(step byte) func(*core.Request, uint8) {
-	return func(r *core.Request, stripe uint8) {
-		r.ID[0] ^= step
+func asStep(number byte) func(*step.Request, uint8) {
+	return func(r *step.Request, stripe uint8) {
+		r.ID[0] ^= number
 		if !r.StrongID.IsZero() {
-			r.StrongID.Nonce[0] ^= step
+			r.StrongID.Nonce[0] ^= number
 			r.StrongID.Nonce[1] ^= stripe
 		}
 	}

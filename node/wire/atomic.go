@@ -4,14 +4,15 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // The parts of requests, replies and log entries that atomic batches add, since protocolExpiry.
 
 // appendSteps appends the steps of a batch, each as a request.
-func (sp *splitter) appendSteps(dst []byte, steps []core.Request) []byte {
+func (sp *splitter) appendSteps(dst []byte, steps []step.Request) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(steps)))
 	for i := range steps {
 		dst = sp.appendRequest(dst, &steps[i])
@@ -21,10 +22,10 @@ func (sp *splitter) appendSteps(dst []byte, steps []core.Request) []byte {
 
 const minStep = 16 // the fixed fields of a request
 
-func (d *decoder) steps() []core.Request {
-	steps := make([]core.Request, d.nonZero(uint64(d.count(strong.MaxSteps, minStep))))
+func (d *decoder) steps() []step.Request {
+	steps := make([]step.Request, d.nonZero(uint64(d.count(strong.MaxSteps, minStep))))
 	for i := range steps {
-		if len(d.b) == 0 || core.Op(d.b[0]) == core.OpAtomic { // batches do not nest
+		if len(d.b) == 0 || protocol.Op(d.b[0]) == protocol.OpAtomic { // batches do not nest
 			d.fail()
 			return nil
 		}
@@ -73,7 +74,7 @@ const minChange = 2 + 8 + 1 + 1 // key of one byte, old sum and expiry, flags of
 func (d *decoder) changes(version strong.Version) []strong.Change {
 	changes := make([]strong.Change, d.nonZero(uint64(d.count(strong.MaxSteps-1, minChange))))
 	for i := range changes {
-		changes[i] = strong.Change{Key: d.nonEmpty(core.MaxKey), Old: d.u64(), OldExpiryMS: int64(d.uvarintTo(math.MaxInt64)), Value: &strong.Value{Version: version}}
+		changes[i] = strong.Change{Key: d.nonEmpty(protocol.MaxKey), Old: d.u64(), OldExpiryMS: int64(d.uvarintTo(math.MaxInt64)), Value: &strong.Value{Version: version}}
 		d.valueBody(changes[i].Value)
 	}
 	return changes

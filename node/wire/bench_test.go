@@ -4,7 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -12,17 +13,17 @@ import (
 // one for an object with its lists, none for what has no object.
 var dataPath = []struct {
 	name   string
-	m      core.Message
+	m      step.Message
 	allocs float64
 }{
-	{"write", core.Message{Kind: core.MsgWrite, RingVersion: 9, Epoch: 3, ID: 5, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Object: sample(80), Timeout: time.Second}, 1},
-	{"write_ack", core.Message{Kind: core.MsgWriteAck, RingVersion: 9, Epoch: 3, ID: 5}, 0},
-	{"read", core.Message{Kind: core.MsgRead, RingVersion: 9, Epoch: 3, ID: 5, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Timeout: time.Second}, 0},
-	{"read_reply", core.Message{Kind: core.MsgReadReply, RingVersion: 9, Epoch: 3, ID: 5, Object: sample(80)}, 1},
-	{"forward", core.Message{Kind: core.MsgForward, RingVersion: 9, Epoch: 3, ID: 5, Timeout: time.Second, Request: &core.Request{Op: core.OpPut,
+	{"write", step.Message{Kind: step.MsgWrite, RingVersion: 9, Epoch: 3, ID: 5, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Object: sample(80), Timeout: time.Second}, 1},
+	{"write_ack", step.Message{Kind: step.MsgWriteAck, RingVersion: 9, Epoch: 3, ID: 5}, 0},
+	{"read", step.Message{Kind: step.MsgRead, RingVersion: 9, Epoch: 3, ID: 5, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Timeout: time.Second}, 0},
+	{"read_reply", step.Message{Kind: step.MsgReadReply, RingVersion: 9, Epoch: 3, ID: 5, Object: sample(80)}, 1},
+	{"forward", step.Message{Kind: step.MsgForward, RingVersion: 9, Epoch: 3, ID: 5, Timeout: time.Second, Request: &step.Request{Op: protocol.OpPut,
 		Bucket: "default", Key: []byte("user:0000012345"), Value: make([]byte, 80)}}, 2}, // request, bucket name
-	{"strong_append", core.Message{Kind: core.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{appendOf(8, 80)}}, 4}, // entries, two lists, message
-	{"strong_ack", core.Message{Kind: core.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, Full: true}}}, 2},
+	{"strong_append", step.Message{Kind: step.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{appendOf(8, 80)}}, 4}, // entries, two lists, message
+	{"strong_ack", step.Message{Kind: step.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, Full: true}}}, 2},
 }
 
 func TestAllocations(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -27,7 +27,7 @@ const (
 	// MaxClientText limits one text field. A context with version.MaxContextActors actors takes 25 KiB.
 	MaxClientText = 32 << 10
 	// MaxClientRequest limits an encoded request: the largest value plus all other fields at their limits.
-	MaxClientRequest = core.MaxValue + 256<<10
+	MaxClientRequest = protocol.MaxValue + 256<<10
 	// MaxClientReply limits an encoded reply: the largest object plus overhead.
 	MaxClientReply = MaxMessage
 )
@@ -73,7 +73,7 @@ type ClientRequest struct {
 	ReadAfter      string // token
 	Consistency    string
 	R, W, PW       uint32 // at most 1<<31 - 1
-	Sloppy         core.Tri
+	Sloppy         protocol.Tri
 	TTL, Timeout   time.Duration // not negative
 	OwnerOnly      bool
 	Newest         bool
@@ -89,7 +89,7 @@ type ClientRequest struct {
 // above.
 type ClientReply struct {
 	Status     uint16 // HTTP status
-	Outcome    core.Outcome
+	Outcome    protocol.Outcome
 	Retryable  bool
 	Code       string // "" for a success
 	Detail     string
@@ -127,7 +127,7 @@ type ClientReply struct {
 // ClientStrong is the part of a reply that is specific to strong buckets. It is zero for other buckets.
 type ClientStrong struct {
 	Version strong.Version // the ETag; zero if there is none
-	Level   core.Level     // reads: the consistency level used
+	Level   protocol.Level // reads: the consistency level used
 	Stale   bool           // if set, Applied is the log index that the stale read reflects
 	Applied uint64
 	Hot     bool          // leader reads: the client should spread them over the replicas; must be false before version 3

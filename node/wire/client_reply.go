@@ -3,10 +3,9 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"github.com/quoratedb/quorate/protocol"
 	"math"
 	"time"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // Flags of a reply to a client. The lowest two bits are the outcome.
@@ -61,7 +60,7 @@ func appendClientStrong(dst []byte, s *ClientStrong) []byte {
 
 func (d *decoder) clientStrong(s *ClientStrong) {
 	f := d.flags(crsKnown | 7<<crsLevel)
-	s.Level = core.Level(f >> crsLevel)
+	s.Level = protocol.Level(f >> crsLevel)
 	s.Stale, s.Again, s.Counted, s.Hot = f&crsStale != 0, f&crsAgain != 0 && s.Level == 0, f&crsCounted != 0, f&crsHot != 0
 	if f&crsVersion != 0 {
 		s.Version = d.version()
@@ -75,7 +74,7 @@ func (d *decoder) clientStrong(s *ClientStrong) {
 	if f&crsTTL != 0 && s.Level != 0 {
 		s.TTL = d.milliseconds()
 	}
-	if s.Level > core.LevelLease || f == 0 || f&crsVersion != 0 && s.Version.IsZero() {
+	if s.Level > protocol.LevelLease || f == 0 || f&crsVersion != 0 && s.Version.IsZero() {
 		d.fail()
 	}
 }
@@ -250,7 +249,7 @@ func DecodeClientReply(b []byte, r *ClientReply) error {
 func (d *decoder) clientReply(r *ClientReply) {
 	r.Status = d.u16()
 	f := d.u16()
-	r.Outcome = core.Outcome(f & crpOutcome)
+	r.Outcome = protocol.Outcome(f & crpOutcome)
 	r.RequestID = d.id16()
 	r.Retryable, r.Quorum, r.HasETag, r.HasPlace = f&crpRetryable != 0, f&crpQuorum != 0, f&crpETag != 0, f&crpPlace != 0
 	if f&crpRetryAfter != 0 {
@@ -361,6 +360,6 @@ func (d *decoder) clientValues(r *ClientReply) {
 		s := &r.Values[i]
 		s.Actor, s.Counter, s.HLC = d.u64(), d.uvarint(), d.u64()
 		s.ContentType = contentType(d.bytes(MaxClientText))
-		s.Value = d.bytes(core.MaxValue)
+		s.Value = d.bytes(protocol.MaxValue)
 	}
 }

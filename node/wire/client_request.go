@@ -3,10 +3,9 @@ package wire
 import (
 	"encoding/binary"
 	"fmt"
+	"github.com/quoratedb/quorate/protocol"
 	"math"
 	"time"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // Flags of a client's request.
@@ -53,8 +52,8 @@ func AppendClientRequest(dst []byte, r *ClientRequest) []byte {
 	}
 	set(r.OwnerOnly, crqOwnerOnly)
 	set(r.Newest, crqNewest)
-	set(r.Sloppy == core.Yes, crqSloppy)
-	set(r.Sloppy == core.No, crqStrict)
+	set(r.Sloppy == protocol.Yes, crqSloppy)
+	set(r.Sloppy == protocol.No, crqStrict)
 	set(r.R|r.W|r.PW != 0, crqCounts)
 	set(r.TTL != 0, crqTTL)
 	set(r.Timeout != 0, crqTimeout)
@@ -129,9 +128,9 @@ func (d *decoder) clientRequest(r *ClientRequest, cache *TextCache) {
 	}
 	r.OwnerOnly, r.Newest = f&crqOwnerOnly != 0, f&crqNewest != 0
 	if f&crqSloppy != 0 {
-		r.Sloppy = core.Yes
+		r.Sloppy = protocol.Yes
 	} else if f&crqStrict != 0 {
-		r.Sloppy = core.No
+		r.Sloppy = protocol.No
 	}
 	bucket := int(d.u8())
 	key := int(d.uvarintTo(MaxClientKey))

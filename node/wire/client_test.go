@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -20,9 +20,9 @@ import (
 func goldenRequests() []ClientRequest {
 	return []ClientRequest{
 		{Op: ClientGet, Bucket: "default", Key: []byte("key")},
-		{Op: ClientHead, Bucket: "b", Key: []byte("k"), R: 2, ReadAfter: "after", IfNoneMatch: `"00"`, Sloppy: core.No, Newest: true, RingVersion: 300},
+		{Op: ClientHead, Bucket: "b", Key: []byte("k"), R: 2, ReadAfter: "after", IfNoneMatch: `"00"`, Sloppy: protocol.No, Newest: true, RingVersion: 300},
 		{Op: ClientPut, Bucket: "default", Key: []byte("key"), Value: []byte("value"), ContentType: "text/plain", Context: "token", Consistency: "all",
-			W: 2, PW: 1, Sloppy: core.Yes, TTL: time.Hour, Timeout: 250 * time.Millisecond, OwnerOnly: true, IfMatch: "*", IdempotencyKey: "1-a", RingVersion: 1},
+			W: 2, PW: 1, Sloppy: protocol.Yes, TTL: time.Hour, Timeout: 250 * time.Millisecond, OwnerOnly: true, IfMatch: "*", IdempotencyKey: "1-a", RingVersion: 1},
 		{Op: ClientDelete, Bucket: "default", Key: []byte{0, 255}, Context: "token"},
 		{Op: ClientRing, IfNoneMatch: `"7"`},
 		{Op: ClientIncrement, Bucket: "counters", Key: []byte("k"), Delta: -3, RingVersion: 1, IdempotencyKey: "1-a"},
@@ -32,17 +32,17 @@ func goldenRequests() []ClientRequest {
 
 func goldenReplies() []ClientReply {
 	return []ClientReply{
-		{Status: 204, Outcome: core.Applied, HasETag: true, ETag: 0xdeadbeef, Context: "token", Receipt: ClientReceipt{3, 2, 2, 2, 0, 2},
+		{Status: 204, Outcome: protocol.Applied, HasETag: true, ETag: 0xdeadbeef, Context: "token", Receipt: ClientReceipt{3, 2, 2, 2, 0, 2},
 			RingVersion: 300, HasPlace: true, Epoch: 4, Partition: 129, ServedBy: "n1", RequestID: [16]byte{7}},
 		{Status: 200, HasETag: true, Context: "token", Receipt: ClientReceipt{N: 3}, RingVersion: 1, ServedBy: "n1", Siblings: 2, ContentType: "text/plain", Size: 5, Value: []byte("value")},
 		{Status: 300, HasETag: true, ETag: 1, Siblings: 2, Values: []ClientSibling{{1, 2, 3, "text/plain", []byte("a")}, {Actor: 4, Counter: 500, HLC: 6}}},
-		{Status: 503, Outcome: core.NotApplied, Retryable: true, Code: "quorum_unavailable", Detail: "need 2, got 1", RetryAfter: time.Second, Quorum: true,
+		{Status: 503, Outcome: protocol.NotApplied, Retryable: true, Code: "quorum_unavailable", Detail: "need 2, got 1", RetryAfter: time.Second, Quorum: true,
 			Receipt: ClientReceipt{N: 3, Need: 2, Acks: 1}, Failed: []ClientFailure{{"n2", "unreachable"}, {"n3", "timeout"}}, Owners: []string{"n1", "n2"}, ServedBy: "n1"},
-		{Status: 500, Outcome: core.Unknown, Code: "internal"},
-		{Status: 200, Strong: ClientStrong{Version: strong.Version{Incarnation: 1, Epoch: 300, Index: 70_000}, Level: core.LevelStale, Stale: true, Applied: 70_001}, Size: 1, Value: []byte("v")},
-		{Status: 200, Outcome: core.Applied, Strong: ClientStrong{Again: true, Counted: true, Count: -3}},
-		{Status: 404, Code: "key_not_found", Strong: ClientStrong{Level: core.LevelQuorum}},
-		{Status: 200, Strong: ClientStrong{Level: core.LevelLeader, Hot: true}},
+		{Status: 500, Outcome: protocol.Unknown, Code: "internal"},
+		{Status: 200, Strong: ClientStrong{Version: strong.Version{Incarnation: 1, Epoch: 300, Index: 70_000}, Level: protocol.LevelStale, Stale: true, Applied: 70_001}, Size: 1, Value: []byte("v")},
+		{Status: 200, Outcome: protocol.Applied, Strong: ClientStrong{Again: true, Counted: true, Count: -3}},
+		{Status: 404, Code: "key_not_found", Strong: ClientStrong{Level: protocol.LevelQuorum}},
+		{Status: 200, Strong: ClientStrong{Level: protocol.LevelLeader, Hot: true}},
 		{Status: 200, Receipt: ClientReceipt{N: 3, Need: 1, Acks: 1, Owners: 1}, AgeMS: 300},
 	}
 }
@@ -106,7 +106,7 @@ func TestClientRequestBounds(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	most := ClientRequest{Op: ClientPut, Bucket: strings.Repeat("b", 255), Key: make([]byte, MaxClientKey), Value: make([]byte, core.MaxValue), W: 1<<31 - 1}
+	most := ClientRequest{Op: ClientPut, Bucket: strings.Repeat("b", 255), Key: make([]byte, MaxClientKey), Value: make([]byte, protocol.MaxValue), W: 1<<31 - 1}
 	for _, text := range most.texts() {
 		*text = strings.Repeat("t", MaxClientText)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -206,7 +206,7 @@ func appendPos(dst []byte, p antientropy.Pos) []byte {
 }
 
 func (d *decoder) pos() antientropy.Pos {
-	return antientropy.Pos{Leaf: uint16(d.uvarintTo(antientropy.Leaves)), Bucket: hashring.BucketID(d.uvarint()), Key: d.bytes(core.MaxKey)}
+	return antientropy.Pos{Leaf: uint16(d.uvarintTo(antientropy.Leaves)), Bucket: hashring.BucketID(d.uvarint()), Key: d.bytes(protocol.MaxKey)}
 }
 
 func appendIndexes(dst []byte, indexes []uint16) []byte {
@@ -261,7 +261,7 @@ func (d *decoder) exchangeRows(clocks bool) []antientropy.Row {
 		r := &rows[i]
 		f := d.flags(exVersion | exObject)
 		r.Bucket = hashring.BucketID(d.uvarint())
-		r.Key = d.nonEmpty(core.MaxKey)
+		r.Key = d.nonEmpty(protocol.MaxKey)
 		if f&exVersion != 0 {
 			r.Version = d.nonZero(d.u64())
 		}

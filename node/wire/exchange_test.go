@@ -9,7 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -88,7 +88,7 @@ func genExchangeRows(t *rapid.T, clocks bool) (rows []antientropy.Row) {
 	return rows
 }
 
-func genRound(t *rapid.T, answer bool) *core.RoundMessage {
+func genRound(t *rapid.T, answer bool) *step.RoundMessage {
 	n64 := rapid.Uint64()
 	ask := n64.Draw(t, "ask")
 	if rapid.Bool().Draw(t, "confirmation") {
@@ -96,14 +96,14 @@ func genRound(t *rapid.T, answer bool) *core.RoundMessage {
 		if answer {
 			c.Boot, c.Epoch, c.Generation, c.Seen = n64.Draw(t, "boot"), n64.Draw(t, "epoch"), n64.Draw(t, "generation"), genVector(t, 0)
 		}
-		return &core.RoundMessage{Confirmation: c, Survey: rapid.Bool().Draw(t, "survey")}
+		return &step.RoundMessage{Confirmation: c, Survey: rapid.Bool().Draw(t, "survey")}
 	}
 	r := &antientropy.Report{Ask: ask}
 	if answer {
 		r.Boot, r.Epoch, r.Generation, r.Cut = n64.Draw(t, "boot"), n64.Draw(t, "epoch"), n64.Draw(t, "generation"), genVector(t, 0)
 		r.Hints, r.Marks, r.WallMS = n64.Draw(t, "hints"), n64.Draw(t, "marks"), rapid.Int64().Draw(t, "wall")
 	}
-	return &core.RoundMessage{Report: r}
+	return &step.RoundMessage{Report: r}
 }
 
 // The size estimate that antientropy uses for pacing and statistics is close to the encoded size.
@@ -123,19 +123,19 @@ func TestExchangeSize(t *testing.T) {
 func TestProtocolOfKinds(t *testing.T) {
 	for _, k := range kinds() {
 		want := uint16(2)
-		if k >= core.MsgExchange {
+		if k >= step.MsgExchange {
 			want = 3
 		}
-		if k >= core.MsgStrong {
+		if k >= step.MsgStrong {
 			want = 4
 		}
-		if k >= core.MsgBeats {
+		if k >= step.MsgBeats {
 			want = 8
 		}
-		if k >= core.MsgSlice {
+		if k >= step.MsgSlice {
 			want = 11
 		}
-		if k >= core.MsgPoll {
+		if k >= step.MsgPoll {
 			want = 12
 		}
 		var b []byte

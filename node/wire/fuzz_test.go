@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 	"testing"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -17,13 +17,13 @@ func FuzzDecodeMessage(f *testing.F) {
 		f.Add(AppendMessage(nil, &m))
 	}
 	f.Add([]byte{})
-	f.Add([]byte{1, byte(core.MsgScanReply), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0x07})
+	f.Add([]byte{1, byte(step.MsgScanReply), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0x07})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeMessage(b)
 		if err != nil {
 			return
 		}
-		if m.Kind == core.MsgForwarded && m.Reply != nil && clip(m.Reply.Detail) != m.Reply.Detail {
+		if m.Kind == step.MsgForwarded && m.Reply != nil && clip(m.Reply.Detail) != m.Reply.Detail {
 			t.Fatal("a detail of a length that is never sent")
 		}
 		if again := AppendMessage(nil, &m); !bytes.Equal(again, b) || !bytes.Equal(bytes.Join(MessageParts(&m), nil), b) {

@@ -9,7 +9,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -83,7 +84,7 @@ func genCounter(t *rapid.T) (c *version.Counter) {
 		return nil
 	}
 	for _, dot := range genVector(t, 0) {
-		c = c.Join(c.Deletion()).Add(dot, rapid.Int64().Draw(t, "delta"), rapid.Uint8Max(core.MaxStripes).Draw(t, "stripes"))
+		c = c.Join(c.Deletion()).Add(dot, rapid.Int64().Draw(t, "delta"), rapid.Uint8Max(step.MaxStripes).Draw(t, "stripes"))
 	}
 	return c.Claim(version.Claim{Holder: rapid.Uint64().Draw(t, "holder"), UpToMS: rapid.Int64Min(1).Draw(t, "claim")})
 }
@@ -108,14 +109,14 @@ func genReason(t *rapid.T) quorum.Reason {
 	return rapid.SampledFrom([]quorum.Reason{quorum.ReasonNone, quorum.ReasonStaleEpoch, quorum.ReasonSiblings, quorum.ReasonTooLarge}).Draw(t, "reason")
 }
 
-func genRequest(t *rapid.T) *core.Request {
-	r := &core.Request{
-		Op: core.Op(rapid.IntRange(int(core.OpGet), int(core.OpList)).Draw(t, "op")), Bucket: rapid.StringN(0, 20, 60).Draw(t, "bucket"),
+func genRequest(t *rapid.T) *step.Request {
+	r := &step.Request{
+		Op: protocol.Op(rapid.IntRange(int(protocol.OpGet), int(protocol.OpList)).Draw(t, "op")), Bucket: rapid.StringN(0, 20, 60).Draw(t, "bucket"),
 		Key: bytesOf(t, "key", 0, 30), ID: version.RequestID(genSID(t, "id")), Value: bytesOf(t, "value", 0, 50),
 		ContentType: rapid.StringN(0, 20, 80).Draw(t, "type"), Sum: rapid.Uint32().Draw(t, "sum"),
 		HasContext: rapid.Bool().Draw(t, "has context"), ReadFirst: rapid.Bool().Draw(t, "read first"), HasAfter: rapid.Bool().Draw(t, "has after"),
-		R: core.Count(rapid.Int8Min(-1).Draw(t, "r")), W: core.Count(rapid.Int8Min(-1).Draw(t, "w")), PW: core.Count(rapid.Int8Min(-1).Draw(t, "pw")),
-		Sloppy: core.Tri(rapid.IntRange(0, 2).Draw(t, "sloppy")), TTL: duration(t, "ttl"), Timeout: duration(t, "timeout"),
+		R: protocol.Count(rapid.Int8Min(-1).Draw(t, "r")), W: protocol.Count(rapid.Int8Min(-1).Draw(t, "w")), PW: protocol.Count(rapid.Int8Min(-1).Draw(t, "pw")),
+		Sloppy: protocol.Tri(rapid.IntRange(0, 2).Draw(t, "sloppy")), TTL: duration(t, "ttl"), Timeout: duration(t, "timeout"),
 		OwnerOnly: rapid.Bool().Draw(t, "owner only"), Hops: rapid.Byte().Draw(t, "hops"),
 		Idempotent: rapid.Bool().Draw(t, "idempotent"), Earlier: maybeObject(t),
 	}
@@ -125,17 +126,17 @@ func genRequest(t *rapid.T) *core.Request {
 	if r.HasAfter {
 		r.After = genContext(t)
 	}
-	if r.Op == core.OpList {
-		r.List = core.ListRequest{Prefix: bytesOf(t, "prefix", 0, 9), Start: bytesOf(t, "start", 0, 9), After: bytesOf(t, "after", 0, 9),
-			Limit: rapid.IntRange(0, core.MaxListLimit).Draw(t, "limit"), Values: rapid.Bool().Draw(t, "values")}
+	if r.Op == protocol.OpList {
+		r.List = step.ListRequest{Prefix: bytesOf(t, "prefix", 0, 9), Start: bytesOf(t, "start", 0, 9), After: bytesOf(t, "after", 0, 9),
+			Limit: rapid.IntRange(0, protocol.MaxListLimit).Draw(t, "limit"), Values: rapid.Bool().Draw(t, "values")}
 	}
 	if rapid.Bool().Draw(t, "strong") {
 		genStrongRequest(t, r)
 	}
-	if r.Op == core.OpInspect && rapid.Bool().Draw(t, "atomic") {
-		r.Op = core.OpAtomic
+	if r.Op == protocol.OpInspect && rapid.Bool().Draw(t, "atomic") {
+		r.Op = protocol.OpAtomic
 		for range rapid.IntRange(1, 3).Draw(t, "steps") {
-			step := core.Request{Op: rapid.SampledFrom([]core.Op{core.OpPut, core.OpGet, core.OpCheck}).Draw(t, "step"), Key: bytesOf(t, "key", 1, 30), Value: bytesOf(t, "value", 0, 50)}
+			step := step.Request{Op: rapid.SampledFrom([]protocol.Op{protocol.OpPut, protocol.OpGet, protocol.OpCheck}).Draw(t, "step"), Key: bytesOf(t, "key", 1, 30), Value: bytesOf(t, "value", 0, 50)}
 			step.If.IfPresent = rapid.Bool().Draw(t, "present")
 			r.Steps = append(r.Steps, step)
 		}
@@ -143,10 +144,10 @@ func genRequest(t *rapid.T) *core.Request {
 	return r
 }
 
-func genReply(t *rapid.T) *core.Reply {
+func genReply(t *rapid.T) *step.Reply {
 	n := rapid.Int32()
-	r := &core.Reply{
-		Code: core.Code(rapid.IntRange(0, int(core.CodeCount)-1).Draw(t, "code")), Outcome: core.Outcome(rapid.IntRange(0, 3).Draw(t, "outcome")),
+	r := &step.Reply{
+		Code: protocol.Code(rapid.IntRange(0, int(protocol.CodeCount)-1).Draw(t, "code")), Outcome: protocol.Outcome(rapid.IntRange(0, 3).Draw(t, "outcome")),
 		Detail: rapid.StringN(0, 40, 160).Draw(t, "detail"), Object: maybeObject(t), NothingWritten: rapid.Bool().Draw(t, "nothing"),
 		Receipt: quorum.Receipt{N: int(n.Draw(t, "n")), Need: int(n.Draw(t, "need")), Acks: int(n.Draw(t, "acks")),
 			Owners: int(n.Draw(t, "owners")), Fallbacks: int(n.Draw(t, "fallbacks")), Synced: int(n.Draw(t, "synced"))},
@@ -163,8 +164,8 @@ func genReply(t *rapid.T) *core.Reply {
 		r.Owners = append(r.Owners, genSID(t, "owner"))
 	}
 	for range rapid.IntRange(0, 3).Draw(t, "inspected") {
-		row := core.InspectRow{Store: genSID(t, "store"), Fallback: rapid.Bool().Draw(t, "fallback"),
-			State: core.ReplicaState(rapid.IntRange(0, int(core.ReplicaStates)-1).Draw(t, "state")), Hash: rapid.Uint64().Draw(t, "hash"),
+		row := step.InspectRow{Store: genSID(t, "store"), Fallback: rapid.Bool().Draw(t, "fallback"),
+			State: step.ReplicaState(rapid.IntRange(0, int(step.ReplicaStates)-1).Draw(t, "state")), Hash: rapid.Uint64().Draw(t, "hash"),
 			Size: int(n.Draw(t, "size")), HLC: version.HLC(rapid.Uint64().Draw(t, "hlc")), InSync: rapid.Bool().Draw(t, "in sync")}
 		for range rapid.IntRange(0, 2).Draw(t, "dots") {
 			row.Dots = append(row.Dots, version.Dot{Actor: version.Actor(rapid.Uint64().Draw(t, "actor")), Counter: rapid.Uint64().Draw(t, "counter")})
@@ -172,22 +173,22 @@ func genReply(t *rapid.T) *core.Reply {
 		r.Inspect = append(r.Inspect, row)
 	}
 	if rapid.Bool().Draw(t, "list there") {
-		r.List = &core.ListPage{Next: bytesOf(t, "next", 0, 9), Complete: rapid.Bool().Draw(t, "complete")}
+		r.List = &step.ListPage{Next: bytesOf(t, "next", 0, 9), Complete: rapid.Bool().Draw(t, "complete")}
 		for range rapid.IntRange(0, 3).Draw(t, "list rows") {
-			r.List.Rows = append(r.List.Rows, core.ListRow{Key: bytesOf(t, "key", 1, 9), Object: maybeObject(t)})
+			r.List.Rows = append(r.List.Rows, step.ListRow{Key: bytesOf(t, "key", 1, 9), Object: maybeObject(t)})
 		}
 	}
 	if rapid.Bool().Draw(t, "strong") {
 		genStrongReply(t, r)
 	} else {
-		r.Code = min(r.Code, core.ClockSkew)
+		r.Code = min(r.Code, protocol.ClockSkew)
 	}
 	return r
 }
 
-func genRows(t *rapid.T, objects bool) (rows []core.Row) {
+func genRows(t *rapid.T, objects bool) (rows []step.Row) {
 	for range rapid.IntRange(0, 4).Draw(t, "rows") {
-		r := core.Row{Bucket: hashring.BucketID(rapid.Uint64().Draw(t, "row bucket")), Key: bytesOf(t, "row key", 1, 20),
+		r := step.Row{Bucket: hashring.BucketID(rapid.Uint64().Draw(t, "row bucket")), Key: bytesOf(t, "row key", 1, 20),
 			Target: genSID(t, "row target"), Gen: rapid.Uint64().Draw(t, "gen"), Cursor: bytesOf(t, "row cursor", 0, 30)}
 		if objects {
 			r.Object = maybeObject(t)
@@ -198,56 +199,56 @@ func genRows(t *rapid.T, objects bool) (rows []core.Row) {
 }
 
 // genMessage draws a message of kind k with all fields that message.go gives it.
-func genMessage(t *rapid.T, k core.Kind) core.Message {
-	m := core.Message{Kind: k, RingVersion: rapid.Uint64().Draw(t, "ring"), Epoch: rapid.Uint64().Draw(t, "epoch"),
+func genMessage(t *rapid.T, k step.Kind) step.Message {
+	m := step.Message{Kind: k, RingVersion: rapid.Uint64().Draw(t, "ring"), Epoch: rapid.Uint64().Draw(t, "epoch"),
 		Partition: rapid.Uint32().Draw(t, "partition"), ID: rapid.Uint64().Draw(t, "id")}
 	if k.IsReply() {
 		m.Reason = genReason(t)
 	}
 	switch k {
-	case core.MsgWrite, core.MsgHint, core.MsgRead:
+	case step.MsgWrite, step.MsgHint, step.MsgRead:
 		m.Bucket, m.Key = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), bytesOf(t, "key", 1, 40)
 		m.Hash = rapid.Uint64().Draw(t, "hash")
-	case core.MsgScan:
+	case step.MsgScan:
 		m.Bucket, m.Values = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Bool().Draw(t, "values")
 		m.Prefix, m.Key = bytesOf(t, "prefix", 0, 20), bytesOf(t, "start", 0, 20)
 		m.End, m.Reverse = bytesOf(t, "end", 0, 20), rapid.Bool().Draw(t, "reverse")
-	case core.MsgWriteAck:
+	case step.MsgWriteAck:
 		m.Target = genSID(t, "target")
-	case core.MsgForward:
-		m.Echo = core.Echo{Boot: rapid.Uint64().Draw(t, "boot"), At: time.Duration(rapid.Int64().Draw(t, "at"))}
+	case step.MsgForward:
+		m.Echo = step.Echo{Boot: rapid.Uint64().Draw(t, "boot"), At: time.Duration(rapid.Int64().Draw(t, "at"))}
 		m.Request = genRequest(t)
 		if o := maybeObject(t); o != nil && len(o.Siblings) > 0 {
-			m.Request.Restore = &core.Restore{Incarnation: rapid.Uint64().Draw(t, "incarnation"), Merge: rapid.Bool().Draw(t, "merge"), Values: o}
+			m.Request.Restore = &step.Restore{Incarnation: rapid.Uint64().Draw(t, "incarnation"), Merge: rapid.Bool().Draw(t, "merge"), Values: o}
 		}
-	case core.MsgSlice:
+	case step.MsgSlice:
 		m.Bucket, m.Values = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Bool().Draw(t, "values")
-		m.Scan = &core.ScanRequest{Partition: m.Partition, After: bytesOf(t, "after", 0, 20), Limit: rapid.IntRange(0, core.MaxListLimit).Draw(t, "limit"),
-			Known: append([]uint64(nil), rapid.SliceOfN(rapid.Uint64(), 0, 5).Draw(t, "known")...), Since: rapid.Make[core.Cut]().Draw(t, "since")}
-	case core.MsgPoll:
+		m.Scan = &step.ScanRequest{Partition: m.Partition, After: bytesOf(t, "after", 0, 20), Limit: rapid.IntRange(0, protocol.MaxListLimit).Draw(t, "limit"),
+			Known: append([]uint64(nil), rapid.SliceOfN(rapid.Uint64(), 0, 5).Draw(t, "known")...), Since: rapid.Make[step.Cut]().Draw(t, "since")}
+	case step.MsgPoll:
 		m.Bucket, m.Gen, m.Prefix = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Uint64().Draw(t, "gen"), bytesOf(t, "prefix", 0, 20)
-		m.Poll, m.Position = core.PollKind(rapid.ByteMax(byte(core.PollPongLowSpace)).Draw(t, "poll")), genWatchPosition(t)
+		m.Poll, m.Position = step.PollKind(rapid.ByteMax(byte(step.PollPongLowSpace)).Draw(t, "poll")), genWatchPosition(t)
 		m.Limit, m.SinceMS = rapid.Uint32().Draw(t, "limit"), rapid.Int64().Draw(t, "since")
 		m.Timeout = time.Duration(rapid.Int64().Draw(t, "wait"))
-	case core.MsgPollReply:
+	case step.MsgPollReply:
 		m.Gen, m.More = rapid.Uint64().Draw(t, "gen"), rapid.Bool().Draw(t, "more")
 		m.Behind = rapid.Bool().Draw(t, "behind")
 		if rapid.Bool().Draw(t, "position there") {
-			m.Position, m.Rows = genWatchPosition(t), append(genRows(t, true), core.Row{Key: []byte("k"), Strong: genStrongValue(t)})
+			m.Position, m.Rows = genWatchPosition(t), append(genRows(t, true), step.Row{Key: []byte("k"), Strong: genStrongValue(t)})
 		}
-	case core.MsgSliceReply:
+	case step.MsgSliceReply:
 		if rapid.Bool().Draw(t, "slice there") {
-			m.Slice = &core.Slice{Rows: genRows(t, true), End: bytesOf(t, "end", 0, 20), More: rapid.Bool().Draw(t, "more"), Behind: rapid.Bool().Draw(t, "behind"),
-				Missing: append([]uint32(nil), rapid.SliceOfN(rapid.Uint32Max(core.MaxListLimit-1), 0, 5).Draw(t, "missing")...), Cut: rapid.Make[core.Cut]().Draw(t, "cut"),
-				Walked: rapid.IntRange(0, core.MaxListLimit).Draw(t, "walked"), Log: []core.Row{{Key: []byte("k"), Strong: genStrongValue(t)}}}
+			m.Slice = &step.Slice{Rows: genRows(t, true), End: bytesOf(t, "end", 0, 20), More: rapid.Bool().Draw(t, "more"), Behind: rapid.Bool().Draw(t, "behind"),
+				Missing: append([]uint32(nil), rapid.SliceOfN(rapid.Uint32Max(protocol.MaxListLimit-1), 0, 5).Draw(t, "missing")...), Cut: rapid.Make[step.Cut]().Draw(t, "cut"),
+				Walked: rapid.IntRange(0, protocol.MaxListLimit).Draw(t, "walked"), Log: []step.Row{{Key: []byte("k"), Strong: genStrongValue(t)}}}
 		}
-	case core.MsgForwarded:
-		m.Echo = core.Echo{Boot: rapid.Uint64().Draw(t, "boot"), At: time.Duration(rapid.Int64().Draw(t, "at"))}
+	case step.MsgForwarded:
+		m.Echo = step.Echo{Boot: rapid.Uint64().Draw(t, "boot"), At: time.Duration(rapid.Int64().Draw(t, "at"))}
 		if rapid.Bool().Draw(t, "reply there") {
 			m.Reply = genReply(t)
 		}
-	case core.MsgScanReply, core.MsgHintPage:
-		if k == core.MsgScanReply {
+	case step.MsgScanReply, step.MsgHintPage:
+		if k == step.MsgScanReply {
 			m.Cursor = bytesOf(t, "last", 0, 30)
 			m.Behind = rapid.Bool().Draw(t, "behind")
 		}
@@ -256,49 +257,49 @@ func genMessage(t *rapid.T, k core.Kind) core.Message {
 		}
 		m.Rows, m.More = genRows(t, true), rapid.Bool().Draw(t, "more")
 		for i := range m.Rows {
-			if k == core.MsgScanReply && rapid.Bool().Draw(t, "strong row") {
+			if k == step.MsgScanReply && rapid.Bool().Draw(t, "strong row") {
 				m.Rows[i].Strong = genStrongValue(t)
 			}
 		}
-	case core.MsgHintDone:
+	case step.MsgHintDone:
 		m.Rows = genRows(t, false)
 	}
 	switch k {
-	case core.MsgWrite, core.MsgRead, core.MsgScan, core.MsgForward:
+	case step.MsgWrite, step.MsgRead, step.MsgScan, step.MsgForward:
 		m.Timeout = duration(t, "timeout")
 	}
 	switch k {
-	case core.MsgWrite:
+	case step.MsgWrite:
 		m.Object = genObject(t)
-	case core.MsgHint:
+	case step.MsgHint:
 		m.Object, m.Target = genObject(t), genSID(t, "target")
-	case core.MsgReadReply:
+	case step.MsgReadReply:
 		m.Object = maybeObject(t)
 	}
 	switch k {
-	case core.MsgExchange:
+	case step.MsgExchange:
 		m.N, m.Exchange = rapid.Byte().Draw(t, "n"), genExchange(t, antientropy.Kind(rapid.IntRange(0, int(antientropy.KindCount)-1).Draw(t, "exchange kind")))
-	case core.MsgRoundAsk, core.MsgRoundAnswer:
-		m.Round = genRound(t, k == core.MsgRoundAnswer)
-	case core.MsgMark, core.MsgMarkMet:
+	case step.MsgRoundAsk, step.MsgRoundAnswer:
+		m.Round = genRound(t, k == step.MsgRoundAnswer)
+	case step.MsgMark, step.MsgMarkMet:
 		m.Gen = rapid.Uint64().Draw(t, "generation")
-	case core.MsgStrong, core.MsgBeats:
+	case step.MsgStrong, step.MsgBeats:
 		for range rapid.IntRange(1, 3).Draw(t, "strong messages") {
 			m.Strong = append(m.Strong, genStrong(t, strong.MessageKind(rapid.IntRange(1, int(strong.MessageKindCount)-1).Draw(t, "strong kind"))))
-			if k == core.MsgBeats {
+			if k == step.MsgBeats {
 				s := m.Strong[len(m.Strong)-1]
 				s.Calm, s.Partition = true, rapid.Uint32().Draw(t, "partition")
 			}
 		}
 	}
-	if k == core.MsgRead || k == core.MsgReadReply {
+	if k == step.MsgRead || k == step.MsgReadReply {
 		m.Fallback = rapid.Bool().Draw(t, "fallback")
 	}
-	if k == core.MsgRead {
+	if k == step.MsgRead {
 		m.Unless = rapid.Uint64().Draw(t, "unless")
 	}
-	m.Same = (k == core.MsgForward || k == core.MsgReadReply && m.Object == nil) && rapid.Bool().Draw(t, "same")
-	if k == core.MsgScan || k == core.MsgHintPull {
+	m.Same = (k == step.MsgForward || k == step.MsgReadReply && m.Object == nil) && rapid.Bool().Draw(t, "same")
+	if k == step.MsgScan || k == step.MsgHintPull {
 		m.Cursor, m.Limit = bytesOf(t, "cursor", 0, 30), uint32(rapid.IntRange(0, MaxRows).Draw(t, "limit"))
 	}
 	return m

@@ -12,7 +12,8 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -39,9 +40,9 @@ func TestGoldenBytes(t *testing.T) {
 		fmt.Fprintf(&out, "%s %s\n", m.Kind, hex.EncodeToString(b))
 	}
 	fmt.Fprintf(&out, "summary %x\n", AppendSummary(nil, AppendRecord(nil, sample(500))))
-	fmt.Fprintf(&out, "scan in reverse %x\n", AppendMessage(nil, &core.Message{Kind: core.MsgScan, ID: 5, Bucket: 4, Limit: 9, End: []byte("end"), Reverse: true}))
-	fmt.Fprintf(&out, "read unless %x\n", AppendMessage(nil, &core.Message{Kind: core.MsgRead, ID: 5, Bucket: 4, Key: []byte("k"), Unless: 7}))
-	fmt.Fprintf(&out, "read reply same %x\n", AppendMessage(nil, &core.Message{Kind: core.MsgReadReply, ID: 5, Same: true}))
+	fmt.Fprintf(&out, "scan in reverse %x\n", AppendMessage(nil, &step.Message{Kind: step.MsgScan, ID: 5, Bucket: 4, Limit: 9, End: []byte("end"), Reverse: true}))
+	fmt.Fprintf(&out, "read unless %x\n", AppendMessage(nil, &step.Message{Kind: step.MsgRead, ID: 5, Bucket: 4, Key: []byte("k"), Unless: 7}))
+	fmt.Fprintf(&out, "read reply same %x\n", AppendMessage(nil, &step.Message{Kind: step.MsgReadReply, ID: 5, Same: true}))
 	path := filepath.Join("testdata", "format1.hex")
 	if *rewrite {
 		if err := os.MkdirAll("testdata", 0o755); err != nil {
@@ -66,48 +67,48 @@ func tombstone() *version.Object {
 		Siblings: []version.Sibling{{Dot: dot, HLC: 77, Tombstone: true, ExpiryMS: 1_700_000_000_000}}}
 }
 
-func goldenMessages() (all []core.Message) {
+func goldenMessages() (all []step.Message) {
 	sid := func(b byte) hashring.SID { return hashring.SID{0: b, 15: 0xff} }
 	for _, k := range kinds() {
-		m := core.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, ID: 0x0100000000000007}
+		m := step.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, ID: 0x0100000000000007}
 		m.Bucket, m.Key, m.Hash, m.Target = 12, []byte("key"), 0xdeadbeefcafef00d, sid(1)
 		m.Object, m.Timeout, m.Fallback = sample(3), 2*time.Second, true
 		m.Prefix, m.Cursor, m.Limit, m.Values, m.More = []byte("pre"), []byte("cur"), 100, true, true
 		m.Reason = quorum.ReasonStaleEpoch
-		m.Rows = []core.Row{{Bucket: 12, Key: []byte("row"), Object: tombstone(), Target: sid(2), Gen: 9, Cursor: []byte("c")}, {Key: []byte("x")}}
-		m.Request = &core.Request{Op: core.OpPut, Bucket: "default", Key: []byte("key"), ID: version.RequestID{7}, Value: []byte("value"),
+		m.Rows = []step.Row{{Bucket: 12, Key: []byte("row"), Object: tombstone(), Target: sid(2), Gen: 9, Cursor: []byte("c")}, {Key: []byte("x")}}
+		m.Request = &step.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("key"), ID: version.RequestID{7}, Value: []byte("value"),
 			ContentType: "text/plain", Sum: 99, HasContext: true, Context: version.Context{Bucket: 12, KeyHash: 13, HLC: 14, Seen: sample(0).Context},
-			HasAfter: true, R: core.All, W: 2, PW: 1, Sloppy: core.Yes, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true, Hops: 1}
+			HasAfter: true, R: protocol.All, W: 2, PW: 1, Sloppy: protocol.Yes, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true, Hops: 1}
 		m.Reply = goldenReply(sid)
 		m.N, m.Gen, m.Exchange = 3, 77, goldenExchange(antientropy.MsgOpenReply)
-		m.Round = &core.RoundMessage{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
+		m.Round = &step.RoundMessage{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
 		m.Strong = goldenStrong()
 		m.SinceMS = 1_700_000_000_000
-		m.Poll, m.Position = core.PollScan, &core.Position{Open: true, Era: 2, Index: 300, Store: sid(5), Boot: 7, Purged: 3, Scan: core.ScanChanged, After: []byte("after")}
-		m.Scan = &core.ScanRequest{After: []byte("after"), Limit: 300, Known: []uint64{7, 0xfeed}, Since: core.Cut{Incarnation: 2, Index: 300}}
-		m.Slice = &core.Slice{Rows: m.Rows, Missing: []uint32{1, 300}, End: []byte("end"), More: true, Walked: 300, Cut: m.Scan.Since, Behind: true,
-			Log: []core.Row{{Key: []byte("row"), Strong: goldenEntry(300).Value}}}
+		m.Poll, m.Position = step.PollScan, &step.Position{Open: true, Era: 2, Index: 300, Store: sid(5), Boot: 7, Purged: 3, Scan: step.ScanChanged, After: []byte("after")}
+		m.Scan = &step.ScanRequest{After: []byte("after"), Limit: 300, Known: []uint64{7, 0xfeed}, Since: step.Cut{Incarnation: 2, Index: 300}}
+		m.Slice = &step.Slice{Rows: m.Rows, Missing: []uint32{1, 300}, End: []byte("end"), More: true, Walked: 300, Cut: m.Scan.Since, Behind: true,
+			Log: []step.Row{{Key: []byte("row"), Strong: goldenEntry(300).Value}}}
 		all = append(all, m)
 	}
-	all = append(all, core.Message{Kind: core.MsgStrong, Strong: goldenLease()})
+	all = append(all, step.Message{Kind: step.MsgStrong, Strong: goldenLease()})
 	for k := range antientropy.KindCount {
-		all = append(all, core.Message{Kind: core.MsgExchange, RingVersion: 300, Epoch: 4, Partition: 129, N: 3, Exchange: goldenExchange(k)})
+		all = append(all, step.Message{Kind: step.MsgExchange, RingVersion: 300, Epoch: 4, Partition: 129, N: 3, Exchange: goldenExchange(k)})
 	}
-	for _, k := range []core.Kind{core.MsgRoundAsk, core.MsgRoundAnswer} {
-		all = append(all, core.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, Round: &core.RoundMessage{Survey: true,
+	for _, k := range []step.Kind{step.MsgRoundAsk, step.MsgRoundAnswer} {
+		all = append(all, step.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, Round: &step.RoundMessage{Survey: true,
 			Confirmation: &antientropy.Confirmation{Ask: 9, Boot: 7, Epoch: 4, Generation: 2, Seen: sample(0).Context}}})
 	}
-	list := core.Message{Kind: core.MsgForward, Request: &core.Request{Op: core.OpList, Bucket: "b",
-		List: core.ListRequest{Prefix: []byte("p"), Start: []byte("s"), After: []byte("a"), Limit: 10, Values: true}}}
-	strongest := &core.Request{Op: core.OpIncrement, Bucket: "b", Key: []byte("k"), Level: core.LevelQuorum, Delta: -5, StrongID: strong.RequestID{StampMS: 1_700_000_000_000, Nonce: [16]byte{7}},
+	list := step.Message{Kind: step.MsgForward, Request: &step.Request{Op: protocol.OpList, Bucket: "b",
+		List: step.ListRequest{Prefix: []byte("p"), Start: []byte("s"), After: []byte("a"), Limit: 10, Values: true}}}
+	strongest := &step.Request{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), Level: protocol.LevelQuorum, Delta: -5, StrongID: strong.RequestID{StampMS: 1_700_000_000_000, Nonce: [16]byte{7}},
 		If: strong.Condition{IfMatch: strong.Version{Incarnation: 1, Epoch: 8, Index: 300}, Or: []strong.Version{{Incarnation: 1, Epoch: 8, Index: 301}}, IfPresent: true, IfNoneMatch: true}}
 	value := goldenEntry(300).Value
 	reply := goldenReply(sid)
-	reply.Code, reply.Inspect[0].Version, reply.List.Rows[1].Strong = core.PrimaryChanged, value.Version, value
-	reply.Strong = &core.StrongReply{Version: value.Version, Value: value, Count: -7, Level: core.LevelStale, Applied: 300, Again: true}
-	return append(all, list, core.Message{Kind: core.MsgForward, Request: strongest}, core.Message{Kind: core.MsgForwarded, Reply: reply},
-		core.Message{Kind: core.MsgScanReply, Rows: []core.Row{{Bucket: 12, Key: []byte("row"), Strong: value}}},
-		core.Message{Kind: core.MsgForward, Request: &core.Request{Op: core.OpPut, Bucket: "b", Key: []byte("k"), Restore: &core.Restore{Incarnation: 300, Merge: true, Values: sample(3)}}})
+	reply.Code, reply.Inspect[0].Version, reply.List.Rows[1].Strong = protocol.PrimaryChanged, value.Version, value
+	reply.Strong = &step.StrongReply{Version: value.Version, Value: value, Count: -7, Level: protocol.LevelStale, Applied: 300, Again: true}
+	return append(all, list, step.Message{Kind: step.MsgForward, Request: strongest}, step.Message{Kind: step.MsgForwarded, Reply: reply},
+		step.Message{Kind: step.MsgScanReply, Rows: []step.Row{{Bucket: 12, Key: []byte("row"), Strong: value}}},
+		step.Message{Kind: step.MsgForward, Request: &step.Request{Op: protocol.OpPut, Bucket: "b", Key: []byte("k"), Restore: &step.Restore{Incarnation: 300, Merge: true, Values: sample(3)}}})
 }
 
 // goldenExchange has every field set; a kind takes those that it carries.
@@ -119,13 +120,13 @@ func goldenExchange(k antientropy.Kind) *antientropy.Message {
 		Rows: []antientropy.Row{row, {Bucket: 12, Key: []byte("s")}}, Want: []uint16{0}, Moving: []uint16{1}, Limit: 2}
 }
 
-func goldenReply(sid func(byte) hashring.SID) *core.Reply {
-	return &core.Reply{Code: core.QuorumUnavailable, Outcome: core.NotApplied, Detail: "need 2, got 1", Object: sample(3),
+func goldenReply(sid func(byte) hashring.SID) *step.Reply {
+	return &step.Reply{Code: protocol.QuorumUnavailable, Outcome: protocol.NotApplied, Detail: "need 2, got 1", Object: sample(3),
 		Context: version.Context{Bucket: 12, Seen: sample(0).Context}, NothingWritten: true,
 		Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Fallbacks: 0, Synced: 1},
 		Failed:  []quorum.Failure{{Store: sid(3), Reason: quorum.ReasonTimeout}}, Owners: []hashring.SID{sid(1), sid(2)},
 		RingVersion: 300, Epoch: 4, Partition: 129, ServedBy: sid(4), RetryAfter: time.Second,
-		Inspect: []core.InspectRow{{Store: sid(1), Fallback: true, State: core.TombstoneState, Hash: 5, Size: 6, HLC: 7, InSync: true,
+		Inspect: []step.InspectRow{{Store: sid(1), Fallback: true, State: step.TombstoneState, Hash: 5, Size: 6, HLC: 7, InSync: true,
 			Dots: []version.Dot{{Actor: 5, Counter: 2}}}},
-		List: &core.ListPage{Next: []byte("n"), Complete: true, Rows: []core.ListRow{{Key: []byte("n"), Object: tombstone()}, {Key: []byte("o")}}}}
+		List: &step.ListPage{Next: []byte("n"), Complete: true, Rows: []step.ListRow{{Key: []byte("n"), Object: tombstone()}, {Key: []byte("o")}}}}
 }

@@ -12,7 +12,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -48,17 +49,17 @@ const (
 // sides of a network split may merge to something larger, and E15 forbids dropping any of it.
 const (
 	// MaxSiblings limits an object's siblings: sixteen sides of a split, each at its limit.
-	MaxSiblings = 16 * core.MaxSiblings
+	MaxSiblings = 16 * protocol.MaxSiblings
 	// MaxActors limits an object's context, which has one actor per process start that wrote the key.
 	MaxActors = 1 << 16
 	// MaxEncodedObject limits an object's bytes: four sides of a split, each at its limit.
-	MaxEncodedObject = 4 * core.MaxObject
+	MaxEncodedObject = 4 * protocol.MaxObject
 	// MaxMessage limits a message's bytes: the largest object plus overhead.
 	MaxMessage = MaxEncodedObject + 1<<20
 	// MaxRows limits the rows in one slice: the largest list page plus a margin.
-	MaxRows = core.MaxListLimit + 24
+	MaxRows = protocol.MaxListLimit + 24
 	// MaxCursor limits a cursor's bytes. A cursor is a storage key, which contains a client key.
-	MaxCursor = core.MaxKey + 64
+	MaxCursor = protocol.MaxKey + 64
 	// MaxBucketName limits a bucket name's bytes, far above the API's limit.
 	MaxBucketName = 256
 	// MaxDetail limits the bytes of a reply's detail text. The encoder truncates longer ones.
@@ -71,7 +72,7 @@ var (
 	// ErrMalformed means that the input is not a valid encoding.
 	ErrMalformed = errors.New("malformed encoding")
 	// ErrCorrupt means that a record has a wrong checksum or layout.
-	ErrCorrupt = core.ErrCorrupt
+	ErrCorrupt = step.ErrCorrupt
 )
 
 // VersionError reports a message or record version that this binary does not support.
@@ -87,7 +88,7 @@ func (e *VersionError) Error() string {
 
 // SizeHint estimates the encoded size of m in bytes; the result is never less than its payload. It lets a
 // sender choose a connection before encoding.
-func SizeHint(m *core.Message) int {
+func SizeHint(m *step.Message) int {
 	n := 64 + len(m.Key) + len(m.Prefix) + len(m.Cursor) + len(m.End) + m.Object.Size() + rowsSize(m.Rows)
 	if q := m.Scan; q != nil {
 		n += 32 + len(q.After) + 8*len(q.Known)
@@ -112,7 +113,7 @@ func SizeHint(m *core.Message) int {
 			len(q.List.Prefix) + len(q.List.Start) + len(q.List.After) + 30*len(q.If.Or) + q.Context.Counter.Size() + q.After.Counter.Size()
 		n += q.Earlier.Size()
 		for i := range q.Steps {
-			n += SizeHint(&core.Message{Request: &q.Steps[i]})
+			n += SizeHint(&step.Message{Request: &q.Steps[i]})
 		}
 		if q.Restore != nil {
 			n += 16 + q.Restore.Values.Size()
@@ -139,7 +140,7 @@ func SizeHint(m *core.Message) int {
 	return n
 }
 
-func roundSize(w *core.RoundMessage) int {
+func roundSize(w *step.RoundMessage) int {
 	if w.Report != nil {
 		return 64 + vectorSize(w.Report.Cut)
 	}

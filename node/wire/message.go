@@ -7,7 +7,8 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -25,31 +26,31 @@ const (
 
 // messageFlags are the flags each kind may set; index by kind. A kind whose mask
 // is 0 has no flags byte.
-var messageFlags = [core.KindCount]byte{
-	core.MsgRead:      msgFallback | msgUnless,
-	core.MsgReadReply: msgObject | msgFallback | msgSame,
-	core.MsgForward:   msgSame,
-	core.MsgScan:      msgValues | msgEnd | msgReverse,
-	core.MsgScanReply: msgMore,
-	core.MsgHintPage:  msgMore,
-	core.MsgSlice:     msgValues,
-	core.MsgPollReply: msgMore,
+var messageFlags = [step.KindCount]byte{
+	step.MsgRead:      msgFallback | msgUnless,
+	step.MsgReadReply: msgObject | msgFallback | msgSame,
+	step.MsgForward:   msgSame,
+	step.MsgScan:      msgValues | msgEnd | msgReverse,
+	step.MsgScanReply: msgMore,
+	step.MsgHintPage:  msgMore,
+	step.MsgSlice:     msgValues,
+	step.MsgPollReply: msgMore,
 }
 
 // protocolOf returns the version that introduced a kind; its encoding has not changed since. Messages are
 // sent with that version so that older nodes understand them. The core sends kinds from
 // protocolConvergence onwards only once all stores in the ring support them.
-func protocolOf(k core.Kind) uint16 {
+func protocolOf(k step.Kind) uint16 {
 	switch {
-	case k >= core.MsgPoll:
+	case k >= step.MsgPoll:
 		return protocolExpiry
-	case k >= core.MsgSlice:
+	case k >= step.MsgSlice:
 		return protocolBackup
-	case k >= core.MsgBeats:
+	case k >= step.MsgBeats:
 		return protocolBeats
-	case k >= core.MsgStrong:
+	case k >= step.MsgStrong:
 		return protocolStrong
-	case k >= core.MsgExchange:
+	case k >= step.MsgExchange:
 		return protocolConvergence
 	}
 	return ProtocolMin
@@ -57,22 +58,22 @@ func protocolOf(k core.Kind) uint16 {
 
 // protocolFor returns the version to send m with: that of its kind, or of the newest field it uses. Such
 // fields are set only once all stores support them.
-func protocolFor(m *core.Message) uint16 {
+func protocolFor(m *step.Message) uint16 {
 	strong := false
 	switch m.Kind {
-	case core.MsgRead, core.MsgReadReply:
+	case step.MsgRead, step.MsgReadReply:
 		if m.Unless != 0 || m.Same {
 			return protocolUnless
 		}
-	case core.MsgForward:
-		if m.Request.Op >= core.OpExpire {
+	case step.MsgForward:
+		if m.Request.Op >= protocol.OpExpire {
 			return protocolExpiry
 		}
 		if m.Request.Restore != nil {
 			return protocolBackup
 		}
 		strong = strongRequest(m.Request)
-	case core.MsgForwarded:
+	case step.MsgForwarded:
 		if m.Reply != nil && m.Reply.Strong != nil && (m.Reply.Strong.TTL != 0 || len(m.Reply.Strong.Values) > 0) {
 			return protocolExpiry
 		}
@@ -80,12 +81,12 @@ func protocolFor(m *core.Message) uint16 {
 			return protocolHot
 		}
 		strong = m.Reply != nil && strongReply(m.Reply)
-	case core.MsgScan:
+	case step.MsgScan:
 		if len(m.End) > 0 || m.Reverse {
 			return protocolExpiry
 		}
-	case core.MsgScanReply:
-		strong = slices.ContainsFunc(m.Rows, func(r core.Row) bool { return r.Strong != nil })
+	case step.MsgScanReply:
+		strong = slices.ContainsFunc(m.Rows, func(r step.Row) bool { return r.Strong != nil })
 	}
 	if strong {
 		return protocolStrong
@@ -95,9 +96,9 @@ func protocolFor(m *core.Message) uint16 {
 
 // AppendMessage appends m as a frame payload: version, kind, the common header, then the fields of its
 // kind. From, To and Request.Waiter are not encoded. m must be valid and of a known kind.
-func AppendMessage(dst []byte, m *core.Message) []byte { return unsplit.appendMessage(dst, m) }
+func AppendMessage(dst []byte, m *step.Message) []byte { return unsplit.appendMessage(dst, m) }
 
-func (sp *splitter) appendMessage(dst []byte, m *core.Message) []byte {
+func (sp *splitter) appendMessage(dst []byte, m *step.Message) []byte {
 	dst = append(dst, byte(protocolFor(m)), byte(m.Kind))
 	dst = binary.AppendUvarint(dst, m.RingVersion)
 	dst = binary.AppendUvarint(dst, m.Epoch)
@@ -114,78 +115,78 @@ func (sp *splitter) appendMessage(dst []byte, m *core.Message) []byte {
 	return sp.appendBody(dst, m)
 }
 
-func (sp *splitter) appendBody(dst []byte, m *core.Message) []byte {
+func (sp *splitter) appendBody(dst []byte, m *step.Message) []byte {
 	switch m.Kind {
-	case core.MsgWrite:
+	case step.MsgWrite:
 		return sp.appendObject(appendDuration(appendKey(dst, m), m.Timeout), m.Object)
-	case core.MsgHint:
+	case step.MsgHint:
 		dst = append(appendKey(dst, m), m.Target[:]...)
 		return sp.appendObject(dst, m.Object)
-	case core.MsgRead:
+	case step.MsgRead:
 		dst = appendDuration(appendKey(dst, m), m.Timeout)
 		if m.Unless != 0 {
 			return binary.BigEndian.AppendUint64(dst, m.Unless)
 		}
-	case core.MsgReadReply:
+	case step.MsgReadReply:
 		if m.Object != nil {
 			return sp.appendObject(dst, m.Object)
 		}
-	case core.MsgForward:
+	case step.MsgForward:
 		return sp.appendRequest(appendEcho(appendDuration(dst, m.Timeout), m.Echo), m.Request)
-	case core.MsgForwarded:
+	case step.MsgForwarded:
 		dst = appendEcho(dst, m.Echo)
 		if m.Reply != nil {
 			return sp.appendReply(append(dst, 1), m.Reply)
 		}
 		return append(dst, 0)
-	case core.MsgScan:
+	case step.MsgScan:
 		dst = appendDuration(binary.AppendUvarint(dst, uint64(m.Bucket)), m.Timeout)
 		dst = binary.AppendUvarint(dst, uint64(m.Limit))
 		dst = appendBytes(appendBytes(appendBytes(dst, m.Prefix), m.Key), m.Cursor)
 		if len(m.End) > 0 {
 			return appendBytes(dst, m.End)
 		}
-	case core.MsgHintPull:
+	case step.MsgHintPull:
 		return appendBytes(binary.AppendUvarint(dst, uint64(m.Limit)), m.Cursor)
-	case core.MsgWriteAck:
+	case step.MsgWriteAck:
 		return append(dst, m.Target[:]...)
-	case core.MsgScanReply:
+	case step.MsgScanReply:
 		dst = append(dst, bitIf(m.Behind, 1))
 		if m.Behind {
 			dst = binary.AppendUvarint(dst, m.Gen)
 		}
 		return sp.appendRows(appendBytes(dst, m.Cursor), m.Rows, true)
-	case core.MsgHintPage:
+	case step.MsgHintPage:
 		return sp.appendRows(dst, m.Rows, true)
-	case core.MsgHintDone:
+	case step.MsgHintDone:
 		return sp.appendRows(dst, m.Rows, false)
-	case core.MsgExchange:
+	case step.MsgExchange:
 		return sp.appendExchange(dst, m.N, m.Exchange)
-	case core.MsgRoundAsk, core.MsgRoundAnswer:
-		return appendRound(dst, m.Round, m.Kind == core.MsgRoundAnswer)
-	case core.MsgMark, core.MsgMarkMet:
+	case step.MsgRoundAsk, step.MsgRoundAnswer:
+		return appendRound(dst, m.Round, m.Kind == step.MsgRoundAnswer)
+	case step.MsgMark, step.MsgMarkMet:
 		return binary.AppendUvarint(dst, m.Gen)
-	case core.MsgStrong, core.MsgBeats:
-		return sp.appendStrong(dst, m.Strong, m.Kind == core.MsgBeats)
-	case core.MsgSlice:
+	case step.MsgStrong, step.MsgBeats:
+		return sp.appendStrong(dst, m.Strong, m.Kind == step.MsgBeats)
+	case step.MsgSlice:
 		return appendScan(binary.AppendUvarint(dst, uint64(m.Bucket)), m.Scan)
-	case core.MsgSliceReply:
+	case step.MsgSliceReply:
 		return sp.appendSlice(dst, m.Slice)
-	case core.MsgPoll:
+	case step.MsgPoll:
 		return appendPoll(dst, m)
-	case core.MsgPollReply:
+	case step.MsgPollReply:
 		return sp.appendPollReply(dst, m)
 	}
 	return dst // a hint notice has no body
 }
 
-func appendEcho(dst []byte, e core.Echo) []byte {
+func appendEcho(dst []byte, e step.Echo) []byte {
 	return appendDuration(binary.BigEndian.AppendUint64(dst, e.Boot), e.At)
 }
 
-func (d *decoder) echo() core.Echo { return core.Echo{Boot: d.u64(), At: d.duration()} }
+func (d *decoder) echo() step.Echo { return step.Echo{Boot: d.u64(), At: d.duration()} }
 
-func appendKey(dst []byte, m *core.Message) []byte {
+func appendKey(dst []byte, m *step.Message) []byte {
 	dst = binary.AppendUvarint(dst, uint64(m.Bucket))
 	dst = binary.BigEndian.AppendUint64(dst, m.Hash)
 	return appendBytes(dst, m.Key)
@@ -193,31 +194,31 @@ func appendKey(dst []byte, m *core.Message) []byte {
 
 // DecodeMessage decodes a frame payload. Keys and values alias b. It returns ErrMalformed or a
 // *VersionError on failure.
-func DecodeMessage(b []byte) (core.Message, error) {
+func DecodeMessage(b []byte) (step.Message, error) {
 	if len(b) < 2 || len(b) > MaxMessage {
-		return core.Message{}, fmt.Errorf("%w: message of %d bytes", ErrMalformed, len(b))
+		return step.Message{}, fmt.Errorf("%w: message of %d bytes", ErrMalformed, len(b))
 	}
 	if v := uint16(b[0]); v < ProtocolMin || v > ProtocolMax {
-		return core.Message{}, &VersionError{What: "message", Got: v, Min: ProtocolMin, Max: ProtocolMax}
+		return step.Message{}, &VersionError{What: "message", Got: v, Min: ProtocolMin, Max: ProtocolMax}
 	}
 	d := decoder{b: b[2:]}
-	m := core.Message{Kind: core.Kind(b[1])}
-	if m.Kind == 0 || m.Kind >= core.KindCount {
-		return core.Message{}, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
+	m := step.Message{Kind: step.Kind(b[1])}
+	if m.Kind == 0 || m.Kind >= step.KindCount {
+		return step.Message{}, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
 	}
 	v := uint16(b[0])
 	if v != protocolOf(m.Kind) && v != protocolStrong && v < protocolUnless {
-		return core.Message{}, fmt.Errorf("%w: %s message of version %d", ErrMalformed, m.Kind, v)
+		return step.Message{}, fmt.Errorf("%w: %s message of version %d", ErrMalformed, m.Kind, v)
 	}
 	d.head(&m)
 	d.body(&m, v == protocolStrong || v >= protocolHot)
 	if !d.done() || v != protocolFor(&m) {
-		return core.Message{}, fmt.Errorf("%w: %s message of %d bytes", ErrMalformed, m.Kind, len(b))
+		return step.Message{}, fmt.Errorf("%w: %s message of %d bytes", ErrMalformed, m.Kind, len(b))
 	}
 	return m, nil
 }
 
-func (d *decoder) head(m *core.Message) {
+func (d *decoder) head(m *step.Message) {
 	m.RingVersion = d.uvarint()
 	m.Epoch = d.uvarint()
 	m.Partition = uint32(d.uvarintTo(math.MaxUint32))
@@ -240,7 +241,7 @@ func (d *decoder) reason() quorum.Reason {
 var unknownReason = quorum.Reason(255).String()
 
 // body reads the fields of m's kind. Fields of strong buckets are allowed only if strong is set.
-func (d *decoder) body(m *core.Message, strong bool) {
+func (d *decoder) body(m *step.Message, strong bool) {
 	var f byte
 	if known := messageFlags[m.Kind]; known != 0 {
 		f = d.flags(known)
@@ -248,15 +249,15 @@ func (d *decoder) body(m *core.Message, strong bool) {
 		m.Values, m.More = f&msgValues != 0, f&msgMore != 0
 	}
 	switch m.Kind {
-	case core.MsgWrite:
+	case step.MsgWrite:
 		d.key(m)
 		m.Timeout = d.duration()
 		m.Object = d.object()
-	case core.MsgHint:
+	case step.MsgHint:
 		d.key(m)
 		m.Target = d.sid()
 		m.Object = d.object()
-	case core.MsgRead:
+	case step.MsgRead:
 		d.key(m)
 		m.Timeout = d.duration()
 		if f&msgUnless != 0 {
@@ -264,73 +265,73 @@ func (d *decoder) body(m *core.Message, strong bool) {
 				d.fail()
 			}
 		}
-	case core.MsgReadReply:
+	case step.MsgReadReply:
 		if f&msgObject != 0 {
 			m.Object = d.object()
 		}
 		if m.Same = f&msgSame != 0; m.Same && m.Object != nil {
 			d.fail()
 		}
-	case core.MsgForward:
+	case step.MsgForward:
 		m.Same = f&msgSame != 0
 		m.Timeout = d.duration()
 		m.Echo = d.echo()
 		m.Request = d.request(strong)
-	case core.MsgForwarded:
+	case step.MsgForwarded:
 		m.Echo = d.echo()
 		if d.flags(1) != 0 {
 			m.Reply = d.reply(strong)
 		}
-	case core.MsgScan:
+	case step.MsgScan:
 		m.Bucket = hashring.BucketID(d.uvarint())
 		m.Timeout = d.duration()
 		m.Limit = uint32(d.uvarintTo(MaxRows))
-		m.Prefix = d.bytes(core.MaxKey)
-		m.Key = d.bytes(core.MaxKey)
+		m.Prefix = d.bytes(protocol.MaxKey)
+		m.Key = d.bytes(protocol.MaxKey)
 		m.Cursor = d.bytes(MaxCursor)
 		if m.Reverse = f&msgReverse != 0; f&msgEnd != 0 {
 			m.End = d.nonEmpty(MaxCursor)
 		}
-	case core.MsgHintPull:
+	case step.MsgHintPull:
 		m.Limit = uint32(d.uvarintTo(MaxRows))
 		m.Cursor = d.bytes(MaxCursor)
-	case core.MsgWriteAck:
+	case step.MsgWriteAck:
 		m.Target = d.sid()
-	case core.MsgScanReply:
+	case step.MsgScanReply:
 		m.Behind = d.flags(1) != 0
 		if m.Behind {
 			m.Gen = d.uvarint()
 		}
 		m.Cursor = d.bytes(MaxCursor)
 		m.Rows = d.rows(true, strong)
-	case core.MsgHintPage:
+	case step.MsgHintPage:
 		m.Rows = d.rows(true, false)
-	case core.MsgHintDone:
+	case step.MsgHintDone:
 		m.Rows = d.rows(false, false)
-	case core.MsgExchange:
+	case step.MsgExchange:
 		m.N, m.Exchange = d.exchange()
-	case core.MsgRoundAsk, core.MsgRoundAnswer:
-		m.Round = d.round(m.Kind == core.MsgRoundAnswer)
-	case core.MsgMark, core.MsgMarkMet:
+	case step.MsgRoundAsk, step.MsgRoundAnswer:
+		m.Round = d.round(m.Kind == step.MsgRoundAnswer)
+	case step.MsgMark, step.MsgMarkMet:
 		m.Gen = d.uvarint()
-	case core.MsgStrong:
+	case step.MsgStrong:
 		m.Strong = d.strong(false)
-	case core.MsgBeats:
+	case step.MsgBeats:
 		m.Strong = d.strong(true)
-	case core.MsgSlice:
+	case step.MsgSlice:
 		m.Bucket = hashring.BucketID(d.uvarint())
 		m.Scan = d.scan(m.Partition)
-	case core.MsgSliceReply:
+	case step.MsgSliceReply:
 		m.Slice = d.slice()
-	case core.MsgPoll:
+	case step.MsgPoll:
 		d.poll(m)
-	case core.MsgPollReply:
+	case step.MsgPollReply:
 		d.pollReply(m)
 	}
 }
 
-func (d *decoder) key(m *core.Message) {
+func (d *decoder) key(m *step.Message) {
 	m.Bucket = hashring.BucketID(d.uvarint())
 	m.Hash = d.u64()
-	m.Key = d.nonEmpty(core.MaxKey)
+	m.Key = d.nonEmpty(protocol.MaxKey)
 }

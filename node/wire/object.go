@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -217,13 +217,13 @@ func (d *decoder) sibling(s *version.Sibling) {
 		s.RetryUntilMS = d.expiryMS()
 	}
 	if f&sibContentType != 0 {
-		s.ContentType = contentType(d.nonEmpty(core.MaxContentType))
+		s.ContentType = contentType(d.nonEmpty(protocol.MaxContentType))
 	}
 	if f&sibCounter != 0 {
 		s.Counter = d.counter()
 	}
 	s.Sum = d.u32()
-	s.Value = d.bytes(core.MaxValue)
+	s.Value = d.bytes(protocol.MaxValue)
 }
 
 func (d *decoder) counter() *version.Counter {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -21,13 +21,13 @@ func TestPartsShareLargeValues(t *testing.T) {
 			t.Errorf("%s: the value was copied", name)
 		}
 	}
-	for _, m := range []*core.Message{
-		{Kind: core.MsgWrite, Object: o},
-		{Kind: core.MsgReadReply, Object: o},
-		{Kind: core.MsgForward, Request: &core.Request{Value: value}},
-		{Kind: core.MsgForwarded, Reply: &core.Reply{Object: o}},
-		{Kind: core.MsgHintPage, Rows: []core.Row{{Object: o}, {Object: o}, {Object: sample(10)}}},
-		{Kind: core.MsgStrong, Strong: []*strong.Message{entries}},
+	for _, m := range []*step.Message{
+		{Kind: step.MsgWrite, Object: o},
+		{Kind: step.MsgReadReply, Object: o},
+		{Kind: step.MsgForward, Request: &step.Request{Value: value}},
+		{Kind: step.MsgForwarded, Reply: &step.Reply{Object: o}},
+		{Kind: step.MsgHintPage, Rows: []step.Row{{Object: o}, {Object: o}, {Object: sample(10)}}},
+		{Kind: step.MsgStrong, Strong: []*strong.Message{entries}},
 	} {
 		check(m.Kind.String(), MessageParts(m), AppendMessage(nil, m))
 	}

@@ -6,7 +6,8 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -51,13 +52,13 @@ const (
 )
 
 // strongReply reports whether a reply uses any field or code of strong buckets.
-func strongReply(r *core.Reply) bool {
-	return r.Code > core.ClockSkew || r.Strong != nil ||
-		slices.ContainsFunc(r.Inspect, func(x core.InspectRow) bool { return !x.Version.IsZero() }) ||
-		r.List != nil && slices.ContainsFunc(r.List.Rows, func(x core.ListRow) bool { return x.Strong != nil })
+func strongReply(r *step.Reply) bool {
+	return r.Code > protocol.ClockSkew || r.Strong != nil ||
+		slices.ContainsFunc(r.Inspect, func(x step.InspectRow) bool { return !x.Version.IsZero() }) ||
+		r.List != nil && slices.ContainsFunc(r.List.Rows, func(x step.ListRow) bool { return x.Strong != nil })
 }
 
-func (sp *splitter) appendStrongReply(dst []byte, s *core.StrongReply) []byte {
+func (sp *splitter) appendStrongReply(dst []byte, s *step.StrongReply) []byte {
 	f := bitIf(!s.Version.IsZero(), rpsVersion) | bitIf(s.Value != nil, rpsValue) | bitIf(s.Count != 0, rpsCount) |
 		bitIf(s.Applied != 0, rpsApplied) | bitIf(s.Again, rpsAgain) | bitIf(s.TTL != 0, rpsTTL) | bitIf(len(s.Values) > 0, rpsValues)
 	dst = append(dst, f, byte(s.Level))
@@ -82,9 +83,9 @@ func (sp *splitter) appendStrongReply(dst []byte, s *core.StrongReply) []byte {
 	return dst
 }
 
-func (d *decoder) strongReply() *core.StrongReply {
+func (d *decoder) strongReply() *step.StrongReply {
 	f := d.flags(rpsKnown)
-	s := &core.StrongReply{Level: core.Level(d.upTo(byte(core.LevelLease))), Again: f&rpsAgain != 0}
+	s := &step.StrongReply{Level: protocol.Level(d.upTo(byte(protocol.LevelLease))), Again: f&rpsAgain != 0}
 	if f&rpsVersion != 0 {
 		if s.Version = d.version(); s.Version.IsZero() {
 			d.fail()
@@ -114,7 +115,7 @@ const (
 	minListRow = 2 + 1                      // key of one byte, flag
 )
 
-func (sp *splitter) appendReply(dst []byte, r *core.Reply) []byte {
+func (sp *splitter) appendReply(dst []byte, r *step.Reply) []byte {
 	f := bitIf(r.Object != nil, repObject) | bitIf(!r.Context.IsZero(), repContext) | bitIf(r.NothingWritten, repNothingWritten) |
 		bitIf(!r.ServedBy.IsZero(), repServedBy) | bitIf(r.List != nil, repList) | bitIf(r.List != nil && r.List.Complete, repComplete) |
 		bitIf(r.Strong != nil, repStrong) | bitIf(r.Shared, repShared)
@@ -163,7 +164,7 @@ func clip(s string) string {
 	return strings.ToValidUTF8(s[:MaxDetail], "")
 }
 
-func appendInspect(dst []byte, rows []core.InspectRow) []byte {
+func appendInspect(dst []byte, rows []step.InspectRow) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	for i := range rows {
 		r := &rows[i]
@@ -180,7 +181,7 @@ func appendInspect(dst []byte, rows []core.InspectRow) []byte {
 	return dst
 }
 
-func (sp *splitter) appendList(dst []byte, l *core.ListPage) []byte {
+func (sp *splitter) appendList(dst []byte, l *step.ListPage) []byte {
 	dst = appendBytes(dst, l.Next)
 	dst = binary.AppendUvarint(dst, uint64(len(l.Rows)))
 	for i := range l.Rows {
@@ -197,12 +198,12 @@ func (sp *splitter) appendList(dst []byte, l *core.ListPage) []byte {
 }
 
 // reply reads a reply. Fields of strong buckets are allowed only if strong is set.
-func (d *decoder) reply(strong bool) *core.Reply {
-	codes, known := core.ClockSkew, repKnown
+func (d *decoder) reply(strong bool) *step.Reply {
+	codes, known := protocol.ClockSkew, repKnown
 	if strong {
-		codes, known = core.CodeCount-1, repKnown|repStrong|repShared
+		codes, known = protocol.CodeCount-1, repKnown|repStrong|repShared
 	}
-	r := &core.Reply{Code: core.Code(d.upTo(byte(codes))), Outcome: core.Outcome(d.upTo(byte(core.Unknown)))}
+	r := &step.Reply{Code: protocol.Code(d.upTo(byte(codes))), Outcome: protocol.Outcome(d.upTo(byte(protocol.Unknown)))}
 	f := d.flags(known)
 	if f&repComplete != 0 && f&repList == 0 {
 		d.fail()
@@ -265,18 +266,18 @@ func (d *decoder) sids() []hashring.SID {
 	return out
 }
 
-func (d *decoder) inspect(known byte) []core.InspectRow {
+func (d *decoder) inspect(known byte) []step.InspectRow {
 	n := d.count(MaxStores, minInspect)
 	if n == 0 {
 		return nil
 	}
-	out := make([]core.InspectRow, n)
+	out := make([]step.InspectRow, n)
 	for i := range out {
 		r := &out[i]
 		r.Store = d.sid()
 		f := d.flags(known)
 		r.Fallback, r.InSync = f&insFallback != 0, f&insInSync != 0
-		r.State = core.ReplicaState(d.upTo(byte(core.ReplicaStates - 1)))
+		r.State = step.ReplicaState(d.upTo(byte(step.ReplicaStates - 1)))
 		r.Hash = d.u64()
 		r.HLC = version.HLC(d.u64())
 		r.Size = d.number()
@@ -303,16 +304,16 @@ func (d *decoder) dots() []version.Dot {
 	return out
 }
 
-func (d *decoder) list(known byte) *core.ListPage {
-	l := &core.ListPage{Next: d.bytes(core.MaxKey)}
-	n := d.count(core.MaxListLimit, minListRow)
+func (d *decoder) list(known byte) *step.ListPage {
+	l := &step.ListPage{Next: d.bytes(protocol.MaxKey)}
+	n := d.count(protocol.MaxListLimit, minListRow)
 	if n == 0 {
 		return l
 	}
-	l.Rows = make([]core.ListRow, n)
+	l.Rows = make([]step.ListRow, n)
 	for i := 0; i < n && !d.bad; i++ {
 		r := &l.Rows[i]
-		r.Key = d.nonEmpty(core.MaxKey)
+		r.Key = d.nonEmpty(protocol.MaxKey)
 		f := d.flags(known)
 		if f&lisObject != 0 {
 			r.Object = d.object()

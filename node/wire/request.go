@@ -4,7 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -43,15 +44,15 @@ const (
 )
 
 // strongRequest reports whether a request uses any field or operation of strong buckets.
-func strongRequest(r *core.Request) bool { return r.Op == core.OpIncrement || hasStrong(r) }
+func strongRequest(r *step.Request) bool { return r.Op == protocol.OpIncrement || hasStrong(r) }
 
-func hasStrong(r *core.Request) bool {
+func hasStrong(r *step.Request) bool {
 	c := &r.If
-	return r.Level != core.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch || !r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0 ||
+	return r.Level != protocol.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch || !r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0 ||
 		r.Restore != nil
 }
 
-func appendStrongRequest(dst []byte, r *core.Request) []byte {
+func appendStrongRequest(dst []byte, r *step.Request) []byte {
 	c := &r.If
 	f := bitIf(!c.IfMatch.IsZero(), rqsMatch) | bitIf(len(c.Or) > 0, rqsOr) | bitIf(c.IfPresent, rqsPresent) | bitIf(c.IfNoneMatch, rqsNone) |
 		bitIf(!r.StrongID.IsZero(), rqsID) | bitIf(r.Delta != 0, rqsDelta) | bitIf(r.Stripes != 0, rqsStripes) | bitIf(r.Restore != nil, rqsRestore)
@@ -80,9 +81,9 @@ func appendStrongRequest(dst []byte, r *core.Request) []byte {
 	return dst
 }
 
-func (d *decoder) strongRequest(r *core.Request) {
+func (d *decoder) strongRequest(r *step.Request) {
 	f := d.flags(rqsKnown)
-	r.Level = core.Level(d.upTo(byte(core.LevelLease)))
+	r.Level = protocol.Level(d.upTo(byte(protocol.LevelLease)))
 	c := &r.If
 	c.IfPresent, c.IfNoneMatch = f&rqsPresent != 0, f&rqsNone != 0
 	if f&rqsMatch != 0 {
@@ -98,7 +99,7 @@ func (d *decoder) strongRequest(r *core.Request) {
 		r.Delta = d.varint()
 	}
 	if f&rqsStripes != 0 {
-		r.Stripes = uint8(d.nonZero(uint64(d.upTo(core.MaxStripes))))
+		r.Stripes = uint8(d.nonZero(uint64(d.upTo(step.MaxStripes))))
 	}
 	if f&rqsRestore != 0 {
 		r.Restore = d.restore()
@@ -124,8 +125,8 @@ func (d *decoder) versions() []strong.Version {
 
 // appendRequest appends every field except Waiter. A context is encoded only if its Has flag is set, and
 // the list fields only for OpList. No node forwards a list, so its End and Reverse have no encoding.
-func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
-	list := r.Op == core.OpList
+func (sp *splitter) appendRequest(dst []byte, r *step.Request) []byte {
+	list := r.Op == protocol.OpList
 	f := bitIf(!r.ID.IsZero(), reqID) | bitIf(r.HasContext, reqContext) | bitIf(r.HasAfter, reqAfter) |
 		bitIf(r.OwnerOnly, reqOwnerOnly) | bitIf(list, reqList) | bitIf(list && r.List.Values, reqValues) | bitIf(r.ReadFirst, reqReadFirst) |
 		bitIf(hasStrong(r), reqStrong)
@@ -154,7 +155,7 @@ func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 	if f&reqStrong != 0 {
 		dst = appendStrongRequest(dst, r)
 	}
-	if r.Op == core.OpAtomic {
+	if r.Op == protocol.OpAtomic {
 		dst = sp.appendSteps(dst, r.Steps)
 	}
 	dst = binary.BigEndian.AppendUint32(dst, r.Sum)
@@ -162,26 +163,26 @@ func (sp *splitter) appendRequest(dst []byte, r *core.Request) []byte {
 }
 
 // request reads a request. Fields of strong buckets are allowed only if strong is set.
-func (d *decoder) request(strong bool) *core.Request {
-	ops, known := core.OpList, reqKnown
+func (d *decoder) request(strong bool) *step.Request {
+	ops, known := protocol.OpList, reqKnown
 	if strong {
-		ops, known = core.OpCheck, reqKnown|reqStrong
+		ops, known = protocol.OpCheck, reqKnown|reqStrong
 	}
-	r := &core.Request{Op: core.Op(d.upTo(byte(ops)))}
+	r := &step.Request{Op: protocol.Op(d.upTo(byte(ops)))}
 	f := d.flags(known)
 	more := d.flags(reqMoreKnown)
 	r.Idempotent = more&reqIdempotent != 0
 	isList := f&reqList != 0
-	if r.Op == 0 || r.Op == core.OpScan || isList != (r.Op == core.OpList) || f&reqValues != 0 && !isList {
+	if r.Op == 0 || r.Op == protocol.OpScan || isList != (r.Op == protocol.OpList) || f&reqValues != 0 && !isList {
 		d.fail()
 		return nil
 	}
 	r.R, r.W, r.PW = d.replicaCount(), d.replicaCount(), d.replicaCount()
-	r.Sloppy = core.Tri(d.upTo(byte(core.Yes)))
+	r.Sloppy = protocol.Tri(d.upTo(byte(protocol.Yes)))
 	r.Hops = d.u8()
 	r.OwnerOnly = f&reqOwnerOnly != 0
 	r.Bucket = d.text(MaxBucketName)
-	r.Key = d.bytes(core.MaxKey)
+	r.Key = d.bytes(protocol.MaxKey)
 	if f&reqID != 0 {
 		if r.ID = d.id16(); r.ID.IsZero() {
 			d.fail()
@@ -199,25 +200,25 @@ func (d *decoder) request(strong bool) *core.Request {
 	}
 	r.TTL, r.Timeout = d.duration(), d.duration()
 	if isList {
-		r.List = core.ListRequest{Limit: int(d.uvarintTo(core.MaxListLimit)), Values: f&reqValues != 0,
-			Prefix: d.bytes(core.MaxKey), Start: d.bytes(core.MaxKey), After: d.bytes(core.MaxKey)}
+		r.List = step.ListRequest{Limit: int(d.uvarintTo(protocol.MaxListLimit)), Values: f&reqValues != 0,
+			Prefix: d.bytes(protocol.MaxKey), Start: d.bytes(protocol.MaxKey), After: d.bytes(protocol.MaxKey)}
 	}
-	r.ContentType = contentType(d.bytes(core.MaxContentType))
+	r.ContentType = contentType(d.bytes(protocol.MaxContentType))
 	if f&reqStrong != 0 {
 		d.strongRequest(r)
 	}
-	if r.Op == core.OpAtomic {
+	if r.Op == protocol.OpAtomic {
 		r.Steps = d.steps()
 	}
 	r.Sum = d.u32()
-	r.Value = d.bytes(core.MaxValue)
+	r.Value = d.bytes(protocol.MaxValue)
 	return r
 }
 
 // replicaCount reads a replica count: All, 0 for the default, or a number.
-func (d *decoder) replicaCount() core.Count {
-	c := core.Count(d.u8())
-	if c < core.All {
+func (d *decoder) replicaCount() protocol.Count {
+	c := protocol.Count(d.u8())
+	if c < protocol.All {
 		d.fail()
 		return 0
 	}

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Flags of a purge round's request or reply.
@@ -14,7 +14,7 @@ const (
 	roundKnown        = roundConfirmation | roundSurvey
 )
 
-func appendRound(dst []byte, w *core.RoundMessage, answer bool) []byte {
+func appendRound(dst []byte, w *step.RoundMessage, answer bool) []byte {
 	if c := w.Confirmation; c != nil {
 		dst = binary.AppendUvarint(append(dst, roundConfirmation|bitIf(w.Survey, roundSurvey)), c.Ask)
 		if answer {
@@ -37,7 +37,7 @@ func appendRoundState(dst []byte, boot, epoch, generation uint64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, boot), epoch), generation)
 }
 
-func (d *decoder) round(answer bool) *core.RoundMessage {
+func (d *decoder) round(answer bool) *step.RoundMessage {
 	f := d.flags(roundKnown)
 	if f&roundConfirmation != 0 {
 		c := &antientropy.Confirmation{Ask: d.uvarint()}
@@ -45,7 +45,7 @@ func (d *decoder) round(answer bool) *core.RoundMessage {
 			c.Boot, c.Epoch, c.Generation = d.uvarint(), d.uvarint(), d.uvarint()
 			c.Seen = d.vector(MaxActors)
 		}
-		return &core.RoundMessage{Confirmation: c, Survey: f&roundSurvey != 0}
+		return &step.RoundMessage{Confirmation: c, Survey: f&roundSurvey != 0}
 	}
 	if f != 0 { // a report has no survey
 		d.fail()
@@ -57,5 +57,5 @@ func (d *decoder) round(answer bool) *core.RoundMessage {
 		r.Cut = d.vector(MaxActors)
 		r.WallMS = d.varint()
 	}
-	return &core.RoundMessage{Report: r}
+	return &step.RoundMessage{Report: r}
 }

@@ -4,7 +4,8 @@ import (
 	"encoding/binary"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Flags of a row.
@@ -19,7 +20,7 @@ const minRow = 1 + 1 + 2 + 1 // flags, bucket, key of one byte, generation
 
 // appendRows appends rows, with their objects if objects is set. MsgHintDone omits them, since it only
 // identifies hints.
-func (sp *splitter) appendRows(dst []byte, rows []core.Row, objects bool) []byte {
+func (sp *splitter) appendRows(dst []byte, rows []step.Row, objects bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	for i := range rows {
 		r := &rows[i]
@@ -44,23 +45,23 @@ func (sp *splitter) appendRows(dst []byte, rows []core.Row, objects bool) []byte
 	return dst
 }
 
-func (d *decoder) rows(objects, strong bool) []core.Row {
+func (d *decoder) rows(objects, strong bool) []step.Row {
 	n := d.count(MaxRows, minRow)
 	if n == 0 {
 		return nil
 	}
 	known := rowTarget | rowCursor | bitIf(objects, rowObject) | bitIf(strong, rowStrong)
-	rows := make([]core.Row, n)
+	rows := make([]step.Row, n)
 	for i := 0; i < n && !d.bad; i++ {
 		d.row(&rows[i], known)
 	}
 	return rows
 }
 
-func (d *decoder) row(r *core.Row, known byte) {
+func (d *decoder) row(r *step.Row, known byte) {
 	f := d.flags(known)
 	r.Bucket = hashring.BucketID(d.uvarint())
-	r.Key = d.nonEmpty(core.MaxKey)
+	r.Key = d.nonEmpty(protocol.MaxKey)
 	r.Gen = d.uvarint()
 	if f&rowTarget != 0 {
 		if r.Target = d.sid(); r.Target.IsZero() {

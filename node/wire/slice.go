@@ -2,13 +2,13 @@ package wire
 
 import (
 	"encoding/binary"
-
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The slices that backups read and the writes that restore them, since protocolBackup.
 
-func appendScan(dst []byte, q *core.ScanRequest) []byte {
+func appendScan(dst []byte, q *step.ScanRequest) []byte {
 	dst = appendCut(binary.AppendUvarint(appendBytes(dst, q.After), uint64(q.Limit)), q.Since)
 	dst = binary.AppendUvarint(dst, uint64(len(q.Known)))
 	for _, f := range q.Known {
@@ -17,23 +17,23 @@ func appendScan(dst []byte, q *core.ScanRequest) []byte {
 	return dst
 }
 
-func (d *decoder) scan(partition uint32) *core.ScanRequest {
-	q := &core.ScanRequest{Partition: partition, After: d.bytes(core.MaxKey), Limit: int(d.uvarintTo(core.MaxListLimit)), Since: d.cut()}
-	for range d.count(core.MaxListLimit, 8) {
+func (d *decoder) scan(partition uint32) *step.ScanRequest {
+	q := &step.ScanRequest{Partition: partition, After: d.bytes(protocol.MaxKey), Limit: int(d.uvarintTo(protocol.MaxListLimit)), Since: d.cut()}
+	for range d.count(protocol.MaxListLimit, 8) {
 		q.Known = append(q.Known, d.u64())
 	}
 	return q
 }
 
-func appendCut(dst []byte, c core.Cut) []byte {
+func appendCut(dst []byte, c step.Cut) []byte {
 	for _, n := range [...]uint64{c.Incarnation, c.Index, c.Era, c.History} {
 		dst = binary.AppendUvarint(dst, n)
 	}
 	return dst
 }
 
-func (d *decoder) cut() core.Cut {
-	return core.Cut{Incarnation: d.uvarint(), Index: d.uvarint(), Era: d.uvarint(), History: d.uvarint()}
+func (d *decoder) cut() step.Cut {
+	return step.Cut{Incarnation: d.uvarint(), Index: d.uvarint(), Era: d.uvarint(), History: d.uvarint()}
 }
 
 // Flags of a slice.
@@ -44,7 +44,7 @@ const (
 )
 
 // appendSlice appends s, which may be nil.
-func (sp *splitter) appendSlice(dst []byte, s *core.Slice) []byte {
+func (sp *splitter) appendSlice(dst []byte, s *step.Slice) []byte {
 	if s == nil {
 		return append(dst, 0)
 	}
@@ -57,7 +57,7 @@ func (sp *splitter) appendSlice(dst []byte, s *core.Slice) []byte {
 	return sp.appendRows(sp.appendRows(dst, s.Rows, true), s.Log, true)
 }
 
-func (d *decoder) slice() *core.Slice {
+func (d *decoder) slice() *step.Slice {
 	f := d.flags(sliceSet | sliceMore | sliceBehind)
 	if f&sliceSet == 0 {
 		if f != 0 {
@@ -65,27 +65,27 @@ func (d *decoder) slice() *core.Slice {
 		}
 		return nil
 	}
-	s := &core.Slice{More: f&sliceMore != 0, Behind: f&sliceBehind != 0, End: d.bytes(core.MaxKey), Walked: int(d.uvarintTo(core.MaxListLimit)), Cut: d.cut()}
-	for range d.count(core.MaxListLimit, 1) {
-		s.Missing = append(s.Missing, uint32(d.uvarintTo(core.MaxListLimit-1)))
+	s := &step.Slice{More: f&sliceMore != 0, Behind: f&sliceBehind != 0, End: d.bytes(protocol.MaxKey), Walked: int(d.uvarintTo(protocol.MaxListLimit)), Cut: d.cut()}
+	for range d.count(protocol.MaxListLimit, 1) {
+		s.Missing = append(s.Missing, uint32(d.uvarintTo(protocol.MaxListLimit-1)))
 	}
 	s.Rows, s.Log = d.rows(true, true), d.rows(true, true)
 	return s
 }
 
-func appendRestore(dst []byte, r *core.Restore) []byte {
+func appendRestore(dst []byte, r *step.Restore) []byte {
 	return AppendObject(append(binary.AppendUvarint(dst, r.Incarnation), bitIf(r.Merge, 1)), r.Values)
 }
 
-func (d *decoder) restore() *core.Restore {
-	r := &core.Restore{Incarnation: d.uvarint(), Merge: d.flags(1) != 0, Values: d.object()}
+func (d *decoder) restore() *step.Restore {
+	r := &step.Restore{Incarnation: d.uvarint(), Merge: d.flags(1) != 0, Values: d.object()}
 	if r.Values != nil && len(r.Values.Siblings) == 0 {
 		d.fail()
 	}
 	return r
 }
 
-func rowsSize(rows []core.Row) (n int) {
+func rowsSize(rows []step.Row) (n int) {
 	for i := range rows {
 		r := &rows[i]
 		n += 48 + len(r.Key) + len(r.Cursor) + r.Object.Size() + r.Strong.Size()

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -221,7 +221,7 @@ func (d *decoder) strongMessage(m *strong.Message) {
 		m.ID = d.u64()
 	}
 	if has(smKey) {
-		m.Bucket, m.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(core.MaxKey)
+		m.Bucket, m.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(protocol.MaxKey)
 	}
 	if has(smPart) {
 		m.Part = strong.Part(d.upTo(byte(strong.PartLog)))
@@ -294,7 +294,7 @@ func (d *decoder) strongRows() []strong.Row {
 			r.Done = d.completion(true)
 			continue
 		}
-		r.Bucket, r.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(core.MaxKey)
+		r.Bucket, r.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(protocol.MaxKey)
 		r.Value = d.strongValue()
 	}
 	return rows

@@ -7,7 +7,8 @@ import (
 	"math"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -75,7 +76,7 @@ func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 	e.Kind, e.Index = kind, index
 	e.Epoch, e.TimeMS = d.uvarint(), d.varint()
 	if kind == strong.Effect {
-		e.Bucket, e.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(core.MaxKey)
+		e.Bucket, e.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(protocol.MaxKey)
 		if f&entryOld != 0 {
 			e.Old = d.nonZero(d.u64())
 		}
@@ -152,13 +153,13 @@ func (d *decoder) valueBody(v *strong.Value) {
 		v.ExpiryMS = d.expiryMS()
 	}
 	if f&valStripes != 0 {
-		v.Stripes = uint8(d.nonZero(uint64(d.upTo(core.MaxStripes))))
+		v.Stripes = uint8(d.nonZero(uint64(d.upTo(step.MaxStripes))))
 	}
 	if f&valContentType != 0 {
-		v.ContentType = contentType(d.nonEmpty(core.MaxContentType))
+		v.ContentType = contentType(d.nonEmpty(protocol.MaxContentType))
 	}
 	v.Sum = d.u32()
-	v.Data = d.bytes(core.MaxValue)
+	v.Data = d.bytes(protocol.MaxValue)
 }
 
 // expiryMS reads a time above zero.

@@ -12,7 +12,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -29,7 +30,7 @@ func genStrongValue(t *rapid.T) *strong.Value {
 	v := &strong.Value{Version: genStrongVersion(t), Tombstone: rapid.Bool().Draw(t, "tombstone")}
 	if !v.Tombstone {
 		v.ExpiryMS = rapid.Int64Min(0).Draw(t, "expiry")
-		v.Stripes = rapid.Uint8Max(core.MaxStripes).Draw(t, "stripes")
+		v.Stripes = rapid.Uint8Max(step.MaxStripes).Draw(t, "stripes")
 		v.Counter, v.Data = rapid.Bool().Draw(t, "counter"), bytesOf(t, "data", 0, 40)
 		v.ContentType, v.Sum = rapid.StringN(0, 20, 80).Draw(t, "type"), rapid.Uint32().Draw(t, "sum")
 	}
@@ -156,10 +157,10 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 }
 
 // genStrongRequest adds the fields of strong buckets.
-func genStrongRequest(t *rapid.T, r *core.Request) {
+func genStrongRequest(t *rapid.T, r *step.Request) {
 	yes := func(name string) bool { return rapid.Bool().Draw(t, name) }
-	r.Level, r.Delta = core.Level(rapid.IntRange(0, int(core.LevelLease)).Draw(t, "level")), rapid.Int64().Draw(t, "delta")
-	r.Stripes = rapid.Uint8Max(core.MaxStripes).Draw(t, "stripes")
+	r.Level, r.Delta = protocol.Level(rapid.IntRange(0, int(protocol.LevelLease)).Draw(t, "level")), rapid.Int64().Draw(t, "delta")
+	r.Stripes = rapid.Uint8Max(step.MaxStripes).Draw(t, "stripes")
 	r.If = strong.Condition{IfMatch: genStrongVersion(t), IfPresent: yes("present"), IfNoneMatch: yes("none")}
 	for range rapid.IntRange(0, 3).Draw(t, "or") {
 		r.If.Or = append(r.If.Or, genStrongVersion(t))
@@ -167,16 +168,16 @@ func genStrongRequest(t *rapid.T, r *core.Request) {
 	if yes("strong id") {
 		r.StrongID = genStrongID(t)
 	}
-	if r.Op != core.OpList && yes("increment") {
-		r.Op = core.OpIncrement
+	if r.Op != protocol.OpList && yes("increment") {
+		r.Op = protocol.OpIncrement
 	}
-	if r.Op != core.OpList && yes("expire") {
-		r.Op = core.OpExpire
+	if r.Op != protocol.OpList && yes("expire") {
+		r.Op = protocol.OpExpire
 	}
 }
 
-func genStrongReply(t *rapid.T, r *core.Reply) {
-	r.Strong = &core.StrongReply{Version: genStrongVersion(t), Count: rapid.Int64().Draw(t, "count"), Level: core.Level(rapid.IntRange(0, int(core.LevelLease)).Draw(t, "level")),
+func genStrongReply(t *rapid.T, r *step.Reply) {
+	r.Strong = &step.StrongReply{Version: genStrongVersion(t), Count: rapid.Int64().Draw(t, "count"), Level: protocol.Level(rapid.IntRange(0, int(protocol.LevelLease)).Draw(t, "level")),
 		Applied: rapid.Uint64().Draw(t, "applied"), Again: rapid.Bool().Draw(t, "again"), TTL: genLasting(t, "ttl")}
 	if rapid.Bool().Draw(t, "value there") {
 		r.Strong.Value = genStrongValue(t)
@@ -197,30 +198,30 @@ func genStrongReply(t *rapid.T, r *core.Reply) {
 // use protocolStrong. A mismatch is rejected.
 func TestProtocolOfStrongBuckets(t *testing.T) {
 	value := goldenEntry(1).Value
-	request := func(r core.Request) core.Message {
+	request := func(r step.Request) step.Message {
 		r.Bucket, r.Key = "b", []byte("k")
-		return core.Message{Kind: core.MsgForward, Request: &r}
+		return step.Message{Kind: step.MsgForward, Request: &r}
 	}
-	reply := func(r core.Reply) core.Message { return core.Message{Kind: core.MsgForwarded, Reply: &r} }
+	reply := func(r step.Reply) step.Message { return step.Message{Kind: step.MsgForwarded, Reply: &r} }
 	for name, c := range map[string]struct {
-		m    core.Message
+		m    step.Message
 		want uint16
 	}{
-		"get":           {request(core.Request{Op: core.OpGet}), 2},
-		"level":         {request(core.Request{Op: core.OpGet, Level: core.LevelLeader}), 4},
-		"if match":      {request(core.Request{Op: core.OpPut, If: strong.Condition{IfMatch: value.Version}}), 4},
-		"if present":    {request(core.Request{Op: core.OpPut, If: strong.Condition{IfPresent: true}}), 4},
-		"if none match": {request(core.Request{Op: core.OpPut, If: strong.Condition{IfNoneMatch: true}}), 4},
-		"id":            {request(core.Request{Op: core.OpPut, StrongID: strong.RequestID{StampMS: 1}}), 4},
-		"increment":     {request(core.Request{Op: core.OpIncrement}), 4},
-		"ok":            {reply(core.Reply{}), 2},
-		"clock skew":    {reply(core.Reply{Code: core.ClockSkew}), 2},
-		"precondition":  {reply(core.Reply{Code: core.PreconditionFailed}), 4},
-		"strong":        {reply(core.Reply{Strong: &core.StrongReply{}}), 4},
-		"inspected":     {reply(core.Reply{Inspect: []core.InspectRow{{Version: value.Version}}}), 4},
-		"listed":        {reply(core.Reply{List: &core.ListPage{Rows: []core.ListRow{{Key: []byte("k"), Strong: value}}}}), 4},
-		"scanned":       {core.Message{Kind: core.MsgScanReply, Rows: []core.Row{{Key: []byte("k"), Strong: value}}}, 4},
-		"object":        {core.Message{Kind: core.MsgScanReply, Rows: []core.Row{{Key: []byte("k"), Object: tombstone()}}}, 2},
+		"get":           {request(step.Request{Op: protocol.OpGet}), 2},
+		"level":         {request(step.Request{Op: protocol.OpGet, Level: protocol.LevelLeader}), 4},
+		"if match":      {request(step.Request{Op: protocol.OpPut, If: strong.Condition{IfMatch: value.Version}}), 4},
+		"if present":    {request(step.Request{Op: protocol.OpPut, If: strong.Condition{IfPresent: true}}), 4},
+		"if none match": {request(step.Request{Op: protocol.OpPut, If: strong.Condition{IfNoneMatch: true}}), 4},
+		"id":            {request(step.Request{Op: protocol.OpPut, StrongID: strong.RequestID{StampMS: 1}}), 4},
+		"increment":     {request(step.Request{Op: protocol.OpIncrement}), 4},
+		"ok":            {reply(step.Reply{}), 2},
+		"clock skew":    {reply(step.Reply{Code: protocol.ClockSkew}), 2},
+		"precondition":  {reply(step.Reply{Code: protocol.PreconditionFailed}), 4},
+		"strong":        {reply(step.Reply{Strong: &step.StrongReply{}}), 4},
+		"inspected":     {reply(step.Reply{Inspect: []step.InspectRow{{Version: value.Version}}}), 4},
+		"listed":        {reply(step.Reply{List: &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Strong: value}}}}), 4},
+		"scanned":       {step.Message{Kind: step.MsgScanReply, Rows: []step.Row{{Key: []byte("k"), Strong: value}}}, 4},
+		"object":        {step.Message{Kind: step.MsgScanReply, Rows: []step.Row{{Key: []byte("k"), Object: tombstone()}}}, 2},
 	} {
 		b := AppendMessage(nil, &c.m)
 		got, err := DecodeMessage(b)
@@ -239,7 +240,7 @@ func TestStrongRoundTrip(t *testing.T) {
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {
 		t.Run(k.String(), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				want := core.Message{Kind: core.MsgStrong, Partition: 3, Strong: []*strong.Message{genStrong(t, k), {Kind: strong.MsgConfirm, Epoch: 1}}}
+				want := step.Message{Kind: step.MsgStrong, Partition: 3, Strong: []*strong.Message{genStrong(t, k), {Kind: strong.MsgConfirm, Epoch: 1}}}
 				b := AppendMessage(nil, &want)
 				got, err := DecodeMessage(b)
 				if err != nil || !reflect.DeepEqual(got, want) {
@@ -263,12 +264,12 @@ func TestStrongRowsRoundTrip(t *testing.T) {
 			}
 			flipped := bytes.Clone(b)
 			flipped[rapid.IntRange(0, len(b)-1).Draw(t, "at")] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
-			if _, err := decode(flipped); !errors.Is(err, core.ErrCorrupt) {
+			if _, err := decode(flipped); !errors.Is(err, step.ErrCorrupt) {
 				t.Fatalf("a flipped bit: %v", err)
 			}
 			newer := append([]byte{StrongFormat + 1}, b[1:len(b)-4]...)
 			var v *VersionError
-			if _, err := decode(sealed(newer)); !errors.As(err, &v) || errors.Is(err, core.ErrCorrupt) {
+			if _, err := decode(sealed(newer)); !errors.As(err, &v) || errors.Is(err, step.ErrCorrupt) {
 				t.Fatalf("a newer format: %v", err)
 			}
 		}
@@ -303,19 +304,19 @@ func TestStrongRefused(t *testing.T) {
 		"refusal without answer": appended(&strong.Entry{Epoch: 8, Index: 8, Kind: strong.Refusal}),
 		"barrier with answer":    appended(&strong.Entry{Epoch: 8, Index: 8, Kind: strong.Barrier, Done: &strong.Completion{}}),
 		"effect without key":     appended(entry(func(e *strong.Entry) { e.Key = nil })),
-		"key too long":           appended(entry(func(e *strong.Entry) { e.Key = make([]byte, core.MaxKey+1) })),
-		"value too large":        appended(entry(func(e *strong.Entry) { e.Value.Data = make([]byte, core.MaxValue+1) })),
+		"key too long":           appended(entry(func(e *strong.Entry) { e.Key = make([]byte, protocol.MaxKey+1) })),
+		"value too large":        appended(entry(func(e *strong.Entry) { e.Value.Data = make([]byte, protocol.MaxValue+1) })),
 		"negative stamp":         appended(entry(func(e *strong.Entry) { e.Done.ID.StampMS = -1 })),
 		"unknown code":           appended(entry(func(e *strong.Entry) { e.Done.Code = strong.CodeCount })),
 		"cursor too long":        {Kind: strong.MsgSnapAsk, After: make([]byte, MaxCursor+1)},
 		"behind the last index":  last,
 	} {
-		b := AppendMessage(nil, &core.Message{Kind: core.MsgStrong, Strong: []*strong.Message{m}})
+		b := AppendMessage(nil, &step.Message{Kind: step.MsgStrong, Strong: []*strong.Message{m}})
 		if m, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %+v, %v", name, m, err)
 		}
 	}
-	head := AppendMessage(nil, &core.Message{Kind: core.MsgStrong})
+	head := AppendMessage(nil, &step.Message{Kind: step.MsgStrong})
 	head = head[:len(head)-1]
 	for name, tail := range map[string][]byte{
 		"no messages": {0}, "kind 0": {1, 0, 1}, "unknown kind": {1, byte(strong.MessageKindCount), 1},
@@ -339,8 +340,8 @@ func TestFieldsAreKnown(t *testing.T) {
 		fields int
 	}{
 		{strong.Message{}, 33}, {strong.Entry{}, 11}, {strong.Change{}, 4}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 11}, {strong.Condition{}, 4},
-		{core.ScanRequest{}, 5}, {core.Slice{}, 8}, {core.Restore{}, 3}, {core.Position{}, 8},
-		{core.Request{}, 35}, {core.Reply{}, 22}, {core.StrongReply{}, 9}, {core.InspectRow{}, 9}, {core.ListRow{}, 3}, {core.Row{}, 10}, {core.Message{}, 39},
+		{step.ScanRequest{}, 5}, {step.Slice{}, 8}, {step.Restore{}, 3}, {step.Position{}, 8},
+		{step.Request{}, 35}, {step.Reply{}, 22}, {step.StrongReply{}, 9}, {step.InspectRow{}, 9}, {step.ListRow{}, 3}, {step.Row{}, 10}, {step.Message{}, 39},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)
@@ -351,9 +352,9 @@ func TestFieldsAreKnown(t *testing.T) {
 // A full Append plus the largest value fits into a message. Size, which selects the connection, is close
 // to the encoded size.
 func TestStrongMessageSize(t *testing.T) {
-	small, large := appendOf(1000, 150), appendOf(1, core.MaxValue)
-	large.Entries[0].Key = make([]byte, core.MaxKey)
-	m := core.Message{Kind: core.MsgStrong, Strong: []*strong.Message{small, large}}
+	small, large := appendOf(1000, 150), appendOf(1, protocol.MaxValue)
+	large.Entries[0].Key = make([]byte, protocol.MaxKey)
+	m := step.Message{Kind: step.MsgStrong, Strong: []*strong.Message{small, large}}
 	b := AppendMessage(nil, &m)
 	if _, err := DecodeMessage(b); err != nil {
 		t.Fatalf("%d bytes: %v", len(b), err)
@@ -382,7 +383,7 @@ func appendOf(n, size int) *strong.Message {
 
 // A length that exceeds the input is rejected.
 func TestStrongLengthsAreNotBelieved(t *testing.T) {
-	m := core.Message{Kind: core.MsgStrong, Strong: []*strong.Message{{Kind: strong.MsgAppend}}}
+	m := step.Message{Kind: step.MsgStrong, Strong: []*strong.Message{{Kind: strong.MsgAppend}}}
 	b := AppendMessage(nil, &m)
 	b = append(b[:len(b)-1], 0xff, 0xff, 0x03) // 65,535 entries
 	r := testing.Benchmark(func(b2 *testing.B) {

@@ -6,14 +6,15 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The polls of watches, since protocolExpiry, and the positions in their cursors.
 
 // Flags of a position. The lowest two bits are its core.ScanSet.
 const (
-	positionScan = byte(core.ScanLive | core.ScanChanged)
+	positionScan = byte(step.ScanLive | step.ScanChanged)
 	positionOpen = 1 << 2
 )
 
@@ -23,20 +24,20 @@ const (
 	replyBehind
 )
 
-func appendPoll(dst []byte, m *core.Message) []byte {
+func appendPoll(dst []byte, m *step.Message) []byte {
 	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, byte(m.Poll)), m.Gen), uint64(m.Bucket))
 	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.Limit)), uint64(m.SinceMS))
 	return appendPosition(appendBytes(appendDuration(dst, m.Timeout), m.Prefix), m.Position)
 }
 
-func (d *decoder) poll(m *core.Message) {
-	m.Poll, m.Gen, m.Bucket = core.PollKind(d.upTo(byte(core.PollPongLowSpace))), d.uvarint(), hashring.BucketID(d.uvarint())
+func (d *decoder) poll(m *step.Message) {
+	m.Poll, m.Gen, m.Bucket = step.PollKind(d.upTo(byte(step.PollPongLowSpace))), d.uvarint(), hashring.BucketID(d.uvarint())
 	m.Limit = uint32(d.uvarintTo(math.MaxUint32))
 	m.SinceMS = int64(d.uvarint())
-	m.Timeout, m.Prefix, m.Position = d.duration(), d.bytes(core.MaxKey), d.position()
+	m.Timeout, m.Prefix, m.Position = d.duration(), d.bytes(protocol.MaxKey), d.position()
 }
 
-func (sp *splitter) appendPollReply(dst []byte, m *core.Message) []byte {
+func (sp *splitter) appendPollReply(dst []byte, m *step.Message) []byte {
 	dst = append(binary.AppendUvarint(dst, m.Gen), bitIf(m.Position != nil, replyHasPosition)|bitIf(m.Behind, replyBehind))
 	if m.Position != nil {
 		dst = appendPosition(dst, m.Position)
@@ -44,7 +45,7 @@ func (sp *splitter) appendPollReply(dst []byte, m *core.Message) []byte {
 	return sp.appendRows(dst, m.Rows, true)
 }
 
-func (d *decoder) pollReply(m *core.Message) {
+func (d *decoder) pollReply(m *step.Message) {
 	m.Gen = d.uvarint()
 	flags := d.flags(replyHasPosition | replyBehind)
 	m.Behind = flags&replyBehind != 0
@@ -54,15 +55,15 @@ func (d *decoder) pollReply(m *core.Message) {
 	m.Rows = d.rows(true, true)
 }
 
-func appendPosition(dst []byte, p *core.Position) []byte {
+func appendPosition(dst []byte, p *step.Position) []byte {
 	dst = appendSource(append(dst, byte(p.Scan)|bitIf(p.Open, positionOpen)), source{p.Store, p.Boot, p.Era})
 	return appendBytes(binary.AppendUvarint(binary.AppendUvarint(dst, p.Index), p.Purged), p.After)
 }
 
-func (d *decoder) position() *core.Position {
+func (d *decoder) position() *step.Position {
 	f, s := d.flags(positionScan|positionOpen), d.source()
-	return &core.Position{Open: f&positionOpen != 0, Scan: core.ScanSet(f & positionScan), Store: s.store, Boot: s.boot, Era: s.era,
-		Index: d.uvarint(), Purged: d.uvarint(), After: d.bytes(core.MaxKey)}
+	return &step.Position{Open: f&positionOpen != 0, Scan: step.ScanSet(f & positionScan), Store: s.store, Boot: s.boot, Era: s.era,
+		Index: d.uvarint(), Purged: d.uvarint(), After: d.bytes(protocol.MaxKey)}
 }
 
 // source is the part of a position that many partitions share.
@@ -94,7 +95,7 @@ func (d *decoder) source() (s source) {
 //
 // A position is a uvarint with its scan flags and the number of its source, that source if it is a new one, the
 // index, and the purge generation if the source has a store.
-func AppendPositions(dst []byte, all []core.Position) []byte {
+func AppendPositions(dst []byte, all []step.Position) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(all)))
 	var sources []source
 	for i := range all {
@@ -114,9 +115,9 @@ func AppendPositions(dst []byte, all []core.Position) []byte {
 }
 
 // DecodePositions is the inverse of AppendPositions. It returns ErrMalformed on failure.
-func DecodePositions(b []byte) ([]core.Position, error) {
+func DecodePositions(b []byte) ([]step.Position, error) {
 	d := decoder{b: b}
-	all := make([]core.Position, d.count(hashring.MaxPartitions, 2))
+	all := make([]step.Position, d.count(hashring.MaxPartitions, 2))
 	var sources []source
 	known := map[source]bool{}
 	for i := range all {
@@ -129,7 +130,7 @@ func DecodePositions(b []byte) ([]core.Position, error) {
 			sources, known[s] = append(sources, s), true
 		}
 		s := sources[head>>2]
-		all[i] = core.Position{Open: true, Scan: core.ScanSet(byte(head) & positionScan), Store: s.store, Boot: s.boot, Era: s.era, Index: d.uvarint()}
+		all[i] = step.Position{Open: true, Scan: step.ScanSet(byte(head) & positionScan), Store: s.store, Boot: s.boot, Era: s.era, Index: d.uvarint()}
 		if !s.store.IsZero() {
 			all[i].Purged = d.uvarint()
 		}

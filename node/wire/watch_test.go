@@ -8,12 +8,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
-func genWatchPosition(t *rapid.T) *core.Position {
-	p := &core.Position{Open: rapid.Bool().Draw(t, "open"), Era: rapid.Uint64Max(2).Draw(t, "era"), Index: rapid.Uint64().Draw(t, "index"),
-		Scan: core.ScanSet(rapid.ByteMax(3).Draw(t, "scan")), After: bytesOf(t, "after", 0, 20)}
+func genWatchPosition(t *rapid.T) *step.Position {
+	p := &step.Position{Open: rapid.Bool().Draw(t, "open"), Era: rapid.Uint64Max(2).Draw(t, "era"), Index: rapid.Uint64().Draw(t, "index"),
+		Scan: step.ScanSet(rapid.ByteMax(3).Draw(t, "scan")), After: bytesOf(t, "after", 0, 20)}
 	if store := rapid.ByteMax(2).Draw(t, "store"); store != 0 {
 		p.Store, p.Boot, p.Purged = hashring.SID{store}, rapid.Uint64Max(1).Draw(t, "boot"), rapid.Uint64().Draw(t, "purged")
 	}
@@ -22,7 +22,7 @@ func genWatchPosition(t *rapid.T) *core.Position {
 
 func TestPositionsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		all := make([]core.Position, rapid.IntRange(0, 40).Draw(t, "partitions"))
+		all := make([]step.Position, rapid.IntRange(0, 40).Draw(t, "partitions"))
 		for i := range all {
 			all[i] = *genWatchPosition(t)
 			all[i].Open, all[i].After = true, nil
@@ -34,10 +34,10 @@ func TestPositionsRoundTrip(t *testing.T) {
 }
 
 // busyPositions are those of an old and busy cluster.
-func busyPositions(partitions, stores int) []core.Position {
-	all := make([]core.Position, partitions)
+func busyPositions(partitions, stores int) []step.Position {
+	all := make([]step.Position, partitions)
 	for i := range all {
-		all[i] = core.Position{Open: true, Index: 1 << 33, Store: hashring.SID{1 + byte(i%stores)}, Boot: 1 << 63, Purged: 1 << 20}
+		all[i] = step.Position{Open: true, Index: 1 << 33, Store: hashring.SID{1 + byte(i%stores)}, Boot: 1 << 63, Purged: 1 << 20}
 	}
 	return all
 }
@@ -54,7 +54,7 @@ func TestPositionsFitAHeader(t *testing.T) {
 
 func FuzzDecodePositions(f *testing.F) {
 	f.Add(AppendPositions(nil, busyPositions(5, 2)))
-	f.Add(AppendPositions(nil, []core.Position{{Era: 1, Index: 300, Scan: core.ScanLive}, {Era: 2}}))
+	f.Add(AppendPositions(nil, []step.Position{{Era: 1, Index: 300, Scan: step.ScanLive}, {Era: 2}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if all, err := DecodePositions(b); err == nil && !bytes.Equal(AppendPositions(nil, all), b) {
 			t.Fatalf("%x decodes to %+v, which is %x", b, all, AppendPositions(nil, all))

@@ -10,14 +10,15 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-func kinds() (all []core.Kind) {
-	for k := core.Kind(1); k < core.KindCount; k++ {
+func kinds() (all []step.Kind) {
+	for k := step.Kind(1); k < step.KindCount; k++ {
 		all = append(all, k)
 	}
 	return all
@@ -67,7 +68,7 @@ func TestRecordRoundTrip(t *testing.T) {
 		flipped := bytes.Clone(b)
 		at := rapid.IntRange(0, len(b)-1).Draw(t, "at")
 		flipped[at] ^= 1 << rapid.IntRange(0, 7).Draw(t, "bit")
-		if _, err := DecodeRecord(flipped); !errors.Is(err, core.ErrCorrupt) {
+		if _, err := DecodeRecord(flipped); !errors.Is(err, step.ErrCorrupt) {
 			t.Fatalf("bit flipped in byte %d: %v", at, err)
 		}
 	})
@@ -111,7 +112,7 @@ func TestDecodedSlicesHaveNoSpareRoom(t *testing.T) {
 }
 
 func TestVersions(t *testing.T) {
-	m := core.Message{Kind: core.MsgHintNotice, ID: 1}
+	m := step.Message{Kind: step.MsgHintNotice, ID: 1}
 	b := AppendMessage(nil, &m)
 	b[0] = byte(ProtocolMax) + 1
 	var v *VersionError
@@ -135,58 +136,58 @@ func TestVersions(t *testing.T) {
 
 // Messages that are well formed but invalid are rejected.
 func TestRefused(t *testing.T) {
-	write := func(change func(*core.Message)) []byte {
-		m := core.Message{Kind: core.MsgWrite, Key: []byte("k"), Object: sample(5)}
+	write := func(change func(*step.Message)) []byte {
+		m := step.Message{Kind: step.MsgWrite, Key: []byte("k"), Object: sample(5)}
 		change(&m)
 		return AppendMessage(nil, &m)
 	}
 	object := func(change func(*version.Object)) []byte {
-		return write(func(m *core.Message) { change(m.Object) })
+		return write(func(m *step.Message) { change(m.Object) })
 	}
-	forward := func(change func(*core.Request)) []byte {
-		m := core.Message{Kind: core.MsgForward, Request: &core.Request{Op: core.OpGet}}
+	forward := func(change func(*step.Request)) []byte {
+		m := step.Message{Kind: step.MsgForward, Request: &step.Request{Op: protocol.OpGet}}
 		change(m.Request)
 		return AppendMessage(nil, &m)
 	}
-	forwarded := func(change func(*core.Reply)) []byte {
-		m := core.Message{Kind: core.MsgForwarded, Reply: &core.Reply{}}
+	forwarded := func(change func(*step.Reply)) []byte {
+		m := step.Message{Kind: step.MsgForwarded, Reply: &step.Reply{}}
 		change(m.Reply)
 		return AppendMessage(nil, &m)
 	}
 	for name, b := range map[string][]byte{
 		"kind 0":              {byte(ProtocolMax), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"unknown kind":        {byte(ProtocolMax), byte(core.KindCount), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"uvarint not minimal": {byte(ProtocolMax), byte(core.MsgHintNotice), 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"partition too large": {byte(ProtocolMax), byte(core.MsgHintNotice), 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0},
-		"no key":              write(func(m *core.Message) { m.Key = nil }),
-		"key too long":        write(func(m *core.Message) { m.Key = make([]byte, core.MaxKey+1) }),
+		"unknown kind":        {byte(ProtocolMax), byte(step.KindCount), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"uvarint not minimal": {byte(ProtocolMax), byte(step.MsgHintNotice), 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"partition too large": {byte(ProtocolMax), byte(step.MsgHintNotice), 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0},
+		"no key":              write(func(m *step.Message) { m.Key = nil }),
+		"key too long":        write(func(m *step.Message) { m.Key = make([]byte, protocol.MaxKey+1) }),
 		"dots out of order":   object(func(o *version.Object) { o.Context[0], o.Context[1] = o.Context[1], o.Context[0] }),
 		"counter 0":           object(func(o *version.Object) { o.Context[1].Counter = 0 }),
 		"dot not covered":     object(func(o *version.Object) { o.Siblings[0].Dot.Counter++ }),
 		"sibling twice":       object(func(o *version.Object) { o.Siblings = append(o.Siblings, o.Siblings[0]) }),
-		"content type length": object(func(o *version.Object) { o.Siblings[0].ContentType = strings.Repeat("x", core.MaxContentType+1) }),
-		"value too large":     object(func(o *version.Object) { o.Siblings[0].Value = make([]byte, core.MaxValue+1) }),
+		"content type length": object(func(o *version.Object) { o.Siblings[0].ContentType = strings.Repeat("x", protocol.MaxContentType+1) }),
+		"value too large":     object(func(o *version.Object) { o.Siblings[0].Value = make([]byte, protocol.MaxValue+1) }),
 		"negative expiry":     object(func(o *version.Object) { o.Siblings[0].ExpiryMS = -1 }),
-		"unknown op":          forward(func(r *core.Request) { r.Op = core.OpIncrement + 1 }),
-		"op 0":                forward(func(r *core.Request) { r.Op = 0 }),
-		"quota -2":            forward(func(r *core.Request) { r.W = -2 }),
-		"sloppy 3":            forward(func(r *core.Request) { r.Sloppy = 3 }),
-		"bucket name length":  forward(func(r *core.Request) { r.Bucket = strings.Repeat("b", MaxBucketName+1) }),
-		"list limit":          forward(func(r *core.Request) { r.Op, r.List.Limit = core.OpList, core.MaxListLimit+1 }),
-		"context invalid": forward(func(r *core.Request) {
+		"unknown op":          forward(func(r *step.Request) { r.Op = protocol.OpIncrement + 1 }),
+		"op 0":                forward(func(r *step.Request) { r.Op = 0 }),
+		"quota -2":            forward(func(r *step.Request) { r.W = -2 }),
+		"sloppy 3":            forward(func(r *step.Request) { r.Sloppy = 3 }),
+		"bucket name length":  forward(func(r *step.Request) { r.Bucket = strings.Repeat("b", MaxBucketName+1) }),
+		"list limit":          forward(func(r *step.Request) { r.Op, r.List.Limit = protocol.OpList, protocol.MaxListLimit+1 }),
+		"context invalid": forward(func(r *step.Request) {
 			r.HasContext, r.Context.Seen = true, version.Vector{{Actor: 2, Counter: 1}, {Actor: 1, Counter: 1}}
 		}),
-		"unknown code":    forwarded(func(r *core.Reply) { r.Code = core.CodeCount }),
-		"unknown outcome": forwarded(func(r *core.Reply) { r.Outcome = core.Unknown + 1 }),
-		"unknown reason":  forwarded(func(r *core.Reply) { r.Failed = []quorum.Failure{{Reason: 200}} }),
-		"unknown state":   forwarded(func(r *core.Reply) { r.Inspect = []core.InspectRow{{State: core.ReplicaStates}} }),
-		"level 6":         forward(func(r *core.Request) { r.Level = core.LevelLease + 1 }),
-		"too many versions": forward(func(r *core.Request) {
+		"unknown code":    forwarded(func(r *step.Reply) { r.Code = protocol.CodeCount }),
+		"unknown outcome": forwarded(func(r *step.Reply) { r.Outcome = protocol.Unknown + 1 }),
+		"unknown reason":  forwarded(func(r *step.Reply) { r.Failed = []quorum.Failure{{Reason: 200}} }),
+		"unknown state":   forwarded(func(r *step.Reply) { r.Inspect = []step.InspectRow{{State: step.ReplicaStates}} }),
+		"level 6":         forward(func(r *step.Request) { r.Level = protocol.LevelLease + 1 }),
+		"too many versions": forward(func(r *step.Request) {
 			r.If = strong.Condition{IfMatch: strong.Version{Epoch: 1}, Or: make([]strong.Version, strong.MaxMatches+1)}
 		}),
-		"level of a reply": forwarded(func(r *core.Reply) { r.Strong = &core.StrongReply{Level: core.LevelLease + 1} }),
-		"rows":             AppendMessage(nil, &core.Message{Kind: core.MsgHintDone, Rows: manyRows(MaxRows + 1)}),
-		"scan limit":       AppendMessage(nil, &core.Message{Kind: core.MsgScan, Limit: MaxRows + 1}),
+		"level of a reply": forwarded(func(r *step.Reply) { r.Strong = &step.StrongReply{Level: protocol.LevelLease + 1} }),
+		"rows":             AppendMessage(nil, &step.Message{Kind: step.MsgHintDone, Rows: manyRows(MaxRows + 1)}),
+		"scan limit":       AppendMessage(nil, &step.Message{Kind: step.MsgScan, Limit: MaxRows + 1}),
 	} {
 		if m, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %+v, %v", name, m, err)
@@ -194,8 +195,8 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-func manyRows(n int) []core.Row {
-	rows := make([]core.Row, n)
+func manyRows(n int) []step.Row {
+	rows := make([]step.Row, n)
 	for i := range rows {
 		rows[i].Key = fmt.Appendf(nil, "key%d", i)
 	}
@@ -219,7 +220,7 @@ func TestLengthsAreNotBelieved(t *testing.T) {
 }
 
 func TestDetailIsCut(t *testing.T) {
-	m := core.Message{Kind: core.MsgForwarded, Reply: &core.Reply{Detail: strings.Repeat("x", MaxDetail-1) + "ü"}}
+	m := step.Message{Kind: step.MsgForwarded, Reply: &step.Reply{Detail: strings.Repeat("x", MaxDetail-1) + "ü"}}
 	got, err := DecodeMessage(AppendMessage(nil, &m))
 	if err != nil || got.Reply.Detail != strings.Repeat("x", MaxDetail-1) {
 		t.Fatalf("%d bytes, %v", len(got.Reply.Detail), err)
@@ -229,8 +230,8 @@ func TestDetailIsCut(t *testing.T) {
 // The largest object that replicas may hold passes, one byte more does not.
 func TestLargestObject(t *testing.T) {
 	o := &version.Object{Context: version.Vector{{Actor: 1, Counter: 100}}}
-	value := make([]byte, core.MaxValue-100)
-	for i := range MaxEncodedObject / core.MaxValue {
+	value := make([]byte, protocol.MaxValue-100)
+	for i := range MaxEncodedObject / protocol.MaxValue {
 		o.Siblings = append(o.Siblings, version.Sibling{Dot: version.Dot{Actor: 1, Counter: uint64(i + 1)}, Value: value})
 	}
 	b := AppendObject(make([]byte, 0, MaxEncodedObject), o)

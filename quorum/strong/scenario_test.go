@@ -10,7 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
-	"github.com/quoratedb/quorate/internal/golden"
+	"github.com/quoratedb/quorate/internal/testing/golden"
 )
 
 var scenarios = golden.Scenarios{Glob: "testdata/*.txt", Min: 18, Start: startScenario}

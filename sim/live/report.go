@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/sim/check"
 )
 
@@ -124,7 +124,7 @@ func (r *run) checkEventual(rep *Report, causal, last []check.Op, finals func(mo
 }
 
 // siblingsMax allows for partitioned coordinators, each of which enforces MaxSiblings on its own.
-const siblingsMax = 3 * core.MaxSiblings
+const siblingsMax = 3 * protocol.MaxSiblings
 
 // mode selects the guarantees that apply to a bucket.
 type mode byte

@@ -16,10 +16,10 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	"github.com/quoratedb/quorate/node"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // rig is a one-node cluster with four partitions and a store. Bucket e is eventual and bucket s is strong.
@@ -286,7 +286,7 @@ func (r *rig) restoreOf(bucket string) string {
 // R5, whatever the clock says.
 func TestNewIncarnation(t *testing.T) {
 	now := time.Now()
-	b := &Bucket{Parts: []*Part{{Cut: core.Cut{Incarnation: 3}}}}
+	b := &Bucket{Parts: []*Part{{Cut: step.Cut{Incarnation: 3}}}}
 	first := newIncarnation(b, 0, now)
 	if second := newIncarnation(b, 0, now.Add(time.Millisecond)); first < incarnationGap || second < first+1000 {
 		t.Errorf("%d, then %d", first, second)

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Contents summarizes a bucket's values.
@@ -53,7 +53,7 @@ func (r *root) add(record snapshot.Record) error {
 		t := &r.tiers[r.tierOf(v.ExpiryMS)]
 		t.sum[0] += binary.BigEndian.Uint64(hash[:])
 		t.sum[1] += binary.BigEndian.Uint64(hash[8:])
-		if !core.IsStripe(record.Key) {
+		if !step.IsStripe(record.Key) {
 			t.values++
 		}
 		r.mu.Unlock()
@@ -168,7 +168,7 @@ func (j *Job) eachRecord(ctx context.Context, src *snapshot.Source, b *snapshot.
 		call := j.caller(ctx, b.Name)
 		c := snapshot.Copy{Bucket: *b, Partition: uint32(p), Row: f, Log: func(snapshot.Record) error { return nil },
 			Call: func(kind snapshot.Call, m *snapshot.Message) (*snapshot.Message, error) {
-				m.Since = core.Cut{} // without the log, a failover cannot void the copy
+				m.Since = step.Cut{} // without the log, a failover cannot void the copy
 				reply, err := call(kind, m)
 				if err == nil && reply.Walked > 0 {
 					found.Store(true)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // format is the version of a backup's files.
@@ -59,7 +59,7 @@ type Bucket struct {
 
 // Part is the copy of one partition.
 type Part struct {
-	Cut core.Cut `json:"cut,omitzero"` // in a strong bucket
+	Cut step.Cut `json:"cut,omitzero"` // in a strong bucket
 	// Layers are oldest first, and a key's record in the newest one counts. Each is in key order.
 	Layers [][]Chunk `json:"layers"`
 }

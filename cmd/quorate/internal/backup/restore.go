@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // incarnationGap is the range, in microseconds, from which a restore draws its incarnation if the clock is behind.
@@ -94,13 +94,13 @@ func (j *Job) restoreBucket(ctx context.Context, t Target, state hashring.Restor
 		return gaps, err
 	}
 	if len(gaps) == 0 {
-		return j.fill(ctx, b, t.From, state, func(_ context.Context, r snapshot.Record) (bool, error) { return !core.IsStripe(r.Key), nil })
+		return j.fill(ctx, b, t.From, state, func(_ context.Context, r snapshot.Record) (bool, error) { return !step.IsStripe(r.Key), nil })
 	}
 	// A counter that lacks a stripe would keep its wrong sum for good. So striped counters wait for the next attempt,
 	// and no part counts as done.
 	unstriped := func(_ context.Context, r snapshot.Record) (bool, error) {
 		striped := slices.ContainsFunc(r.Values, func(v snapshot.Value) bool { return v.Stripes != 0 })
-		return !core.IsStripe(r.Key) && !striped, nil
+		return !step.IsStripe(r.Key) && !striped, nil
 	}
 	more, err := j.everyPart(ctx, b.Name, 0, len(t.From.Parts), func(ctx context.Context, p int) error {
 		return j.restorePart(ctx, b, t.From.Parts[p], state.Incarnation, unstriped)
@@ -246,7 +246,7 @@ type filter func(ctx context.Context, r snapshot.Record) (bool, error)
 func (j *Job) mergeStripes(ctx context.Context, b *snapshot.Bucket, from *Bucket, incarnation uint64) (Gaps, error) {
 	j.Parts.Add(int64(len(from.Parts)))
 	lacked := func(ctx context.Context, r snapshot.Record) (bool, error) {
-		counter, _, stripe := core.SplitStripeKey(r.Key)
+		counter, _, stripe := step.SplitStripeKey(r.Key)
 		if !stripe {
 			return false, nil
 		}

@@ -8,10 +8,9 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"github.com/quoratedb/quorate/protocol"
 	"io"
 	"os"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // DefaultBucket is the bucket of keys whose file names none.
@@ -148,11 +147,11 @@ func (r Record) checked() Record {
 		return r
 	case r.Key == "":
 		r.Unsupported = "empty key"
-	case len(r.Key) > core.MaxKey:
+	case len(r.Key) > protocol.MaxKey:
 		r.Unsupported = KeyTooLong
-	case largest > core.MaxValue || size > core.MaxObject:
+	case largest > protocol.MaxValue || size > protocol.MaxObject:
 		r.Unsupported = ValueTooLarge
-	case len(r.Values) > core.MaxSiblings:
+	case len(r.Values) > protocol.MaxSiblings:
 		r.Unsupported = "sibling_limit"
 	default:
 		return r

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"github.com/quoratedb/quorate/protocol"
 	"io"
 	"maps"
 	"os"
@@ -14,8 +15,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // fixture returns a file that a real server wrote (testdata/make.sh).
@@ -186,9 +185,9 @@ func TestLimits(t *testing.T) {
 	pair := func(key string, size int) string {
 		return "\x00" + rdbString(key) + rdbString(strings.Repeat("v", size))
 	}
-	longest := strings.Repeat("k", core.MaxKey)
+	longest := strings.Repeat("k", protocol.MaxKey)
 	records, err := fromPipe([]byte(rdbOf("REDIS0011", pair("", 1)+pair(longest+"k", 1)+pair(strings.Repeat("k", 1<<17), 1)+
-		pair("large", core.MaxValue+1)+pair(longest, core.MaxValue))))
+		pair("large", protocol.MaxValue+1)+pair(longest, protocol.MaxValue))))
 	var got []string
 	for _, r := range records {
 		got = append(got, fmt.Sprint(r.Unsupported, len(r.Values)))

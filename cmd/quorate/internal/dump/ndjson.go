@@ -10,13 +10,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"github.com/quoratedb/quorate/node/step"
 	"hash"
 	"io"
 	"slices"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 const (
@@ -223,8 +222,8 @@ func (l *line) record() (r Record, err error) {
 	switch {
 	case l.Counter != "" && !single && l.Values == nil:
 		n, err := strconv.ParseInt(l.Counter, 10, 64)
-		if err != nil || l.Stripes > core.MaxStripes {
-			return r, fmt.Errorf("want a counter of 64 bits with at most %d stripes", core.MaxStripes)
+		if err != nil || l.Stripes > step.MaxStripes {
+			return r, fmt.Errorf("want a counter of 64 bits with at most %d stripes", step.MaxStripes)
 		}
 		r.Counter = &Counter{n, l.Stripes, l.ExpiresMS}
 	case l.Counter != "" || l.Stripes != 0 || (single || l.ExpiresMS != 0) == (len(l.Values) > 0):

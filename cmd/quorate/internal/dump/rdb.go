@@ -6,12 +6,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"github.com/quoratedb/quorate/protocol"
 	"io"
 	"os"
 	"strconv"
 	"strings"
-
-	"github.com/quoratedb/quorate/node/core"
 )
 
 // An RDB file is a header, a sequence of entries and a checksum. Each entry begins with one of these
@@ -148,12 +147,12 @@ func (d *rdbDecoder) key(kind byte, bucket string, expiresMS int64) Record {
 		d.fail(fmt.Errorf("type or opcode %d is unknown: the file is damaged, or newer than this quorate", kind))
 	}
 	// An overlong key is kept up to a generous bound, so that the report can name it.
-	key, fits := d.text(64 * core.MaxKey)
+	key, fits := d.text(64 * protocol.MaxKey)
 	rec := Record{Bucket: bucket, Key: string(key)}
 	if known {
 		t.skip(d)
 		rec.Unsupported = "Redis " + t.name
-	} else if data, fits := d.text(core.MaxValue); fits {
+	} else if data, fits := d.text(protocol.MaxValue); fits {
 		rec.Values = []Value{{Data: data, ExpiresMS: expiresMS}}
 	} else {
 		rec.Unsupported = ValueTooLarge

@@ -12,7 +12,7 @@ import (
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 var (
@@ -118,7 +118,7 @@ func (e *Export) bucket(ctx context.Context, w *dump.Writer, b *bucket) (missing
 	if err := w.Write(dump.Record{Bucket: b.Name, Properties: &properties}); err != nil {
 		return nil, err
 	}
-	at := position{limit: core.MaxListLimit}
+	at := position{limit: protocol.MaxListLimit}
 	for {
 		p, failed := e.page(ctx, b, &at)
 		if failed != nil && !errors.Is(failed, errPartialPage) {
@@ -141,7 +141,7 @@ func (e *Export) bucket(ctx context.Context, w *dump.Writer, b *bucket) (missing
 			return missing, nil
 		}
 		at.cursor = p.Cursor
-		at.limit = min(at.limit+at.limit/4+1, core.MaxListLimit)
+		at.limit = min(at.limit+at.limit/4+1, protocol.MaxListLimit)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
-	"github.com/quoratedb/quorate/internal/testcluster"
+	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
 // The tests share a real cluster, and each has its own buckets.

@@ -100,7 +100,7 @@ func (s story) aBackupIsRestored() {
 	}))
 	s.t.Cleanup(proxy.Close)
 	restore := exec.CommandContext(s.t.Context(), *binary, "restore", dir, "--bucket", "locks=copy",
-		"--addrs", proxy.Listener.Addr().String(), "--timeout", patience.String())
+		"--addrs", proxy.Listener.Addr().String(), "--timeout", "1m")
 	restore.Stdout, restore.Stderr = &s.d.output, &s.d.output
 	check(s.t, restore.Start())
 

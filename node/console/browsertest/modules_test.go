@@ -9,7 +9,7 @@ import (
 // openModules serves the page's files without a cluster, and without app.js, so that a test can call the others.
 func openModules(t *testing.T) *page {
 	m := http.NewServeMux()
-	m.Handle("/console/", http.StripPrefix("/console/", http.FileServer(http.Dir("../node/console/web"))))
+	m.Handle("/console/", http.StripPrefix("/console/", http.FileServer(http.Dir("../web"))))
 	m.HandleFunc("/console/app.js", func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Content-Type", "text/javascript") })
 	server := httptest.NewServer(m)
 	t.Cleanup(server.Close)

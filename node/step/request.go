@@ -1,24 +1,13 @@
-package core
+package step
 
 import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
-)
-
-// Limits from API.md, shared by the front ends, the codec and the core.
-const (
-	MaxKey          = 1024
-	MaxValue        = 4 << 20 // hard cap; the configured limit is 1 MiB by default
-	MaxObject       = 8 << 20 // all siblings together
-	MaxContentType  = 256
-	MaxSiblings     = 64 // a write with a stale context that would leave more is refused (E15)
-	MaxListLimit    = 1000
-	DefaultDeadline = 2 * time.Second
-	MaxDeadline     = 60 * time.Second
 )
 
 // Forever is the longest TTL. It disables expiry, whatever the bucket's default. Older builds take it
@@ -28,61 +17,10 @@ const Forever = strong.Forever
 // KeepTTL, as the TTL of a put in a strong bucket, keeps the key's expiry. A new key gets the bucket's default.
 const KeepTTL = strong.KeepTTL
 
-// Op is the operation that a client requests.
-type Op uint8
-
-const (
-	OpGet Op = iota + 1
-	OpPut
-	OpDelete
-	OpInspect
-	OpList
-	OpIncrement // of a counter
-	OpScan      // one slice of a partition, for a backup
-	// OpExpire gives a key of a strong bucket the request's TTL, and a new version. The reply is KeyNotFound
-	// if the key has no value and the request no condition.
-	OpExpire
-	OpAtomic // all of Request.Steps or none; see Request.Atomic
-	OpCheck  // a step that has only a condition
-	OpWatch  // the next changes of a watch; it never leaves the node
-)
-
-// Writes reports whether the operation changes a key. For an OpAtomic, see Request.IsWrite.
-func (op Op) Writes() bool {
-	return op == OpPut || op == OpDelete || op == OpIncrement || op == OpExpire
-}
-
-// Level is the consistency level of a read in a strong bucket (PROTOCOLS.md, 3.4).
-type Level uint8
-
-const (
-	LevelDefault Level = iota // same as LevelLeader
-	LevelLeader               // by the primary, after confirming with a majority
-	LevelQuorum               // by a majority, no primary involved
-	LevelReplica              // by a replica, validated by the primary
-	LevelStale                // by any replica, possibly out of date
-	LevelLease                // by the primary alone if it holds a lease; otherwise served and reported as LevelLeader
-)
-
-// Count is a number of replicas in a request. 0 selects the bucket's default.
-type Count int8
-
-// All asks for every owner.
-const All Count = -1
-
-// Tri is an optional boolean.
-type Tri uint8
-
-const (
-	Unset Tri = iota
-	No
-	Yes
-)
-
 // Request is one client request, parsed and checked once by its front end. The
 // core does not change it.
 type Request struct {
-	Op     Op
+	Op     protocol.Op
 	Bucket string
 	Key    []byte // 1..MaxKey bytes
 	// ID identifies the write across resends (E16). The front end generates one if the client gave none.
@@ -101,14 +39,14 @@ type Request struct {
 	HasAfter   bool
 	After      version.Context // Quorate-Read-After
 
-	R, W, PW  Count
-	Sloppy    Tri
+	R, W, PW  protocol.Count
+	Sloppy    protocol.Tri
 	TTL       time.Duration // 0: the bucket's default. An increment applies it only to a new counter
 	Timeout   time.Duration // deadline from arrival, 0: DeadlineAt the present distance
 	OwnerOnly bool          // Quorate-Route: owner
 
 	// Strong buckets and counters only.
-	Level    Level
+	Level    protocol.Level
 	If       strong.Condition // of a write
 	StrongID strong.RequestID // of a write: its Idempotency-Key; zero: none, and it is never sent twice
 	Delta    int64            // OpIncrement
@@ -147,77 +85,11 @@ type ListRequest struct {
 // Ranged reports whether the request has an end or is in reverse.
 func (l *ListRequest) Ranged() bool { return len(l.End) > 0 || l.Reverse }
 
-// Outcome is the fate of a write.
-type Outcome uint8
-
-const (
-	OutcomeNone Outcome = iota // not a write
-	NotApplied                 // this attempt had no effect and will have none; an earlier one may have
-	Applied
-	Unknown
-)
-
-func (o Outcome) String() string {
-	return [...]string{"", "not_applied", "applied", "unknown"}[o]
-}
-
-// Code is the result of a request. API.md's error table lists the names and HTTP statuses.
-type Code uint8
-
-const (
-	OK Code = iota
-	KeyNotFound
-	BucketNotFound
-	InvalidArgument
-	ContextInvalid
-	SiblingLimit
-	ValueTooLarge
-	NotOwner
-	QuorumImpossible
-	NotSupported
-	Overloaded
-	Draining
-	Starting
-	QuorumUnavailable
-	StaleReplica
-	ReadTimeout
-	WriteTimeout
-	ReplicaFailure
-	InsufficientStorage
-	Internal
-	ClockSkew // a write into a last-write-wins bucket would be stamped too far ahead (E9)
-
-	// Strong buckets and counters only.
-	PreconditionFailed  // Reply.Strong has what the key held
-	Conflict            // the key holds another kind of value, or a 64-bit overflow
-	IdempotencyExpired  // outcome unknown
-	IdempotencyMismatch // the id was used for another request
-	Contention          // too many writes of this key are waiting
-	PrimaryUnavailable  // not applied
-	PrimaryChanged      // outcome unknown
-	AtomicNeedsTag      // the bucket has no tags, or the keys of a batch do not share one
-	CodeCount
-)
-
-var codeNames = [CodeCount]string{"ok", "key_not_found", "bucket_not_found", "invalid_argument", "context_invalid",
-	"sibling_limit", "value_too_large", "not_owner", "quorum_impossible", "not_supported", "overloaded", "draining",
-	"starting", "quorum_unavailable", "stale_replica", "read_quorum_timeout", "write_quorum_timeout", "replica_failure",
-	"insufficient_storage", "internal", "clock_skew",
-	"precondition_failed", "conflict", "idempotency_expired", "idempotency_mismatch", "hot_key_throttled", "primary_unavailable", "primary_changed",
-	"atomic_needs_tag"}
-
-func (c Code) String() string {
-	if c < CodeCount {
-		return codeNames[c]
-	}
-	return "internal"
-}
-
 // Reply answers one Request. For a read with OK or KeyNotFound, Object is the joined object, or nil if the
 // key never existed or was purged.
 type Reply struct {
-	Code    Code
-	Outcome Outcome
+	Code    protocol.Code
+	Outcome protocol.Outcome
 	Detail  string // one human-readable sentence; never contains keys or values
 
 	Object *version.Object
@@ -256,13 +128,13 @@ type Reply struct {
 type StrongReply struct {
 	// Version is the ETag: the version written, read, or found by a failed precondition. Zero: none.
 	Version strong.Version
-	Value   *strong.Value // reads: nil if absent; may be a tombstone
-	Count   int64         // OpIncrement: the new value. A refused OpAtomic: the step that caused it
-	Level   Level         // reads: the level actually used
-	Applied uint64        // reads: the log index of the state that was read
-	TTL     time.Duration // reads: how long Value has left, in whole milliseconds and at least one; 0: it does not expire
-	Hot     bool          // leader reads: the key is hot here, so the client should spread them (H2); it does not leave the node
-	Again   bool          // writes: an earlier copy of the request had already been applied
+	Value   *strong.Value  // reads: nil if absent; may be a tombstone
+	Count   int64          // OpIncrement: the new value. A refused OpAtomic: the step that caused it
+	Level   protocol.Level // reads: the level actually used
+	Applied uint64         // reads: the log index of the state that was read
+	TTL     time.Duration  // reads: how long Value has left, in whole milliseconds and at least one; 0: it does not expire
+	Hot     bool           // leader reads: the key is hot here, so the client should spread them (H2); it does not leave the node
+	Again   bool           // writes: an earlier copy of the request had already been applied
 
 	Values []*strong.Value // OpAtomic: see strong.Reply.Values
 }
@@ -314,11 +186,9 @@ type ListRow struct {
 }
 
 // needsMajority reports whether the request ignores the bucket's r and w.
-func (r *Request) needsMajority() bool { return r.Backup || r.Restore != nil }
-
-func (r *Request) isWrite() bool {
-	return r.Op.Writes() || r.Op == OpAtomic && r.stepsWrite()
-}
+func (r *Request) NeedsMajority() bool { return r.Backup || r.Restore != nil }
 
 // IsWrite reports whether the request may change a key, and so has an Outcome.
-func (r *Request) IsWrite() bool { return r.isWrite() }
+func (r *Request) IsWrite() bool {
+	return r.Op.Writes() || r.Op == protocol.OpAtomic && r.stepsWrite()
+}

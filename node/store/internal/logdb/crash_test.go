@@ -13,7 +13,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
 )
 
 // survive writes and reclaims through a number of power cuts. After each one the database

@@ -1,4 +1,4 @@
-package core
+package step
 
 import (
 	"errors"
@@ -81,7 +81,7 @@ type RecordWrite struct {
 }
 
 // Count adds a record to the counters.
-func (c *Counters) Count(o *version.Object) { c.count(o, +1) }
+func (c *Counters) Count(o *version.Object) { c.Adjust(o, +1) }
 
 // LeafVersion returns the value of the leaf row.
 func (w *RecordWrite) LeafVersion() uint64 {
@@ -117,7 +117,8 @@ type Counters struct {
 	Hints []antientropy.HintLine
 }
 
-func (c *Counters) equal(o *Counters) bool {
+// Equal reports whether both hold the same.
+func (c *Counters) Equal(o *Counters) bool {
 	return c.Keys == o.Keys && c.Tombstones == o.Tombstones && c.Bytes == o.Bytes && c.Expiring == o.Expiring && slices.Equal(c.Hints, o.Hints)
 }
 
@@ -189,7 +190,7 @@ func (l *Load) Selects(key string) bool {
 }
 
 // Compare orders two rows as such a load returns them.
-func (l *Load) Compare(a, b Row) int { return compareKeys(a.Key, b.Key, l.Reverse) }
+func (l *Load) Compare(a, b Row) int { return CompareKeys(a.Key, b.Key, l.Reverse) }
 
 // LoadSliceBytes bounds one slice of a load.
 const LoadSliceBytes = 256 << 10

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/freeport"
+	"github.com/quoratedb/quorate/internal/testing/freeport"
 	"github.com/quoratedb/quorate/node"
 )
 

@@ -1,4 +1,4 @@
-module github.com/quoratedb/quorate/browsertest
+module github.com/quoratedb/quorate/node/console/browsertest
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-package core
+package step
 
 import (
 	"time"
@@ -6,6 +6,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/distance"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -35,7 +36,7 @@ type Event struct {
 	// From then on the store answers as an owner (D6).
 	Confirmed bool
 	// Space is set when free space crossed the reserve (D3).
-	Space Tri // No: below the reserve; Yes: above it again
+	Space protocol.Tri // No: below the reserve; Yes: above it again
 	// Drain makes the shard refuse new client requests.
 	Drain bool
 	// Decided is the result of a Proposal.

@@ -50,7 +50,7 @@ func run(m *testing.M) error {
 	defer os.RemoveAll(dir)
 	if *binary == "" {
 		*binary = filepath.Join(dir, "quorate")
-		if out, err := exec.Command("go", "build", "-C", "..", "-o", *binary, "./cmd/quorate").CombinedOutput(); err != nil {
+		if out, err := exec.Command("go", "build", "-C", "../../..", "-o", *binary, "./cmd/quorate").CombinedOutput(); err != nil {
 			return fmt.Errorf("go build: %w\n%s", err, out)
 		}
 	}
@@ -301,7 +301,7 @@ func (p *page) look(name, inDocs string) {
 				p.picture(filepath.Join(*views, name+"-"+view+".png"), chromedp.FullScreenshot(100))
 			}
 			if *rewrite && view == inDocs {
-				p.picture("../docs/console-"+name+".png", chromedp.CaptureScreenshot())
+				p.picture("../../../docs/console-"+name+".png", chromedp.CaptureScreenshot())
 			}
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/storage"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
 )
 
 // flakyDir fails the read that brings its countdown to zero.

@@ -15,9 +15,9 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 	"pgregory.net/rapid"
 
-	"github.com/quoratedb/quorate/internal/leaktest"
 	"github.com/quoratedb/quorate/internal/leveldisk"
-	"github.com/quoratedb/quorate/internal/leveldisk/crashfs"
+	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/internal/testing/leaktest"
 )
 
 func TestMain(m *testing.M) {

@@ -1,0 +1,45 @@
+package step
+
+import (
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// WatchRequest pulls the next changes of a watch. If the shard does not have the watch, it begins it. The reply
+// comes once there is something to tell and every partition has been tried, or else at the request's deadline.
+type WatchRequest struct {
+	ID      uint64 // chosen by the front end, which pulls one at a time
+	Bucket  hashring.BucketID
+	Prefix  []byte
+	Values  bool       // only the caller's rules depend on it: rows always have their values
+	Initial bool       // a watch without From, and any watch after a reset, first reports the keys that exist
+	From    []Position // by partition; nil: from now on
+	History uint64     // Changes.History of the last reply that From includes
+	// SinceMS is when the caller's credentials were made, in Unix milliseconds, or 0. Instead of showing a value that
+	// was written before then and is no longer current, the watch is reset (N8).
+	SinceMS int64
+	Close   bool // end the watch
+}
+
+// Changes answers a WatchRequest.
+type Changes struct {
+	// Reset means that changes were missed. The watch has begun anew, and its earlier positions are void (N5).
+	Reset   bool
+	Updates []Update
+	// Open means that every partition has a position. No Update has rows before those positions.
+	Open bool
+	// Synced means that every partition has caught up at some time since the watch began or was reset.
+	Synced bool
+	// Unavailable counts the partitions that have not been served yet, or not for heldAfter (N7).
+	Unavailable int
+	// History is the nonce of the process that has answered (D6). The positions count only in a cluster that knows it.
+	History uint64
+}
+
+// Update is what has changed in one partition up to position To.
+type Update struct {
+	Partition uint32
+	// Rows have Key, and Object or Strong unless the key is absent. In a strong bucket Gen is the log index, or 0
+	// for a row from a scan.
+	Rows []Row
+	To   Position
+}
