@@ -58,7 +58,7 @@ func proposeAgain(ctx context.Context, cmd hashring.Command, propose func(contex
 			case <-ctx.Done():
 			}
 		}
-		return nil, fmt.Errorf("%w: %w", httpapi.ErrMaybeProposed, err)
+		return nil, fmt.Errorf("%w: %w", hashring.ErrMaybeProposed, err)
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // A bucket change is retried across an election, but a deletion is sent only once.
@@ -23,8 +22,8 @@ func TestProposeAgain(t *testing.T) {
 		{hashring.KindCreateBucket, 0, 1, nil},
 		{hashring.KindCreateBucket, 3, 4, nil},
 		{hashring.KindUpdateBucket, 2, 3, nil},
-		{hashring.KindCreateBucket, 1000, 10, httpapi.ErrMaybeProposed},
-		{hashring.KindDeleteBucket, 1, 1, httpapi.ErrMaybeProposed},
+		{hashring.KindCreateBucket, 1000, 10, hashring.ErrMaybeProposed},
+		{hashring.KindDeleteBucket, 1, 1, hashring.ErrMaybeProposed},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*proposeAgainAfter-time.Millisecond)

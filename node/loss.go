@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // methodStrongLogs asks where the receiver's strong logs end.
@@ -15,7 +16,7 @@ const methodStrongLogs = "strong_logs"
 
 // strongLogs asks the shards of this node about every strong partition it holds.
 func (n *Node) strongLogs(ctx context.Context) httpapi.NodeLogs {
-	return httpapi.NodeLogs{SID: n.self, Logs: httpapi.StrongLogsOf(n.logEnds(ctx))}
+	return httpapi.NodeLogs{SID: n.self, Logs: step.LogEnds(n.logEnds(ctx))}
 }
 
 func (n *Node) logEnds(ctx context.Context) map[uint32]step.StrongLog {
@@ -54,11 +55,11 @@ func (n *Node) holdings(ctx context.Context) (h store.Holdings, err error) {
 	return h, err
 }
 
-func (b backend) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
+func (b backend) Refound(ctx context.Context, apply bool) (*protocol.Refound, error) {
 	return b.n.membership.Refound(ctx, apply)
 }
 
-func (b suspectBackend) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
+func (b suspectBackend) Refound(ctx context.Context, apply bool) (*protocol.Refound, error) {
 	return b.s.membership.Refound(ctx, apply)
 }
 

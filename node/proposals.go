@@ -10,7 +10,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -104,7 +103,7 @@ func (p *proposer) settle(ctx context.Context, batch []step.Proposal) bool {
 			p.decide(pr, true)
 		}
 		return true
-	case len(batch) == 1, errors.Is(err, httpapi.ErrNotProposed), errors.Is(err, ringraft.ErrUnknown):
+	case len(batch) == 1, errors.Is(err, hashring.ErrNotProposed), errors.Is(err, ringraft.ErrUnknown):
 		p.log.Debug("not committed to the ring", "changes", len(batch), "error", err)
 		for _, pr := range batch {
 			p.decide(pr, false)

@@ -57,7 +57,8 @@ func (f *source) worldlyImports() (out []finding) {
 
 func (f *source) clocks() (out []finding) {
 	f.uses("time", func(sel *ast.SelectorExpr) {
-		if !slices.Contains(durations, sel.Sel.Name) {
+		inDocument := f.dir == "protocol" && sel.Sel.Name == "Time" // a JSON document may carry a date
+		if !slices.Contains(durations, sel.Sel.Name) && !inDocument {
 			out = append(out, f.at(sel.Pos(), "time.%s in a pure package: now and deadlines are arguments, of type time.Duration", sel.Sel.Name))
 		}
 	})

@@ -333,7 +333,7 @@ func TestStrangersAreRefusedOnEveryRoute(t *testing.T) {
 
 func TestEveryRouteNeedsItsRule(t *testing.T) {
 	g := newGuarded(t)
-	g.b.propose = ErrNotProposed // allowed calls must not change the ring
+	g.b.propose = hashring.ErrNotProposed // allowed calls must not change the ring
 	for route, d := range doors {
 		rule, err := access.ParseRule(d.rule)
 		if d.rule == anyToken || d.rule == anybody {

@@ -2,12 +2,12 @@ package httpapi
 
 import (
 	"context"
-	"errors"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Backend is the front end's interface to the node. All methods are safe for concurrent use.
@@ -25,8 +25,8 @@ type Backend interface {
 	// Alive reports whether gossip considers a store alive.
 	Alive(sid hashring.SID) bool
 	// Propose commits a ring command through the Raft leader and returns once this node has the new state.
-	// It returns one of hashring's typed errors if the command is refused, ErrNotProposed if it had no
-	// effect, and ErrMaybeProposed if the outcome is unknown.
+	// It returns one of hashring's typed errors if the command is refused, hashring.ErrNotProposed if it had no
+	// effect, and hashring.ErrMaybeProposed if the outcome is unknown.
 	Propose(ctx context.Context, cmd hashring.Command) (*hashring.State, error)
 	// MovePrimary asks the Raft leader to make a member of the partition its primary. The move is complete
 	// when the ring shows it. The call is idempotent and fails like Propose.
@@ -43,9 +43,9 @@ type Backend interface {
 	// StrongLogs returns the strong log positions of the live nodes that answer within a bounded time.
 	StrongLogs(ctx context.Context) []NodeLogs
 	// Refound reports what the stores hold if the Raft group has lost its majority, and returns nil
-	// otherwise. With apply it also re-creates the group. Any error except ErrMaybeProposed means that it
+	// otherwise. With apply it also re-creates the group. Any error except hashring.ErrMaybeProposed means that it
 	// did not.
-	Refound(ctx context.Context, apply bool) (*Refound, error)
+	Refound(ctx context.Context, apply bool) (*protocol.Refound, error)
 	// Ready returns the checks for /readyz.
 	Ready() []Check
 	// NoQuorum returns why this node has reached no quorum for some seconds, or "" if it has.
@@ -58,13 +58,6 @@ type Backend interface {
 	// Gatherer returns the source of /metrics.
 	Gatherer() prometheus.Gatherer
 }
-
-// ErrNotProposed is wrapped by Propose when the command was certainly not committed: no leader is known,
-// or the leader did not accept it.
-var ErrNotProposed = errors.New("no Raft leader accepted the command")
-
-// ErrMaybeProposed is wrapped by Propose when the command may or may not be committed.
-var ErrMaybeProposed = errors.New("it is unknown whether the Raft group committed the change")
 
 // Check is one line of /readyz?verbose.
 type Check struct {

@@ -366,9 +366,9 @@ func proposeFault(err error) *api.Fault {
 		return api.Refuse(api.LimitReached, refusal.Detail)
 	case errors.As(err, &refusal):
 		return api.Refuse(api.InvalidArgument, refusal.Error())
-	case errors.Is(err, ErrNotProposed):
+	case errors.Is(err, hashring.ErrNotProposed):
 		return api.Refuse(api.QuorumUnavailable, "the Raft group has no leader that accepted the change: "+err.Error())
-	case errors.Is(err, ErrMaybeProposed):
+	case errors.Is(err, hashring.ErrMaybeProposed):
 		return api.Refuse(api.WriteQuorumTimeout, err.Error())
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return api.Refuse(api.WriteQuorumTimeout, "the Raft group had not committed the change by the deadline")

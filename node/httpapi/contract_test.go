@@ -18,6 +18,8 @@ import (
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
 	"github.com/getkin/kin-openapi/routers/gorillamux"
+
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -209,7 +211,7 @@ func TestDocumentIsValidAndServed(t *testing.T) {
 // The handler and the document have exactly the same routes and methods.
 func TestDocumentAndRoutesAgree(t *testing.T) {
 	r := newRig(t)
-	r.b.propose = ErrNotProposed // a DELETE must not take the bucket away from the rest
+	r.b.propose = hashring.ErrNotProposed // a DELETE must not take the bucket away from the rest
 	c, err := loadContract()
 	if err != nil {
 		t.Fatal(err)

@@ -112,9 +112,9 @@ func TestProposeFailures(t *testing.T) {
 		code    string
 		outcome string
 	}{
-		{fmt.Errorf("no leader: %w", ErrNotProposed), 503, "quorum_unavailable", "not_applied"},
+		{fmt.Errorf("no leader: %w", hashring.ErrNotProposed), 503, "quorum_unavailable", "not_applied"},
 		{context.DeadlineExceeded, 504, "write_quorum_timeout", "unknown"},
-		{fmt.Errorf("%w: leadership lost", ErrMaybeProposed), 504, "write_quorum_timeout", "unknown"},
+		{fmt.Errorf("%w: leadership lost", hashring.ErrMaybeProposed), 504, "write_quorum_timeout", "unknown"},
 		{hashring.ErrNoCluster, 503, "starting", "not_applied"},
 		{hashring.ErrTooMany, 409, "limit_reached", "not_applied"},
 		{hashring.ErrNotSupported, 422, "not_supported", "not_applied"},

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // lossRing is strongRing at the level of losses: partition 2 has the members n1, n2, n3.
@@ -23,8 +24,8 @@ func lossRing(t *testing.T, change func(*hashring.State)) *hashring.Ring {
 	return hashring.NewRing(&s)
 }
 
-func logsOf(n byte, p uint32, l StrongLog) NodeLogs {
-	return NodeLogs{SID: testSID(n), Logs: map[uint32]StrongLog{p: l}}
+func logsOf(n byte, p uint32, l protocol.LogEnd) NodeLogs {
+	return NodeLogs{SID: testSID(n), Logs: map[uint32]protocol.LogEnd{p: l}}
 }
 
 // Recovery applies to partitions that have lost their majority, and uses the newest trustworthy log.
@@ -48,7 +49,7 @@ func TestRecoverPlans(t *testing.T) {
 	if d := plan(``); len(d.Refused) != 1 || !strings.Contains(d.Refused[0].Reason, "no reachable member") {
 		t.Errorf("%+v", d)
 	}
-	r.b.logs = []NodeLogs{logsOf(3, 2, StrongLog{Epoch: 5, Index: 9, Commit: 8, Full: true}), {SID: testSID(4)}}
+	r.b.logs = []NodeLogs{logsOf(3, 2, protocol.LogEnd{Epoch: 5, Index: 9, Commit: 8, Intact: true}), {SID: testSID(4)}}
 	d := plan(``)
 	if len(d.Partitions) != 1 {
 		t.Fatalf("%+v", d)
@@ -60,7 +61,7 @@ func TestRecoverPlans(t *testing.T) {
 	if d := plan(`{"from":["n4"]}`); len(d.Refused) != 1 || !strings.Contains(d.Refused[0].Reason, "node n3 does") {
 		t.Errorf("a node without the log: %+v", d)
 	}
-	r.b.logs[0] = logsOf(3, 2, StrongLog{Epoch: 5, Index: 9})
+	r.b.logs[0] = logsOf(3, 2, protocol.LogEnd{Epoch: 5, Index: 9})
 	if d := plan(`{"from":["n4"]}`); len(d.Partitions) != 1 || !d.Partitions[0].Empty || d.Partitions[0].Primary != "n4" {
 		t.Errorf("nobody has a log that can be trusted: %+v", d)
 	}
@@ -70,7 +71,7 @@ func TestRecoverPlans(t *testing.T) {
 	for _, body := range []string{`{"partitions":[8]}`, `{"from":["n9"]}`, `{"from":["n1","n2","n3"]}`, `{"from":["n1","n1"]}`, `{"all":true}`} {
 		r.want(400, "invalid_argument", "POST", path, body)
 	}
-	r.b.logs[0] = logsOf(3, 2, StrongLog{Epoch: 5, Index: 9, Full: true})
+	r.b.logs[0] = logsOf(3, 2, protocol.LogEnd{Epoch: 5, Index: 9, Intact: true})
 	if d := plan(`{"apply":true}`); !d.Applied {
 		t.Errorf("%+v", d)
 	}
@@ -97,7 +98,7 @@ func TestRecoverWhatCanBe(t *testing.T) {
 		s.Partitions[1] = s.Partitions[2]
 	})
 	r.b.dead[testSID(1)], r.b.dead[testSID(2)] = true, true
-	r.b.logs = []NodeLogs{logsOf(3, 2, StrongLog{Epoch: 5, Index: 9, Full: true})}
+	r.b.logs = []NodeLogs{logsOf(3, 2, protocol.LogEnd{Epoch: 5, Index: 9, Intact: true})}
 	const path = "/v1/cluster/recover"
 	r.want(409, "conflict", "POST", path, `{"partitions":[1,2],"apply":true}`)
 	d := decodeInto[recoverJSON](t, r.want(200, "", "POST", path, `{"apply":true}`))
@@ -111,7 +112,7 @@ func TestRecoverWhatCanBe(t *testing.T) {
 func TestRecoverTheRaftGroupFirst(t *testing.T) {
 	r := newRig(t)
 	r.b.ring = lossRing(t, nil)
-	r.b.refound = &Refound{Stores: []RefoundStore{{Node: "n1", State: RefoundRolledBack}}, PossibleLoss: []int{1}, PossibleLossStrong: []int{}, Partitions: 4}
+	r.b.refound = &protocol.Refound{Stores: []protocol.RefoundStore{{Node: "n1", State: protocol.RefoundRolledBack}}, PossibleLoss: []int{1}, PossibleLossStrong: []int{}, Partitions: 4}
 	d := decodeInto[recoverJSON](t, r.want(200, "", "POST", "/v1/cluster/recover", `{"apply":true}`))
 	if !d.Applied || d.Cluster == nil || len(d.Cluster.Stores) != 1 || len(r.b.proposed) != 0 {
 		t.Errorf("%+v", d)
@@ -123,7 +124,7 @@ func TestRecoverTheRaftGroupFirst(t *testing.T) {
 	if p := r.want(409, "conflict", "POST", "/v1/cluster/recover", `{"apply":true}`); !strings.Contains(string(p.body), "n2 hangs") {
 		t.Error(string(p.body))
 	}
-	r.b.refoundErr = fmt.Errorf("%w: cut", ErrMaybeProposed)
+	r.b.refoundErr = fmt.Errorf("%w: cut", hashring.ErrMaybeProposed)
 	if p := r.want(504, "", "POST", "/v1/cluster/recover", `{"apply":true}`); !strings.Contains(string(p.body), "unknown") {
 		t.Error(string(p.body))
 	}

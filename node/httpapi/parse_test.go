@@ -206,7 +206,7 @@ func FuzzServe(f *testing.F) {
 	f.Add("GET", "/v1/kv/s/k?consistency=stale", "")
 	b := newFake(f)
 	b.ring = hashring.NewRing(strongState(f))
-	b.propose = ErrNotProposed // no input may change what the next one meets
+	b.propose = hashring.ErrNotProposed // no input may change what the next one meets
 	empty := make(chan struct{}, 1)
 	b.reply = func(req *step.Request) *step.Reply {
 		if len(req.Key) == 0 && req.Op != protocol.OpList {

@@ -48,7 +48,7 @@ func TestMovePrimary(t *testing.T) {
 	r.want(405, "method_not_allowed", "GET", path, "")
 	r.b.dead[testSID(2)] = true
 	r.want(503, "primary_unavailable", "POST", path, `{"partition":2,"to":"n2"}`)
-	r.b.propose = ErrNotProposed
+	r.b.propose = hashring.ErrNotProposed
 	r.want(503, "quorum_unavailable", "POST", path, `{"partition":2,"to":"n3"}`)
 	r.b.ring = nil
 	r.want(503, "starting", "POST", path, `{"partition":2,"to":"n3"}`)

@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // This file implements forced recovery of strong partitions (T5). An operator requests it when a majority
@@ -17,16 +17,8 @@ import (
 
 // NodeLogs holds one live node's log positions in strong partitions.
 type NodeLogs struct {
-	SID  hashring.SID         `json:"sid"`
-	Logs map[uint32]StrongLog `json:"logs"` // by partition
-}
-
-// StrongLog is the end of a store's log for one partition.
-type StrongLog struct {
-	Epoch  uint64 `json:"epoch"`
-	Index  uint64 `json:"index"`
-	Commit uint64 `json:"commit"` // highest index that the store knows to be committed
-	Full   bool   `json:"full"`   // false if the log is damaged or the store has lost state
+	SID  hashring.SID               `json:"sid"`
+	Logs map[uint32]protocol.LogEnd `json:"logs"` // by partition
 }
 
 // recoverBody is the body of POST /v1/cluster/recover. An empty body plans for every partition that needs
@@ -44,7 +36,7 @@ type recoverJSON struct {
 	Refused     []refusedJSON   `json:"refused"`
 	// Cluster is set if the Raft group has lost its majority. The whole cluster is then recovered first,
 	// including its partitions.
-	Cluster *Refound `json:"cluster,omitempty"`
+	Cluster *protocol.Refound `json:"cluster,omitempty"`
 }
 
 // recoveredJSON is the recovery plan for a partition that has lost its majority.
@@ -65,7 +57,7 @@ type recoveredJSON struct {
 // memberJSON is the current state of a member, with its log if it answered.
 type memberJSON struct {
 	ownerJSON
-	Log *StrongLog `json:"log"`
+	Log *protocol.LogEnd `json:"log"`
 }
 
 // recovery is a snapshot of the ring and the nodes' log positions.
@@ -211,9 +203,9 @@ func (x *recovery) serves(sid hashring.SID) bool {
 }
 
 // log returns a store's log position, or nil if it has no trustworthy log.
-func (x *recovery) log(p int, c *hashring.StrongConfig, sid hashring.SID) *StrongLog {
+func (x *recovery) log(p int, c *hashring.StrongConfig, sid hashring.SID) *protocol.LogEnd {
 	if n := x.heard[sid]; n != nil && x.serves(sid) && !slices.Contains(c.Lost, sid) {
-		if l, ok := n.Logs[uint32(p)]; ok && l.Full {
+		if l, ok := n.Logs[uint32(p)]; ok && l.Intact {
 			return &l
 		}
 	}
@@ -251,7 +243,7 @@ func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why 
 		return row, "no reachable member has a log that can be trusted; name a node in service to restart the partition there without keys"
 	default:
 		for _, sid := range x.from {
-			if n := x.heard[sid]; n == nil || !x.serves(sid) || slices.Contains(c.Lost, sid) || n.Logs[uint32(p)] != (StrongLog{}) {
+			if n := x.heard[sid]; n == nil || !x.serves(sid) || slices.Contains(c.Lost, sid) || n.Logs[uint32(p)] != (protocol.LogEnd{}) {
 				return row, "node " + x.a.self.NodeName(x.r, sid) + " is not in service, its log is damaged, or an earlier recovery excluded it"
 			}
 		}
@@ -265,13 +257,4 @@ func (x *recovery) row(p int, part *hashring.Partition) (row recoveredJSON, why 
 	row.From, row.Primary = x.a.self.Names(x.r, stores), x.a.self.NodeName(x.r, stores[0])
 	row.change = hashring.StrongChange{Partition: uint32(p), Epoch: c.Epoch, Kind: hashring.StrongRecover, Primary: stores[0], Stores: stores}
 	return row, ""
-}
-
-// StrongLogsOf converts the ends of strong logs, by partition, to their JSON form.
-func StrongLogsOf(ends map[uint32]step.StrongLog) map[uint32]StrongLog {
-	out := make(map[uint32]StrongLog, len(ends))
-	for p, l := range ends {
-		out[p] = StrongLog{Epoch: l.Last.Epoch, Index: l.Last.Index, Commit: l.Commit, Full: l.Full}
-	}
-	return out
 }

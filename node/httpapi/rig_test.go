@@ -50,7 +50,7 @@ type fakeBackend struct {
 	moved      []string  // what MovePrimary was asked
 	moveBy     time.Time // its deadline
 	logs       []NodeLogs
-	refound    *Refound
+	refound    *protocol.Refound
 	refoundErr error
 	proposed   []hashring.Command // that were applied
 }
@@ -162,7 +162,7 @@ func (b *fakeBackend) StartRepair(_ context.Context, partition int) []NodeAsked 
 	return []NodeAsked{{Node: "n1", Answered: true, Comparisons: 16}, {Node: "n2"}}
 }
 
-func (b *fakeBackend) Refound(context.Context, bool) (*Refound, error) {
+func (b *fakeBackend) Refound(context.Context, bool) (*protocol.Refound, error) {
 	return b.refound, b.refoundErr
 }
 

@@ -14,8 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/step"
 	"pgregory.net/rapid"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // twins are two servers that must give the same responses: plain net/http, and the h1 loop.
@@ -35,7 +37,7 @@ func newTwins(t testing.TB, change ...func(*rig)) twins {
 	}{{viaNet, &out.net}, {viaLoop, &out.loop}} {
 		transport = to.transport
 		r := newRig(t, func(o *Options) { o.MaxValue = 1000 })
-		r.b.propose = ErrNotProposed // no request may change what the next one meets
+		r.b.propose = hashring.ErrNotProposed // no request may change what the next one meets
 		r.b.reply = func(req *step.Request) *step.Reply {
 			value := fmt.Sprintf("%d %s %q %s", req.Op, req.Bucket, req.Key, req.Value)
 			rep := okReply(object(sibling(1, 1, 1, req.ContentType, value)))

@@ -10,7 +10,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // moving enables moves in a cluster without a data path. pass simulates that path.
@@ -57,7 +56,7 @@ func pass(t *testing.T, nodes []*lifeNode) {
 func passed(t *testing.T, n *lifeNode, c hashring.Command) {
 	t.Helper()
 	_, err := n.life.Propose(t.Context(), c)
-	open := errors.Is(err, ringraft.ErrUnknown) || errors.Is(err, httpapi.ErrNotProposed)   // the leader has gone: the next pass says it again
+	open := errors.Is(err, ringraft.ErrUnknown) || errors.Is(err, hashring.ErrNotProposed)  // the leader has gone: the next pass says it again
 	if refusal := new(hashring.Refusal); err != nil && !open && !errors.As(err, &refusal) { // refused: the ring has changed
 		t.Fatalf("%s: %v", n.name, err)
 	}
@@ -75,7 +74,7 @@ func setState(t *testing.T, by *lifeNode, sid hashring.SID, state hashring.Store
 		}
 		open := errors.Is(err, ringraft.ErrUnknown)
 		unknown = unknown || open
-		return !open && !errors.Is(err, httpapi.ErrNotProposed)
+		return !open && !errors.Is(err, hashring.ErrNotProposed)
 	})
 	return err
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -306,7 +305,7 @@ func TestLifeNotProposedIsSaid(t *testing.T) {
 	nodes[0].start()
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
-	if _, err := nodes[0].life.Propose(ctx, makeBucket("x")); !errors.Is(err, httpapi.ErrNotProposed) {
+	if _, err := nodes[0].life.Propose(ctx, makeBucket("x")); !errors.Is(err, hashring.ErrNotProposed) {
 		t.Fatalf("got %v", err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/peer"
 )
 
@@ -23,7 +22,7 @@ type moveRequest struct {
 }
 
 // MovePrimary asks the Raft leader to make a store the primary of partition p. It does not wait for the
-// move, which appears in a later ring. It returns httpapi.ErrNotProposed if no leader accepted the
+// move, which appears in a later ring. It returns hashring.ErrNotProposed if no leader accepted the
 // request.
 func (l *Lifecycle) MovePrimary(ctx context.Context, p uint32, to hashring.SID) error {
 	if _, ok := ctx.Deadline(); !ok {
@@ -35,7 +34,7 @@ func (l *Lifecycle) MovePrimary(ctx context.Context, p uint32, to hashring.SID) 
 	for {
 		parts := l.parts.Load()
 		if parts == nil {
-			return fmt.Errorf("%w: %w", httpapi.ErrNotProposed, errStarting)
+			return fmt.Errorf("%w: %w", hashring.ErrNotProposed, errStarting)
 		}
 		if l.acceptMove(p, to) {
 			return nil
@@ -54,7 +53,7 @@ func (l *Lifecycle) MovePrimary(ctx context.Context, p uint32, to hashring.SID) 
 			}
 		}
 		if !l.sleep(ctx, l.cfg.Times.Poll) {
-			return fmt.Errorf("%w: %w", httpapi.ErrNotProposed, last)
+			return fmt.Errorf("%w: %w", hashring.ErrNotProposed, last)
 		}
 	}
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/peer"
 )
 
@@ -22,7 +21,7 @@ const proposeMax = 10 * time.Second
 // Propose commits a ring command through the Raft leader. On success this node has the returned state.
 // Except for the commands in pushedLazily, so do all live nodes that answered within Times.Push.
 //
-// Refusals are hashring's typed errors. httpapi.ErrNotProposed means that the command was not committed,
+// Refusals are hashring's typed errors. hashring.ErrNotProposed means that the command was not committed,
 // and ringraft.ErrUnknown that the outcome is unknown.
 func (l *Lifecycle) Propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
 	if _, ok := ctx.Deadline(); !ok {
@@ -55,7 +54,7 @@ func (l *Lifecycle) commit(ctx context.Context, c hashring.Command) (*hashring.S
 	for {
 		parts := l.parts.Load()
 		if parts == nil {
-			return nil, fmt.Errorf("%w: %w", httpapi.ErrNotProposed, errStarting)
+			return nil, fmt.Errorf("%w: %w", hashring.ErrNotProposed, errStarting)
 		}
 		st, err := l.proposeHere(ctx, parts, c)
 		var not *ringraft.NotLeaderError
@@ -64,13 +63,13 @@ func (l *Lifecycle) commit(ctx context.Context, c hashring.Command) (*hashring.S
 		}
 		for _, addr := range l.leaderAddrs(parts, not) {
 			st, err := l.proposeAt(ctx, addr, c)
-			if err == nil || !errors.Is(err, httpapi.ErrNotProposed) {
+			if err == nil || !errors.Is(err, hashring.ErrNotProposed) {
 				return st, err
 			}
 			last = err
 		}
 		if !l.sleep(ctx, l.cfg.Times.Poll) {
-			return nil, fmt.Errorf("%w: %w", httpapi.ErrNotProposed, last)
+			return nil, fmt.Errorf("%w: %w", hashring.ErrNotProposed, last)
 		}
 	}
 }
@@ -157,7 +156,7 @@ func (l *Lifecycle) proposeAt(ctx context.Context, addr string, c hashring.Comma
 			break
 		}
 	}
-	return nil, fmt.Errorf("%w: the node that was asked knows no leader", httpapi.ErrNotProposed)
+	return nil, fmt.Errorf("%w: the node that was asked knows no leader", hashring.ErrNotProposed)
 }
 
 // callFailed classifies a failed call as either not executed or possibly executed.
@@ -169,7 +168,7 @@ func callFailed(err error) error {
 	switch {
 	case errors.As(err, &refused), errors.As(err, &remote), errors.Is(err, errStarting),
 		errors.As(err, &unreached), errors.As(err, &op) && op.Op == "dial":
-		return fmt.Errorf("%w: %w", httpapi.ErrNotProposed, err)
+		return fmt.Errorf("%w: %w", hashring.ErrNotProposed, err)
 	}
 	return fmt.Errorf("%w: %w", ringraft.ErrUnknown, err)
 }

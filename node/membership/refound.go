@@ -14,8 +14,9 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Recovering a Raft group that has permanently lost its majority (D7), because machines are gone or were
@@ -48,7 +49,7 @@ type surveyResponse struct {
 	SID    hashring.SID   `json:"sid"`
 	Node   string         `json:"node"`
 	Peer   string         `json:"peer"`
-	State  string         `json:"state"`  // httpapi.RefoundServes and so on
+	State  string         `json:"state"`  // protocol.RefoundServes and so on
 	Boot   uint64         `json:"boot"`   // the store's highest boot count known to the node
 	Nonces []uint64       `json:"nonces"` // of the starts that it remembers, newest last
 	Ring   []byte         `json:"ring"`   // the newest ring that it knows; empty if there is none yet
@@ -61,7 +62,7 @@ type surveyResponse struct {
 	Voters []hashring.SID `json:"voters"` // empty if it takes no part in the group
 }
 
-type strongLogs = map[uint32]httpapi.StrongLog
+type strongLogs = map[uint32]protocol.LogEnd
 
 type foundRequest struct {
 	head
@@ -78,8 +79,8 @@ const refoundGap = 1 << 20
 
 // Refound plans the recovery of a cluster whose Raft group has lost its majority, and with apply carries
 // it out. It returns nil if no recovery is needed. An error means that nothing has changed, unless it is
-// httpapi.ErrMaybeProposed.
-func (l *Lifecycle) Refound(ctx context.Context, apply bool) (*httpapi.Refound, error) {
+// hashring.ErrMaybeProposed.
+func (l *Lifecycle) Refound(ctx context.Context, apply bool) (*protocol.Refound, error) {
 	if l.parts.Load() == nil {
 		return nil, errStarting
 	}
@@ -112,7 +113,7 @@ func (l *Lifecycle) Refound(ctx context.Context, apply bool) (*httpapi.Refound, 
 	case errors.As(err, &remote):
 		return nil, fmt.Errorf("node %s: %w", p.founder.Node, err)
 	}
-	return nil, fmt.Errorf("%w: node %s: %w", httpapi.ErrMaybeProposed, p.founder.Node, err)
+	return nil, fmt.Errorf("%w: node %s: %w", hashring.ErrMaybeProposed, p.founder.Node, err)
 }
 
 // survey queries every address known to the ring or to gossip. hanging lists the nodes that accept
@@ -187,16 +188,16 @@ func (l *Lifecycle) askSlow(ctx context.Context, addr, method string, in, out ve
 func (l *Lifecycle) holdings(ctx context.Context) *surveyResponse {
 	id, raft := l.cfg.Store.Identity(), l.parts.Load().raft
 	leader, _ := raft.Leader()
-	a := &surveyResponse{head: head{payloadFormat}, SID: l.self, Node: l.cfg.Name, Peer: l.cfg.Peer, State: httpapi.RefoundServes,
+	a := &surveyResponse{head: head{payloadFormat}, SID: l.self, Node: l.cfg.Name, Peer: l.cfg.Peer, State: protocol.RefoundServes,
 		Boot: id.Boot, Led: !leader.IsZero(), Voters: raft.Voters()}
 	for _, s := range id.Starts {
 		a.Nonces = append(a.Nonces, s.Nonce)
 	}
 	h, err := l.cfg.Holdings(ctx)
 	if l.unfit() != nil {
-		a.State = httpapi.RefoundDamaged
+		a.State = protocol.RefoundDamaged
 		if id.Quarantine != nil && err == nil {
-			a.State, a.Boot = httpapi.RefoundRolledBack, max(id.Boot, id.Quarantine.Registered)
+			a.State, a.Boot = protocol.RefoundRolledBack, max(id.Boot, id.Quarantine.Registered)
 		}
 	}
 	if err != nil {
@@ -215,7 +216,7 @@ func (l *Lifecycle) holdings(ctx context.Context) *surveyResponse {
 			l.log.Error("cannot encode the ring state", "error", err)
 		}
 	}
-	a.Keys, a.Bytes, a.Logs = h.Keys, h.Bytes, httpapi.StrongLogsOf(h.Logs)
+	a.Keys, a.Bytes, a.Logs = h.Keys, h.Bytes, step.LogEnds(h.Logs)
 	return a
 }
 

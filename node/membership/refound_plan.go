@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // refoundPlan says which node founds the new Raft group, and from which state.
@@ -72,9 +72,9 @@ func (p *refoundPlan) sort() {
 		st := &p.base.Stores[i]
 		switch a := p.heard[st.SID]; {
 		case st.State == hashring.StoreRetired:
-		case a == nil || a.State == httpapi.RefoundDamaged:
+		case a == nil || a.State == protocol.RefoundDamaged:
 			p.how.Away = append(p.how.Away, st.SID)
-		case a.State == httpapi.RefoundRolledBack:
+		case a.State == protocol.RefoundRolledBack:
 			copies = append(copies, a)
 		case st.Boot > a.Boot || st.Nonce != 0 && !slices.Contains(a.Nonces, st.Nonce):
 			p.refuse("node %s has not compared its store with the newest ring yet: try again in a moment", a.Node)
@@ -114,14 +114,14 @@ func votes(answers []*surveyResponse) (there, of int) {
 // logs implements hashring.Refound.Logs.
 func (p *refoundPlan) logs(partition int) (out []hashring.SID) {
 	c := p.base.Partitions[partition].Strong
-	log := func(sid hashring.SID) httpapi.StrongLog {
-		if a := p.heard[sid]; a != nil && a.State != httpapi.RefoundDamaged {
+	log := func(sid hashring.SID) protocol.LogEnd {
+		if a := p.heard[sid]; a != nil && a.State != protocol.RefoundDamaged {
 			return a.Logs[uint32(partition)]
 		}
-		return httpapi.StrongLog{}
+		return protocol.LogEnd{}
 	}
 	for _, sid := range c.Members() {
-		if log(sid).Full && !slices.Contains(c.Lost, sid) {
+		if log(sid).Intact && !slices.Contains(c.Lost, sid) {
 			out = append(out, sid)
 		}
 	}
@@ -129,13 +129,13 @@ func (p *refoundPlan) logs(partition int) (out []hashring.SID) {
 	return out
 }
 
-func compareLogs(a, b httpapi.StrongLog) int {
+func compareLogs(a, b protocol.LogEnd) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Index, b.Index))
 }
 
 // show presents the plan to the operator. next is the resulting ring.
-func (p *refoundPlan) show(next *hashring.State) *httpapi.Refound {
-	out := &httpapi.Refound{Refused: p.refused, Partitions: len(next.Partitions), Stores: []httpapi.RefoundStore{}, PossibleLoss: []int{}, PossibleLossStrong: []int{}}
+func (p *refoundPlan) show(next *hashring.State) *protocol.Refound {
+	out := &protocol.Refound{Refused: p.refused, Partitions: len(next.Partitions), Stores: []protocol.RefoundStore{}, PossibleLoss: []int{}, PossibleLossStrong: []int{}}
 	for i := range next.Partitions {
 		part, was := &next.Partitions[i], &p.base.Partitions[i]
 		if part.Loss != was.Loss {
@@ -150,7 +150,7 @@ func (p *refoundPlan) show(next *hashring.State) *httpapi.Refound {
 		if st.State == hashring.StoreRetired {
 			continue
 		}
-		row := httpapi.RefoundStore{Node: st.Node, Store: st.SID, State: httpapi.RefoundSilent}
+		row := protocol.RefoundStore{Node: st.Node, Store: st.SID.String(), State: protocol.RefoundSilent}
 		if a := p.heard[st.SID]; a != nil {
 			row.State, row.RingVersion, row.Keys, row.Bytes = a.State, a.Own, a.Keys, a.Bytes
 			for _, log := range a.Logs {
@@ -161,6 +161,6 @@ func (p *refoundPlan) show(next *hashring.State) *httpapi.Refound {
 		}
 		out.Stores = append(out.Stores, row)
 	}
-	slices.SortFunc(out.Stores, func(a, b httpapi.RefoundStore) int { return cmp.Compare(a.Node, b.Node) })
+	slices.SortFunc(out.Stores, func(a, b protocol.RefoundStore) int { return cmp.Compare(a.Node, b.Node) })
 	return out
 }

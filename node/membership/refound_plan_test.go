@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // surveyed returns the responses of three nodes restored from backups of different ages. Only n3 knows of
@@ -31,7 +31,7 @@ func surveyed(t *testing.T) []*surveyResponse {
 		s := hashring.Store{SID: hashring.SID{i}, Node: name, API: name + ":1", Gossip: name + ":2", Peer: name + ":3", Boot: 2, Nonce: uint64(i), State: hashring.StoreUp, FeatureMax: hashring.FeatureRefound}
 		apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: s}})
 		first.Stores = append(first.Stores, s.SID)
-		out = append(out, &surveyResponse{SID: s.SID, Node: name, Peer: s.Peer, State: httpapi.RefoundRolledBack, Boot: 2, Nonces: []uint64{uint64(10 * i)}, Own: uint64(i), Known: uint64(i)})
+		out = append(out, &surveyResponse{SID: s.SID, Node: name, Peer: s.Peer, State: protocol.RefoundRolledBack, Boot: 2, Nonces: []uint64{uint64(10 * i)}, Own: uint64(i), Known: uint64(i)})
 	}
 	apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: first})
 	b, err := hashring.EncodeState(st)
@@ -39,7 +39,7 @@ func surveyed(t *testing.T) []*surveyResponse {
 		t.Fatal(err)
 	}
 	last := out[2]
-	last.State, last.Nonces, last.Own, last.Known, last.Ring, last.Voters = httpapi.RefoundServes, []uint64{3}, st.Version, st.Version, b, first.Stores
+	last.State, last.Nonces, last.Own, last.Known, last.Ring, last.Voters = protocol.RefoundServes, []uint64{3}, st.Version, st.Version, b, first.Stores
 	return out
 }
 
@@ -58,17 +58,17 @@ func TestPlanRefound(t *testing.T) {
 		"":   func(a []*surveyResponse) ([]*surveyResponse, []string) { return a[2:], nil }, // one is left
 		"n1 accepts connections but does not answer": func(a []*surveyResponse) ([]*surveyResponse, []string) { return a[1:], []string{"n1"} },
 		"2 of the Raft group's 3 voters answer": func(a []*surveyResponse) ([]*surveyResponse, []string) {
-			a[0].Voters, a[0].State, a[0].Nonces = a[2].Voters, httpapi.RefoundServes, []uint64{1}
+			a[0].Voters, a[0].State, a[0].Nonces = a[2].Voters, protocol.RefoundServes, []uint64{1}
 			return a, nil
 		},
 		"both run copies": func(a []*surveyResponse) ([]*surveyResponse, []string) { b := *a[1]; return append(a, &b), nil },
 		"has not compared its store": func(a []*surveyResponse) ([]*surveyResponse, []string) {
-			a[1].State = httpapi.RefoundServes
+			a[1].State = protocol.RefoundServes
 			return a, nil
 		},
 		"no node with a readable store answers": func(a []*surveyResponse) ([]*surveyResponse, []string) {
 			for i := range a {
-				a[i].State = httpapi.RefoundDamaged
+				a[i].State = protocol.RefoundDamaged
 			}
 			return a, nil
 		},

@@ -12,7 +12,6 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // errRolledBack stops a store whose registered start came from another copy of the directory (D6).
@@ -133,7 +132,7 @@ func (l *Lifecycle) registerAnswer(ctx context.Context, err error, reg *registra
 		// the cluster's first command, or a newer state, is about to arrive
 	case errors.As(err, &refusal):
 		return false, fmt.Errorf("the cluster refused this node: %w", refusal)
-	case errors.Is(err, httpapi.ErrNotProposed):
+	case errors.Is(err, hashring.ErrNotProposed):
 		l.logStatus(slog.LevelInfo, "not registered yet: no Raft leader is reachable", "error", err)
 	default:
 		reg.attempted = true // assume it may have been committed, because a mistaken quarantine is permanent
