@@ -7,7 +7,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/topk"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/step"
 )
@@ -49,7 +48,7 @@ func (n *Node) hotReport(context.Context) httpapi.NodeHotKeys {
 	return out
 }
 
-func appendHotStates(to []httpapi.HotKeyState, keys []core.HotKey, cooled bool) []httpapi.HotKeyState {
+func appendHotStates(to []httpapi.HotKeyState, keys []step.HotKey, cooled bool) []httpapi.HotKeyState {
 	for i := range keys {
 		k := &keys[i]
 		state := httpapi.HotKeyState{Bucket: k.Bucket, Key: k.Key, Hash: k.Hash, Cooled: cooled, Seconds: k.Seconds,

@@ -7,7 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/limitlog"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 func TestLostRecordsAreLogged(t *testing.T) {
@@ -18,8 +18,8 @@ func TestLostRecordsAreLogged(t *testing.T) {
 	if n.watchLost(log); out.Len() > 0 {
 		t.Errorf("nothing is damaged: %s", &out)
 	}
-	lost := []core.LostRecord{{Partition: 1, Bucket: 3}, {Partition: 7, Bucket: 4}, {Partition: 8, Bucket: 4}} // bucket 3 is deleted
-	n.router.shards[0].stats.Store(&core.Stats{Repair: core.RepairStats{Lost: lost}})
+	lost := []step.LostRecord{{Partition: 1, Bucket: 3}, {Partition: 7, Bucket: 4}, {Partition: 8, Bucket: 4}} // bucket 3 is deleted
+	n.router.shards[0].stats.Store(&step.Stats{Repair: step.RepairStats{Lost: lost}})
 	if n.watchLost(log); !strings.Contains(out.String(), "2 (first in bucket b, partition 7)") {
 		t.Errorf("%s", &out)
 	}

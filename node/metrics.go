@@ -6,13 +6,13 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // totals adds up the newest statistics of all shards.
-func (n *Node) totals() core.Stats {
-	t := core.Stats{HintsByTarget: map[hashring.SID]uint64{}, Strong: core.StrongStats{Lags: map[hashring.SID]core.StrongLag{}}}
+func (n *Node) totals() step.Stats {
+	t := step.Stats{HintsByTarget: map[hashring.SID]uint64{}, Strong: step.StrongStats{Lags: map[hashring.SID]step.StrongLag{}}}
 	for _, s := range n.router.shards {
 		if p := s.stats.Load(); p != nil {
 			addStats(&t, p)
@@ -21,7 +21,7 @@ func (n *Node) totals() core.Stats {
 	return t
 }
 
-func addStats(t, s *core.Stats) {
+func addStats(t, s *step.Stats) {
 	t.Reads += s.Reads
 	t.Writes += s.Writes
 	t.Refused += s.Refused
@@ -76,7 +76,7 @@ type metric struct {
 // snapshot is what one scrape reads.
 type snapshot struct {
 	n          *Node
-	core       core.Stats
+	core       step.Stats
 	store      storeStats
 	ring       *hashring.Ring
 	raft       ringraft.Status

@@ -3,7 +3,6 @@ package node
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -25,7 +24,7 @@ func reliefMetrics() (out []metric) {
 }
 
 // addHot adds a shard's figures to the total, but not its lists.
-func addHot(t, s *core.HotStats) {
+func addHot(t, s *step.HotStats) {
 	t.Heated += s.Heated
 	t.Cooled += s.Cooled
 	t.Partitions += s.Partitions

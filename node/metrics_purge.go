@@ -4,19 +4,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // purgeMetrics describe purge rounds. Their backlog is quorate_tombstones.
 var purgeMetrics = append([]metric{
-	purged("purge_rounds_begun_total", "Purge rounds begun by this node.", func(s *core.PurgeStats) uint64 { return s.Begun }),
-	purged("purge_rounds_committed_total", "Purge rounds of this node that were committed to the ring state.", func(s *core.PurgeStats) uint64 { return s.Committed }),
-	purged("purge_dropped_keys_total", "Deleted keys dropped in this store after a round.", func(s *core.PurgeStats) uint64 { return s.Dropped }),
-	purged("purge_converted_keys_total", "Keys with expired values that became tombstones in this store after a round.", func(s *core.PurgeStats) uint64 { return s.Converted }),
+	purged("purge_rounds_begun_total", "Purge rounds begun by this node.", func(s *step.PurgeStats) uint64 { return s.Begun }),
+	purged("purge_rounds_committed_total", "Purge rounds of this node that were committed to the ring state.", func(s *step.PurgeStats) uint64 { return s.Committed }),
+	purged("purge_dropped_keys_total", "Deleted keys dropped in this store after a round.", func(s *step.PurgeStats) uint64 { return s.Dropped }),
+	purged("purge_converted_keys_total", "Keys with expired values that became tombstones in this store after a round.", func(s *step.PurgeStats) uint64 { return s.Converted }),
 	gauge("purge_rounds_running", "Purge rounds that this node is leading.", func(s *snapshot) float64 { return float64(s.core.Purge.Running) }),
 }, purgeReasons()...)
 
-func purged(name, help string, read func(*core.PurgeStats) uint64) metric {
+func purged(name, help string, read func(*step.PurgeStats) uint64) metric {
 	return counter(name, help, func(s *snapshot) float64 { return float64(read(&s.core.Purge)) })
 }
 

@@ -4,24 +4,24 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/node/core"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // repairMetrics describe anti-entropy, the scrub and the repair of damaged records.
 var repairMetrics = append(exchangeResults(), []metric{
-	repaired("exchange_requests_total", "Requests answered for exchanges led by other nodes.", func(r *core.RepairStats) uint64 { return r.Served }),
-	repaired("exchange_keys_differed_total", "Keys found to differ in exchanges led by this node.", func(r *core.RepairStats) uint64 { return r.Differed }),
-	repaired("exchange_keys_merged_total", "Keys merged into this store by exchanges.", func(r *core.RepairStats) uint64 { return r.Merged }),
-	repaired("exchange_read_bytes_total", "Bytes of leaf rows and records read for exchanges.", func(r *core.RepairStats) uint64 { return r.ReadBytes }),
-	repaired("exchange_sent_bytes_total", "Bytes of exchange messages sent, before compression.", func(r *core.RepairStats) uint64 { return r.OutBytes }),
-	repaired("exchange_received_bytes_total", "Bytes of exchange messages received.", func(r *core.RepairStats) uint64 { return r.InBytes }),
-	repaired("tree_checks_total", "Hash trees verified against their leaf rows.", func(r *core.RepairStats) uint64 { return r.TreeChecks }),
-	repaired("tree_drift_leaves_total", "Leaves of hash trees found to differ from their rows.", func(r *core.RepairStats) uint64 { return r.Drift }),
-	repaired("scrubbed_rows_total", "Records and leaf rows that the scrub has read.", func(r *core.RepairStats) uint64 { return r.Scrubbed }),
-	repaired("damaged_records_total", "Records found damaged or inconsistent with their leaf row.", func(r *core.RepairStats) uint64 { return r.Damaged }),
-	repaired("mended_records_total", "Damaged records restored from the other owners.", func(r *core.RepairStats) uint64 { return r.Repaired }),
-	repaired("mended_short_total", "Damaged records restored from less than a read quorum because other copies were damaged too. Writes held only by the damaged copies are lost.", func(r *core.RepairStats) uint64 { return r.RepairedShort }),
-	repaired("repair_read_errors_total", "Slices that repair could not read.", func(r *core.RepairStats) uint64 { return r.ReadErrors }),
+	repaired("exchange_requests_total", "Requests answered for exchanges led by other nodes.", func(r *step.RepairStats) uint64 { return r.Served }),
+	repaired("exchange_keys_differed_total", "Keys found to differ in exchanges led by this node.", func(r *step.RepairStats) uint64 { return r.Differed }),
+	repaired("exchange_keys_merged_total", "Keys merged into this store by exchanges.", func(r *step.RepairStats) uint64 { return r.Merged }),
+	repaired("exchange_read_bytes_total", "Bytes of leaf rows and records read for exchanges.", func(r *step.RepairStats) uint64 { return r.ReadBytes }),
+	repaired("exchange_sent_bytes_total", "Bytes of exchange messages sent, before compression.", func(r *step.RepairStats) uint64 { return r.OutBytes }),
+	repaired("exchange_received_bytes_total", "Bytes of exchange messages received.", func(r *step.RepairStats) uint64 { return r.InBytes }),
+	repaired("tree_checks_total", "Hash trees verified against their leaf rows.", func(r *step.RepairStats) uint64 { return r.TreeChecks }),
+	repaired("tree_drift_leaves_total", "Leaves of hash trees found to differ from their rows.", func(r *step.RepairStats) uint64 { return r.Drift }),
+	repaired("scrubbed_rows_total", "Records and leaf rows that the scrub has read.", func(r *step.RepairStats) uint64 { return r.Scrubbed }),
+	repaired("damaged_records_total", "Records found damaged or inconsistent with their leaf row.", func(r *step.RepairStats) uint64 { return r.Damaged }),
+	repaired("mended_records_total", "Damaged records restored from the other owners.", func(r *step.RepairStats) uint64 { return r.Repaired }),
+	repaired("mended_short_total", "Damaged records restored from less than a read quorum because other copies were damaged too. Writes held only by the damaged copies are lost.", func(r *step.RepairStats) uint64 { return r.RepairedShort }),
+	repaired("repair_read_errors_total", "Slices that repair could not read.", func(r *step.RepairStats) uint64 { return r.ReadErrors }),
 	gauge("damaged_records", "Records currently in quarantine.", func(s *snapshot) float64 { return float64(s.core.Repair.Quarantined) }),
 	gauge("lost_records", "Damaged records with no intact copy on any full replica. Their partitions cannot be moved or rebuilt.", func(s *snapshot) float64 { return float64(len(s.core.Repair.Lost)) }),
 	gauge("repair_debt_keys", "Estimated number of keys that differ from another replica and await repair. /v1/repair lists them by partition.", func(s *snapshot) float64 { return float64(s.core.Repair.DebtKeys) }),
@@ -34,21 +34,21 @@ var repairMetrics = append(exchangeResults(), []metric{
 	gauge("foreground_p99_seconds", "p99 latency of client requests in the last second on the slowest shard, as measured by the pacer.", func(s *snapshot) float64 { return s.core.Repair.P99.Seconds() }),
 }...)
 
-func repaired(name, help string, read func(*core.RepairStats) uint64) metric {
+func repaired(name, help string, read func(*step.RepairStats) uint64) metric {
 	return counter(name, help, func(s *snapshot) float64 { return float64(read(&s.core.Repair)) })
 }
 
 // exchangeResults returns a metric for each possible result of an exchange.
 func exchangeResults() (out []metric) {
-	result := func(label string, read func(*core.RepairStats) uint64) {
+	result := func(label string, read func(*step.RepairStats) uint64) {
 		desc := prometheus.NewDesc("quorate_exchanges_total", "Exchanges led by this node, by result.", nil, prometheus.Labels{"result": label})
 		out = append(out, metric{desc, prometheus.CounterValue, func(s *snapshot) float64 { return float64(read(&s.core.Repair)) }})
 	}
-	result("equal", func(r *core.RepairStats) uint64 { return r.Equal })
-	result("complete", func(r *core.RepairStats) uint64 { return r.Complete - r.Equal })
-	result("incomplete", func(r *core.RepairStats) uint64 { return r.Results[antientropy.ReasonNone] - r.Complete })
+	result("equal", func(r *step.RepairStats) uint64 { return r.Equal })
+	result("complete", func(r *step.RepairStats) uint64 { return r.Complete - r.Equal })
+	result("incomplete", func(r *step.RepairStats) uint64 { return r.Results[antientropy.ReasonNone] - r.Complete })
 	for why := antientropy.ReasonNone + 1; why < antientropy.ReasonCount; why++ {
-		result(why.String(), func(r *core.RepairStats) uint64 { return r.Results[why] })
+		result(why.String(), func(r *step.RepairStats) uint64 { return r.Results[why] })
 	}
 	return out
 }

@@ -6,40 +6,40 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // strongMetrics describe this node's strong replicas, primaries and failover controller.
 var strongMetrics = append([]metric{
-	strongCounter("strong_epoch_changes_total", "Epoch changes in the strong partitions of this store.", func(s *core.StrongStats) float64 { return float64(s.EpochChanges) }),
-	strongCounter("strong_confirmation_rounds_total", "Confirmation rounds completed by this node's primaries for leader reads.", func(s *core.StrongStats) float64 { return float64(s.Rounds) }),
-	strongCounter("strong_commits_total", "Writes that primaries of this node have committed and answered.", func(s *core.StrongStats) float64 { return float64(s.Commits) }),
-	strongCounter("strong_commit_seconds_total", "Total time from the arrival of committed writes to their replies.", func(s *core.StrongStats) float64 { return s.CommitTime.Seconds() }),
-	strongCounter("strong_expired_total", "Keys that primaries of this node have expired.", func(s *core.StrongStats) float64 { return float64(s.Expired) }),
-	strongCounter("strong_refused_eventual_total", "Eventual-mode messages refused because they named a strong bucket.", func(s *core.StrongStats) float64 { return float64(s.Refused) }),
-	strongCounter("strong_no_room_total", "Messages from primaries refused in whole or in part for lack of space.", func(s *core.StrongStats) float64 { return float64(s.NoRoom) }),
-	strongCounter("strong_broken_total", "Strong partitions and reads whose data could not be trusted.", func(s *core.StrongStats) float64 { return float64(s.Broken) }),
-	strongCounter("strong_scrubs_total", "Strong partitions whose values were re-read and checksummed.", func(s *core.StrongStats) float64 { return float64(s.Scrubs) }),
-	strongCounter("strong_sum_conflicts_total", "Times the checksum of a partition's values differed from the stored one or the primary's.", func(s *core.StrongStats) float64 { return float64(s.Conflicts) }),
-	strongCounter("strong_rebuilds_total", "Partitions whose values were fetched again after a checksum mismatch.", func(s *core.StrongStats) float64 { return float64(s.Rebuilds) }),
-	strongGauge("strong_diverged", "Partitions whose local values are wrong and being fetched again. They answer no requests.", func(s *core.StrongStats) float64 { return float64(s.Diverged) }),
-	strongGauge("strong_partitions", "Partitions of strong buckets that this store holds.", func(s *core.StrongStats) float64 { return float64(s.Partitions) }),
-	strongGauge("strong_primaries", "Partitions for which this store is the primary.", func(s *core.StrongStats) float64 { return float64(s.Led) }),
-	strongGauge("strong_primaries_active", "Partitions for which this store is the active primary.", func(s *core.StrongStats) float64 { return float64(s.Active) }),
-	strongGauge("strong_in_flight", "Strong requests in progress in this store's replicas.", func(s *core.StrongStats) float64 { return float64(s.InFlight) }),
-	strongGauge("strong_waiting", "Strong requests waiting for a primary or another store.", func(s *core.StrongStats) float64 { return float64(s.Waiting) }),
-	strongGauge("strong_snapshots", "Snapshots that this store is receiving from primaries.", func(s *core.StrongStats) float64 { return float64(s.Installing) }),
-	strongGauge("strong_keys", "The part of quorate_keys that is in strong buckets.", func(s *core.StrongStats) float64 { return float64(s.Keys) }),
-	strongGauge("strong_log_bytes", "Bytes of the logs of strong partitions in this store.", func(s *core.StrongStats) float64 { return float64(s.LogBytes) }),
+	strongCounter("strong_epoch_changes_total", "Epoch changes in the strong partitions of this store.", func(s *step.StrongStats) float64 { return float64(s.EpochChanges) }),
+	strongCounter("strong_confirmation_rounds_total", "Confirmation rounds completed by this node's primaries for leader reads.", func(s *step.StrongStats) float64 { return float64(s.Rounds) }),
+	strongCounter("strong_commits_total", "Writes that primaries of this node have committed and answered.", func(s *step.StrongStats) float64 { return float64(s.Commits) }),
+	strongCounter("strong_commit_seconds_total", "Total time from the arrival of committed writes to their replies.", func(s *step.StrongStats) float64 { return s.CommitTime.Seconds() }),
+	strongCounter("strong_expired_total", "Keys that primaries of this node have expired.", func(s *step.StrongStats) float64 { return float64(s.Expired) }),
+	strongCounter("strong_refused_eventual_total", "Eventual-mode messages refused because they named a strong bucket.", func(s *step.StrongStats) float64 { return float64(s.Refused) }),
+	strongCounter("strong_no_room_total", "Messages from primaries refused in whole or in part for lack of space.", func(s *step.StrongStats) float64 { return float64(s.NoRoom) }),
+	strongCounter("strong_broken_total", "Strong partitions and reads whose data could not be trusted.", func(s *step.StrongStats) float64 { return float64(s.Broken) }),
+	strongCounter("strong_scrubs_total", "Strong partitions whose values were re-read and checksummed.", func(s *step.StrongStats) float64 { return float64(s.Scrubs) }),
+	strongCounter("strong_sum_conflicts_total", "Times the checksum of a partition's values differed from the stored one or the primary's.", func(s *step.StrongStats) float64 { return float64(s.Conflicts) }),
+	strongCounter("strong_rebuilds_total", "Partitions whose values were fetched again after a checksum mismatch.", func(s *step.StrongStats) float64 { return float64(s.Rebuilds) }),
+	strongGauge("strong_diverged", "Partitions whose local values are wrong and being fetched again. They answer no requests.", func(s *step.StrongStats) float64 { return float64(s.Diverged) }),
+	strongGauge("strong_partitions", "Partitions of strong buckets that this store holds.", func(s *step.StrongStats) float64 { return float64(s.Partitions) }),
+	strongGauge("strong_primaries", "Partitions for which this store is the primary.", func(s *step.StrongStats) float64 { return float64(s.Led) }),
+	strongGauge("strong_primaries_active", "Partitions for which this store is the active primary.", func(s *step.StrongStats) float64 { return float64(s.Active) }),
+	strongGauge("strong_in_flight", "Strong requests in progress in this store's replicas.", func(s *step.StrongStats) float64 { return float64(s.InFlight) }),
+	strongGauge("strong_waiting", "Strong requests waiting for a primary or another store.", func(s *step.StrongStats) float64 { return float64(s.Waiting) }),
+	strongGauge("strong_snapshots", "Snapshots that this store is receiving from primaries.", func(s *step.StrongStats) float64 { return float64(s.Installing) }),
+	strongGauge("strong_keys", "The part of quorate_keys that is in strong buckets.", func(s *step.StrongStats) float64 { return float64(s.Keys) }),
+	strongGauge("strong_log_bytes", "Bytes of the logs of strong partitions in this store.", func(s *step.StrongStats) float64 { return float64(s.LogBytes) }),
 	gauge("strong_partitions_inactive", "Partitions without an active primary and a majority that this node can reach.", func(s *snapshot) float64 { return float64(inactiveCount(s.ring, s.n.answers)) }),
 }, strongChangeMetrics()...)
 
-func strongCounter(name, help string, read func(*core.StrongStats) float64) metric {
+func strongCounter(name, help string, read func(*step.StrongStats) float64) metric {
 	return counter(name, help, func(s *snapshot) float64 { return read(&s.core.Strong) })
 }
 
-func strongGauge(name, help string, read func(*core.StrongStats) float64) metric {
+func strongGauge(name, help string, read func(*step.StrongStats) float64) metric {
 	return gauge(name, help, func(s *snapshot) float64 { return read(&s.core.Strong) })
 }
 
@@ -82,8 +82,8 @@ var (
 )
 
 // collectLags emits the lag of each node that follows a primary on this one.
-func collectLags(ch chan<- prometheus.Metric, r *hashring.Ring, lags map[hashring.SID]core.StrongLag) {
-	byNode := map[string]core.StrongLag{}
+func collectLags(ch chan<- prometheus.Metric, r *hashring.Ring, lags map[hashring.SID]step.StrongLag) {
+	byNode := map[string]step.StrongLag{}
 	for sid, lag := range lags { // order-free: sums
 		sum := byNode[nodeName(r, sid)]
 		addLag(&sum, &lag)
@@ -95,14 +95,14 @@ func collectLags(ch chan<- prometheus.Metric, r *hashring.Ring, lags map[hashrin
 	}
 }
 
-func addLag(t, l *core.StrongLag) {
+func addLag(t, l *step.StrongLag) {
 	t.Partitions += l.Partitions
 	t.Entries += l.Entries
 	t.Snapshots += l.Snapshots
 }
 
 // addStrong adds one shard's statistics to t.
-func addStrong(t, s *core.StrongStats) {
+func addStrong(t, s *step.StrongStats) {
 	t.EpochChanges += s.EpochChanges
 	t.Rounds += s.Rounds
 	t.Expired += s.Expired

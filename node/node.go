@@ -20,7 +20,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
@@ -201,20 +200,20 @@ func (n *Node) buildShards() {
 	n.proposer = newProposer(n.propose, n.ring.Load, n.router.decided, n.log)
 	for i := range count {
 		identity := n.store.Identity()
-		cfg := core.Config{Self: n.self, Shard: i, Shards: count, Rand: seeded(), Boot: boot, HLCBound: n.store.HLCBound(), HintBytes: n.cfg.HintBytesMax / int64(count), HintAge: n.hintAge(),
+		cfg := step.Config{Self: n.self, Shard: i, Shards: count, Rand: seeded(), Boot: boot, HLCBound: n.store.HLCBound(), HintBytes: n.cfg.HintBytesMax / int64(count), HintAge: n.hintAge(),
 			Starts: identity.Boot, Nonce: identity.Nonce(),
 			RepairOff: n.testing.repairOff, RepairTarget: n.cfg.RepairTarget, RepairFloor: n.cfg.RepairFloor, RepairCeiling: n.cfg.RepairCeiling,
 			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease},
 			Hot: hotModes[n.cfg.HotKeys], HotRate: float64(n.cfg.HotKeyRate),
 			// A quarter of the request slots and memory of one front end.
-			KeyWrites: min(max(minKeyWrites, n.cfg.MaxInFlight/4), core.MaxKeyWrites),
+			KeyWrites: min(max(minKeyWrites, n.cfg.MaxInFlight/4), step.MaxKeyWrites),
 			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: httpapi.DefaultMemory / 4 / count}
 		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.add, n.sendReports))
 	}
 }
 
 // hotModes maps the values of --hot-keys to the shards' modes.
-var hotModes = map[string]core.HotMode{"relieve": core.HotRelieve, "watch": core.HotWatch, "off": core.HotOff}
+var hotModes = map[string]step.HotMode{"relieve": step.HotRelieve, "watch": step.HotWatch, "off": step.HotOff}
 
 func (n *Node) runShards() {
 	for _, s := range n.router.shards {

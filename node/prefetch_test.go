@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/protocol"
@@ -82,7 +81,7 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 		clock := func() step.Now {
 			return step.Now{Mono: time.Second + time.Since(began), WallMS: time.Now().UnixMilli()}
 		}
-		c.shard = newShard(core.Config{Self: self, Shards: 1, Rand: seeded(), RepairOff: true}, disk, n.router, n.commit, clock, nil, nil, nil)
+		c.shard = newShard(step.Config{Self: self, Shards: 1, Rand: seeded(), RepairOff: true}, disk, n.router, n.commit, clock, nil, nil, nil)
 		n.router.shards, n.cancel = []*shard{c.shard}, c.open
 		n.runShards()
 		defer func() {

@@ -36,7 +36,7 @@ type timedEngine struct {
 	generations map[uint32]uint64
 }
 
-// Record implements core.Engine.
+// Record implements step.Engine.
 func (t *timedEngine) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	start := time.Since(t.began)
 	o, err := t.backing.Record(p, b, key)
@@ -44,7 +44,7 @@ func (t *timedEngine) Record(p uint32, b hashring.BucketID, key []byte) (*versio
 	return o, err
 }
 
-// Summary implements core.Engine.
+// Summary implements step.Engine.
 func (t *timedEngine) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	start := time.Since(t.began)
 	o, err := t.backing.Summary(p, b, key)
@@ -60,7 +60,7 @@ func bytesRead(o *version.Object) int {
 	return o.Size()
 }
 
-// StrongValue implements core.Engine.
+// StrongValue implements step.Engine.
 func (t *timedEngine) StrongValue(p uint32, generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	t.generations[p] = generation
 	start := time.Since(t.began)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/api"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/stripes"
@@ -46,7 +45,7 @@ func (r *router) deliver(m *step.Message) {
 	}
 	i := int(m.Partition) % len(r.shards)
 	if m.Kind.IsReply() {
-		i = core.ShardOf(m.ID)
+		i = step.ShardOf(m.ID)
 	}
 	if i < len(r.shards) {
 		r.shards[i].offer(step.Event{Message: m})
@@ -62,7 +61,7 @@ func (r *router) tell(e step.Event) {
 
 // decided reports a proposal's outcome to the shard that issued the token.
 func (r *router) decided(token uint64, e step.Event) {
-	if i := core.ShardOf(token); i < len(r.shards) {
+	if i := step.ShardOf(token); i < len(r.shards) {
 		r.shards[i].tell(e)
 	}
 }

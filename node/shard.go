@@ -47,7 +47,7 @@ type shard struct {
 	propose      func(step.Proposal)
 	report       func([]strong.Report) // to the Raft leader; does not retain the slice
 	reportDamage func(error)           // tells the store about damage found in a step
-	stats        atomic.Pointer[core.Stats]
+	stats        atomic.Pointer[step.Stats]
 	asks         chan func(*core.Core) // operator queries, run between steps
 
 	prefetch *prefetcher // between the mailbox and the core
@@ -70,7 +70,7 @@ type backing interface {
 	BlocksRead() (n int64, ok bool)
 }
 
-func newShard(cfg core.Config, s backing, out outlet, commit *committer, clock func() step.Now,
+func newShard(cfg step.Config, s backing, out outlet, commit *committer, clock func() step.Now,
 	want func(uint64, hashring.SID), propose func(step.Proposal), report func([]strong.Report)) *shard {
 	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[step.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, report: report, reportDamage: s.ReportDamage}
 	sh.prefetch = newPrefetcher(cfg.Self, s, out, sh.mailbox.signal)

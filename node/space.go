@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -65,7 +64,7 @@ func (n *Node) watchSpace() {
 
 // clientsSlow reports whether the clients' p99 in the last second exceeded the operator's target on any shard.
 func (n *Node) clientsSlow() bool {
-	target := core.RepairTargetAt(n.cfg.RepairTarget, n.roundTrip())
+	target := step.RepairTargetAt(n.cfg.RepairTarget, n.roundTrip())
 	return n.cfg.RepairTarget > 0 && slices.ContainsFunc(n.router.shards, func(s *shard) bool {
 		stats := s.stats.Load()
 		return stats != nil && stats.Repair.P99 > target

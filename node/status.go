@@ -11,6 +11,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Control calls behind operator commands: list hints, show repair progress, and start comparisons.
@@ -140,7 +141,7 @@ func (n *Node) hintsReport(partition int, nowMS int64) httpapi.NodeHints {
 	return out
 }
 
-func addLines(out *httpapi.NodeHints, at map[hashring.SID]int, o *core.PartitionHints, nowMS int64) {
+func addLines(out *httpapi.NodeHints, at map[hashring.SID]int, o *step.PartitionHints, nowMS int64) {
 	for _, l := range o.Lines {
 		i, ok := at[l.Target]
 		if !ok {
@@ -189,7 +190,7 @@ func (n *Node) repairReport(ctx context.Context) httpapi.NodeRepair {
 	return out
 }
 
-func (n *Node) addRepair(out *httpapi.NodeRepair, ring *hashring.Ring, s *core.RepairStatus) {
+func (n *Node) addRepair(out *httpapi.NodeRepair, ring *hashring.Ring, s *step.RepairStatus) {
 	out.RateBytes += s.Rate
 	var keys uint64 // the maximum over this partition's pairs
 	quiet := true
@@ -198,7 +199,7 @@ func (n *Node) addRepair(out *httpapi.NodeRepair, ring *hashring.Ring, s *core.R
 		pair := httpapi.RepairPair{Partition: r.Partition, N: r.N, Peer: nodeName(ring, r.Peer), State: string(r.State), Doing: r.Doing, Building: r.Building,
 			Dirty: r.Dirty, Never: r.Never, Keys: r.Keys, BehindMS: r.Behind.Milliseconds(), Sent: r.Sent, Received: r.Received}
 		out.BehindMS = max(out.BehindMS, pair.BehindMS)
-		if r.State == core.RepairRunning {
+		if r.State == step.RepairRunning {
 			out.Running++
 		}
 		if !pair.Quiet() {
@@ -217,7 +218,7 @@ func (n *Node) addRepair(out *httpapi.NodeRepair, ring *hashring.Ring, s *core.R
 	}
 }
 
-func (n *Node) addPurges(out *httpapi.NodeRepair, ring *hashring.Ring, s *core.PurgeStatus) {
+func (n *Node) addPurges(out *httpapi.NodeRepair, ring *hashring.Ring, s *step.PurgeStatus) {
 	out.Tombstones += s.Tombstones
 	out.Expiring += s.Expiring
 	for i := range s.Rows {

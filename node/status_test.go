@@ -8,22 +8,22 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // Hints are summed by target, for all partitions or for one.
 func TestHintsReport(t *testing.T) {
 	a, b := hashring.SID{1}, hashring.SID{2}
 	n := &Node{cfg: Config{Name: "n1"}, router: &router{}}
-	for _, owed := range [][]core.PartitionHints{
+	for _, owed := range [][]step.PartitionHints{
 		{{Partition: 0, Lines: []antientropy.HintLine{{Target: a, Hints: 2, Bytes: 20, OldestMS: 4000}, {Target: b, Dirty: 9}}}},
 		{{Partition: 1, Lines: []antientropy.HintLine{{Target: a, Hints: 1, Bytes: 5, OldestMS: 12_000, Dirty: 1}}}, {Partition: 3, Lines: []antientropy.HintLine{{Target: a, Dirty: 2}}}},
 		nil,
 	} {
 		s := &shard{}
 		if owed != nil {
-			s.stats.Store(&core.Stats{Owed: owed})
+			s.stats.Store(&step.Stats{Owed: owed})
 		}
 		n.router.shards = append(n.router.shards, s)
 	}
@@ -48,7 +48,7 @@ func TestHintsReport(t *testing.T) {
 func TestRepairReport(t *testing.T) {
 	n := &Node{}
 	var out httpapi.NodeRepair
-	n.addRepair(&out, nil, &core.RepairStatus{Rate: 7, Rows: []core.RepairRow{
+	n.addRepair(&out, nil, &step.RepairStatus{Rate: 7, Rows: []step.RepairRow{
 		{Partition: 0, N: 3, State: "equal", Behind: time.Second}, {Partition: 0, N: 3, State: "waiting", Behind: 3 * time.Second},
 		{Partition: 2, N: 2, State: "running", Keys: 5}, {Partition: 2, N: 3, State: "differs", Keys: 9}, {Partition: 2, N: 3, State: "equal"},
 		{Partition: 4, N: 3, State: "equal", Dirty: true},
@@ -58,7 +58,7 @@ func TestRepairReport(t *testing.T) {
 		t.Errorf("%+v", out)
 	}
 	ring := hashring.NewRing(&hashring.State{Stores: []hashring.Store{{SID: hashring.SID{5}, Node: "n5"}}})
-	n.addPurges(&out, ring, &core.PurgeStatus{Tombstones: 4, Expiring: 1, Rows: []core.PurgeRow{
+	n.addPurges(&out, ring, &step.PurgeStatus{Tombstones: 4, Expiring: 1, Rows: []step.PurgeRow{
 		{Partition: 2, Tombstones: 4, Phase: "gather", Block: antientropy.Block{Why: antientropy.HintsWait, Store: hashring.SID{5}, Count: 3}, For: time.Second},
 		{Partition: 4, Expiring: 1},
 	}})

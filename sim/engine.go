@@ -66,7 +66,7 @@ func newEngine(partitions int) *engine {
 	return e
 }
 
-// Record, Hint and Counters implement core.Engine. They return durable data only.
+// Record, Hint and Counters implement step.Engine. They return durable data only.
 func (e *engine) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	r := &e.parts[p]
 	if r.corrupt != nil && r.corrupt[recordKey{b, string(key)}] {

@@ -113,7 +113,7 @@ func (r *strongRows) clone() *strongRows {
 // errDamaged reports a corrupt hard state or log entry.
 var errDamaged = errors.New("the row fails its checksum")
 
-// StrongSaved and the other Strong methods implement core.StrongEngine. StrongSaved runs at startup and
+// StrongSaved and the other Strong methods implement step.StrongEngine. StrongSaved runs at startup and
 // drops all generations but the current one.
 func (e *engine) StrongSaved(p uint32) (strong.Saved, error) {
 	r := e.parts[p].strong

@@ -106,7 +106,7 @@ func (n *node) start() {
 	w.note("%s starts, boot %d", n.name, n.eng.boots)
 	w.mix(uint64(n.idx)<<32 | n.eng.boots)
 	for i := range w.draw.Shards {
-		cfg := core.Config{Self: n.sid, Shard: i, Shards: w.draw.Shards, Rand: rand.New(rand.NewPCG(w.coreRand.Uint64(), w.coreRand.Uint64())),
+		cfg := step.Config{Self: n.sid, Shard: i, Shards: w.draw.Shards, Rand: rand.New(rand.NewPCG(w.coreRand.Uint64(), w.coreRand.Uint64())),
 			HLCBound: n.eng.bound, HintBytes: w.draw.HintBytes / int64(w.draw.Shards), Starts: n.eng.boots, Nonce: n.nonce,
 			PurgeEvery: w.draw.PurgeEvery, RetryWindow: retryWindow, ScrubEvery: w.draw.ScrubEvery, Strong: w.draw.Strong.options(),
 			KeyWrites: w.draw.KeyWrites, HotRate: w.draw.HotRate}
@@ -268,7 +268,7 @@ func (n *node) deliver(m *step.Message) {
 	}
 	i := int(m.Partition) % len(n.shards)
 	if m.Kind.IsReply() {
-		i = core.ShardOf(m.ID)
+		i = step.ShardOf(m.ID)
 	}
 	if i < len(n.shards) && len(n.shards[i].inbox) < maxMailbox {
 		n.w.probe.comes(n, m)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -286,7 +285,7 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 		w.violate(Violation{Check: "truth", Kind: "PHANTOM", Bucket: kt.name, Key: kt.key, Detail: fmt.Sprintf("%s holds %v, which no client wrote", n.name, sib.Dot)})
 		a = &attempt{key: kt, op: -1}
 	}
-	m := &mint{id: w.load.ids(), born: w.now, ahead: sib.HLC.MS()-n.clusterTime().LatestMS > core.MaxSkew.Milliseconds(), expiry: sib.ExpiryMS, dot: sib.Dot, hlc: sib.HLC, by: a, at: n, store: n.store, copied: n.original != nil, covers: a.knows}
+	m := &mint{id: w.load.ids(), born: w.now, ahead: sib.HLC.MS()-n.clusterTime().LatestMS > step.MaxSkew.Milliseconds(), expiry: sib.ExpiryMS, dot: sib.Dot, hlc: sib.HLC, by: a, at: n, store: n.store, copied: n.original != nil, covers: a.knows}
 	// Exclude versions that arrived later in the same step: the object does not cover them.
 	held := slices.DeleteFunc(t.holding(n, kt, owner), func(old *mint) bool { return !o.Context.Covers(old.dot) })
 	if kt.conflict == hashring.LWW && owner {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -240,7 +239,7 @@ func (t *truth) replaced(kt *keyTruth, d version.Dot, by version.Vector) bool {
 // (E9).
 func (t *truth) skewed(n *node, kt *keyTruth, held []*mint, a *attempt) {
 	for _, old := range held {
-		if ahead := old.hlc.MS() - n.clusterTime().LatestMS; ahead > core.MaxSkew.Milliseconds() && old.by != a {
+		if ahead := old.hlc.MS() - n.clusterTime().LatestMS; ahead > step.MaxSkew.Milliseconds() && old.by != a {
 			t.w.violate(t.wrong(kt, "clock", "E9", "%s accepts %s with a clock %d ms behind the timestamp of %s", n.name, a.value, ahead, old.by.value).by(a.op, old.by.op))
 			return
 		}

@@ -132,7 +132,7 @@ func (o *order) del() {
 	o.drawIdempotent()
 }
 
-// retryWindow replaces core.RetryWindow, so that windows end during a run.
+// retryWindow replaces step.RetryWindow, so that windows end during a run.
 const retryWindow = 20 * time.Second
 
 // drawIdempotent treats the id of about every other write as an Idempotency-Key (E16b).

@@ -37,7 +37,7 @@ type bare struct {
 
 func newBare() *bare {
 	b := &bare{disk: newDisk(), now: step.Now{Mono: time.Second, WallMS: epochMS}, key: []byte("a-key-of-usual-length")}
-	b.core = New(Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, b.disk)
+	b.core = New(step.Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, b.disk)
 	b.step(step.Event{Ring: hashring.NewRing(ringState("abc", 1, 3))})
 	b.step(step.Event{Confirmed: true})
 	b.other, b.count = []byte("another-key"), 1

@@ -74,7 +74,7 @@ func (k *kernel) openBatch() *step.Batch {
 // future comes from a wrong clock or a forged context, and does not advance the clock.
 func (k *kernel) stamp(seen version.HLC) version.HLC {
 	near := seen
-	if k.aheadMS(seen) > MaxSkew.Milliseconds() {
+	if k.aheadMS(seen) > step.MaxSkew.Milliseconds() {
 		near = 0
 	}
 	h, reserve := k.clock.Next(version.HLCAt(k.now.Cluster.Best), near)
@@ -103,7 +103,7 @@ func (k *kernel) stageRecord(p *part, b hashring.BucketID, key []byte, hash uint
 		now = nil
 	}
 	batch := k.openBatch()
-	busy := k.overlay.putRecord(p.id, b, key, now, batch.Seq) && k.cfg.Hot == HotRelieve
+	busy := k.overlay.putRecord(p.id, b, key, now, batch.Seq) && k.cfg.Hot == step.HotRelieve
 	batch.Records = append(batch.Records, step.RecordWrite{p.id, b, key, step.LeafOf(hash), now, k.treePut(p, b, hash, old, now, batch.Seq), busy})
 	k.hot.written(key)
 	p.staged++

@@ -178,7 +178,7 @@ func TestTimersAreInOrder(t *testing.T) {
 	if q.next() != 1 {
 		t.Errorf("next at %v", q.next())
 	}
-	c := New(Config{Self: sidOf("a"), Shards: 1, Rand: emptyWorld(t, "a", 1).rng}, newDisk())
+	c := New(step.Config{Self: sidOf("a"), Shards: 1, Rand: emptyWorld(t, "a", 1).rng}, newDisk())
 	var order []string
 	c.ops[1], c.ops[2] = recorder{&order, "one"}, recorder{&order, "two"}
 	c.timers = q
@@ -195,7 +195,7 @@ func TestTimersAreInOrder(t *testing.T) {
 
 // A finished request must not wake its shard for its hedge, its late stores or its deadline.
 func TestFinishedOpsSetNoDeadline(t *testing.T) {
-	c := New(Config{Self: sidOf("a"), Shards: 1, Rand: emptyWorld(t, "a", 1).rng}, newDisk())
+	c := New(step.Config{Self: sidOf("a"), Shards: 1, Rand: emptyWorld(t, "a", 1).rng}, newDisk())
 	c.ops[2] = recorder{}
 	c.timers.add(3, 1, timerHedge)
 	c.timers.add(4, 1, timerDeadline)

@@ -62,7 +62,7 @@ func (c *requests) onForward(m *step.Message, bucket *hashring.Bucket) {
 		if r.Timeout = m.Timeout; !c.enqueue(&to, r) {
 			return
 		}
-		if r.Identified() {
+		if identified(r) {
 			c.countOnce(to, r, pl)
 		} else {
 			c.coordinateWrite(to, r, pl, true)

@@ -31,8 +31,8 @@ type Core struct {
 }
 
 // New returns a shard that has no ring yet and is not confirmed as an owner.
-func New(cfg Config, eng step.Engine) *Core {
-	cfg.setDefaults()
+func New(cfg step.Config, eng step.Engine) *Core {
+	setDefaults(&cfg)
 	c := &Core{kernel: newKernel(cfg, eng)}
 	k := &c.kernel
 	c.requests = requests{kernel: k, route: c.route, overBudget: c.handoff.sweep, echoes: map[hashring.SID]step.Echo{}, hedger: newHedger(), claims: newClaims()}

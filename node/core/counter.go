@@ -4,6 +4,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -33,3 +34,11 @@ func (k *kernel) claimsPurged(p uint32) int64 {
 func (k *kernel) tooNew(o *version.Object) bool {
 	return k.ring.Feature < hashring.FeatureHot && o.Counter() != nil
 }
+
+// onCounter reports whether a write changes the key's counter, given the local object.
+func onCounter(r *step.Request, local *version.Object) bool {
+	return r.Op == protocol.OpIncrement || r.Op == opClaim || r.Op == protocol.OpDelete && (r.Context.Counter != nil || local.Counter() != nil)
+}
+
+// opClaim writes a claim up to the timestamp of the request's StrongID (E14b). It never leaves the shard.
+const opClaim protocol.Op = 0xff

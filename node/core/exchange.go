@@ -110,7 +110,7 @@ func (c *repairer) endLead(l *lead, do antientropy.Do) {
 	if plant.Is(plant.ExchangeCutCounts) {
 		result.Reason, result.Complete = antientropy.ReasonNone, true
 	}
-	c.stats.Repair.count(&result)
+	countExchange(&c.stats.Repair, &result)
 	c.whenDurable(c.lastSeq, func() { c.ended(l.pair, result) })
 }
 

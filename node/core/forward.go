@@ -43,7 +43,7 @@ func (c *requests) startForward(to origin, r *step.Request, pl plan) {
 	c.stats.Forwards++
 	o := &forwardOp{c: c, origin: to, maybeApplied: to.maybeApplied, req: r, plan: pl, deadline: c.deadlineOf(r)}
 	for _, s := range pl.full {
-		if s != c.cfg.Self || r.Identified() { // this store may hold the claim (E14b)
+		if s != c.cfg.Self || identified(r) { // this store may hold the claim (E14b)
 			o.untried = append(o.untried, s)
 		}
 	}
@@ -55,7 +55,7 @@ func (c *requests) startForward(to origin, r *step.Request, pl plan) {
 // next tries the next owner.
 func (o *forwardOp) next() {
 	assert.That(o.over(), "E16", "a forwarded write goes on while a copy of it may still be minted: %v", o.copies)
-	if o.req.SentOnce() && o.maybeApplied {
+	if sentOnce(o.req) && o.maybeApplied {
 		o.fail(protocol.QuorumUnavailable, "the connection to the owner was lost before it answered")
 		return
 	}
@@ -242,7 +242,7 @@ func (o *forwardOp) onTimer(k timerKind) {
 		o.fail(protocol.WriteTimeout, "the owner had not answered by the deadline")
 	case k == timerOver:
 		o.finish()
-	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !o.req.SentOnce() && o.c.now.Mono >= o.patientUntil:
+	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !sentOnce(o.req) && o.c.now.Mono >= o.patientUntil:
 		o.maybeApplied = true
 		o.c.suspect(o.to)
 		o.giveUp(o.to, quorum.ReasonTimeout)
@@ -264,7 +264,7 @@ func (o *forwardOp) onDurable() {}
 
 // forwardAfter returns how long an owner has to answer a forwarded write before the next one is tried.
 func (c *requests) forwardAfter(r *step.Request) time.Duration {
-	if r.Identified() { // it may wait for a running claim and then for its own, and two owners would spoil each other's
+	if identified(r) { // it may wait for a running claim and then for its own, and two owners would spoil each other's
 		return c.now.RoundTrip.Stretch(forwardAfter, 10)
 	}
 	// Its own round trip, lateAfter, and one to a fallback. The value travels to the owner, and from there on.

@@ -76,7 +76,7 @@ func (c *requests) read(to origin, r *step.Request, pl plan, policy quorum.Polic
 	if w == 0 {
 		w = pl.write
 	}
-	g.strict = !policy.Sloppy && policy.Need+w > policy.N || to.done != nil || r.NeedsMajority()
+	g.strict = !policy.Sloppy && policy.Need+w > policy.N || to.done != nil || needsMajority(r)
 	c.hedger.began()
 	to.startedAs(g)
 	g.gather()
@@ -489,7 +489,7 @@ func (c *requests) readThenWrite(to origin, r *step.Request, pl plan) {
 			rest := *r
 			// E9: the tombstone is newer than what it deletes.
 			rest.HasContext, rest.ReadFirst, rest.Context = true, true, seenOf(&pl, g.object)
-			if _, retry := r.EarlierAttempt(g.object); retry { // the coordinator may not have been among those that were read
+			if _, retry := earlierAttempt(r, g.object); retry { // the coordinator may not have been among those that were read
 				rest.Earlier = g.object
 			}
 			rest.Timeout = max(deadline-c.now.Mono, time.Millisecond)

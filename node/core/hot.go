@@ -14,15 +14,6 @@ import (
 // until its rate has halved, and the mechanisms that relieve it ask relievable. Forwarded requests are not
 // counted, so the rates of all nodes add up to those of the cluster.
 
-// HotMode says what a shard does about hot keys.
-type HotMode uint8
-
-const (
-	HotRelieve HotMode = iota // detect and relieve them
-	HotWatch                  // only detect them
-	HotOff                    // neither
-)
-
 const (
 	// hotSketchSize finds every key with more than a 32nd of a shard's requests.
 	hotSketchSize = 32
@@ -32,36 +23,13 @@ const (
 	cooledFor = 30
 )
 
-// HotKey is a key that is hot at this shard.
-type HotKey struct {
-	Bucket string
-	Key    []byte
-	Hash   uint64
-	// Seconds is how long it has been hot or, in HotStats.Recent, cold again.
-	Seconds int
-	// AnyReplica and Increments are the reads that one replica may answer, and the increments, per second.
-	AnyReplica, Increments float64
-	// Relieved is the requests per second that each mechanism has handled, averaged like the key's rate.
-	Relieved [step.ReliefCount]float64
-
+// hotKey is a key that is hot now.
+type hotKey struct {
+	step.HotKey
 	primaryUntil time.Duration // until then, no replica answers leader reads (hot_replicas.go)
 	rounds       uint64        // counts rounds, to ask the replicas in turn
 	cached       *cachedRead   // may be nil (hot_cache.go)
 	writes       uint64        // grows with every write that passes this shard
-}
-
-// HotStats is what a shard knows about hot keys, as of its last tick. The summaries hold rates per second.
-// Its slices are shared and read only.
-type HotStats struct {
-	Reads, Writes, Bytes topk.Summary
-	Clients              topk.Summary // requests by host, which is the items' Group
-	Buckets              topk.Summary // reads and writes by bucket, which is the items' Group
-	Keys                 []HotKey
-	Recent               []HotKey                 // cooled within cooledFor, newest first; at most hotSketchSize
-	Busiest              float64                  // a lower bound on the reads or writes of the busiest key
-	Partitions           int                      // hot partitions that this shard leads (strong_hot.go)
-	Heated, Cooled       uint64                   // how often a key became hot, and cold again
-	Relieved             [step.ReliefCount]uint64 // requests, since the process started
 }
 
 type hotKeys struct {
@@ -69,8 +37,8 @@ type hotKeys struct {
 	clients, buckets     *topk.Sketch
 	lastBucket           string // spares most requests the hashing of their bucket's name
 	lastBucketHash       uint64
-	keys                 []*HotKey // at most twice hotSketchSize
-	stats                HotStats
+	keys                 []*hotKey // at most twice hotSketchSize
+	stats                step.HotStats
 }
 
 func newHotKeys() hotKeys {
@@ -122,7 +90,7 @@ func (h *hotKeys) countKey(bucket string, r *step.Request, reply *step.Reply) {
 }
 
 // classify counts the kinds of request for which an operator could get more relief.
-func (key *HotKey) classify(r *step.Request) {
+func (key *hotKey) classify(r *step.Request) {
 	switch {
 	case r.Op == protocol.OpIncrement:
 		key.Increments++
@@ -153,7 +121,7 @@ func (h *hotKeys) tick(threshold float64) {
 			case key != nil && rate >= threshold/2:
 				h.keys = append(h.keys, key)
 			case rate >= threshold:
-				h.keys = append(h.keys, &HotKey{Bucket: it.Group, Key: it.Name, Hash: it.Hash})
+				h.keys = append(h.keys, &hotKey{HotKey: step.HotKey{Bucket: it.Group, Key: it.Name, Hash: it.Hash}})
 				s.Heated++
 			}
 		}
@@ -167,19 +135,19 @@ func (h *hotKeys) tick(threshold float64) {
 		for i := range key.Relieved {
 			key.Relieved[i] /= 2
 		}
-		s.Keys = append(s.Keys, *key)
+		s.Keys = append(s.Keys, key.HotKey)
 	}
 }
 
 // recent returns the next HotStats.Recent, given the keys that were hot before this tick.
-func (h *hotKeys) recent(before []*HotKey) (out []HotKey) {
-	add := func(key *HotKey, seconds int) {
+func (h *hotKeys) recent(before []*hotKey) (out []step.HotKey) {
+	add := func(key *step.HotKey, seconds int) {
 		if seconds <= cooledFor && len(out) < hotSketchSize && findHot(h.keys, key.Bucket, key.Key) == nil {
-			out = append(out, HotKey{Bucket: key.Bucket, Key: key.Key, Hash: key.Hash, Seconds: seconds})
+			out = append(out, step.HotKey{Bucket: key.Bucket, Key: key.Key, Hash: key.Hash, Seconds: seconds})
 		}
 	}
 	for _, key := range before {
-		add(key, 1)
+		add(&key.HotKey, 1)
 	}
 	for i := range h.stats.Recent {
 		add(&h.stats.Recent[i], h.stats.Recent[i].Seconds+1)
@@ -187,7 +155,7 @@ func (h *hotKeys) recent(before []*HotKey) (out []HotKey) {
 	return out
 }
 
-func findHot(keys []*HotKey, bucket string, key []byte) *HotKey {
+func findHot(keys []*hotKey, bucket string, key []byte) *hotKey {
 	for _, h := range keys {
 		if bytes.Equal(h.Key, key) && h.Bucket == bucket {
 			return h
@@ -197,15 +165,15 @@ func findHot(keys []*HotKey, bucket string, key []byte) *HotKey {
 }
 
 // relievable returns the request's key if it is hot and relief is on, and nil otherwise.
-func (k *kernel) relievable(r *step.Request) *HotKey {
-	if k.cfg.Hot != HotRelieve {
+func (k *kernel) relievable(r *step.Request) *hotKey {
+	if k.cfg.Hot != step.HotRelieve {
 		return nil
 	}
 	return findHot(k.hot.keys, r.Bucket, r.Key)
 }
 
 // relieved records that a mechanism has handled n requests. key is nil if the key is not hot at this shard.
-func (k *kernel) relieved(key *HotKey, by step.Relief, n int) {
+func (k *kernel) relieved(key *hotKey, by step.Relief, n int) {
 	k.hot.stats.Relieved[by] += uint64(n)
 	if key != nil {
 		key.Relieved[by] += float64(n)

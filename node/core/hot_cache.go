@@ -32,7 +32,7 @@ type cachedRead struct {
 	expiryMS int64 // cluster time at which the first live sibling expires
 }
 
-func (s *readSharer) basisOf(key *HotKey) cacheBasis {
+func (s *readSharer) basisOf(key *hotKey) cacheBasis {
 	return cacheBasis{s.now.Mono, s.ring.Version, key.writes}
 }
 

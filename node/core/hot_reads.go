@@ -33,7 +33,7 @@ type readSharer struct {
 
 // readKind is what reads must have in common to share a round.
 type readKind struct {
-	key       *HotKey
+	key       *hotKey
 	r         protocol.Count
 	sloppy    protocol.Tri
 	level     protocol.Level
@@ -169,7 +169,7 @@ func (o *readRound) answered(r *step.Reply) {
 	}
 	replies := make([]step.Reply, 0, len(o.readers))
 	for _, rd := range o.readers {
-		if req := rd.origin.req; req.HasAfter && !r.Includes(req) {
+		if req := rd.origin.req; req.HasAfter && !includesSession(r, req) {
 			s.alone = append(s.alone, rd)
 			continue
 		}
@@ -217,3 +217,9 @@ func (o *readRound) timeoutReply() *step.Reply {
 func (o *readRound) onMessage(*step.Message) {}
 func (o *readRound) onDurable()              {}
 func (o *readRound) onDown(hashring.SID)     {}
+
+// includesSession reports whether the reply meets a request's Quorate-Read-After.
+func includesSession(r *step.Reply, req *step.Request) bool {
+	c, after := &r.Context, &req.After
+	return !c.IsZero() && c.Bucket == after.Bucket && c.KeyHash == after.KeyHash && (c.Seen.Dominates(after.Seen) || plant.Is(plant.SharedReadNoSession))
+}

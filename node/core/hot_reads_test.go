@@ -61,7 +61,7 @@ func (w *world) startGets(n int, at, bucket string, opts ...opt) (calls []*call)
 
 // The first read begins a round at once, and the other 99 share the next.
 func TestReadsOfAHotKeyShareRounds(t *testing.T) {
-	for mode, want := range map[HotMode]int{HotRelieve: 4, HotWatch: 200} {
+	for mode, want := range map[step.HotMode]int{step.HotRelieve: 4, step.HotWatch: 200} {
 		w := newWorld(t, "abc", 1)
 		w.node("a").core.cfg.Hot = mode
 		w.put("a", "strict", "k", "v", wOf(protocol.All))

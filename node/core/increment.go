@@ -77,7 +77,7 @@ func (c *requests) mintCounter(pl *plan, r *step.Request, local *version.Object)
 	case protocol.OpIncrement:
 		s.Counter = seen.Counter.Add(s.Dot, r.Delta, r.Stripes)
 		c.claims.remember(pl, r, s.Dot)
-	case step.OpClaim:
+	case opClaim:
 		s.Counter = seen.Counter.Claim(version.Claim{Holder: c.claims.holder, UpToMS: r.StrongID.StampMS})
 	default:
 		s.Request = r.ID

@@ -87,7 +87,7 @@ func (m *claims) counted(pl *plan, r *step.Request) *countedAs {
 }
 
 func (m *claims) remember(pl *plan, r *step.Request, dot version.Dot) {
-	if !r.Identified() {
+	if !identified(r) {
 		return
 	}
 	as := &countedAs{countedID{r.StrongID, pl.bucket.ID, pl.hash}, r.Delta, dot}
@@ -105,7 +105,7 @@ func (c *requests) beginIncrement(to origin, r *step.Request, pl plan) {
 	switch first := c.pickStore(pl.full); {
 	case c.ring.Feature < hashring.FeatureHot:
 		c.refuse(to, r, pl.partition, protocol.NotSupported, "counters require a strong bucket until all nodes are upgraded")
-	case !r.Identified():
+	case !identified(r):
 		c.beginWrite(to, r, pl)
 	case pl.leads(c.cfg.Self) && pl.full[first] == c.cfg.Self:
 		c.countOnce(to, r, pl)
@@ -187,7 +187,7 @@ func (c *requests) awaitClaim(to origin, r *step.Request, pl plan, local *versio
 		return
 	}
 	run := &claimRun{c: c, plan: pl, waiting: []*claimWaiter{w}}
-	run.req = &step.Request{Op: step.OpClaim, Bucket: r.Bucket, Key: r.Key, W: protocol.Count(pl.write), Sloppy: protocol.No, Timeout: max(r.Timeout, c.defaultDeadline())}
+	run.req = &step.Request{Op: opClaim, Bucket: r.Bucket, Key: r.Key, W: protocol.Count(pl.write), Sloppy: protocol.No, Timeout: max(r.Timeout, c.defaultDeadline())}
 	run.req.StrongID.StampMS = max(r.StrongID.StampMS, to.claimUpTo)
 	c.claims.running[key] = run
 	c.coordinateWrite(origin{done: run.written}, run.req, pl, true)
@@ -273,3 +273,11 @@ func (w *claimWaiter) onTimer(timerKind) {
 func (w *claimWaiter) onMessage(*step.Message) {}
 func (w *claimWaiter) onDurable()              {}
 func (w *claimWaiter) onDown(hashring.SID)     {}
+
+// identified reports whether r is an increment that can safely be sent more than once.
+func identified(r *step.Request) bool { return r.Op == protocol.OpIncrement && !r.StrongID.IsZero() }
+
+// sentOnce reports whether r is a write that must not be resent if a copy may have been applied.
+func sentOnce(r *step.Request) bool {
+	return r.Op == protocol.OpIncrement && r.StrongID.IsZero() && !plant.Is(plant.CounterResent)
+}

@@ -14,7 +14,7 @@ import (
 // kernel is the state that all components of a shard share. It calls a component only through an op
 // or a callback that the component has registered.
 type kernel struct {
-	cfg Config
+	cfg step.Config
 	eng step.Engine
 	now step.Now
 
@@ -54,10 +54,10 @@ type kernel struct {
 	lastRecords, lastStrong int     // capacity estimates for the next batch
 
 	ready step.Ready
-	stats Stats
+	stats step.Stats
 }
 
-func newKernel(cfg Config, eng step.Engine) kernel {
+func newKernel(cfg step.Config, eng step.Engine) kernel {
 	return kernel{
 		cfg: cfg, eng: eng,
 		suspects:  map[hashring.SID]suspicion{},
@@ -96,9 +96,6 @@ func (k *kernel) nextID() uint64 {
 	k.lastOp++
 	return uint64(k.cfg.Shard)<<56 | k.lastOp
 }
-
-// ShardOf returns the shard that a reply with this id belongs to.
-func ShardOf(id uint64) int { return int(id >> 56) }
 
 type wait struct {
 	seq uint64

@@ -12,8 +12,6 @@ import (
 // Past a bound it refuses further writes of that key (K2). The bounds are fractions of those that all keys
 // share, so one key cannot use up the front ends' request slots, MaxOps, MaxOverlay or a partition's log.
 const (
-	// MaxKeyWrites is the default and the greatest Config.KeyWrites.
-	MaxKeyWrites = 1024
 	// maxKeyBytes limits the size of a key's unanswered writes.
 	maxKeyBytes = MaxOverlay / 4
 	// maxKeyOps limits a key's eventual writes in flight, including answered ones that wait for a slow owner.
@@ -47,7 +45,7 @@ func (q *keyQueue) drainTime(now time.Duration) time.Duration {
 
 // enqueue adds a write to its key's queue, or refuses it and returns false. Other requests pass.
 func (k *kernel) enqueue(to *origin, r *step.Request) bool {
-	if !r.IsWrite() || k.cfg.Hot != HotRelieve {
+	if !r.IsWrite() || k.cfg.Hot != step.HotRelieve {
 		return true
 	}
 	hash := hashring.Hash(r.Bucket, r.Key)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/internal/distance"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // The default floor fills a store of a few GB within an hour under any load. The default ceiling is below
@@ -15,16 +16,6 @@ const (
 	defaultRepairFloor   = 4 << 20
 	defaultRepairCeiling = 128 << 20
 )
-
-// repairTargetTrips covers the slowest common request, an eventual DELETE at a node that owns nothing, with a
-// margin for the histogram's bins.
-const repairTargetTrips = 6
-
-// RepairTargetAt returns the clients' p99 above which background work yields, where nodes are that far apart. An
-// idle cluster would miss a target below its round trips, and the work would never leave its floor (G1).
-func RepairTargetAt(target time.Duration, trip distance.RoundTrip) time.Duration {
-	return trip.Stretch(target, repairTargetTrips)
-}
 
 // pacing holds the shard's pacer, the work waiting for it, and its input: the latencies of the client
 // requests coordinated here.
@@ -39,7 +30,7 @@ type pacing struct {
 	p99     time.Duration // of the last window
 }
 
-func newPacing(cfg *Config) pacing {
+func newPacing(cfg *step.Config) pacing {
 	shards := int64(max(cfg.Shards, 1))
 	pick := func(n, or int64) int64 {
 		if n == 0 {
@@ -90,7 +81,7 @@ func (k *kernel) grant() {
 func (g *pacing) sample(now time.Duration, trip distance.RoundTrip) {
 	p99, n := g.took.p99()
 	g.p99 = p99
-	g.pacer.SetTarget(RepairTargetAt(g.target, trip))
+	g.pacer.SetTarget(step.RepairTargetAt(g.target, trip))
 	g.pacer.Sample(now, p99, n)
 	g.took = latencies{}
 	g.asked = g.asked || len(g.work) > 0

@@ -45,7 +45,7 @@ func TestLatencies(t *testing.T) {
 // The round trips between distant nodes do not hold repair at its floor, but what it adds to them does.
 func TestPaceDoesNotTakeDistanceForLoad(t *testing.T) {
 	const trip = 40 * time.Millisecond
-	g := newPacing(&Config{})
+	g := newPacing(&step.Config{})
 	now := time.Second
 	rateAfterMinute := func(took time.Duration) int64 {
 		for range 60 {
@@ -69,7 +69,7 @@ func TestPaceDoesNotTakeDistanceForLoad(t *testing.T) {
 // While clients wait longer than the target, repair falls to the floor, and it rises
 // again when they do not. What a shard reads and ships keeps to the rate.
 func TestPaceFollowsClients(t *testing.T) {
-	c := New(Config{Self: sidOf("a"), Shards: 2, Rand: rand.New(rand.NewPCG(1, 2)), RepairTarget: 10 * time.Millisecond,
+	c := New(step.Config{Self: sidOf("a"), Shards: 2, Rand: rand.New(rand.NewPCG(1, 2)), RepairTarget: 10 * time.Millisecond,
 		RepairFloor: 2 << 20, RepairCeiling: 64 << 20}, newDisk())
 	g := &c.pace
 	now := time.Second
@@ -162,7 +162,7 @@ func TestPurgeSliceCost(t *testing.T) {
 		"keys only expire":           {step.Counters{Keys: 8000, Expiring: 8000, Bytes: 8 << 20}, purgeSlice},
 		"a small partition":          {step.Counters{Keys: 5, Tombstones: 5, Bytes: 1000}, 1000},
 	} {
-		k := New(Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, newDisk())
+		k := New(step.Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, newDisk())
 		k.part(0).counters, k.now.Mono = c.counters, time.Second
 		k.purge.loadSlice(step.Load{Kind: step.LoadPurgeable, MaxRows: purgeRows}, func(*step.Loaded) {})
 		k.grant()

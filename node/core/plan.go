@@ -124,7 +124,7 @@ func (c *requests) policy(pl *plan, r *step.Request, asked protocol.Count, byBuc
 		p.Need = n
 	case asked > 0:
 		p.Need = int(asked)
-	case byBucket == 0, r.NeedsMajority():
+	case byBucket == 0, needsMajority(r):
 		p.Need = byDefault
 	}
 	if r.PW == protocol.All {
@@ -187,3 +187,6 @@ func (c *requests) patienceHelps(pl *plan, failed []quorum.Failure) bool {
 	}
 	return len(c.suspects) > 0 && (slices.ContainsFunc(pl.owners, c.isLate) || slices.ContainsFunc(c.fallbackOrder.Of(pl.partition, pl.n), c.isLate))
 }
+
+// needsMajority reports whether the request ignores the bucket's r and w.
+func needsMajority(r *step.Request) bool { return r.Backup || r.Restore != nil }

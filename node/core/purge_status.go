@@ -1,38 +1,12 @@
 package core
 
 import (
-	"time"
-
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/step"
 )
 
-// PurgeStatus describes a shard's purge rounds for operators.
-type PurgeStatus struct {
-	Tombstones uint64 // local records that hold only tombstones
-	Expiring   uint64 // local records with a value that has an expiry
-	Walks      int    // partitions being walked after a commit
-	// Rows lists, in order, the partitions led by this shard that have pending or running work.
-	Rows []PurgeRow
-}
-
-// PurgeRow is one partition as its lead sees it.
-type PurgeRow struct {
-	Partition  uint32
-	Generation uint64 // rounds committed so far
-	Tombstones uint64 // at the lead
-	Expiring   uint64
-	Phase      string // of the running round; "": none
-	// Block says why the round is stalled, was aborted or cannot start, and For says for how long.
-	Block antientropy.Block
-	For   time.Duration
-	// Last is the time since this lead last committed a round. Never means that it has not since it
-	// started.
-	Last  time.Duration
-	Never bool
-}
-
-func (c *purger) status() PurgeStatus {
-	s := PurgeStatus{Walks: c.walks}
+func (c *purger) status() step.PurgeStatus {
+	s := step.PurgeStatus{Walks: c.walks}
 	for _, id := range sortedKeys(c.parts) {
 		p := c.partition(id)
 		s.Tombstones += p.counters.Tombstones
@@ -41,7 +15,7 @@ func (c *purger) status() PurgeStatus {
 		if !c.enabled() || !c.leads(id) || run == nil && p.counters.Tombstones == 0 && p.counters.Expiring == 0 {
 			continue
 		}
-		row := PurgeRow{Partition: id, Generation: c.ring.Purge(id).Generation, Tombstones: p.counters.Tombstones, Expiring: p.counters.Expiring,
+		row := step.PurgeRow{Partition: id, Generation: c.ring.Purge(id).Generation, Tombstones: p.counters.Tombstones, Expiring: p.counters.Expiring,
 			Block: p.block, Never: p.last == 0}
 		if run != nil {
 			row.Phase, row.Block = run.Phase().String(), run.Blocked()
@@ -57,38 +31,7 @@ func (c *purger) status() PurgeStatus {
 	return s
 }
 
-// PurgeStats counts this shard's rounds and walks since the process started.
-type PurgeStats struct {
-	Begun, Committed   uint64
-	Aborted            [antientropy.WhyCount]uint64
-	Dropped, Converted uint64 // keys removed; expired keys turned into tombstones
-	// Gauges: running rounds, and partitions led here whose round cannot start, by reason.
-	Running int
-	Blocked [antientropy.WhyCount]int
-}
-
-// Add adds another shard's statistics.
-func (s *PurgeStats) Add(o *PurgeStats) {
-	s.Begun += o.Begun
-	s.Committed += o.Committed
-	s.Dropped += o.Dropped
-	s.Converted += o.Converted
-	s.Running += o.Running
-	for why := range s.Aborted {
-		s.Aborted[why] += o.Aborted[why]
-		s.Blocked[why] += o.Blocked[why]
-	}
-}
-
-// Waits returns the number of partitions whose round cannot start.
-func (s *PurgeStats) Waits() (n int) {
-	for _, count := range s.Blocked {
-		n += count
-	}
-	return n
-}
-
-func (c *purger) currentStats() PurgeStats {
+func (c *purger) currentStats() step.PurgeStats {
 	s := c.stats.Purge
 	s.Running = len(c.rounds)
 	for _, p := range c.partitions { // order-free: counts

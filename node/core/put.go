@@ -78,7 +78,7 @@ func (c *requests) coordinateWrite(to origin, r *step.Request, pl plan, owner bo
 		return
 	}
 	o := &putOp{c: c, origin: to, plan: pl, req: r, key: r.Key, tally: tally, owner: owner, patient: patient, started: c.now.Mono, deadline: c.deadlineOf(r)}
-	first, retry := r.EarlierAttempt(local)
+	first, retry := earlierAttempt(r, local)
 	switch {
 	case retry && local == nil: // a purge has dropped the earlier attempt since it was read, so every owner had it
 		c.answer(to, &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Context: contextOf(&pl, 0, nil), Partition: pl.partition})
@@ -155,7 +155,7 @@ func (c *requests) newTally(policy quorum.Policy, pl *plan, owner, patient bool)
 // localObject returns an owner's record of the key, or the join of a fallback's hints.
 func (c *requests) localObject(pl *plan, r *step.Request, owner bool) (*version.Object, error) {
 	if owner {
-		o, _, err := c.summaryIf(pl.partition, pl.bucket.ID, r.Key, r.Replaces)
+		o, _, err := c.summaryIf(pl.partition, pl.bucket.ID, r.Key, func(local *version.Object) bool { return replacesAll(r, local) })
 		return o, err
 	}
 	o, _, err := c.hintsOf(pl, r.Key)
@@ -171,7 +171,7 @@ func (c *requests) mintWrite(pl *plan, r *step.Request, local *version.Object) (
 	if r.Restore != nil {
 		return c.mintRestored(pl, r, local)
 	}
-	if r.OnCounter(local) {
+	if onCounter(r, local) {
 		return c.mintCounter(pl, r, local)
 	}
 	seen := r.Context.Seen
@@ -434,4 +434,11 @@ func (c *requests) cannotMint(to origin, r *step.Request, pl *plan) {
 	default:
 		c.startForward(to, r, *pl)
 	}
+}
+
+// replacesAll reports whether the write keeps no sibling of local.
+func replacesAll(r *step.Request, local *version.Object) bool {
+	seen := version.Object{Context: r.Context.Seen}
+	_, retry := earlierAttempt(r, local)
+	return r.Restore == nil && !retry && (r.Op == protocol.OpPut && !r.HasContext || seen.Replaces(local))
 }

@@ -124,7 +124,7 @@ func TestHeldMessagesLeave(t *testing.T) {
 
 func TestWritesAreNotSharedWithoutRelief(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.node("a").core.cfg.Hot = HotWatch
+	w.node("a").core.cfg.Hot = step.HotWatch
 	w.node("a").core.cfg.KeyWrites = 2
 	for _, c := range w.writeBurst("a", protocol.OpPut, "strict", 10) {
 		if r := w.wait(c); r.Code != protocol.OK || r.Shared {
@@ -184,7 +184,7 @@ func TestOneKeyIsThrottledAlone(t *testing.T) {
 				for _, n := range w.nodes {
 					n.holdSync = true
 				}
-				calls := w.writeBurst("a", protocol.OpPut, bucket, MaxKeyWrites)
+				calls := w.writeBurst("a", protocol.OpPut, bucket, step.MaxKeyWrites)
 				w.run(150 * time.Millisecond)
 				r := w.put(at, bucket, "k", "refused")
 				w.expect("one too many", w.show(r), "hot_key_throttled not_applied")
@@ -221,8 +221,8 @@ func TestAKeyIsThrottledByItsBytes(t *testing.T) {
 func TestAKeyIsThrottledByItsUnfinishedWrites(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.fate = cut(drop, "a", "c", step.MsgWrite)
-	for range maxKeyOps / MaxKeyWrites {
-		w.expect("burst", w.show(w.wait(w.writeBurst("a", protocol.OpPut, "strict", MaxKeyWrites)[MaxKeyWrites-1])), "applied")
+	for range maxKeyOps / step.MaxKeyWrites {
+		w.expect("burst", w.show(w.wait(w.writeBurst("a", protocol.OpPut, "strict", step.MaxKeyWrites)[step.MaxKeyWrites-1])), "applied")
 	}
 	w.expect("this key", w.show(w.put("a", "strict", "k", "v")), "hot_key_throttled not_applied")
 	w.expect("another", w.show(w.put("a", "strict", "other", "v")), "applied")

@@ -12,7 +12,7 @@ import (
 
 // treeRig is a core with a tree, and two versions of a key to put there.
 func treeRig() (c *Core, p *part, old, now *version.Object) {
-	c = New(Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, newDisk())
+	c = New(step.Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, newDisk())
 	c.Step(step.Now{Mono: time.Second, WallMS: epochMS}, []step.Event{{Ring: hashring.NewRing(repairState("abc", 1))}})
 	old = valueOf(7, 1, "value")
 	now = version.Write(old, old.Context, version.Sibling{Dot: version.Dot{Actor: 8, Counter: 3}, Value: []byte("other")})

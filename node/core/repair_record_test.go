@@ -308,7 +308,7 @@ func TestLostRecordHoldsUpAMove(t *testing.T) {
 		}
 		w.place(hashring.PlaceCopy, "a", "d")
 		w.run(time.Minute)
-		lost := func() []LostRecord { return w.node("a").core.Stats().Repair.Lost }
+		lost := func() []step.LostRecord { return w.node("a").core.Stats().Repair.Lost }
 		if got := lost(); w.settled() || len(got) != 1 || got[0].Bucket != id {
 			t.Fatalf("%s: settled %v, lost %v", bucket, w.settled(), got)
 		}

@@ -162,7 +162,7 @@ func TestExchangeConverges(t *testing.T) {
 	})
 	took := w.converge(30 * time.Second)
 	t.Logf("alike after %v", took)
-	var s RepairStats
+	var s step.RepairStats
 	for _, n := range w.nodes {
 		one := n.core.Stats().Repair
 		s.Add(&one)

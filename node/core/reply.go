@@ -78,7 +78,7 @@ func (k *kernel) answer(to origin, r *step.Reply) {
 		if to.req.IsWrite() { // it may have been forwarded, and staged nothing here
 			k.hot.written(to.req.Key)
 		}
-		if k.cfg.Hot != HotOff {
+		if k.cfg.Hot != step.HotOff {
 			k.hot.count(to.req, r)
 			k.countWriteRelief(to.req, r)
 		}

@@ -2,7 +2,6 @@ package core
 
 import (
 	"slices"
-	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
@@ -13,9 +12,6 @@ import (
 // Retries in eventual buckets (E16, E16b). A coordinator that holds or remembers an earlier attempt of a
 // write mints nothing. It replicates its object as it is, because the first attempt, or what has replaced
 // it, may not have reached W stores yet.
-
-// RetryWindow is how long after it was minted a write with an Idempotency-Key is remembered.
-const RetryWindow = 10 * time.Minute
 
 // retryUntilMS returns Sibling.RetryUntilMS for a write that is minted now.
 func (c *requests) retryUntilMS(r *step.Request) int64 {
@@ -60,4 +56,16 @@ func retryReply(pl *plan, r *step.Request, local *version.Object, first version.
 	}
 	// The ETag of the current object would tell the client that its own value is still the current one.
 	return &version.Object{Context: context.Seen.With(first), Siblings: []version.Sibling{{Dot: first}}}, context
+}
+
+// earlierAttempt returns the dot of an earlier attempt of r, if local or the read of a delete shows one.
+func earlierAttempt(r *step.Request, local *version.Object) (d version.Dot, found bool) {
+	if r.Restore != nil || plant.Is(plant.ResentMintedAgain) {
+		return version.Dot{}, false
+	}
+	d, found = local.Attempt(r.ID)
+	if !found {
+		return r.Earlier.Attempt(r.ID)
+	}
+	return d, true
 }

@@ -153,7 +153,7 @@ func TestPurgesRespectTheRetryWindow(t *testing.T) {
 	w.put("a", "strict", "k", "old", withKey(1), wOf(3))
 	w.del("a", "strict", "k")
 	w.put("a", "strict", "expires", "v", withKey(2), ttl(time.Second))
-	w.run(RetryWindow - time.Minute)
+	w.run(step.RetryWindow - time.Minute)
 
 	w.put("a", "strict", "plain", "v")
 	w.del("a", "strict", "plain")
@@ -185,7 +185,7 @@ func TestWhatARecordRemembers(t *testing.T) {
 		w.put("a", "strict", "k", "v", withKey(n), wOf(3))
 	}
 	remembered(version.MaxReplaced, "after many writes")
-	w.run(RetryWindow)
+	w.run(step.RetryWindow)
 	w.put("a", "strict", "k", "v", wOf(3))
 	remembered(0, "after the window")
 }

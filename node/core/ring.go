@@ -78,7 +78,7 @@ func (k *kernel) ahead(m *step.Message) bool {
 	}
 	if m.Kind == step.MsgForward {
 		b, ok := k.ring.Bucket(m.Request.Bucket)
-		return !ok || k.ring.Feature < hashring.FeatureHot && (m.Request.Stripes != 0 || b.Mode != hashring.Strong && m.Request.OnCounter(nil))
+		return !ok || k.ring.Feature < hashring.FeatureHot && (m.Request.Stripes != 0 || b.Mode != hashring.Strong && onCounter(m.Request, nil))
 	}
 	_, ok := k.ring.BucketByID(m.Bucket)
 	return !ok && m.Bucket != 0

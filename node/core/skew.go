@@ -2,7 +2,6 @@ package core
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
@@ -10,11 +9,6 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-// MaxSkew is how far a new write's stamp in a last-write-wins bucket may be ahead of the cluster time
-// (E9). Without it, a clock that is an hour fast would hide acked writes to its keys for an hour. Hints,
-// repairs and exchanges are exempt, because an acked write must spread whatever its stamp.
-const MaxSkew = 500 * time.Millisecond
 
 // clocksChecked reports whether MaxSkew applies to b. Builds below FeatureBuilding do not understand the
 // refusals.
@@ -30,17 +24,17 @@ func (c *requests) skewed(pl *plan, r *step.Request, local *version.Object) stri
 		return "" // a restore that writes nothing needs no new stamp
 	}
 	ms := c.aheadMS(max(local.MaxHLC(), r.Context.HLC))
-	if ms <= MaxSkew.Milliseconds() {
+	if ms <= step.MaxSkew.Milliseconds() {
 		return ""
 	}
 	c.stats.SkewRefused++
-	return fmt.Sprintf("the write's timestamp would be %d ms ahead of the clocks of most nodes; a last-write-wins bucket allows %d ms", ms, MaxSkew.Milliseconds())
+	return fmt.Sprintf("the write's timestamp would be %d ms ahead of the clocks of most nodes; a last-write-wins bucket allows %d ms", ms, step.MaxSkew.Milliseconds())
 }
 
 // checkSkew is the replica's skew check, in case the coordinator's clock is wrong. Only new writes carry a
 // Timeout.
 func (c *requests) checkSkew(m *step.Message, b *hashring.Bucket) quorum.Reason {
-	if m.Timeout <= 0 || !c.clocksChecked(b) || c.aheadMS(m.Object.MaxHLC()) <= MaxSkew.Milliseconds() {
+	if m.Timeout <= 0 || !c.clocksChecked(b) || c.aheadMS(m.Object.MaxHLC()) <= step.MaxSkew.Milliseconds() {
 		return quorum.ReasonNone
 	}
 	c.stats.SkewRefused++

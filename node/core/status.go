@@ -5,12 +5,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 )
 
 // Stats returns the shard's statistics. It is cheap enough to call once a second.
-func (c *Core) Stats() Stats {
+func (c *Core) Stats() step.Stats {
 	s := c.stats
 	s.Purge, s.Strong = c.purge.currentStats(), c.strong.currentStats()
 	s.Ops, s.OverlayBytes, s.Parked, s.Loads = c.inFlight(), c.overlay.bytes, len(c.parked), len(c.loads)
@@ -26,9 +27,9 @@ func (c *Core) Stats() Stats {
 	s.Keys += s.Strong.Keys
 	for _, id := range c.hintIndex.Partitions() {
 		lines := c.hintIndex.Lines(id)
-		s.Owed = append(s.Owed, PartitionHints{id, lines})
+		s.Owed = append(s.Owed, step.PartitionHints{Partition: id, Lines: lines})
 		for i := range lines {
-			s.addHints(&lines[i])
+			addHints(&s, &lines[i])
 		}
 	}
 	return s
@@ -52,10 +53,10 @@ func (c *Core) Behind(now time.Duration) (partitions int, known bool) {
 func (c *Core) eventualBehind(p uint32) bool { return c.lag.isBehind(p) || c.handoff.owed[p] > 0 }
 
 // RepairStatus returns the state of the shard's exchanges. It is too slow for the hot path.
-func (c *Core) RepairStatus() RepairStatus { return c.repair.status() }
+func (c *Core) RepairStatus() step.RepairStatus { return c.repair.status() }
 
 // PurgeStatus returns the state of the shard's purge rounds. It is too slow for the hot path.
-func (c *Core) PurgeStatus() PurgeStatus { return c.purge.status() }
+func (c *Core) PurgeStatus() step.PurgeStatus { return c.purge.status() }
 
 // CompareNow requests a new, thorough exchange with every other full owner of a partition (-1: of all the
 // shard's partitions) and returns the number requested. It is for operators; routine exchanges run without
@@ -164,4 +165,16 @@ func opKind(o op) string {
 		return "hint pushes"
 	}
 	return "others"
+}
+
+func addHints(s *step.Stats, l *antientropy.HintLine) {
+	s.Hints += l.Hints
+	s.HintBytes += l.Bytes
+	s.HintsByTarget[l.Target] += l.Hints
+	if l.Dirty != 0 {
+		s.Marks++
+	}
+	if l.Hints > 0 && (s.OldestHintMS == 0 || l.OldestMS < s.OldestHintMS) {
+		s.OldestHintMS = l.OldestMS
+	}
 }

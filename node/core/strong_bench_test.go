@@ -35,7 +35,7 @@ func newStrongTrio(tb testing.TB) *strongTrio {
 	t := &strongTrio{now: step.Now{Mono: time.Second, WallMS: epochMS}}
 	for i := range t.nodes {
 		d := newDisk()
-		n := &trioNode{core: New(Config{Self: sidOf(string(rune('a' + i))), Shards: 1, Starts: 1, Rand: rand.New(rand.NewPCG(1, 2))}, d), disk: d}
+		n := &trioNode{core: New(step.Config{Self: sidOf(string(rune('a' + i))), Shards: 1, Starts: 1, Rand: rand.New(rand.NewPCG(1, 2))}, d), disk: d}
 		t.nodes[i] = n
 		n.inbox = append(n.inbox, step.Event{Ring: w.ring}, step.Event{Confirmed: true})
 	}

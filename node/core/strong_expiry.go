@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -51,4 +52,9 @@ func (c *strongDriver) startSweeps() {
 		s.loading++
 		c.loadSlice(next.sp, &next.load)
 	}
+}
+
+// asksExpiry reports whether the request needs hashring.FeatureExpiry in a strong bucket.
+func asksExpiry(r *step.Request) bool {
+	return r.Op == protocol.OpExpire || r.TTL != 0 && r.TTL != step.Forever || restoredExpiryMS(r.Restore) != 0
 }

@@ -1,6 +1,9 @@
 package core
 
-import "github.com/quoratedb/quorate/hashring"
+import (
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+)
 
 // A strong partition is hot if its primary serves a key at the hot rate, for the clients of all nodes
 // together. The primary reports that load, and the failover controller keeps hot partitions apart
@@ -9,7 +12,7 @@ import "github.com/quoratedb/quorate/hashring"
 // countLed counts a request that this store must serve because it is the primary. Keys that share a tag count
 // as one.
 func (c *strongDriver) countLed(o *strongOp, bucket *hashring.Bucket) {
-	if c.cfg.Hot != HotOff && o.needsPrimary() && c.ring.StrongPrimary(o.sp.id) == c.cfg.Self {
+	if c.cfg.Hot != step.HotOff && o.needsPrimary() && c.ring.StrongPrimary(o.sp.id) == c.cfg.Self {
 		c.led.Add(bucket.Placement(o.req.Key), "", nil, 1)
 	}
 }
@@ -27,7 +30,7 @@ func (c *strongDriver) hotTick() {
 		}
 	}
 	c.hot.stats.Partitions = len(rates)
-	if c.cfg.Hot != HotRelieve || c.ring.Feature < hashring.FeatureHot || !c.confirmed || c.draining {
+	if c.cfg.Hot != step.HotRelieve || c.ring.Feature < hashring.FeatureHot || !c.confirmed || c.draining {
 		return
 	}
 	for _, p := range sortedKeys(rates) {

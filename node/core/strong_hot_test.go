@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -13,9 +14,9 @@ import (
 func TestAPrimaryReportsItsHotPartition(t *testing.T) {
 	for _, c := range []struct {
 		level uint16
-		mode  HotMode
+		mode  step.HotMode
 		want  int
-	}{{hashring.FeatureHot, HotRelieve, 2}, {hashring.FeatureHot - 1, HotRelieve, 0}, {hashring.FeatureHot, HotWatch, 0}} {
+	}{{hashring.FeatureHot, step.HotRelieve, 2}, {hashring.FeatureHot - 1, step.HotRelieve, 0}, {hashring.FeatureHot, step.HotWatch, 0}} {
 		w := newStrongWorldAt(t, "abc", 3, c.level, 0)
 		w.active()
 		p := w.partition("s", "k")

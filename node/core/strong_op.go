@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -76,9 +77,9 @@ func (c *strongDriver) begin(to origin, r *step.Request, bucket *hashring.Bucket
 		c.refuse(to, r, p, protocol.InvalidArgument, "a strong bucket has no contexts: its versions are ETags")
 	case r.R != 0 || r.W != 0 || r.PW != 0 || r.Sloppy != protocol.Unset:
 		c.refuse(to, r, p, protocol.InvalidArgument, "r, w, pw and sloppy have no meaning in a strong bucket")
-	case c.ring.Feature < hashring.FeatureExpiry && r.AsksExpiry():
+	case c.ring.Feature < hashring.FeatureExpiry && asksExpiry(r):
 		c.refuse(to, r, p, protocol.NotSupported, "a ttl in a strong bucket is not supported until all nodes are upgraded")
-	case r.Restore.ExpiryMS() != 0 && r.Restore.ExpiryMS() <= c.now.Cluster.EarliestMS:
+	case restoredExpiryMS(r.Restore) != 0 && restoredExpiryMS(r.Restore) <= c.now.Cluster.EarliestMS:
 		c.answer(to, &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Partition: p})
 	case sp == nil:
 		c.refuse(to, r, p, protocol.PrimaryUnavailable, "the partition has no strong configuration yet")
@@ -145,7 +146,7 @@ func (c *strongDriver) checkWrite(r *step.Request, b *hashring.Bucket) (protocol
 	case !r.IsWrite():
 	case c.overlay.bytes > MaxOverlay:
 		return protocol.Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.overlay.bytes)
-	case c.lowSpace && r.Stores():
+	case c.lowSpace && needsSpace(r):
 		return protocol.InsufficientStorage, "this node's disk is below its reserve of free space"
 	}
 	return checkRestore(r.Restore, b)
@@ -258,7 +259,7 @@ func (o *strongOp) submit() {
 		op := strongWrite(r, bucket)
 		op.Bucket, op.ID, op.Incarnation, op.Deadline, op.Waiter = o.bucket, r.StrongID.In(o.bucket), bucket.Incarnation, o.deadline, o
 		if r.Restore != nil {
-			r.Restore.Fill(&op)
+			fillRestore(r.Restore, &op)
 		}
 		o.sp.r.Submit(&op)
 		return
@@ -318,3 +319,11 @@ func (o *strongOp) drop() {
 
 // waits reports whether no store is working on the request.
 func (o *strongOp) waits() bool { return !o.here && o.q == nil && len(o.copies) == 0 }
+
+// needsSpace reports whether a write needs disk space, as a delete does not.
+func needsSpace(r *step.Request) bool {
+	if r.Op == protocol.OpAtomic {
+		return slices.ContainsFunc(r.Steps, func(step step.Request) bool { return step.Op == protocol.OpPut })
+	}
+	return r.Op != protocol.OpDelete
+}

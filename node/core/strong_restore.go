@@ -4,6 +4,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
+	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // checkRestore returns why a strong partition cannot take a restoring write, or OK.
@@ -16,4 +17,24 @@ func checkRestore(r *step.Restore, b *hashring.Bucket) (protocol.Code, string) {
 		return protocol.Starting, "the primary does not know of the restore yet"
 	}
 	return protocol.OK, ""
+}
+
+// restoredExpiryMS returns the expiry of a restoring write's only value, or 0. r may be nil.
+func restoredExpiryMS(r *step.Restore) int64 {
+	if r == nil || len(r.Values.Siblings) != 1 {
+		return 0
+	}
+	return r.Values.Siblings[0].ExpiryMS
+}
+
+// fillRestore turns op into the restoring write.
+func fillRestore(r *step.Restore, op *strong.Op) {
+	s := &r.Values.Siblings[0]
+	op.If.IfNoneMatch, op.IfNew = true, !r.Merge
+	op.TTL, op.ExpiryMS = step.Forever, s.ExpiryMS
+	if s.Counter != nil {
+		op.Kind, op.Delta, op.Stripes = strong.OpIncrement, s.Counter.Sum().Low, s.Counter.Stripes
+		return
+	}
+	op.Data, op.ContentType, op.Sum = s.Value, s.ContentType, s.Sum
 }

@@ -85,7 +85,7 @@ func TestStrongAnyNode(t *testing.T) {
 	w.run(2 * time.Second)
 	w.checkStrong()
 	w.atRest()
-	var sum StrongStats
+	var sum step.StrongStats
 	for _, n := range w.nodes {
 		s := n.core.Stats().Strong
 		sum.Led += s.Led

@@ -1,6 +1,7 @@
 package core
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -103,7 +104,7 @@ func (k *kernel) keysOf(r *step.Request) int {
 		return 1
 	case r.Op == protocol.OpList && r.List.Values:
 		return len(k.ring.Partitions)
-	case r.Op == protocol.OpAtomic && r.StepsRead():
+	case r.Op == protocol.OpAtomic && readsValues(r):
 		return len(r.Steps) // as in the average, a step without a value counts
 	}
 	return 0
@@ -163,3 +164,8 @@ func (t *turn) onTimer(_ timerKind) {
 func (t *turn) onMessage(*step.Message) {}
 func (t *turn) onDurable()              {}
 func (t *turn) onDown(hashring.SID)     {}
+
+// readsValues reports whether any step of a batch returns a value.
+func readsValues(r *step.Request) bool {
+	return slices.ContainsFunc(r.Steps, func(step step.Request) bool { return step.Op == protocol.OpGet })
+}

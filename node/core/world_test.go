@@ -186,7 +186,7 @@ func (w *world) start(n *wnode, confirmed bool) {
 	if w.onStart != nil {
 		w.onStart(n, confirmed)
 	}
-	n.core = New(Config{Self: n.sid, Shards: 1, Rand: rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())), HLCBound: n.disk.bound, HintBytes: n.hintBytes, HintAge: n.hintAge, Starts: uint64(n.boot), PurgeEvery: w.purgeEvery, ScrubEvery: w.scrubEvery,
+	n.core = New(step.Config{Self: n.sid, Shards: 1, Rand: rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())), HLCBound: n.disk.bound, HintBytes: n.hintBytes, HintAge: n.hintAge, Starts: uint64(n.boot), PurgeEvery: w.purgeEvery, ScrubEvery: w.scrubEvery,
 		RepairFloor: w.repairFloor, RepairTarget: w.repairTarget, Strong: w.strong}, n.disk)
 	w.note("%s starts, confirmed %v", n.name, confirmed)
 	events := []step.Event{}

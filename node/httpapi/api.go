@@ -1,5 +1,5 @@
 // Package httpapi implements version 1 of a node's HTTP API. It parses each request once, hands it to the
-// node as a core.Request, and maps the reply to HTTP using the error table in node/api. openapi.yaml
+// node as a step.Request, and maps the reply to HTTP using the error table in node/api. openapi.yaml
 // specifies the API, and tests check every call against it.
 //
 // Values are raw bytes. Their checksum is computed here on the way in and verified here on the way out.

@@ -35,7 +35,7 @@ type NodeHotKeys struct {
 	Keys    []HotKeyState `json:"keys"`
 }
 
-// HotKeyState is a key that is hot at a node, or was recently. See core.HotKey.
+// HotKeyState is a key that is hot at a node, or was recently. See step.HotKey.
 type HotKeyState struct {
 	Bucket     string             `json:"bucket"`
 	Key        []byte             `json:"key"`

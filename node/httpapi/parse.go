@@ -14,7 +14,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// parsed holds the parameters of a data request that are not part of core.Request.
+// parsed holds the parameters of a data request that are not part of step.Request.
 type parsed struct {
 	newest      bool   // resolve=newest
 	consistency string // one, quorum, all, or ""

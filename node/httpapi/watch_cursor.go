@@ -19,7 +19,7 @@ type watchCursor struct {
 	cluster uint32 // see clusterTag
 	bucket  hashring.BucketID
 	at      []step.Position
-	history uint64 // see core.Changes.History
+	history uint64 // see step.Changes.History
 }
 
 // clusterTag tells a cluster from the one that it was restored from, which may have used the same bucket ids.

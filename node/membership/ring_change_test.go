@@ -36,7 +36,7 @@ func newChangeNode(b *testing.B, name string) *changeNode {
 	n := &changeNode{began: time.Now()}
 	sid := s.Identity().SID
 	for i := range 2 {
-		n.cores = append(n.cores, core.New(core.Config{Self: sid, Shard: i, Shards: 2, Rand: rand.New(rand.NewPCG(1, uint64(i))), Starts: 1}, s))
+		n.cores = append(n.cores, core.New(step.Config{Self: sid, Shard: i, Shards: 2, Rand: rand.New(rand.NewPCG(1, uint64(i))), Starts: 1}, s))
 		n.step(step.Event{Confirmed: true})
 	}
 	n.life = New(Config{Name: name, Peer: name, Store: s, Feature: wire.ProtocolMax, Log: slog.New(slog.DiscardHandler),

@@ -18,7 +18,7 @@ type setOptions struct {
 	condition string // "", "nx", "xx" or "ifeq"
 	equal     []byte // with "ifeq"
 	get       bool
-	ttl       time.Duration // 0 if none is given, core.KeepTTL, or passed
+	ttl       time.Duration // 0 if none is given, step.KeepTTL, or passed
 }
 
 func (c *call) parseSet(args [][]byte) (o setOptions, f *failure) {

@@ -45,11 +45,11 @@ func BucketOf(b *hashring.Bucket) Bucket {
 type Call string
 
 const (
-	// Scan reads a slice of a partition; see core.ScanRequest and core.Slice.
+	// Scan reads a slice of a partition; see step.ScanRequest and step.Slice.
 	Scan Call = "scan"
 	// Read reads the keys of Records from a majority. The response may have only the first of them.
 	Read Call = "read"
-	// Restore writes Records; see core.Restore.
+	// Restore writes Records; see step.Restore.
 	Restore Call = "restore"
 )
 

@@ -16,7 +16,7 @@ import (
 // Record is a key with its live values. docs/BACKUP.md describes its encoding.
 type Record struct {
 	Key []byte
-	// Fingerprint identifies the key's version and content (core.Row.Fingerprint). 0 means that the key is absent.
+	// Fingerprint identifies the key's version and content (step.Row.Fingerprint). 0 means that the key is absent.
 	Fingerprint uint64
 	Values      []Value // newest first; none where only the key matters
 }

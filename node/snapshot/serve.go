@@ -144,7 +144,7 @@ func restore(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Rep
 	return &Message{}, nil
 }
 
-// objectOf returns values in the form of core.Restore.Values.
+// objectOf returns values in the form of step.Restore.Values.
 func objectOf(values []Value, incarnation uint64) *version.Object {
 	o := &version.Object{Context: version.Vector{{Counter: uint64(len(values))}}}
 	for i, v := range slices.Backward(values) {

@@ -84,7 +84,7 @@ type Message struct {
 	// Unless in a read is the Object.Hash of the asker's copy, or 0. A replica with that
 	// version replies Same instead of an Object (E17).
 	Unless uint64
-	// Same in a forward marks a repeat: its request is the one that the owner has kept (late_values.go).
+	// Same in a forward marks a repeat: its request is the one that the owner has kept .
 	Same bool
 	// Timeout is the time left until the client's deadline: forward, write, read, scan. In a write it
 	// marks a new value (E9): the coordinator of a last-write-wins bucket sets it, repairs do not.
@@ -155,3 +155,25 @@ type Row struct {
 
 	Strong *strong.Value // rows of strong buckets: instead of Object
 }
+
+// Echo is a reading of a process's monotonic clock that a peer sends back to it. Boot identifies the
+// process, since the clock's origin changes with each start.
+type Echo struct {
+	Boot uint64
+	At   time.Duration
+}
+
+// Size returns the approximate size of the row's value.
+func (r *Row) Size() int { return BytesOf(r.Object, r.Strong) }
+
+// BytesOf returns the size of an object and of a strong value together. Either may be nil.
+func BytesOf(o *version.Object, s *strong.Value) int {
+	n := o.Size()
+	if s != nil {
+		n += len(s.Data)
+	}
+	return n
+}
+
+// ShardOf returns the shard that a reply with this id belongs to.
+func ShardOf(id uint64) int { return int(id >> 56) }

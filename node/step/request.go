@@ -1,11 +1,11 @@
 package step
 
 import (
+	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -85,110 +85,54 @@ type ListRequest struct {
 // Ranged reports whether the request has an end or is in reverse.
 func (l *ListRequest) Ranged() bool { return len(l.End) > 0 || l.Reverse }
 
-// Reply answers one Request. For a read with OK or KeyNotFound, Object is the joined object, or nil if the
-// key never existed or was purged.
-type Reply struct {
-	Code    protocol.Code
-	Outcome protocol.Outcome
-	Detail  string // one human-readable sentence; never contains keys or values
-
-	Object *version.Object
-	// Context goes to the client even if it covers nothing. The zero value means no context.
-	Context version.Context
-	// NothingWritten marks a DELETE without a context or an Idempotency-Key that found the key on no replica. In a
-	// last-write-wins bucket such a DELETE writes too.
-	NothingWritten bool
-	// Shared marks a write that shared its messages with another write of its key (K1).
-	Shared bool
-
-	Receipt quorum.Receipt
-	Failed  []quorum.Failure
-	Owners  []hashring.SID // with NotOwner
-
-	RingVersion uint64
-	Epoch       uint64
-	Partition   uint32
-	ServedBy    hashring.SID // store that coordinated
-	RetryAfter  time.Duration
-	// AtMS is the early end of the reply's cluster time, in Unix milliseconds. Values that expired by then are hidden.
-	// It does not leave the node.
-	AtMS int64
-	// LatestMS is the late end, from which a remaining ttl is counted.
-	LatestMS int64
-
-	Inspect []InspectRow
-	List    *ListPage
-	Slice   *Slice   // it does not leave the node
-	Changes *Changes // nor does this
-
-	Strong *StrongReply // strong buckets only; may be nil
-}
-
-// StrongReply holds the reply fields specific to strong buckets.
-type StrongReply struct {
-	// Version is the ETag: the version written, read, or found by a failed precondition. Zero: none.
-	Version strong.Version
-	Value   *strong.Value  // reads: nil if absent; may be a tombstone
-	Count   int64          // OpIncrement: the new value. A refused OpAtomic: the step that caused it
-	Level   protocol.Level // reads: the level actually used
-	Applied uint64         // reads: the log index of the state that was read
-	TTL     time.Duration  // reads: how long Value has left, in whole milliseconds and at least one; 0: it does not expire
-	Hot     bool           // leader reads: the key is hot here, so the client should spread them (H2); it does not leave the node
-	Again   bool           // writes: an earlier copy of the request had already been applied
-
-	Values []*strong.Value // OpAtomic: see strong.Reply.Values
-}
-
-// InspectRow describes one store's copy of a key.
-type InspectRow struct {
-	Store    hashring.SID
-	Fallback bool
-	State    ReplicaState
-	Hash     uint64 // version.Object.Hash
-	Dots     []version.Dot
-	Size     int
-	HLC      version.HLC
-	InSync   bool
-	Version  strong.Version // strong buckets: instead of Dots and HLC
-}
-
-// ReplicaState is the state of a key at one replica.
-type ReplicaState uint8
-
-const (
-	Present ReplicaState = iota
-	TombstoneState
-	Absent
-	Unreachable
-	Suspect  // the store is suspect or retired, or the record is quarantined
-	Building // the store is incomplete, so its copy is not shown
-	ReplicaStates
-)
-
-func (s ReplicaState) String() string {
-	return [...]string{"present", "tombstone", "absent", "unreachable", "suspect", "building"}[s]
-}
-
-// ListPage is one page of a listing, in its order.
-type ListPage struct {
-	Rows []ListRow
-	// Next is the last key of the page when there may be more, else nil.
-	Next []byte
-	// Complete is false when a partition could not be read: its keys are missing.
-	Complete bool
-}
-
-// ListRow is one live key.
-type ListRow struct {
-	Key    []byte
-	Object *version.Object // values only when they were asked for
-	Strong *strong.Value   // of a strong bucket, instead of Object
-}
-
-// needsMajority reports whether the request ignores the bucket's r and w.
-func (r *Request) NeedsMajority() bool { return r.Backup || r.Restore != nil }
-
 // IsWrite reports whether the request may change a key, and so has an Outcome.
 func (r *Request) IsWrite() bool {
 	return r.Op.Writes() || r.Op == protocol.OpAtomic && r.stepsWrite()
+}
+
+// Atomic turns r into an atomic batch of steps, which must not be empty. Each step is an OpPut, OpDelete,
+// OpGet or OpCheck with a key and perhaps a condition. The bucket, id and timeout are r's.
+func (r *Request) Atomic(steps []Request) {
+	r.Op, r.Key, r.Steps = protocol.OpAtomic, steps[0].Key, steps
+}
+
+// stepsWrite reports whether any step of a batch is a write.
+func (r *Request) stepsWrite() bool {
+	for i := range r.Steps {
+		if r.Steps[i].Op.Writes() {
+			return true
+		}
+	}
+	return false
+}
+
+// ValueBytes returns the size of the values that the request writes.
+func (r *Request) ValueBytes() int {
+	n := len(r.Value)
+	for i := range r.Steps {
+		n += len(r.Steps[i].Value)
+	}
+	return n
+}
+
+// Carried returns the bytes of the values that a request carries to other nodes.
+func (r *Request) Carried() int {
+	if r.Restore != nil {
+		return r.Restore.Values.Size()
+	}
+	return r.ValueBytes()
+}
+
+// Client identifies the host that sent a request. Front ends make one for each connection.
+type Client struct {
+	Host string
+	Hash uint64
+}
+
+// ClientAt returns the client at a network address such as "10.0.0.7:5112" or "[::1]:5112".
+func ClientAt(addr string) *Client {
+	if i := strings.LastIndexByte(addr, ':'); i >= 0 {
+		addr = strings.Trim(addr[:i], "[]")
+	}
+	return &Client{Host: addr, Hash: hashring.Hash(addr, nil)}
 }

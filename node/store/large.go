@@ -31,7 +31,7 @@ func summarize(dst, key, row []byte) []byte {
 }
 
 // rowAt returns a copy of the iterator's row. With brief, the row may lack its values and is valid only
-// until the iterator moves. Errors: core.ErrCorrupt.
+// until the iterator moves. Errors: step.ErrCorrupt.
 func rowAt(it *logdb.Iterator, brief bool) (row []byte, err error) {
 	if brief {
 		row, err = it.Brief()

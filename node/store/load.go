@@ -19,7 +19,7 @@ const loadRows = 1000
 
 // Load reads one slice of durable rows: at most MaxRows and about MaxBytes, but at least one row. Each
 // slice seeks again, so no iterator pins old tables between slices. At a corrupt row it returns the
-// preceding rows and core.ErrCorrupt. A corrupt hint is returned as a Damaged row instead.
+// preceding rows and step.ErrCorrupt. A corrupt hint is returned as a Damaged row instead.
 func (s *Store) Load(l step.Load) step.Loaded {
 	if !s.inUse.enter() {
 		return step.Loaded{Token: l.Token, Err: ErrClosed}

@@ -270,7 +270,7 @@ func (l *logs) find(lg *partLog, index uint64) (at location, b []byte, ok bool) 
 	return at, b, ok
 }
 
-// StrongEntry returns a log entry, or nil if there is none. Errors: core.ErrCorrupt.
+// StrongEntry returns a log entry, or nil if there is none. Errors: step.ErrCorrupt.
 func (s *Store) StrongEntry(p uint32, index uint64) (*strong.Entry, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed

@@ -166,7 +166,7 @@ func (s *Store) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 	return all, readError(it.Error())
 }
 
-// logOf returns a partition's log, reading it on first use. Errors: core.ErrCorrupt.
+// logOf returns a partition's log, reading it on first use. Errors: step.ErrCorrupt.
 func (s *Store) logOf(p uint32) (*partLog, error) {
 	l := &s.logs
 	l.mu.Lock()

@@ -52,7 +52,7 @@ func appendFrame(dst []byte, p uint32, size int) []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(dst, p), uint32(size))
 }
 
-// openPack verifies a pack's row and returns it without the checksum. Errors: core.ErrCorrupt.
+// openPack verifies a pack's row and returns it without the checksum. Errors: step.ErrCorrupt.
 func openPack(row []byte, number uint64) ([]byte, error) {
 	body, err := unseal(row)
 	if err != nil {
@@ -65,7 +65,7 @@ func openPack(row []byte, number uint64) ([]byte, error) {
 }
 
 // eachFrame calls each with the partition, offset and size of every entry of an opened pack, in order. It
-// stops at core.ErrCorrupt or at the first error from each.
+// stops at step.ErrCorrupt or at the first error from each.
 func eachFrame(row []byte, each func(p uint32, at, size int) error) error {
 	for at := packHead; at < len(row); {
 		if len(row)-at < frameSize {

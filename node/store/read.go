@@ -16,7 +16,7 @@ import (
 // keyBufSize is large enough to build most keys on the stack.
 const keyBufSize = 128
 
-// Record returns a key's record, or nil if there is none. Errors: core.ErrCorrupt.
+// Record returns a key's record, or nil if there is none. Errors: step.ErrCorrupt.
 func (s *Store) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
@@ -67,7 +67,7 @@ func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, 
 }
 
 // Hint returns a key's hint for target and its generation, or nil if there is none. Errors:
-// core.ErrCorrupt.
+// step.ErrCorrupt.
 func (s *Store) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error) {
 	var buf [keyBufSize]byte
 	v, err := s.get(appendHintKey(buf[:0], p, target, b, key))
@@ -77,7 +77,7 @@ func (s *Store) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.
 	return decodeHint(v)
 }
 
-// Counters returns a partition's counters. Errors: core.ErrCorrupt.
+// Counters returns a partition's counters. Errors: step.ErrCorrupt.
 func (s *Store) Counters(p uint32) (step.Counters, error) {
 	var buf [keyBufSize]byte
 	v, err := s.get(appendCountersKey(buf[:0], p))
@@ -110,7 +110,7 @@ func (s *Store) read(key []byte, brief bool) (v []byte, err error) {
 	return v, readError(err)
 }
 
-// readError wraps damage in a table or the log in core.ErrCorrupt, so that the row is quarantined and
+// readError wraps damage in a table or the log in step.ErrCorrupt, so that the row is quarantined and
 // never treated as absent (D4).
 func readError(err error) error {
 	if err != nil && (lverrors.IsCorrupted(err) || errors.Is(err, logdb.ErrDamagedValue)) {

@@ -33,7 +33,7 @@ func appendRingChangeKey(dst []byte, version uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendMetaKey(dst, metaRing), version)
 }
 
-// RingState returns the last saved ring state, or nil. Errors: core.ErrCorrupt, or those of
+// RingState returns the last saved ring state, or nil. Errors: step.ErrCorrupt, or those of
 // hashring.DecodeState and Ring.Follow.
 func (s *Store) RingState() (*hashring.State, error) {
 	if !s.inUse.enter() {

@@ -1,4 +1,4 @@
-// Package store implements core.Engine on node/store/internal/logdb. It defines the key layout, synced commits, the
+// Package store implements step.Engine on node/store/internal/logdb. It defines the key layout, synced commits, the
 // identity of a data directory, and the checks that a directory must pass before its store may serve
 // (PROTOCOLS.md 0).
 //
@@ -164,7 +164,7 @@ func (s *Store) fail(err error) {
 }
 
 // Damaged delivers the first damage that a read finds in a table or that is passed to ReportDamage. Reads
-// of the affected rows return core.ErrCorrupt, and scans cannot get past them. The store may keep serving,
+// of the affected rows return step.ErrCorrupt, and scans cannot get past them. The store may keep serving,
 // but must be replaced as soon as that is safe (D4).
 func (s *Store) Damaged() <-chan *DamagedError { return s.damaged }
 

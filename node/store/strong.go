@@ -67,7 +67,7 @@ func (c *commit) indexExpiry(w *step.StrongWrite) {
 }
 
 // StrongSaved returns the durable state of a strong partition, or the zero value if there is none. It also
-// starts sweeping obsolete generations, such as a crash leaves behind. Errors: core.ErrCorrupt.
+// starts sweeping obsolete generations, such as a crash leaves behind. Errors: step.ErrCorrupt.
 func (s *Store) StrongSaved(p uint32) (strong.Saved, error) {
 	if !s.inUse.enter() {
 		return strong.Saved{}, ErrClosed
@@ -119,7 +119,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 	return out, nil
 }
 
-// hard returns a partition's hard row, or nil if there is none. Errors: core.ErrCorrupt.
+// hard returns a partition's hard row, or nil if there is none. Errors: step.ErrCorrupt.
 func (s *Store) hard(p uint32) (*strong.Hard, error) {
 	row, err := s.row(appendHardKey(nil, p))
 	if row == nil || err != nil {
@@ -146,7 +146,7 @@ func (s *Store) generations(p uint32, k Kind) (out []uint64, err error) {
 	return out, readError(it.Error())
 }
 
-// StrongValue returns a key's value in a generation, or nil if there is none. Errors: core.ErrCorrupt.
+// StrongValue returns a key's value in a generation, or nil if there is none. Errors: step.ErrCorrupt.
 func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	if !s.inUse.enter() {
 		return nil, ErrClosed
@@ -171,7 +171,7 @@ func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, ke
 	return v, nil
 }
 
-// StrongCompletion returns a request's completion record, or nil. Errors: core.ErrCorrupt.
+// StrongCompletion returns a request's completion record, or nil. Errors: step.ErrCorrupt.
 func (s *Store) StrongCompletion(p uint32, generation uint64, id strong.RequestID) (*strong.Completion, error) {
 	var buf [keyBufSize]byte
 	v, err := s.get(appendDoneKey(buf[:0], p, generation, id))

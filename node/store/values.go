@@ -26,7 +26,7 @@ func endSeal(dst []byte, from int) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
 }
 
-// unseal checks and strips the seal. Errors: core.ErrCorrupt.
+// unseal checks and strips the seal. Errors: step.ErrCorrupt.
 func unseal(b []byte) ([]byte, error) {
 	body, format, err := unsealOf(b)
 	if err == nil && format != sealFormat {
@@ -54,7 +54,7 @@ func appendHint(dst []byte, gen uint64, o *version.Object) []byte {
 	return endSeal(wire.AppendObject(dst, o), from)
 }
 
-// decodeHint reads a hint; the object's values alias b. Errors: core.ErrCorrupt.
+// decodeHint reads a hint; the object's values alias b. Errors: step.ErrCorrupt.
 func decodeHint(b []byte) (*version.Object, uint64, error) {
 	body, err := unseal(b)
 	if err != nil {

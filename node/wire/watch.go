@@ -12,7 +12,7 @@ import (
 
 // The polls of watches, since protocolExpiry, and the positions in their cursors.
 
-// Flags of a position. The lowest two bits are its core.ScanSet.
+// Flags of a position. The lowest two bits are its step.ScanSet.
 const (
 	positionScan = byte(step.ScanLive | step.ScanChanged)
 	positionOpen = 1 << 2

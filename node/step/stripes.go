@@ -5,12 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-// Counters in eventual buckets (E14, docs/design/2026-12-25-counters.md). An increment is a write like any
-// other, whose sibling carries the counter's new state.
 
 const (
 	// MaxStripes limits the stripes of a counter in either mode.
@@ -37,23 +33,4 @@ func SplitStripeKey(key []byte) (counter []byte, stripe uint8, ok bool) {
 		return nil, 0, false
 	}
 	return key[n+1:], key[n], true
-}
-
-// Stripes returns the number of stripes of the row's counter, or 0 if it is no striped counter.
-func (r ListRow) Stripes() uint8 {
-	if r.Strong.Live() {
-		return r.Strong.Stripes
-	}
-	if state := r.Object.Counter(); state.Exists() {
-		return state.Stripes
-	}
-	return 0
-}
-
-// opClaim writes a claim up to the timestamp of the request's StrongID (E14b). It never leaves the shard.
-const OpClaim protocol.Op = 0xff
-
-// onCounter reports whether a write changes the key's counter, given the local object.
-func (r *Request) OnCounter(local *version.Object) bool {
-	return r.Op == protocol.OpIncrement || r.Op == OpClaim || r.Op == protocol.OpDelete && (r.Context.Counter != nil || local.Counter() != nil)
 }

@@ -1,9 +1,8 @@
-package core
+package step
 
 import (
 	"testing"
 
-	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -15,15 +14,15 @@ func TestAFingerprintCoversTheContent(t *testing.T) {
 		contentType string
 		expiryMS    int64
 	}
-	modes := map[string]func(content) *step.Row{
-		"strong": func(c content) *step.Row {
+	modes := map[string]func(content) *Row{
+		"strong": func(c content) *Row {
 			v := strong.Version{Incarnation: 1, Epoch: 2, Index: 3}
-			return &step.Row{Key: []byte("k"), Strong: &strong.Value{Version: v, Sum: c.checksum, ContentType: c.contentType, ExpiryMS: c.expiryMS}}
+			return &Row{Key: []byte("k"), Strong: &strong.Value{Version: v, Sum: c.checksum, ContentType: c.contentType, ExpiryMS: c.expiryMS}}
 		},
-		"eventual": func(c content) *step.Row {
+		"eventual": func(c content) *Row {
 			dot := version.Dot{Actor: 1, Counter: 1}
 			s := version.Sibling{Dot: dot, Sum: c.checksum, ContentType: c.contentType, ExpiryMS: c.expiryMS}
-			return &step.Row{Key: []byte("k"), Object: &version.Object{Context: version.Vector{dot}, Siblings: []version.Sibling{s}}}
+			return &Row{Key: []byte("k"), Object: &version.Object{Context: version.Vector{dot}, Siblings: []version.Sibling{s}}}
 		},
 	}
 	for mode, row := range modes {
