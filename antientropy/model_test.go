@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -43,7 +44,7 @@ func newReplica(t testing.TB, name string) *replica {
 
 // hashOf places a key; one/... are all in one leaf.
 func hashOf(key string) uint64 {
-	h := hashring.Hash("b", []byte(key))
+	h := protocol.Hash("b", []byte(key))
 	if strings.HasPrefix(key, "one/") {
 		h = h/Leaves*Leaves + 7
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/distance"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // call holds the state of one API call across its attempts.
@@ -233,9 +233,9 @@ func (c *Client) refused(n *node, now int64, p *response) *Error {
 	}
 	f.Node, f.RequestID = p.servedBy, p.requestID
 	switch f.Code {
-	case api.Draining.String(), api.Starting.String():
+	case protocol.Draining.String(), protocol.Starting.String():
 		c.failed(n)
-	case api.Overloaded.String():
+	case protocol.Overloaded.String():
 		n.avoid(now, f.RetryAfter)
 	}
 	return f

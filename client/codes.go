@@ -1,6 +1,8 @@
 package client
 
-import "github.com/quoratedb/quorate/node/api"
+import (
+	"github.com/quoratedb/quorate/protocol"
+)
 
 // The client's own error codes; the server's are in api.Table. A code that gets no special handling,
 // including one from a newer server, is handled according to the retryable and outcome fields of its
@@ -14,22 +16,22 @@ const (
 )
 
 // impliedCodes are the codes assumed for their statuses. All of them mean that nothing was applied.
-var impliedCodes = []api.Code{api.InvalidArgument, api.Unauthenticated, api.PermissionDenied, api.NotFound, api.MethodNotAllowed,
-	api.PreconditionFailed, api.ValueTooLarge, api.KeyTooLong, api.UnsupportedMedia, api.NotOwner, api.NotSupported,
-	api.RateLimited, api.InsufficientStorage}
+var impliedCodes = []protocol.Code{protocol.InvalidArgument, protocol.Unauthenticated, protocol.PermissionDenied, protocol.NotFound, protocol.MethodNotAllowed,
+	protocol.PreconditionFailed, protocol.ValueTooLarge, protocol.KeyTooLong, protocol.UnsupportedMedia, protocol.NotOwner, protocol.NotSupported,
+	protocol.RateLimited, protocol.InsufficientStorage}
 
 // faultOf returns the error for an HTTP status that comes without a problem document, as in a response to
 // HEAD or from a proxy.
 func faultOf(status int) *Error {
 	for _, code := range impliedCodes {
-		if row := &api.Table[code]; row.Status == status {
+		if row := code.Info(); row.Status == status {
 			return &Error{Status: status, Code: row.Name, Outcome: NotApplied, Retryable: row.Retryable}
 		}
 	}
-	code := api.Internal.String()
+	code := protocol.Internal.String()
 	switch status {
 	case 409:
-		code = api.Conflict.String()
+		code = protocol.Conflict.String()
 	case 502:
 		code = "bad_gateway"
 	case 503:

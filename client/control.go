@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // controlMax bounds the size of control responses other than the ring.
@@ -23,7 +23,7 @@ func (c *Client) control(ctx context.Context, o op, bucket, method, path string,
 	if ask != nil {
 		body, err := json.Marshal(ask)
 		if err != nil {
-			return c.end(k, &Error{Code: api.Internal.String(), Outcome: NotApplied, Err: err})
+			return c.end(k, &Error{Code: protocol.Internal.String(), Outcome: NotApplied, Err: err})
 		}
 		q.body = body
 	}

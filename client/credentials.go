@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // credentials holds what may change while a client runs.
@@ -53,7 +53,7 @@ func (c *Client) reloadTrust() {
 func (c *Client) SetToken(secret string) error {
 	switch {
 	case secret == "":
-	case !access.WellFormed(secret):
+	case !protocol.WellFormedSecret(secret):
 		return errors.New("quorate: the token is not a secret as \"quorate token create\" prints it")
 	case c.scheme != "https":
 		return errors.New("quorate: a token is sent only over TLS: set Trust, or use https endpoints")

@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	"github.com/quoratedb/quorate/internal/trust"
 	quorate "github.com/quoratedb/quorate/node"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -168,7 +168,7 @@ func (s *secured) strangersOnFrames(t *testing.T) {
 	revoked := s.token("gone", `"allow":["admin"]`)
 	s.revoke("gone")
 	for name, c := range map[string][2]string{
-		"plain": {}, "no credentials": {s.only}, "an unknown token": {s.only, access.NewSecret([32]byte{})}, "a revoked token": {s.only, revoked},
+		"plain": {}, "no credentials": {s.only}, "an unknown token": {s.only, protocol.NewSecret([32]byte{})}, "a revoked token": {s.only, revoked},
 		"an expired token":     {s.only, s.expired()},
 		"a node's certificate": {s.ca.Dir("n1")}, "a certificate without a token": {s.issue(trust.Client, "nobody")},
 	} {
@@ -272,7 +272,7 @@ func (s *secured) lists(t *testing.T) {
 }
 
 func TestATokenNeedsTLS(t *testing.T) {
-	secret := access.NewSecret([32]byte{})
+	secret := protocol.NewSecret([32]byte{})
 	for want, cfg := range map[string]Config{
 		"only over TLS": {Endpoints: []string{"127.0.0.1:1"}, Token: secret},
 		"not a secret":  {Endpoints: []string{"https://127.0.0.1:1"}, Token: secret + "\r\nX: y"},

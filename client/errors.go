@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Outcome says whether a write took effect.
@@ -159,11 +159,11 @@ func (e *Error) Unwrap() error { return e.Err }
 func (e *Error) Is(target error) bool {
 	switch target {
 	case ErrNotFound:
-		return e.Code == api.KeyNotFound.String()
+		return e.Code == protocol.KeyNotFound.String()
 	case ErrSiblings:
-		return e.Code == api.Siblings.String()
+		return e.Code == protocol.Siblings.String()
 	case ErrBucketNotFound:
-		return e.Code == api.BucketNotFound.String()
+		return e.Code == protocol.BucketNotFound.String()
 	case ErrInvalid:
 		return e.Status == 400 || e.Status == 405 || e.Status >= 413 && e.Status <= 415 || e.Status == 422
 	case ErrUnauthenticated:
@@ -171,21 +171,21 @@ func (e *Error) Is(target error) bool {
 	case ErrPermissionDenied:
 		return e.Status == 403
 	case ErrPreconditionFailed:
-		return e.Code == api.PreconditionFailed.String()
+		return e.Code == protocol.PreconditionFailed.String()
 	case ErrIdempotencyExpired:
-		return e.Code == api.IdempotencyExpired.String()
+		return e.Code == protocol.IdempotencyExpired.String()
 	case ErrConflict:
 		return e.Status == 409 || e.Status == 412
 	case ErrUnavailable:
 		return e.Status == 429 || e.Status == 503 || e.Code == codeUnreachable
 	case ErrOverloaded:
-		return e.Status == 429 || e.Code == api.Overloaded.String()
+		return e.Status == 429 || e.Code == protocol.Overloaded.String()
 	case ErrTimeout:
 		return e.Status == 504 || e.Code == codeTimeout
 	case ErrOutcomeUnknown:
 		return e.Outcome == Unknown
 	case ErrStale:
-		return e.Code == api.StaleReplica.String()
+		return e.Code == protocol.StaleReplica.String()
 	case ErrClosed:
 		return e.Code == codeClosed
 	}

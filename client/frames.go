@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -72,7 +72,7 @@ func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request,
 	}
 	c, err := t.connect(ctx, to, false)
 	if no, ok := errors.AsType[*frames.RefusedError](err); ok && no.Code == frames.RefusedToken && to.tls {
-		p.status, p.fault = 401, &Error{Status: 401, Code: api.Unauthenticated.String(), Outcome: NotApplied, Detail: no.Reason}
+		p.status, p.fault = 401, &Error{Status: 401, Code: protocol.Unauthenticated.String(), Outcome: NotApplied, Detail: no.Reason}
 		return nil
 	}
 	if err != nil {
@@ -92,7 +92,7 @@ func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request,
 		notSent := errors.Is(err, frames.ErrNotSent)
 		return &netError{sent: !notSent, stale: errors.Is(err, frames.ErrGoAway), err: cause(ctx, err)}
 	}
-	if old && r.Status == 422 && r.Code == api.NotSupported.String() { // possibly a strong bucket
+	if old && r.Status == 422 && r.Code == protocol.NotSupported.String() { // possibly a strong bucket
 		return t.http.roundTrip(ctx, to, q, p)
 	}
 	p.fill(q, &r)
@@ -285,7 +285,7 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 	p.receipt.Age, p.hot = msDuration(int64(r.AgeMS)), r.Strong.Hot
 	p.count, p.size = int(r.Siblings), int64(r.Size)
 	if r.HasETag {
-		p.etag = ETag(api.ETag(r.ETag))
+		p.etag = ETag(protocol.ETag(r.ETag))
 	}
 	if s := &r.Strong; !s.Version.IsZero() {
 		p.etag = strongETag(s.Version)
@@ -302,7 +302,7 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 		p.fault = framesFault(r, p)
 	case r.Status == 200 && q.op == opCount && !r.Strong.Counted: // frames read a counter with a plain GET
 		p.status = 409
-		p.fault = &Error{Status: 409, Code: api.Conflict.String(), Detail: "the key holds a value that is not a counter", Ring: p.ring, Epoch: p.epoch, Partition: p.partition}
+		p.fault = &Error{Status: 409, Code: protocol.Conflict.String(), Detail: "the key holds a value that is not a counter", Ring: p.ring, Epoch: p.epoch, Partition: p.partition}
 	case r.Status == 200 && q.op != opHead && !q.op.counter():
 		if p.value = r.Value; p.value == nil {
 			p.value = []byte{}
@@ -346,7 +346,7 @@ func framesSiblings(from []wire.ClientSibling) []Sibling {
 	out := make([]Sibling, len(from))
 	for i := range from {
 		s := &from[i]
-		out[i] = Sibling{Data: s.Value, ContentType: s.ContentType, ETag: ETag(api.SiblingETag(version.Dot{Actor: version.Actor(s.Actor), Counter: s.Counter})), Stamp: s.HLC}
+		out[i] = Sibling{Data: s.Value, ContentType: s.ContentType, ETag: ETag(render.SiblingETag(version.Dot{Actor: version.Actor(s.Actor), Counter: s.Counter})), Stamp: s.HLC}
 		if out[i].Data == nil {
 			out[i].Data = []byte{}
 		}

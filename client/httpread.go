@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -247,9 +247,9 @@ func (p *response) finish(q *request, h *answerHead, body []byte) error {
 			p.fault.ETag = p.etag
 		}
 		if q.op == opHead && p.status == 404 && p.servedBy != "" {
-			p.fault.Code = api.BucketNotFound.String()
+			p.fault.Code = protocol.BucketNotFound.String()
 			if p.hasPartition {
-				p.fault.Code = api.KeyNotFound.String() // the request reached a partition, so the bucket exists
+				p.fault.Code = protocol.KeyNotFound.String() // the request reached a partition, so the bucket exists
 			}
 		}
 		if p.fault.RetryAfter == 0 {

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Got is the result of GetMany for one key: a Value, or the error that Get would return.
@@ -136,7 +136,7 @@ func (b *Bucket) post(ctx context.Context, o op, to *node, route string, ask any
 func (b *Bucket) postCall(ctx context.Context, k *call, route string, ask any, answer *resultsJSON, want int) *Error {
 	body, err := json.Marshal(ask)
 	if err != nil {
-		return b.c.end(k, &Error{Code: api.Internal.String(), Outcome: NotApplied, Err: err})
+		return b.c.end(k, &Error{Code: protocol.Internal.String(), Outcome: NotApplied, Err: err})
 	}
 	q := &webRequest{method: "POST", path: string(appendEscaped([]byte("/v1/kv/"), b.name)) + route, body: body, limit: manyMax}
 	if k.req.idempotency != "" {
@@ -309,7 +309,7 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 // fail records a failed attempt. An unknown outcome stays unknown, unless a precondition fails under the
 // operation's own idempotency key (see call.settled).
 func (d *Done) fail(f *Error) {
-	if d.unknown && (f.Code != api.PreconditionFailed.String() || f.IdempotencyKey == "") {
+	if d.unknown && (f.Code != protocol.PreconditionFailed.String() || f.IdempotencyKey == "") {
 		f.Outcome = Unknown
 	}
 	d.Err, d.unknown = f, f.Outcome == Unknown

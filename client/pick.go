@@ -3,7 +3,7 @@ package client
 import (
 	"math/rand/v2"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // pickMax bounds the candidates for one attempt. It exceeds any bucket's N and is enough to find a working
@@ -29,8 +29,7 @@ func (h *choice) add(n *node) {
 // partitionOf returns a key's partition, using the same hash as the nodes.
 func partitionOf(v *view, bucket, key string, tags bool) uint32 {
 	var buf [128]byte
-	b := hashring.Bucket{Name: bucket, Tags: tags}
-	return hashring.PartitionOf(b.Placement(append(buf[:0], key...)), len(v.owners))
+	return protocol.PartitionOf(protocol.Placement(bucket, tags, append(buf[:0], key...)), len(v.owners))
 }
 
 // pick returns the node for the next attempt, never nil. Among usable, untried nodes it prefers the

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -35,16 +35,16 @@ func decide(o op, once bool, f *Error) decision {
 		return decision{}
 	}
 	switch f.Code {
-	case api.NotOwner.String():
+	case protocol.NotOwner.String():
 		return decision{again: true, now: true, refresh: true, costs: true}
-	case api.Draining.String(), api.Starting.String():
+	case protocol.Draining.String(), protocol.Starting.String():
 		return decision{again: true, now: true, costs: true}
-	case api.PrimaryUnavailable.String(), api.PrimaryChanged.String():
+	case protocol.PrimaryUnavailable.String(), protocol.PrimaryChanged.String():
 		// The node has already waited for a primary, and there may be a new one by now.
 		return decision{again: f.Retryable, refresh: true, costs: true}
-	case api.Overloaded.String(), api.StaleReplica.String():
+	case protocol.Overloaded.String(), protocol.StaleReplica.String():
 		return decision{again: f.Retryable, costs: true}
-	case api.HotKeyThrottled.String():
+	case protocol.HotKeyThrottled.String():
 		// The node sets the pace. One hot key must not use up the retries of all the others.
 		return decision{again: f.Retryable, retryAfter: true, spread: true}
 	case codeUnreachable:
@@ -52,7 +52,7 @@ func decide(o op, once bool, f *Error) decision {
 		var ne *netError
 		free := errors.As(f.Err, &ne) && (!ne.sent || ne.stale)
 		return decision{again: true, now: true, costs: !free}
-	case api.Internal.String(), codeBadAnswer:
+	case protocol.Internal.String(), codeBadAnswer:
 		// Another node may be able to serve a read. Writes are not retried, because the cause is unknown.
 		return decision{again: !o.write(), costs: true}
 	}

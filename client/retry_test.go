@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // verdicts lists what is retried for each error code: r a read, w a write, o a write with Once.
@@ -441,16 +441,16 @@ func TestErrorText(t *testing.T) {
 		t.Errorf("%s", got)
 	}
 	for err, is := range map[*Error][]error{
-		{Code: api.KeyNotFound.String(), Status: 404}:                     {ErrNotFound},
-		{Code: api.BucketNotFound.String(), Status: 404}:                  {ErrBucketNotFound},
-		{Code: api.Overloaded.String(), Status: 503, Outcome: NotApplied}: {ErrOverloaded, ErrUnavailable},
-		{Code: api.StaleReplica.String(), Status: 503}:                    {ErrStale, ErrUnavailable},
-		{Code: "write_quorum_timeout", Status: 504, Outcome: Unknown}:     {ErrTimeout, ErrOutcomeUnknown},
-		{Code: "precondition_failed", Status: 412}:                        {ErrConflict},
-		{Code: "quorum_impossible", Status: 422}:                          {ErrInvalid},
-		{Code: codeClosed, Err: ErrClosed}:                                {ErrClosed},
-		{Code: codeTimeout, Err: context.DeadlineExceeded}:                {ErrTimeout, context.DeadlineExceeded},
-		{Code: codeUnreachable, Outcome: NotApplied, Err: io.EOF}:         {ErrUnavailable, io.EOF},
+		{Code: protocol.KeyNotFound.String(), Status: 404}:                     {ErrNotFound},
+		{Code: protocol.BucketNotFound.String(), Status: 404}:                  {ErrBucketNotFound},
+		{Code: protocol.Overloaded.String(), Status: 503, Outcome: NotApplied}: {ErrOverloaded, ErrUnavailable},
+		{Code: protocol.StaleReplica.String(), Status: 503}:                    {ErrStale, ErrUnavailable},
+		{Code: "write_quorum_timeout", Status: 504, Outcome: Unknown}:          {ErrTimeout, ErrOutcomeUnknown},
+		{Code: "precondition_failed", Status: 412}:                             {ErrConflict},
+		{Code: "quorum_impossible", Status: 422}:                               {ErrInvalid},
+		{Code: codeClosed, Err: ErrClosed}:                                     {ErrClosed},
+		{Code: codeTimeout, Err: context.DeadlineExceeded}:                     {ErrTimeout, context.DeadlineExceeded},
+		{Code: codeUnreachable, Outcome: NotApplied, Err: io.EOF}:              {ErrUnavailable, io.EOF},
 	} {
 		for _, x := range []error{ErrNotFound, ErrBucketNotFound, ErrOverloaded, ErrUnavailable, ErrStale, ErrTimeout, ErrOutcomeUnknown,
 			ErrConflict, ErrInvalid, ErrClosed, context.DeadlineExceeded, io.EOF} {

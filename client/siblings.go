@@ -3,7 +3,7 @@ package client
 import (
 	"strconv"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // SiblingsError is the error of a read that found several concurrent values. It matches ErrSiblings and
@@ -35,8 +35,8 @@ func newSiblingsError(o op, bucket string, count int) *SiblingsError {
 		cause: Error{
 			Op:     o.String(),
 			Bucket: bucket,
-			Code:   api.Siblings.String(),
-			Status: api.Table[api.Siblings].Status,
+			Code:   protocol.Siblings.String(),
+			Status: protocol.Siblings.Info().Status,
 			Detail: "the key has " + strconv.Itoa(count) + " concurrent values; merge them (see Update and Merge), or read with Newest",
 		},
 	}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // ETag identifies a version of a value in HTTP form, including the quotes. "" means none.
@@ -277,11 +277,11 @@ func (k *call) settled(f *Error) bool {
 		return false
 	}
 	switch f.Code {
-	case api.PreconditionFailed.String():
+	case protocol.PreconditionFailed.String():
 		return true
-	case api.KeyNotFound.String():
+	case protocol.KeyNotFound.String():
 		return k.req.op == opExpire
-	case api.Conflict.String():
+	case protocol.Conflict.String():
 		// A striped increment may be refused by the counter's own key, which records nothing, after a stripe has counted it.
 		unstriped := k.req.op == opIncrement && k.req.stripes <= 1
 		return (unstriped || k.atomic) && k.inStrongBucket()

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 type mergeOption func([]Sibling) ([]byte, error)
@@ -121,5 +121,5 @@ func wasOvertaken(err error) bool {
 	if !ok || f.Outcome != NotApplied {
 		return false
 	}
-	return f.Is(ErrPreconditionFailed) || f.Code == api.SiblingLimit.String()
+	return f.Is(ErrPreconditionFailed) || f.Code == protocol.SiblingLimit.String()
 }

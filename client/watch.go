@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // WatchOptions selects what Watch reports. The zero value reports the whole bucket's changes from now on.
@@ -110,7 +110,7 @@ func (w *watch) run(ctx context.Context) error {
 		if time.Since(began) > maxBackoff {
 			pause = minBackoff
 		}
-		if f.Code != api.Draining.String() { // another node takes over at once
+		if f.Code != protocol.Draining.String() { // another node takes over at once
 			w.reportFailure(f)
 		}
 		if !w.stopped {

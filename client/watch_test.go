@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A new connection begins at the last cursor. The loop sees neither the older versions that this repeats, nor an
@@ -110,7 +110,7 @@ func TestWatchOutlastsErrorsThatPass(t *testing.T) {
 
 // The old stream stays open and valid, so only the client can make the change.
 func TestWatchChangesToANewToken(t *testing.T) {
-	secret := access.NewSecret([32]byte{1})
+	secret := protocol.NewSecret([32]byte{1})
 	c := watchServer(t, func(_ int, w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") == "Bearer "+secret && r.Header.Get("Last-Event-ID") == "c1" {
 			fmt.Fprint(w, "event: put\ndata: {\"key\":\"new\"}\n\n")

@@ -4,25 +4,12 @@ import (
 	"bytes"
 	"slices"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Compare orders store ids by their bytes.
 func (s SID) Compare(t SID) int { return bytes.Compare(s[:], t[:]) }
-
-// ValidBucketName reports whether name is [a-z0-9][a-z0-9._-]{0,62}.
-func ValidBucketName(name string) bool {
-	if name == "" || len(name) > MaxName || !lowerOrDigit(name[0]) {
-		return false
-	}
-	for i := 1; i < len(name); i++ {
-		if c := name[i]; !lowerOrDigit(c) && c != '.' && c != '_' && c != '-' {
-			return false
-		}
-	}
-	return true
-}
-
-func lowerOrDigit(c byte) bool { return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' }
 
 // ValidNodeName reports whether name is a valid node or zone name: 1 to MaxName printable ASCII characters
 // without spaces, quotes, commas or slashes. Such a name needs no escaping in logs, headers or lists.
@@ -190,7 +177,7 @@ func (b *Bucket) fill(replicas int) {
 // check validates a bucket, except for its id.
 func (b *Bucket) check(replicas int) error {
 	switch {
-	case !ValidBucketName(b.Name):
+	case !protocol.ValidBucketName(b.Name):
 		return refuse(ErrInvalid, "bucket name %q does not match [a-z0-9][a-z0-9._-]{0,%d}", clip(b.Name), MaxName-1)
 	case len(b.Restore.Source) > MaxRestoreSource || b.Restore.Incarnation > MaxIncarnation:
 		return refuse(ErrInvalid, "a restore has a source of at most %d bytes and an incarnation of at most 2^53", MaxRestoreSource)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Ring is a State with precomputed lookup tables. It is immutable and safe for concurrent use. Its lookups
@@ -145,7 +146,7 @@ func Majority(n int) int { return n/2 + 1 }
 func (r *Ring) HasRing() bool { return len(r.Partitions) > 0 }
 
 // PartitionOf returns the partition of a key's hash, or 0 if there is no ring yet.
-func (r *Ring) PartitionOf(hash uint64) uint32 { return PartitionOf(hash, len(r.Partitions)) }
+func (r *Ring) PartitionOf(hash uint64) uint32 { return protocol.PartitionOf(hash, len(r.Partitions)) }
 
 // Bucket finds a bucket by name.
 func (r *Ring) Bucket(name string) (*Bucket, bool) {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 var neverFallbacks = []StoreState{StoreDraining, StoreSuspect, StoreRetired}
@@ -165,7 +167,7 @@ func TestLookupsAllocateNothing(t *testing.T) {
 	allocs := testing.AllocsPerRun(1000, func() {
 		b, _ := r.Bucket("default")
 		c, _ := r.BucketByID(b.ID)
-		p := r.PartitionOf(Hash(c.Name, key))
+		p := r.PartitionOf(protocol.Hash(c.Name, key))
 		n := r.N(b, p)
 		owners, fallbacks := r.Owners(p, n), preference.Of(p, n)
 		st, _ := r.Store(owners[0])
@@ -196,7 +198,7 @@ func BenchmarkPlaceKey(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
 				key[0] = byte(i)
 				bucket, _ := r.Bucket("default")
-				p := r.PartitionOf(Hash("default", key))
+				p := r.PartitionOf(protocol.Hash("default", key))
 				sink += uint64(len(r.Owners(p, r.N(bucket, p))))
 			}
 		})
@@ -221,3 +223,6 @@ func manyStores(n int) (stores []Store) {
 	slices.SortFunc(stores, func(a, b Store) int { return cmp.Compare(a.Node, b.Node) })
 	return stores
 }
+
+// sink keeps the compiler from dropping the results of measured calls.
+var sink uint64

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // RevokeToken deletes a token.
@@ -52,14 +53,14 @@ func (s *State) revokeToken(name string) error {
 
 // CheckToken validates a token. It fails with ErrInvalid.
 func CheckToken(t *access.Token) error {
-	if !ValidBucketName(t.Name) {
+	if !protocol.ValidBucketName(t.Name) {
 		return refuse(ErrInvalid, "token name %q does not match [a-z0-9][a-z0-9._-]{0,%d}", clip(t.Name), MaxName-1)
 	}
 	if err := t.Check(); err != nil {
 		return refuse(ErrInvalid, "%v", err)
 	}
 	for _, r := range t.Rules {
-		if r.Bucket != access.AnyBucket && !ValidBucketName(r.Bucket) {
+		if r.Bucket != access.AnyBucket && !protocol.ValidBucketName(r.Bucket) {
 			return refuse(ErrInvalid, "%q in a rule is neither a bucket name nor *", clip(r.Bucket))
 		}
 	}

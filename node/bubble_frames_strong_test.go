@@ -9,8 +9,7 @@ import (
 	_ "testing/synctest" // sleeps are virtual
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -21,13 +20,13 @@ func readStrong(t *testing.T, q wire.ClientRequest, r *wire.ClientReply, h http.
 	s := &r.Strong
 	if tag := h.Get("ETag"); strings.Contains(tag, ".") {
 		var ok bool
-		if s.Version, ok = api.ParseVersionETag(tag); !ok {
+		if s.Version, ok = render.ParseVersionETag(tag); !ok {
 			t.Fatalf("ETag %s", tag)
 		}
 	}
 	if word := h.Get("Quorate-Consistency"); word != "" {
-		var f *api.Fault
-		if s.Level, f = api.ParseLevel(word); f != nil {
+		var f *render.Fault
+		if s.Level, f = render.ParseLevel(word); f != nil {
 			t.Fatal(f)
 		}
 	}
@@ -54,7 +53,7 @@ func TestBubbleBothWaysStrong(t *testing.T) {
 		w.startAll()
 		w.strongBucket("s")
 		n := w.nodes[0]
-		etag := func(r wire.ClientReply) string { return api.VersionETag(r.Strong.Version) }
+		etag := func(r wire.ClientReply) string { return render.VersionETag(r.Strong.Version) }
 		wrote := func(do way, key []byte) string {
 			return etag(do(n, Q{Op: put, Bucket: "s", Key: key, Value: []byte("v"), ContentType: "text/plain"}))
 		}
@@ -151,7 +150,7 @@ func (n *bubbleNode) led(prefix string) []byte {
 	r := n.node.ring.Load()
 	for i := 0; ; i++ {
 		key := fmt.Appendf(nil, "%s %d", prefix, i)
-		if r.Partitions[r.PartitionOf(hashring.Hash("s", key))].Primary == n.node.self {
+		if r.Partitions[r.PartitionOf(protocol.Hash("s", key))].Primary == n.node.self {
 			return key
 		}
 	}
@@ -187,7 +186,7 @@ func (w *twoWays) strongEverywhere() {
 }
 
 func (w *twoWays) nameOf(sid [16]byte) string {
-	self := api.Self{}
+	self := render.Self{}
 	return self.NodeName(w.nodes[0].node.ring.Load(), sid)
 }
 

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
@@ -423,7 +422,7 @@ func TestBubbleBothWays(t *testing.T) {
 		}
 		etagOf := func(do way, key []byte) string {
 			wrote(n, "v")(do, key)
-			return api.ETag(do(n, Q{Op: get, Bucket: hashring.DefaultBucket, Key: key}).ETag)
+			return protocol.ETag(do(n, Q{Op: get, Bucket: hashring.DefaultBucket, Key: key}).ETag)
 		}
 		later := func(do way, key []byte) string { // a context that nobody has reached
 			c, err := version.ParseContext(wrote(n, "v")(do, key))

@@ -17,8 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // These tests run whole nodes, with the real memberlist, Raft and goleveldb, in
@@ -381,6 +381,6 @@ func (b *bubble) united(d time.Duration) {
 // owns reports whether the node is an owner of a key of the default bucket.
 func (n *bubbleNode) owns(key string) bool {
 	ring := n.node.ring.Load()
-	p := ring.PartitionOf(hashring.Hash("default", []byte(key)))
+	p := ring.PartitionOf(protocol.Hash("default", []byte(key)))
 	return slices.Contains(ring.Partitions[p].Replicas, n.node.self)
 }

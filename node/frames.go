@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/stripes"
 	"github.com/quoratedb/quorate/node/wire"
@@ -54,9 +54,9 @@ func (n *Node) serveFrames(p *ports) error {
 	var err error
 	n.frames, err = frames.Serve(p.frames, frames.Config{
 		Backend: backend{n},
-		Self: func() api.Self {
+		Self: func() render.Self {
 			id := n.store.Identity()
-			return api.Self{SID: id.SID, Node: n.cfg.Name, Cluster: id.Cluster}
+			return render.Self{SID: id.SID, Node: n.cfg.Name, Cluster: id.Cluster}
 		},
 		Guarded: p.guard != nil, Token: p.token, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, MaxConns: n.clients.frames, Log: n.log,
 	})
@@ -125,7 +125,7 @@ func (r *router) submit(ring *hashring.Ring, reqs []*step.Request) {
 
 // late sheds a request for a shard that has not kept up for a while.
 func late(req *step.Request) *step.Reply {
-	return &step.Reply{Code: protocol.Overloaded, Outcome: fate(req, protocol.NotApplied), Detail: "requests wait too long for this shard", RetryAfter: api.ShedRetryAfter}
+	return &step.Reply{Code: protocol.Overloaded, Outcome: fate(req, protocol.NotApplied), Detail: "requests wait too long for this shard", RetryAfter: render.ShedRetryAfter}
 }
 
 // putAll appends as many items as fit within bound and returns their number.
@@ -152,7 +152,7 @@ type framesMetrics struct {
 	bytesOut prometheus.Histogram
 	meter    *httpapi.Meter
 
-	counters  [framesOps][api.CodeCount][framesModes]atomic.Pointer[prometheus.Counter]
+	counters  [framesOps][protocol.CodeCount][framesModes]atomic.Pointer[prometheus.Counter]
 	latencies [framesOps]prometheus.Observer
 }
 
@@ -243,7 +243,7 @@ func (m *framesMetrics) observe(s *frames.Served) {
 	if op != wire.ClientRing {
 		m.meter.Observe(s.Code, s.Took)
 	}
-	if s.Code != api.OK {
+	if s.Code != protocol.OK {
 		return
 	}
 	switch op {

@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // scrape returns the node's series, such as `name{label="value"}`, with their values.
@@ -134,8 +134,8 @@ func catalogOf(n *bubbleNode) catalog {
 			c.values[m[1]+"="+m[2]] = true
 		}
 	}
-	for _, code := range api.Table {
-		c.values["code="+code.Name] = true
+	for code := range protocol.CodeCount {
+		c.values["code="+code.String()] = true
 	}
 	return c
 }

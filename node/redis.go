@@ -11,9 +11,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/resp"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // RedisBucket is the bucket of Redis database 0, unless --redis-databases names another.
@@ -72,7 +72,7 @@ type redisMetrics struct {
 
 type redisLabels struct {
 	command string
-	code    api.Code
+	code    protocol.Code
 	mode    hashring.Mode
 }
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/stripes"
 	"github.com/quoratedb/quorate/protocol"
@@ -118,7 +118,7 @@ func (r *router) do(ctx context.Context, ring *hashring.Ring, req *step.Request)
 }
 
 func busy(req *step.Request) *step.Reply {
-	return &step.Reply{Code: protocol.Overloaded, Outcome: fate(req, protocol.NotApplied), Detail: "too many requests are waiting for this shard", RetryAfter: api.ShedRetryAfter}
+	return &step.Reply{Code: protocol.Overloaded, Outcome: fate(req, protocol.NotApplied), Detail: "too many requests are waiting for this shard", RetryAfter: render.ShedRetryAfter}
 }
 
 func gone(req *step.Request, why error) *step.Reply {

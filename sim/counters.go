@@ -6,8 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -64,7 +63,7 @@ func tally(o *order) {
 
 func (l *load) identifyIncrement(w *World, req *step.Request) {
 	text := fmt.Sprintf("%d-%d", epochMS+w.now.Milliseconds(), l.ids())
-	req.StrongID = api.StrongID(text)
+	req.StrongID = render.StrongID(text)
 	l.keyTexts[req.StrongID] = text
 }
 
@@ -154,7 +153,7 @@ func (cs *counters) of(w *World, bucket, key string) *counterTruth {
 	b, _ := ring.Bucket(bucket)
 	k := truthKey{b.ID, key}
 	if cs.keys[k] == nil {
-		cs.keys[k] = &counterTruth{keyTruth: keyTruth{truthKey: k, name: bucket, partition: ring.PartitionOf(hashring.Hash(bucket, []byte(key)))}}
+		cs.keys[k] = &counterTruth{keyTruth: keyTruth{truthKey: k, name: bucket, partition: ring.PartitionOf(protocol.Hash(bucket, []byte(key)))}}
 		cs.order = append(cs.order, cs.keys[k])
 	}
 	return cs.keys[k]

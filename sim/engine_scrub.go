@@ -6,6 +6,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // scrubWalkRows is the number of rows in a scrub slice. It is small so that scrubs take several.
@@ -32,7 +33,7 @@ func (r *rows) loadScrub(l *step.Load) step.Loaded {
 		o := r.records[k]
 		right := indexed && o != nil && !r.corrupt[k] && o.Hash() == leaf.version
 		if l.Kind == step.LoadScrubRecords {
-			right = right && leaf.leaf == step.LeafOf(hashring.Hash(name, at.Key)) || !known
+			right = right && leaf.leaf == step.LeafOf(protocol.Hash(name, at.Key)) || !known
 		}
 		if right && l.Kind == step.LoadScrubRecords {
 			out.Counted.Count(o)

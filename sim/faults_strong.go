@@ -10,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -67,7 +68,7 @@ func (w *World) intrude(r *rand.Rand, from, to *node) {
 	}
 	w.probe.hit(pIntruder)
 	key := fmt.Appendf(nil, "R%d.%d", w.now/era, r.IntN(w.draw.Keys))
-	p := ring.PartitionOf(hashring.Hash(strongBucket, key))
+	p := ring.PartitionOf(protocol.Hash(strongBucket, key))
 	dot := version.Dot{Actor: version.Actor(r.Uint64() | 1), Counter: 1}
 	o := &version.Object{Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: []byte("intruder"), HLC: version.HLC(uint64(w.now.Milliseconds()+epochMS) << 16)}}}
 	m := &step.Message{Kind: step.MsgWrite, From: from.sid, To: to.sid, ID: r.Uint64() >> 16, Partition: p, Bucket: w.strong.bucket, Key: key, Object: o,

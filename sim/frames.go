@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -24,7 +24,7 @@ type framesClient struct {
 	request wire.ClientRequest
 	reply   wire.ClientReply
 	printer frames.Printer
-	self    api.Self
+	self    render.Self
 	buf     []byte
 }
 
@@ -53,7 +53,7 @@ func (l *load) carry(w *World, c *call) *step.Request {
 		fault = params.For(out, &hashring.Bucket{Mode: c.mode()}, nil) // the mode is enough to resolve "all"
 	}
 	if fault == nil && out.Op == protocol.OpPut {
-		fault = api.PutValue(out, f.request.Value, f.request.ContentType, "", protocol.MaxValue)
+		fault = render.PutValue(out, f.request.Value, f.request.ContentType, "", protocol.MaxValue)
 	}
 	if fault != nil {
 		w.violate(Violation{Check: "frames", Kind: "REFUSED", Detail: fmt.Sprintf("op %d is refused: %v", req.Op, fault)})
@@ -119,9 +119,9 @@ func (l *load) asFrame(c *call) wire.ClientRequest {
 // strongFrame fills in the fields for a strong bucket.
 func (l *load) strongFrame(q *wire.ClientRequest, req *step.Request) {
 	if req.Level != protocol.LevelDefault {
-		q.Consistency = api.LevelName(req.Level)
+		q.Consistency = req.Level.String()
 	}
-	q.Delta, q.IfMatch, q.IdempotencyKey = req.Delta, api.VersionETag(req.If.IfMatch), l.keyTexts[req.StrongID]
+	q.Delta, q.IfMatch, q.IdempotencyKey = req.Delta, render.VersionETag(req.If.IfMatch), l.keyTexts[req.StrongID]
 	if req.If.IfNoneMatch {
 		q.IfNoneMatch = "*"
 	}
@@ -133,7 +133,7 @@ func (l *load) carryBack(w *World, n *node, c *call, r *step.Reply) {
 		return
 	}
 	f, op := &l.frames, frameOp(c.req.Op)
-	f.self = api.Self{SID: n.sid, Node: n.name}
+	f.self = render.Self{SID: n.sid, Node: n.name}
 	f.buf = wire.AppendClientReply(f.buf[:0], f.printer.Print(op, c.mode(), r, &f.self, n.ring))
 	err := wire.DecodeClientReply(f.buf, &f.reply)
 	if err == nil {

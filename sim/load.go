@@ -186,7 +186,7 @@ func (l *load) ask(w *World, n *node, by *client, req *step.Request, with *token
 	}
 	c := &call{client: by, node: n, req: req, op: -1, began: w.now, token: with}
 	if ok && len(req.Key) > 0 {
-		c.key = w.truth.key(b, req.Key, ring.PartitionOf(hashring.Hash(req.Bucket, req.Key)))
+		c.key = w.truth.key(b, req.Key, ring.PartitionOf(protocol.Hash(req.Bucket, req.Key)))
 		l.openOp(w, c, b, ring)
 	}
 	l.send(w, c)

@@ -283,7 +283,7 @@ func (p *probes) reply(w *World, c *call, r *step.Reply) {
 		p.hit(pRefusedSpace)
 	case protocol.Overloaded:
 		p.hit(pRefusedOverload)
-	case protocol.Contention:
+	case protocol.HotKeyThrottled:
 		p.hit(pThrottled)
 	}
 	p.hitIf(r.Shared && r.Strong == nil, pSharedWrite)

@@ -46,7 +46,7 @@ var hotPrimaries = []scenario{
 // keysOfOnePrimary returns keys in two partitions that have the same primary.
 func (s *script) keysOfOnePrimary() (keys [2]string, parts [2]uint32) {
 	ring, first := s.w.auth.ringAt(s.w.auth.state.Version), map[hashring.SID]string{}
-	partition := func(key string) uint32 { return ring.PartitionOf(hashring.Hash(strongBucket, []byte(key))) }
+	partition := func(key string) uint32 { return ring.PartitionOf(protocol.Hash(strongBucket, []byte(key))) }
 	for i := 0; ; i++ {
 		key := fmt.Sprint("k", i)
 		primary := ring.StrongPrimary(partition(key))

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -62,7 +61,7 @@ func (s *script) press(long, every time.Duration) {
 	for i, end := 0, s.w.now+long; s.w.now < end; i++ {
 		key := fmt.Sprintf("k%d", i%500)
 		n := s.w.nodes[i%len(s.w.nodes)]
-		if p := s.w.auth.ringAt(s.w.auth.state.Version).PartitionOf(hashring.Hash(strongBucket, []byte(key))); i%4 > 0 {
+		if p := s.w.auth.ringAt(s.w.auth.state.Version).PartitionOf(protocol.Hash(strongBucket, []byte(key))); i%4 > 0 {
 			n = s.w.bySID[s.w.auth.state.Partitions[p].Primary]
 		}
 		s.ask(n, protocol.OpPut, strongBucket, s.value(), onKey(key), within(2*time.Second))

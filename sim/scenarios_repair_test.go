@@ -321,7 +321,7 @@ func (s *script) same(bucket, key string) bool {
 	if !ok {
 		return false
 	}
-	p := ring.PartitionOf(hashring.Hash(bucket, []byte(key)))
+	p := ring.PartitionOf(protocol.Hash(bucket, []byte(key)))
 	var one *version.Object
 	for i, sid := range ring.Owners(p, ring.N(b, p)) {
 		n := w.holder(sid)

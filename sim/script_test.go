@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -75,7 +74,7 @@ func (s *script) ask(n *node, op protocol.Op, bucket, value string, opts ...func
 	b, _ := ring.Bucket(bucket)
 	with, _ := r.Waiter.(*token)
 	if r.HasContext && r.Context.Bucket == 0 {
-		r.Context.Bucket, r.Context.KeyHash = uint64(b.ID), hashring.Hash(bucket, r.Key)
+		r.Context.Bucket, r.Context.KeyHash = uint64(b.ID), protocol.Hash(bucket, r.Key)
 	}
 	return s.w.load.ask(s.w, n, s.client, r, with)
 }

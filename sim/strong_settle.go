@@ -115,7 +115,7 @@ func (w *World) readStrong() {
 	var keys []string
 	for p := range w.draw.Partitions {
 		for key := range w.strong.part(uint32(p)).effects { // order-free: sorted below
-			if hashring.Tag([]byte(key)) == nil { // the history has no batches, so it could not explain their values
+			if protocol.Tag([]byte(key)) == nil { // the history has no batches, so it could not explain their values
 				keys = append(keys, key)
 			}
 		}

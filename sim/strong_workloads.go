@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -35,7 +34,7 @@ func (o *order) onStrong(set string, keys int) strongSeen {
 		o.req.Key = o.burst.key
 	}
 	ring := o.w.auth.ringAt(o.w.auth.state.Version)
-	p := ring.PartitionOf(hashring.Hash(strongBucket, o.req.Key))
+	p := ring.PartitionOf(protocol.Hash(strongBucket, o.req.Key))
 	if o.r.IntN(8) == 0 {
 		o.req.Timeout = between(o.r, 100*time.Millisecond, 8*time.Second)
 	}

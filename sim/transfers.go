@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -170,7 +169,7 @@ func (b *batchCall) saw(key string, v *strong.Value) {
 
 // checkBank checks a committed effect if it is on a bank's accounts.
 func (t *strongTruth) checkBank(p uint32, sp *strongPart, e *strong.Entry) {
-	if hashring.Tag(e.Key) == nil || e.Bucket != t.bucket { // a restore fills its bucket key by key
+	if protocol.Tag(e.Key) == nil || e.Bucket != t.bucket { // a restore fills its bucket key by key
 		return
 	}
 	if e.Done != nil && sp.refused[t.clientID(e.Done)] {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -115,7 +116,7 @@ func (x *watcher) difference() (key, what string) {
 	slices.Sort(keys)
 	for _, key := range keys {
 		got, want := x.view[key], store[key]
-		nowMS := max(epochMS+x.w.now.Milliseconds(), ring.Purge(ring.PartitionOf(hashring.Hash(x.bucket.Name, []byte(key)))).TimeMS)
+		nowMS := max(epochMS+x.w.now.Milliseconds(), ring.Purge(ring.PartitionOf(protocol.Hash(x.bucket.Name, []byte(key)))).TimeMS)
 		if !sameValue(got.Strong, want.Strong) || !slices.Equal(liveDots(got.Object, nowMS), liveDots(want.Object, nowMS)) && !x.hasLost(key, want.Object) {
 			return key, fmt.Sprintf("it has %s, and the store has %s", formatRow(&got), formatRow(&want))
 		}

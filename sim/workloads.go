@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -103,7 +102,7 @@ func (o *order) at(bucket string, key []byte) *keyTruth {
 	if !ok {
 		return nil
 	}
-	kt := o.w.truth.key(b, key, ring.PartitionOf(hashring.Hash(bucket, key)))
+	kt := o.w.truth.key(b, key, ring.PartitionOf(protocol.Hash(bucket, key)))
 	if o.r.IntN(8) == 0 {
 		o.req.Timeout = between(o.r, 100*time.Millisecond, 5*time.Second)
 	}
@@ -157,7 +156,7 @@ func (o *order) having(t *token) {
 // fresh attaches an empty context, so that the write replaces no sibling.
 func (o *order) fresh(kt *keyTruth) {
 	o.req.HasContext = true
-	o.req.Context = version.Context{Bucket: uint64(kt.bucket), KeyHash: hashring.Hash(kt.name, []byte(kt.key))}
+	o.req.Context = version.Context{Bucket: uint64(kt.bucket), KeyHash: protocol.Hash(kt.name, []byte(kt.key))}
 }
 
 func register(o *order) {

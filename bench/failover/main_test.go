@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestParse(t *testing.T) {
@@ -22,7 +22,7 @@ func TestParse(t *testing.T) {
 
 func TestKeysFallIntoTheirPartitions(t *testing.T) {
 	for p := range 64 {
-		if got := hashring.PartitionOf(hashring.Hash(bucket, []byte(keyOf(p, 64))), 64); got != uint32(p) {
+		if got := protocol.PartitionOf(protocol.Hash(bucket, []byte(keyOf(p, 64))), 64); got != uint32(p) {
 			t.Errorf("the key of %d is in %d", p, got)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/bench/servers"
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -89,7 +89,7 @@ func (f *prober) close() {
 func keyOf(partition, partitions int) string {
 	for i := 0; ; i++ {
 		key := "probe-" + strconv.Itoa(i)
-		if hashring.PartitionOf(hashring.Hash(bucket, []byte(key)), partitions) == uint32(partition) {
+		if protocol.PartitionOf(protocol.Hash(bucket, []byte(key)), partitions) == uint32(partition) {
 			return key
 		}
 	}

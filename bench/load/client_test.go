@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // ringServers share one store and report a ring in which each partition has at most one owner.
@@ -31,7 +31,7 @@ func newRingServers(t *testing.T, owned bool) *ringServers {
 		mux.HandleFunc("/kv/", func(w http.ResponseWriter, r *http.Request) {
 			s.served.Add(1)
 			key := strings.TrimPrefix(r.URL.Path, "/kv/")
-			if int(hashring.PartitionOf(hashring.Hash("bucket", []byte(key)), ringPartitions))%2 != i {
+			if int(protocol.PartitionOf(protocol.Hash("bucket", []byte(key)), ringPartitions))%2 != i {
 				s.foreign.Add(1)
 			}
 			store.ServeHTTP(w, r)

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -86,7 +86,7 @@ func TestRunOverFrames(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := newFramesBackend(t)
-	s, err := frames.Serve(ln, frames.Config{Backend: b, Self: func() api.Self { return api.Self{SID: hashring.SID{1}, Node: "n1", Cluster: hashring.SID{9}} }})
+	s, err := frames.Serve(ln, frames.Config{Backend: b, Self: func() render.Self { return render.Self{SID: hashring.SID{1}, Node: "n1", Cluster: hashring.SID{9}} }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A route chooses the server for each request. The values of option route are:
@@ -54,7 +54,7 @@ func (r *route) pick(w *httpWorker, key []byte) int {
 	case "spread":
 		return w.rng.IntN(len(w.conns))
 	case "owner", "primary":
-		own := r.owners[hashring.PartitionOf(hashring.Hash(r.bucket, key), len(r.owners))]
+		own := r.owners[protocol.PartitionOf(protocol.Hash(r.bucket, key), len(r.owners))]
 		return own[w.rng.IntN(len(own))]
 	}
 	return w.home

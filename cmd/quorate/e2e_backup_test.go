@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -126,7 +126,7 @@ func succeeds(t *testing.T, args ...string) result {
 
 func versionOfKey(t *testing.T, n *tnode, key string) strong.Version {
 	t.Helper()
-	v, ok := api.ParseVersionETag(send(t, n, "GET", "/v1/kv/"+strongBucket+"/"+key, "").Get("ETag"))
+	v, ok := render.ParseVersionETag(send(t, n, "GET", "/v1/kv/"+strongBucket+"/"+key, "").Get("ETag"))
 	if !ok {
 		t.Fatalf("%s has no version", key)
 	}

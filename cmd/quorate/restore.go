@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/backup"
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // newRestore returns "backup restore", which is also a top-level command.
@@ -141,7 +141,7 @@ func restoreTargets(m *backup.Manifest, flags []string) (targets []backup.Target
 		switch i := slices.IndexFunc(m.Buckets, func(b backup.Bucket) bool { return b.Name == old }); {
 		case i < 0:
 			return nil, fmt.Errorf("bucket %s was %w in backup %s", printable(old), backup.ErrNotFound, m.ID)
-		case !hashring.ValidBucketName(name):
+		case !protocol.ValidBucketName(name):
 			return nil, usagef("--bucket: %q is not a bucket name", name)
 		case slices.ContainsFunc(targets, func(t backup.Target) bool { return t.Name == name }):
 			return nil, usagef("--bucket: %s is named twice", name)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 type tokenRow struct {
@@ -213,7 +214,7 @@ func limitsText(l access.Limits) string {
 
 func newTokenRevoke(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token, also on open connections", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		if access.WellFormed(args[0]) {
+		if protocol.WellFormedSecret(args[0]) {
 			return usagef("give the token's name, not its secret")
 		}
 		_, err := a.ask(c.Context(), rest.Request{Method: http.MethodDelete, Path: "/v1/tokens/" + url.PathEscape(args[0]), Write: true})

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Other people's clients are tested with these vectors, and stored keys depend on them. Add some; change none.
@@ -34,7 +35,7 @@ func TestVectors(t *testing.T) {
 			t.Errorf("%s: hash %016x, want %s: %v", v.About, hash, v.Hash, err)
 		}
 		for count, want := range v.PartitionOf {
-			if got := hashring.PartitionOf(hash, count); got != want {
+			if got := protocol.PartitionOf(hash, count); got != want {
 				t.Errorf("%s: partition %d of %d, want %d", v.About, got, count, want)
 			}
 		}

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 var ruleTexts = map[string]string{ // to their canonical form, or to "" if they are refused
@@ -69,12 +71,12 @@ func TestAllow(t *testing.T) {
 }
 
 func TestSecrets(t *testing.T) {
-	secret := NewSecret([32]byte{255, 254})
-	if !WellFormed(secret) || HashOf(secret) == HashOf(secret+"x") || HashOf(secret) == HashOf(secret[:len(secret)-1]) {
+	secret := protocol.NewSecret([32]byte{255, 254})
+	if !protocol.WellFormedSecret(secret) || HashOf(secret) == HashOf(secret+"x") || HashOf(secret) == HashOf(secret[:len(secret)-1]) {
 		t.Errorf("%s", secret)
 	}
-	for _, bad := range []string{"", secret + "A", secret[1:] + "A", secret[:20] + "\r\n" + secret[22:], secretPrefix + strings.Repeat("=", 43)} {
-		if WellFormed(bad) {
+	for _, bad := range []string{"", secret + "A", secret[1:] + "A", secret[:20] + "\r\n" + secret[22:], "qrt_" + strings.Repeat("=", 43)} {
+		if protocol.WellFormedSecret(bad) {
 			t.Errorf("%q is accepted", bad)
 		}
 	}

@@ -2,12 +2,12 @@ package access
 
 import (
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Bounds on tokens. They are part of the ring state, which must stay small.
@@ -67,34 +67,13 @@ func (t Token) Equal(u Token) bool {
 // Expired reports whether the token has expired at a time in Unix ms.
 func (t *Token) Expired(nowMS int64) bool { return t.ExpiresMS != 0 && nowMS >= t.ExpiresMS }
 
-// secretPrefix lets people and scanners recognise a leaked secret.
-const secretPrefix = "qrt_"
-
-// secretLength is the length of every secret: the prefix and 256 bits in base64.
-const secretLength = len(secretPrefix) + 43
-
-// NewSecret returns the secret made of the given random bits.
-func NewSecret(random [32]byte) string {
-	return secretPrefix + base64.RawURLEncoding.EncodeToString(random[:])
-}
-
-// WellFormed reports whether text has the form of a secret, which makes it safe in a header.
-func WellFormed(text string) bool {
-	if len(text) != secretLength || !strings.HasPrefix(text, secretPrefix) {
-		return false
-	}
-	var random [32]byte
-	n, err := base64.RawURLEncoding.Decode(random[:], []byte(text[len(secretPrefix):]))
-	return err == nil && n == len(random)
-}
-
 // Hash is the SHA-256 of a secret. A secret is 256 random bits, so a slow hash or a salt would add nothing.
 // Secrets are compared only by their hashes: timing can reveal bits of a hash, which do not lead to a secret.
 type Hash [sha256.Size]byte
 
 // HashOf hashes a secret.
 func HashOf(secret string) Hash {
-	var buf [secretLength]byte
+	var buf [protocol.SecretLength]byte
 	return sha256.Sum256(append(buf[:0], secret...))
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/golden"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -52,7 +53,7 @@ func newExample(t *testing.T) example {
 	}
 	apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: first})
 
-	ring, hash := hashring.NewRing(state), hashring.Hash(hashring.DefaultBucket, []byte(key))
+	ring, hash := hashring.NewRing(state), protocol.Hash(hashring.DefaultBucket, []byte(key))
 	p := ring.PartitionOf(hash)
 	return example{ring, hash, p, ring.Owners(p, replicas), ring.Fallbacks(p, replicas)}
 }

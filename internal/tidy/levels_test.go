@@ -31,7 +31,7 @@ const (
 // docs/ARCHITECTURE.md.
 var table = []unit{
 	{dir: "internal/assert", level: 0, class: pure},
-	{dir: "internal/access", level: 0, class: pure},
+	{dir: "internal/access", level: 7, class: pure},
 	{dir: "internal/plant", level: 0, class: pure},
 	{dir: "internal/buildinfo", level: 0, class: plain},
 	{dir: "internal/capacity", level: 0, class: pure},
@@ -66,7 +66,7 @@ var table = []unit{
 	{dir: "node/step", level: 25, class: pure},
 	{dir: "node/core", level: 30, class: pure},
 	{dir: "node/wire", level: 40, class: pure},
-	{dir: "node/api", level: 40, class: pure},
+	{dir: "node/render", level: 40, class: pure},
 	{dir: "node/stripes", level: 40, class: adapter},
 	{dir: "internal/leveldisk", level: 30, class: adapter, only: []string{"node/store", "hashring/ringraft", "node/store/internal/logdb", "internal/testing/crashfs"}},
 	{dir: "node/store/internal/logdb", level: 40, class: adapter, only: []string{"node/store"}},

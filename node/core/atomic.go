@@ -23,10 +23,10 @@ func checkAtomic(r *step.Request, b *hashring.Bucket) (protocol.Code, string) {
 	case r.Level != protocol.LevelDefault && r.Level != protocol.LevelLeader:
 		return protocol.InvalidArgument, "an atomic batch is always served by the primary; consistency must be leader"
 	}
-	tag, seen := hashring.Tag(r.Key), make(map[string]bool, len(r.Steps))
+	tag, seen := protocol.Tag(r.Key), make(map[string]bool, len(r.Steps))
 	for i := range r.Steps {
 		step := &r.Steps[i]
-		switch own := hashring.Tag(step.Key); {
+		switch own := protocol.Tag(step.Key); {
 		case !slices.Contains([]protocol.Op{protocol.OpPut, protocol.OpDelete, protocol.OpGet, protocol.OpCheck}, step.Op):
 			return protocol.InvalidArgument, fmt.Sprintf("operation %d is not a put, delete, get or check", i)
 		case own == nil:

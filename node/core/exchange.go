@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A healthy cluster compares about idlePartitions partitions in each turn of the schedule, and
@@ -180,7 +180,7 @@ func (c *repairer) hashRows(pair antientropy.Pair, rows []antientropy.Row) (know
 			known = false
 			continue
 		}
-		r.Hash = hashring.Hash(bucket.Name, r.Key)
+		r.Hash = protocol.Hash(bucket.Name, r.Key)
 		intact = intact && c.ring.Width(bucket, pair.Partition) == pair.N && c.ring.PartitionOf(r.Hash) == pair.Partition
 	}
 	return known, intact

@@ -124,7 +124,7 @@ func (w *fillWorld) settled() bool {
 // lacking counts the keys of a bucket that a store lacks.
 func (w *fillWorld) lacking(at, bucket string, keys []string) (n int) {
 	for _, k := range keys {
-		p := w.ring.PartitionOf(hashring.Hash(bucket, []byte(k)))
+		p := w.ring.PartitionOf(protocol.Hash(bucket, []byte(k)))
 		b, _ := w.ring.Bucket(bucket)
 		if w.ring.Owns(p, w.ring.N(b, p), sidOf(at)) && w.has(at, bucket, k) == "-" {
 			n++

@@ -239,7 +239,7 @@ func (o *forwardOp) onTimer(k timerKind) {
 		o.fail(protocol.QuorumUnavailable, noOwner)
 	case k == timerDeadline:
 		o.maybeApplied = true
-		o.fail(protocol.WriteTimeout, "the owner had not answered by the deadline")
+		o.fail(protocol.WriteQuorumTimeout, "the owner had not answered by the deadline")
 	case k == timerOver:
 		o.finish()
 	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !sentOnce(o.req) && o.c.now.Mono >= o.patientUntil:

@@ -262,7 +262,7 @@ func (g *getOp) timeoutCode() protocol.Code {
 	case g.stalled:
 		return protocol.QuorumUnavailable
 	}
-	return protocol.ReadTimeout
+	return protocol.ReadQuorumTimeout
 }
 
 func (g *getOp) timeoutReply() *step.Reply { return g.reply(g.timeoutCode()) }
@@ -426,7 +426,7 @@ func (g *getOp) reply(code protocol.Code) *step.Reply {
 	switch {
 	case len(g.plan.missing) > 0:
 		r.Detail = g.c.missing(&g.plan).Error()
-	case code == protocol.ReadTimeout:
+	case code == protocol.ReadQuorumTimeout:
 		r.Detail = "not enough replicas had answered by the deadline"
 	case code == protocol.StaleReplica:
 		r.Detail = "no replica that answered has what Quorate-Read-After asks for"
@@ -477,7 +477,7 @@ func (c *requests) readThenWrite(to origin, r *step.Request, pl plan) {
 		case code != protocol.OK:
 			reply := g.reply(code)
 			reply.Outcome = protocol.NotApplied
-			if code == protocol.ReadTimeout {
+			if code == protocol.ReadQuorumTimeout {
 				reply.Code = protocol.QuorumUnavailable
 			}
 			c.answer(to, reply)

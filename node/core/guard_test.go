@@ -62,7 +62,7 @@ func (w *world) late(to, bucket, key string, o *version.Object) quorum.Reason {
 		}
 		return deliver
 	}
-	hash, from := hashring.Hash(bucket, []byte(key)), sidOf("a")
+	hash, from := protocol.Hash(bucket, []byte(key)), sidOf("a")
 	if to == "a" {
 		from = sidOf("b")
 	}
@@ -76,7 +76,7 @@ func (w *world) late(to, bucket, key string, o *version.Object) quorum.Reason {
 // stored is what a node's disk has of a key.
 func (w *world) stored(at, bucket, key string) *version.Object {
 	b, _ := w.ring.Bucket(bucket)
-	o, _ := w.node(at).disk.Record(w.ring.PartitionOf(hashring.Hash(bucket, []byte(key))), b.ID, []byte(key))
+	o, _ := w.node(at).disk.Record(w.ring.PartitionOf(protocol.Hash(bucket, []byte(key))), b.ID, []byte(key))
 	return o
 }
 
@@ -118,7 +118,7 @@ func TestALateHintStaysDead(t *testing.T) {
 	w.del("a", "sloppy", "k", wOf(3), rOf(3))
 	w.purge()
 	w.step(w.node("d"), step.Event{Message: &step.Message{Kind: step.MsgHint, From: sidOf("a"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"),
-		Hash: hashring.Hash("sloppy", []byte("k")), Target: sidOf("b"), Object: old}})
+		Hash: protocol.Hash("sloppy", []byte("k")), Target: sidOf("b"), Object: old}})
 	w.run(100 * time.Millisecond)
 	w.expect("d keeps it", w.keeps("d"), "b=v")
 	w.view("", "d")
@@ -212,7 +212,7 @@ func TestABuildingStoreDoesNotStrip(t *testing.T) {
 	w.expect("what is wholly new is taken", w.show(w.put("b", "sloppy", "fresh", "v", wOf(2)))+w.has("e", "sloppy", "fresh"), "appliedv")
 	b, _ := w.ring.Bucket("sloppy")
 	raw := func(key string) {
-		w.node("e").core.mergeRaw(0, b, []byte(key), hashring.Hash("sloppy", []byte(key)), w.stored("a", "sloppy", key))
+		w.node("e").core.mergeRaw(0, b, []byte(key), protocol.Hash("sloppy", []byte(key)), w.stored("a", "sloppy", key))
 	}
 	raw("k") // the stream from its source is not guarded
 	raw("fresh")

@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 )
 
@@ -287,7 +288,7 @@ func (p *pullOp) merge(m *step.Message) {
 			continue // the bucket is newer than this store's ring
 		}
 		if bucket != nil { // hints of a deleted bucket are dropped
-			hash := hashring.Hash(bucket.Name, r.Key)
+			hash := protocol.Hash(bucket.Name, r.Key)
 			s, why := p.c.mergeRecord(p.partition, bucket, r.Key, hash, r.Object)
 			if why != quorum.ReasonNone {
 				continue

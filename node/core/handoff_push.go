@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -205,7 +206,7 @@ func (o *hintWalk) give(r *step.Row) {
 	h.id = o.c.addOp(h)
 	o.open++
 	o.c.timers.add(o.c.now.Mono+pushTimeout, h.id, timerDeadline)
-	hash := hashring.Hash(bucket.Name, r.Key)
+	hash := protocol.Hash(bucket.Name, r.Key)
 	for _, s := range slices.Clone(to) {
 		if s != o.c.cfg.Self {
 			o.c.send(&step.Message{Kind: step.MsgWrite, To: s, ID: h.id, Partition: p.id, Bucket: bucket.ID, Key: r.Key, Hash: hash, Object: object})

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/topk"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -75,11 +74,11 @@ func (h *hotKeys) countKey(bucket string, r *step.Request, reply *step.Reply) {
 	case !r.IsWrite(), r.Op == protocol.OpAtomic:
 		return
 	}
-	hash := hashring.Hash(bucket, r.Key)
+	hash := protocol.Hash(bucket, r.Key)
 	sketch.Add(hash, bucket, r.Key, 1)
 	h.bytes.Add(hash, bucket, r.Key, float64(len(r.Key)+size))
 	if bucket != h.lastBucket {
-		h.lastBucket, h.lastBucketHash = bucket, hashring.Hash(bucket, nil)
+		h.lastBucket, h.lastBucketHash = bucket, protocol.Hash(bucket, nil)
 	}
 	h.buckets.Add(h.lastBucketHash, bucket, nil, 1)
 	for _, key := range h.keys {

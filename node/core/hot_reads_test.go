@@ -121,7 +121,7 @@ func TestEachReaderKeepsItsDeadline(t *testing.T) {
 	patient := w.startGet("a", "strict", "k")
 	w.run(300 * time.Millisecond)
 	for _, c := range hasty {
-		if c.reply == nil || c.reply.Code != protocol.ReadTimeout || c.ended-c.began != c.req.Timeout {
+		if c.reply == nil || c.reply.Code != protocol.ReadQuorumTimeout || c.ended-c.began != c.req.Timeout {
 			t.Errorf("a timeout of %v: %+v after %v", c.req.Timeout, c.reply, c.ended-c.began)
 		}
 	}

@@ -48,7 +48,7 @@ func (k *kernel) enqueue(to *origin, r *step.Request) bool {
 	if !r.IsWrite() || k.cfg.Hot != step.HotRelieve {
 		return true
 	}
-	hash := hashring.Hash(r.Bucket, r.Key)
+	hash := protocol.Hash(r.Bucket, r.Key)
 	q, known := k.keyQueues[hash]
 	if q.waiting >= k.cfg.KeyWrites || q.bytes >= maxKeyBytes || q.ops >= maxKeyOps {
 		k.throttle(*to, r, k.ring.Locate(r.Bucket, r.Key), q.drainTime(k.now.Mono))
@@ -66,7 +66,7 @@ func (k *kernel) enqueue(to *origin, r *step.Request) bool {
 const tooManyWrites = "too many writes of this key are waiting"
 
 func (k *kernel) throttle(to origin, r *step.Request, p uint32, retry time.Duration) {
-	reply := refusal(r, p, protocol.Contention, tooManyWrites)
+	reply := refusal(r, p, protocol.HotKeyThrottled, tooManyWrites)
 	if reply.RetryAfter = retry; !to.from.IsZero() && k.ring.Feature < hashring.FeatureStrong {
 		reply.Code = protocol.Overloaded // the forwarder may not know the code
 	}
@@ -133,7 +133,7 @@ func (k *kernel) countWriteRelief(r *step.Request, reply *step.Reply) {
 	switch {
 	case reply.Shared:
 		k.relieved(k.relievable(r), step.ReliefSharedWrites, 1)
-	case reply.Code == protocol.Contention:
+	case reply.Code == protocol.HotKeyThrottled:
 		k.relieved(k.relievable(r), step.ReliefThrottle, 1)
 	}
 }

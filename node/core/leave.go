@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A store that has left a partition drops its records slice by slice, then records that in the ring (V10).
@@ -120,7 +121,7 @@ func (w *leaveWalk) loaded(l *step.Loaded) {
 func (w *leaveWalk) dropBucket(rows []step.Row) {
 	bucket, _ := w.c.ring.BucketByID(w.bucket) // deleting the bucket ends the walk
 	for i := range rows {
-		key, hash := rows[i].Key, hashring.Hash(bucket.Name, rows[i].Key)
+		key, hash := rows[i].Key, protocol.Hash(bucket.Name, rows[i].Key)
 		old, _, err := w.c.summary(w.part.id, w.bucket, key)
 		w.miscounted = w.miscounted || err != nil
 		w.c.stageRecord(w.part, w.bucket, key, hash, old, nil)

@@ -364,7 +364,7 @@ func (o *listOp) onTimer(k timerKind) {
 	}
 	if k == timerDeadline {
 		delete(o.c.ops, o.id)
-		o.c.answer(o.origin, &step.Reply{Code: protocol.ReadTimeout, Detail: "not every partition had answered by the deadline"})
+		o.c.answer(o.origin, &step.Reply{Code: protocol.ReadQuorumTimeout, Detail: "not every partition had answered by the deadline"})
 		return
 	}
 	patience := o.c.scanTimeout()

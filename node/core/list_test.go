@@ -149,7 +149,7 @@ func TestListsWithOwnersDown(t *testing.T) {
 		t.Errorf("partitions b, c and d own alone are missing: %v, complete %v, %d rows", r.Code, r.List.Complete, len(r.List.Rows))
 	}
 	for _, row := range r.List.Rows {
-		p := w.ring.PartitionOf(hashring.Hash("strict", row.Key))
+		p := w.ring.PartitionOf(protocol.Hash("strict", row.Key))
 		if p == 1 {
 			t.Errorf("%s is of the partition that nobody could read", row.Key)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // What comes by an exchange or as hints is merged without a read of the disk in the shard's
@@ -51,7 +52,7 @@ func TestASliceOfAnOldStageIsRefused(t *testing.T) {
 	w := newMoveWorld(t)
 	a, why := w.node("a"), antientropy.ReasonNone
 	b, _ := w.ring.Bucket("strict")
-	rows := []antientropy.Row{{Bucket: b.ID, Key: []byte("k"), Hash: hashring.Hash("strict", []byte("k")), Object: valueOf(7, 1, "v")}}
+	rows := []antientropy.Row{{Bucket: b.ID, Key: []byte("k"), Hash: protocol.Hash("strict", []byte("k")), Object: valueOf(7, 1, "v")}}
 	pair := antientropy.Pair{Partition: 0, N: w.ring.N(b, 0), Peer: sidOf("b")}
 	a.core.repair.exchangeApply(pair, antientropy.ClassExchange, rows, func() bool { return true }, func(r antientropy.Reason) { why = r })
 	w.place(hashring.PlaceCopy, "b", "d")

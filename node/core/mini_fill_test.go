@@ -183,7 +183,7 @@ func (w *miniFills) wipe(m *mini) {
 func (w *miniFills) holdsAll(t *truth, p *hashring.Place) error {
 	n := w.bySID(p.SID)
 	for _, a := range t.attempts {
-		at := w.ring.PartitionOf(hashring.Hash("strict", []byte(a.key)))
+		at := w.ring.PartitionOf(protocol.Hash("strict", []byte(a.key)))
 		if at != p.Partition || !a.acked() || a.call.reply.NothingWritten || a.call.ended >= w.began[p.Session] {
 			continue
 		}

@@ -410,7 +410,7 @@ func (m *mini) endKey(key string) error {
 		m.w.run(200 * time.Millisecond)
 	}
 	bucket, _ := m.w.ring.Bucket(m.bucket)
-	p := m.w.ring.PartitionOf(hashring.Hash(m.bucket, []byte(key)))
+	p := m.w.ring.PartitionOf(protocol.Hash(m.bucket, []byte(key)))
 	for _, s := range m.w.ring.Owners(p, 5) {
 		n := m.w.bySID(s)
 		if o, _ := n.disk.Record(p, bucket.ID, []byte(key)); !version.Same(o, last) {

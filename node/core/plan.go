@@ -34,7 +34,7 @@ type plan struct {
 }
 
 func (c *requests) plan(bucket *hashring.Bucket, key []byte) plan {
-	hash := hashring.Hash(bucket.Name, key)
+	hash := protocol.Hash(bucket.Name, key)
 	pl := c.planPartition(bucket, c.ring.PartitionOf(hash))
 	pl.hash = hash
 	return pl

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -106,7 +105,7 @@ func playPurge(seed uint64, logs bool) (w *purgeWorld, before int, err error) {
 		return m.fateOf(from, to, msg)
 	}
 	m.truth.settled = func(key string) version.Vector {
-		return vectorOf(w.ring.PurgeClock(w.ring.PartitionOf(hashring.Hash(m.bucket, []byte(key)))))
+		return vectorOf(w.ring.PurgeClock(w.ring.PartitionOf(protocol.Hash(m.bucket, []byte(key)))))
 	}
 	for range 5 + r.IntN(5) {
 		w.storm(m)

@@ -386,7 +386,7 @@ func TestPurgeConvertsASibling(t *testing.T) {
 	}
 	w.expect("read", w.show(w.get("a", "sloppy", "k")), "long")
 	late := version.Join(before, version.Write(before, nil, version.Sibling{Dot: version.Dot{Actor: 1, Counter: 1}, Value: []byte("late")}))
-	w.step(w.node("b"), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("c"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"), Hash: hashring.Hash("sloppy", []byte("k")), Object: late}})
+	w.step(w.node("b"), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("c"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"), Hash: protocol.Hash("sloppy", []byte("k")), Object: late}})
 	w.run(time.Second)
 	if n := w.node("b").core.Stats().Expiring; n != 0 {
 		t.Errorf("a late copy has brought back what had expired: %v", w.node("b").disk.records[rowKey{partition: 0, bucket: 2, key: "k"}])

@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -168,7 +169,7 @@ func (w *purgeWalk) key(r *step.Row) uint64 {
 		w.c.stats.Purge.Converted++
 	}
 	w.settled++
-	return w.c.stageRecord(w.part.part, r.Bucket, r.Key, hashring.Hash(bucket.Name, r.Key), old, now)
+	return w.c.stageRecord(w.part.part, r.Bucket, r.Key, protocol.Hash(bucket.Name, r.Key), old, now)
 }
 
 // onDurable continues with the next rows or slice, or ends the walk.

@@ -345,7 +345,7 @@ func (o *putOp) onTimer(k timerKind) {
 		o.fail(protocol.ReplicaFailure, tooFewTook)
 		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	case !o.answered:
-		o.fail(protocol.WriteTimeout, "not enough replicas had synced the write by the deadline")
+		o.fail(protocol.WriteQuorumTimeout, "not enough replicas had synced the write by the deadline")
 		o.c.timers.add(o.started+finishFor, o.id, timerDeadline)
 	case o.c.now.Mono >= o.started+finishFor:
 		o.markSkipped(true)

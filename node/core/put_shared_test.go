@@ -240,7 +240,7 @@ func TestRetryAfterFollowsThePace(t *testing.T) {
 		w.startPut("a", "strict", "k", "v", wOf(protocol.All))
 		w.wait(first)
 		r := w.wait(w.writeBurst("a", protocol.OpPut, "strict", 2)[1])
-		if r.Code != protocol.Contention || r.RetryAfter != first.ended-first.began || r.RetryAfter < sync {
+		if r.Code != protocol.HotKeyThrottled || r.RetryAfter != first.ended-first.began || r.RetryAfter < sync {
 			t.Errorf("syncs of %v: %v, retry after %v", sync, r.Code, r.RetryAfter)
 		}
 	}

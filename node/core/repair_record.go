@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -71,7 +72,7 @@ func (c *repairer) repairRecord(d *damaged) {
 		return
 	}
 	o := &recordRepair{c: c, d: d, bucket: bucket, key: []byte(d.name.key), epoch: c.ring.Partitions[d.name.part].PlanEpoch()}
-	o.hash = hashring.Hash(bucket.Name, o.key)
+	o.hash = protocol.Hash(bucket.Name, o.key)
 	n = c.ring.Counted(bucket, d.name.part)
 	for _, s := range c.ring.Full(d.name.part, n) {
 		if s == c.cfg.Self {

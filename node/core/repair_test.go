@@ -37,7 +37,7 @@ func newRepairWorld(t testing.TB, names string, s *hashring.State, fill func(w *
 // keep puts an object on a node's disk, as if it had been written there once.
 func (w *world) keep(n *wnode, bucket, key string, o *version.Object) {
 	b, _ := w.ring.Bucket(bucket)
-	hash := hashring.Hash(bucket, []byte(key))
+	hash := protocol.Hash(bucket, []byte(key))
 	p := w.ring.PartitionOf(hash)
 	n.disk.apply([]*step.Batch{{Records: []step.RecordWrite{{p, b.ID, []byte(key), step.LeafOf(hash), o, o.Hash(), false}}}})
 
@@ -105,7 +105,7 @@ func (n *wnode) checkTrees(t testing.TB) {
 			want := antientropy.EmptyTree()
 			for k, o := range n.disk.records {
 				if bucket, ok := n.core.ring.BucketByID(k.bucket); ok && k.partition == p.id && bucket.N == at.n {
-					want.Put(k.bucket, hashring.Hash(bucket.Name, []byte(k.key)), 0, o.Hash(), 0)
+					want.Put(k.bucket, protocol.Hash(bucket.Name, []byte(k.key)), 0, o.Hash(), 0)
 				}
 			}
 			if want.Root() != at.tree.Root() {
@@ -240,7 +240,7 @@ func TestExchangeUnderWrites(t *testing.T) {
 	w := newRepairWorld(t, "abcd", repairState("abcd", 4), func(w *world) {
 		for i := range 300 {
 			for at, n := range w.nodes {
-				if (i+at)%3 != 0 && w.ring.Owns(w.ring.PartitionOf(hashring.Hash("strict", fmt.Append(nil, "key-", i))), 3, n.sid) {
+				if (i+at)%3 != 0 && w.ring.Owns(w.ring.PartitionOf(protocol.Hash("strict", fmt.Append(nil, "key-", i))), 3, n.sid) {
 					w.keep(n, "strict", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), "old"))
 				}
 			}

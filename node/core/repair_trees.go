@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // ownTrees gives each partition a tree for every n at which this store is a full or building owner. It
@@ -219,7 +220,7 @@ func (c *repairer) leafRows(p uint32, n int, rows []step.Row) (out []antientropy
 		if !ok || c.ring.Width(bucket, p) != n {
 			continue
 		}
-		r := antientropy.Row{Bucket: bucket.ID, Key: rows[i].Key, Hash: hashring.Hash(bucket.Name, rows[i].Key), Version: rows[i].Version}
+		r := antientropy.Row{Bucket: bucket.ID, Key: rows[i].Key, Hash: protocol.Hash(bucket.Name, rows[i].Key), Version: rows[i].Version}
 		if at := r.Pos(); at.Compare(last) > 0 && c.ring.PartitionOf(r.Hash) == p {
 			out, last = append(out, r), at
 		} else {

@@ -50,7 +50,7 @@ func (k *kernel) answer(to origin, r *step.Reply) {
 	}
 	if to.maybeApplied && r.Outcome == protocol.NotApplied && !plant.Is(plant.NotAppliedForgets) {
 		r.Outcome = protocol.Unknown
-		if r.Code == protocol.QuorumUnavailable || r.Code == protocol.Contention {
+		if r.Code == protocol.QuorumUnavailable || r.Code == protocol.HotKeyThrottled {
 			r.Code = protocol.ReplicaFailure
 		}
 	}

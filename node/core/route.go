@@ -40,7 +40,7 @@ func (c *Core) route(to origin, r *step.Request) {
 		c.requests.startList(to, r, bucket)
 	case r.Op == protocol.OpScan:
 		c.requests.startScan(to, r, bucket)
-	case hashring.Tag(r.Key) != nil && int(c.ring.Locate(r.Bucket, r.Key))%c.cfg.Shards != c.cfg.Shard,
+	case protocol.Tag(r.Key) != nil && int(c.ring.Locate(r.Bucket, r.Key))%c.cfg.Shards != c.cfg.Shard,
 		bucket.Mode != hashring.Strong && !r.If.IsZero():
 		// The front end has used a ring in which the bucket places keys otherwise, or is strong.
 		c.refuse(to, r, 0, protocol.QuorumUnavailable, "this node is learning that the bucket was created or replaced")
@@ -80,7 +80,7 @@ func (c *Core) placesAlike(m *step.Message, bucket *hashring.Bucket) bool {
 			return false
 		}
 	}
-	return hashring.Tag(r.Key) == nil || c.ring.Locate(r.Bucket, r.Key) == m.Partition
+	return protocol.Tag(r.Key) == nil || c.ring.Locate(r.Bucket, r.Key) == m.Partition
 }
 
 // onMessage checks the header that all messages share, then routes the message.

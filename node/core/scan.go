@@ -117,7 +117,7 @@ func (o *scanOp) onTimer(timerKind) {
 			o.c.suspect(s) // so that a retry prefers another
 		}
 	}
-	o.finish(&step.Reply{Code: protocol.ReadTimeout, Detail: "not enough replicas had answered by the deadline"})
+	o.finish(&step.Reply{Code: protocol.ReadQuorumTimeout, Detail: "not enough replicas had answered by the deadline"})
 }
 
 func (o *scanOp) onDurable() {}

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -35,7 +34,7 @@ func ownerOnly(r *step.Request)   { r.OwnerOnly = true }
 func emptyHanded(r *step.Request) { r.HasContext = true } // a context that has seen nothing, completed by fit
 func (w *world) fit(r *step.Request) {
 	if b, ok := w.ring.Bucket(r.Bucket); ok && r.HasContext && r.Context.Bucket == 0 {
-		r.Context.Bucket, r.Context.KeyHash = uint64(b.ID), hashring.Hash(r.Bucket, r.Key)
+		r.Context.Bucket, r.Context.KeyHash = uint64(b.ID), protocol.Hash(r.Bucket, r.Key)
 	}
 }
 
@@ -104,7 +103,7 @@ func values(o *version.Object, nowMS int64) (out []string) {
 // has formats what a node's disk holds of a key: "-" nothing, "x" only tombstones.
 func (w *world) has(at, bucket, key string) string {
 	b, _ := w.ring.Bucket(bucket)
-	o, _ := w.node(at).disk.Record(w.ring.PartitionOf(hashring.Hash(bucket, []byte(key))), b.ID, []byte(key))
+	o, _ := w.node(at).disk.Record(w.ring.PartitionOf(protocol.Hash(bucket, []byte(key))), b.ID, []byte(key))
 	return w.drawObject(o)
 }
 

@@ -81,9 +81,9 @@ func (o *strongOp) timeoutReply() *step.Reply {
 	case !o.req.IsWrite() && o.waits():
 		return &step.Reply{Code: protocol.PrimaryUnavailable, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
 	case !o.req.IsWrite():
-		return &step.Reply{Code: protocol.ReadTimeout, Detail: "not enough replicas had answered by the deadline"}
+		return &step.Reply{Code: protocol.ReadQuorumTimeout, Detail: "not enough replicas had answered by the deadline"}
 	case o.maybeApplied, !o.waits():
-		return &step.Reply{Code: protocol.WriteTimeout, Outcome: protocol.Unknown, Detail: "the primary had not answered by the deadline"}
+		return &step.Reply{Code: protocol.WriteQuorumTimeout, Outcome: protocol.Unknown, Detail: "the primary had not answered by the deadline"}
 	}
 	return &step.Reply{Code: protocol.PrimaryUnavailable, Outcome: protocol.NotApplied, Detail: "the partition had no primary that could be reached by the deadline", RetryAfter: retryAfter}
 }
@@ -136,9 +136,9 @@ var verdicts = [strong.CodeCount]struct {
 	strong.IDMismatch:         {protocol.IdempotencyMismatch, "the request id was used for another request"},
 	strong.IDStamp:            {protocol.InvalidArgument, "the request id's time is too far in the future"},
 	strong.IDExpired:          {protocol.IdempotencyExpired, "the request id has expired"},
-	strong.Contention:         {protocol.Contention, tooManyWrites},
+	strong.Contention:         {protocol.HotKeyThrottled, tooManyWrites},
 	strong.Overloaded:         {protocol.Overloaded, "too many requests are waiting for this partition"},
-	strong.Timeout:            {protocol.WriteTimeout, "no majority had synced the write by the deadline"},
+	strong.Timeout:            {protocol.WriteQuorumTimeout, "no majority had synced the write by the deadline"},
 	strong.PrimaryChanged:     {protocol.PrimaryChanged, "another store became the primary before the write was committed"},
 	strong.Corrupt:            {protocol.PrimaryUnavailable, "the primary's copy of the key is damaged"},
 	strong.Redirect:           {protocol.PrimaryUnavailable, "no replica could answer"},
@@ -164,11 +164,11 @@ func (o *strongOp) outcome(r *strong.Reply) *step.Reply {
 		out.Outcome = protocol.Unknown
 	default:
 		out.Outcome = protocol.NotApplied
-		if out.Code == protocol.WriteTimeout || out.Code == protocol.PrimaryChanged {
+		if out.Code == protocol.WriteQuorumTimeout || out.Code == protocol.PrimaryChanged {
 			out.Code, out.Detail = protocol.PrimaryUnavailable, "the write had not started by the deadline"
 		}
 	}
-	if out.Code == protocol.Overloaded || out.Code == protocol.Contention || out.Code == protocol.PrimaryUnavailable {
+	if out.Code == protocol.Overloaded || out.Code == protocol.HotKeyThrottled || out.Code == protocol.PrimaryUnavailable {
 		out.RetryAfter = retryAfter
 	}
 	n := len(c.ring.StrongMembers(o.sp.id))
@@ -199,8 +199,8 @@ func (o *strongOp) readOutcome(out *step.Reply, r *strong.Reply) *step.Reply {
 		atomicOutcome(out, r)
 	}
 	if r.Code != strong.Done {
-		if out.Code == protocol.WriteTimeout {
-			out.Code, out.Detail = protocol.ReadTimeout, "not enough replicas had answered by the deadline"
+		if out.Code == protocol.WriteQuorumTimeout {
+			out.Code, out.Detail = protocol.ReadQuorumTimeout, "not enough replicas had answered by the deadline"
 		}
 		return out
 	}

@@ -45,7 +45,7 @@ func TestStrongVerdicts(t *testing.T) {
 		if tells := r.Strong != nil; tells != (k.code == strong.Done || k.code == strong.PreconditionFailed) || tells && r.Strong.Version != held.Version {
 			t.Errorf("%v: %+v", k.code, r.Strong)
 		}
-		if retry := r.RetryAfter != 0; retry != (r.Code == protocol.Overloaded || r.Code == protocol.Contention || r.Code == protocol.PrimaryUnavailable) {
+		if retry := r.RetryAfter != 0; retry != (r.Code == protocol.Overloaded || r.Code == protocol.HotKeyThrottled || r.Code == protocol.PrimaryUnavailable) {
 			t.Errorf("%v: retry after %v", k.code, r.RetryAfter)
 		}
 		if k.read != "" {
@@ -63,7 +63,7 @@ func TestStrongVerdicts(t *testing.T) {
 // "No" of one copy is not reported while another may be carried out, unless the log
 // itself refuses all copies.
 func TestStrongNoOfOneCopy(t *testing.T) {
-	for code, want := range map[protocol.Code]string{protocol.Overloaded: "primary_changed unknown", protocol.Contention: "primary_changed unknown", protocol.PrimaryUnavailable: "primary_changed unknown",
+	for code, want := range map[protocol.Code]string{protocol.Overloaded: "primary_changed unknown", protocol.HotKeyThrottled: "primary_changed unknown", protocol.PrimaryUnavailable: "primary_changed unknown",
 		protocol.InsufficientStorage: "primary_changed unknown", protocol.PreconditionFailed: "precondition_failed not_applied", protocol.Conflict: "conflict not_applied", protocol.IdempotencyMismatch: "idempotency_mismatch not_applied"} {
 		for _, maybe := range []bool{true, false} {
 			w := newStrongWorld(t, "abcd", 1)

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -66,7 +65,7 @@ func takesEventual(t *testing.T) bool {
 		return deliver
 	}
 	w.step(w.node("a"), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("b"), ID: 9, RingVersion: w.ring.Version, Epoch: w.ring.Partitions[0].PlanEpoch(),
-		Bucket: 5, Key: []byte("k"), Hash: hashring.Hash("s", []byte("k")), Object: object}})
+		Bucket: 5, Key: []byte("k"), Hash: protocol.Hash("s", []byte("k")), Object: object}})
 	w.run(time.Second)
 	return why != quorum.ReasonNotOwner
 }

@@ -46,7 +46,7 @@ func strongShow(r *step.Reply) string {
 
 // partition of a key.
 func (w *strongWorld) partition(bucket, key string) uint32 {
-	return w.ring.PartitionOf(hashring.Hash(bucket, []byte(key)))
+	return w.ring.PartitionOf(protocol.Hash(bucket, []byte(key)))
 }
 
 // Every node serves every request: by itself, by the primary, or by a member.

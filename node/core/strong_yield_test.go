@@ -55,7 +55,7 @@ func TestLongWaitsGiveWay(t *testing.T) {
 				switch {
 				case c.reply == nil:
 					left++
-				case c.reply.Code != protocol.PrimaryUnavailable && c.reply.Code != protocol.WriteTimeout && c.reply.Code != protocol.ReadTimeout:
+				case c.reply.Code != protocol.PrimaryUnavailable && c.reply.Code != protocol.WriteQuorumTimeout && c.reply.Code != protocol.ReadQuorumTimeout:
 					t.Error(c.reply)
 				}
 			}

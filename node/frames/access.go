@@ -4,12 +4,12 @@ import (
 	"net"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // visitor is a client that the node's guard has let in. It is zero on a node without a guard.
@@ -42,14 +42,14 @@ func (s *Server) identify(nc net.Conn, h *hello) (visitor, *RefusedError) {
 func (v visitor) known() bool { return v.who != nil && !v.who.Anonymous() }
 
 // authorize checks a request before anything is looked up for it. size is its length in bytes.
-func (c *conn) authorize(q *wire.ClientRequest, size int, now time.Time) *api.Fault {
+func (c *conn) authorize(q *wire.ClientRequest, size int, now time.Time) *render.Fault {
 	v := c.visitor
 	no := v.conn.Valid(v.who, now)
 	if no != nil {
 		c.goAway() // credentials belong to the connection, so new ones need a new connection
 	}
 	if no == nil && q.Op != wire.ClientRing {
-		no = api.Permit(v.who.Rules(), &step.Request{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key})
+		no = render.Permit(v.who.Rules(), &step.Request{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key})
 	}
 	if no == nil {
 		no = v.who.Admit(now)
@@ -59,11 +59,11 @@ func (c *conn) authorize(q *wire.ClientRequest, size int, now time.Time) *api.Fa
 		return nil
 	}
 	a := guard.Action{What: "frames " + q.Op.String()}
-	if hashring.ValidBucketName(q.Bucket) {
+	if protocol.ValidBucketName(q.Bucket) {
 		a.Bucket = q.Bucket
 	}
 	v.conn.Refused(v.who, a, no)
-	return api.FromRefusal(no)
+	return render.FromRefusal(no)
 }
 
 // outlived reports whether the connection should end although the client has done nothing wrong.

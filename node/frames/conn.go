@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -43,7 +44,7 @@ type conn struct {
 	visitor visitor
 	// version is the message version negotiated in the handshake.
 	version uint16
-	self    api.Self
+	self    render.Self
 	once    sync.Once
 	dead    chan struct{} // closed by fail
 
@@ -75,7 +76,7 @@ type conn struct {
 type answer struct {
 	p     *pending
 	reply *step.Reply
-	fault *api.Fault
+	fault *render.Fault
 	body  []byte // for a ring request
 	size  int64  // counted in unsent
 }
@@ -124,7 +125,7 @@ func (c *conn) complete(a answer) {
 	if unsent > freeUnsent && !c.chargeUnsent(unsent) && a.fault == nil && !a.p.op.Write() {
 		c.s.count.shed.Add(1)
 		unsent = c.unsent.Add(faultSize - a.size)
-		a = answer{p: a.p, fault: api.Refuse(api.Overloaded, "the memory limit for unsent replies has been reached"), size: faultSize}
+		a = answer{p: a.p, fault: render.Refuse(protocol.Overloaded, "the memory limit for unsent replies has been reached"), size: faultSize}
 	}
 	c.mu.Lock()
 	if c.gone {
@@ -143,7 +144,7 @@ func (c *conn) complete(a answer) {
 	}
 }
 
-func (c *conn) refuse(p *pending, f *api.Fault) {
+func (c *conn) refuse(p *pending, f *render.Fault) {
 	if p.req.ID.IsZero() {
 		p.req.ID = randomID()
 	}

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -38,8 +37,8 @@ func TestDocumentedExample(t *testing.T) {
 			t.Errorf("the document has another %s; it is\n%s", name, dump)
 		}
 	}
-	for c := range api.CodeCount {
-		if c != api.OK && !strings.Contains(doc, "`"+c.String()+"`") {
+	for c := range protocol.CodeCount {
+		if c != protocol.OK && !strings.Contains(doc, "`"+c.String()+"`") {
 			t.Errorf("the document does not name %s", c)
 		}
 	}

@@ -3,9 +3,10 @@ package frames
 import (
 	"sync"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // fetcher refreshes the ring for requests that name an unknown bucket, which may just have been created
@@ -37,7 +38,7 @@ func (f *fetcher) add(p *pending, q *wire.ClientRequest) {
 	f.mu.Unlock()
 	if full {
 		f.s.count.shed.Add(1)
-		p.c.refuse(p, api.Refuse(api.Overloaded, "too many requests are waiting for a newer ring"))
+		p.c.refuse(p, render.Refuse(protocol.Overloaded, "too many requests are waiting for a newer ring"))
 		return
 	}
 	wake(f.signal)

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -46,7 +46,7 @@ func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)
 func inBubble(t *testing.T, cfg Config, f func(t *testing.T, b *bubble)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bubble{t: t, ln: &pipes{make(chan net.Conn), make(chan struct{})}, f: newFake(t)}
-		cfg.Backend, cfg.Self = b.f, func() api.Self { return api.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)} }
+		cfg.Backend, cfg.Self = b.f, func() render.Self { return render.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)} }
 		var err error
 		if b.s, err = Serve(b.ln, cfg); err != nil {
 			t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -123,10 +123,10 @@ func (r *reader) chunk(f *framing.Frame) error {
 	switch {
 	case m == nil:
 	case m.Total > r.large.limit:
-		r.refuse(f.ID, api.TooLarge(-1, c.s.MaxValue))
+		r.refuse(f.ID, render.TooLarge(-1, c.s.MaxValue))
 	case m.Dropped:
 		c.s.count.shed.Add(1)
-		r.refuse(f.ID, api.Refuse(api.Overloaded, "the memory limit for requests has been reached"))
+		r.refuse(f.ID, render.Refuse(protocol.Overloaded, "the memory limit for requests has been reached"))
 	default:
 		r.request(f.ID, m.Buf, m.Account)
 	}
@@ -152,7 +152,7 @@ func (r *reader) open(id uint32, held *intake.Account) (p *pending, admitted boo
 }
 
 // refuse rejects a request without decoding it.
-func (r *reader) refuse(id uint32, f *api.Fault) {
+func (r *reader) refuse(id uint32, f *render.Fault) {
 	p, _ := r.open(id, nil)
 	r.c.refuse(p, f)
 }
@@ -163,12 +163,12 @@ func (r *reader) request(id uint32, b []byte, held *intake.Account) {
 	p, admitted := r.open(id, held)
 	if !admitted {
 		c.s.count.shed.Add(1)
-		c.refuse(p, api.Refuse(api.Overloaded, "the limit of concurrent requests has been reached"))
+		c.refuse(p, render.Refuse(protocol.Overloaded, "the limit of concurrent requests has been reached"))
 		return
 	}
 	if err := wire.DecodeClientRequest(b, &r.in, &r.texts); err != nil {
 		c.s.count.malformed.Add(1)
-		c.refuse(p, api.Refuse(api.InvalidArgument, "the request cannot be decoded"))
+		c.refuse(p, render.Refuse(protocol.InvalidArgument, "the request cannot be decoded"))
 		return
 	}
 	q := &r.in
@@ -203,10 +203,10 @@ const strongSince = 2
 const hotSince = 3
 
 // served is a sentinel: the request has already been answered.
-var served = &api.Fault{}
+var served = &render.Fault{}
 
 // prepare builds the core request from the client's. retry is set if a newer ring might help.
-func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring) (retry bool, f *api.Fault) {
+func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring) (retry bool, f *render.Fault) {
 	if q.Op == wire.ClientRing {
 		return false, s.showRing(p, q, ring)
 	}
@@ -214,7 +214,7 @@ func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring)
 	if f = params.Request(&p.req, randomID()); f != nil {
 		return false, f
 	}
-	b, retry, f := api.Bucket(ring, params.Bucket)
+	b, retry, f := render.Bucket(ring, params.Bucket)
 	if b != nil {
 		p.mode = b.Mode
 	}
@@ -222,7 +222,7 @@ func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring)
 		return retry, f
 	}
 	if b.Mode == hashring.Strong && p.c.version < strongSince {
-		return false, api.Refuse(api.NotSupported, "strong buckets need version 2 of frames; this connection has version 1")
+		return false, render.Refuse(protocol.NotSupported, "strong buckets need version 2 of frames; this connection has version 1")
 	}
 	if f = params.For(&p.req, b, ring); f != nil {
 		return false, f
@@ -230,16 +230,16 @@ func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring)
 	p.match = q.IfMatch
 	switch p.req.Op {
 	case protocol.OpPut:
-		f = api.PutValue(&p.req, q.Value, q.ContentType, q.IdempotencyKey, s.MaxValue)
+		f = render.PutValue(&p.req, q.Value, q.ContentType, q.IdempotencyKey, s.MaxValue)
 	case protocol.OpDelete:
-		api.BindID(&p.req, q.IdempotencyKey)
+		render.BindID(&p.req, q.IdempotencyKey)
 	}
 	p.req.Waiter, p.req.Client = p, p.c.client
 	return false, f
 }
 
 // showRing answers with the ring.
-func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring) *api.Fault {
+func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring) *render.Fault {
 	status, body, f := p.c.self.PresentRing(ring, q.IfNoneMatch)
 	if f != nil {
 		return f
@@ -253,8 +253,8 @@ func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring
 }
 
 // Params converts a client request to the form that node/api validates.
-func Params(q *wire.ClientRequest) api.Params {
-	return api.Params{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.Context, ReadAfter: q.ReadAfter,
+func Params(q *wire.ClientRequest) render.Params {
+	return render.Params{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.Context, ReadAfter: q.ReadAfter,
 		Consistency: q.Consistency, R: q.R, W: q.W, PW: q.PW, Sloppy: q.Sloppy, TTL: q.TTL, Timeout: q.Timeout, OwnerOnly: q.OwnerOnly,
 		Newest: q.Newest, Delta: q.Delta, Stripes: q.Stripes, IfMatch: q.IfMatch, IfNoneMatch: q.IfNoneMatch, IdempotencyKey: q.IdempotencyKey, RingVersion: q.RingVersion}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -165,7 +165,7 @@ func newRig(t testing.TB, change func(*Config)) *rig {
 		t.Fatal(err)
 	}
 	r := &rig{t: t, f: newFake(t), l: &logs{}}
-	cfg := Config{Backend: r.f, Self: func() api.Self { return api.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)} },
+	cfg := Config{Backend: r.f, Self: func() render.Self { return render.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)} },
 		Log: slog.New(slog.NewTextHandler(r.l, nil))}
 	if change != nil {
 		change(&cfg)

@@ -15,7 +15,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -63,7 +63,7 @@ type Waiter interface {
 // Served is one answered request, for metrics.
 type Served struct {
 	Op   wire.ClientOp
-	Code api.Code
+	Code protocol.Code
 	Mode hashring.Mode // empty if the request failed before its bucket was found
 	Took time.Duration // from its last byte to its encoded reply
 	In   int           // value bytes received
@@ -74,7 +74,7 @@ type Served struct {
 type Config struct {
 	Backend Backend
 	// Self identifies this node. The cluster id may become known after the server starts.
-	Self func() api.Self
+	Self func() render.Self
 	// Guarded means that the listener is a guard's, which then checks every connection and request.
 	Guarded bool
 	// Token is the shared secret that clients must know, unless a guard has identified them. Without it or a

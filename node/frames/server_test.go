@@ -15,7 +15,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -42,7 +42,7 @@ func TestPutGetDelete(t *testing.T) {
 		t.Errorf("%+v", g)
 	}
 	again := get("k")
-	again.IfNoneMatch = api.ETag(w.ETag)
+	again.IfNoneMatch = protocol.ETag(w.ETag)
 	if g := do(t, c, again); g.Status != 304 || g.Value != nil || g.ContentType != "" {
 		t.Errorf("%+v", g)
 	}
@@ -60,11 +60,11 @@ func TestRing(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.dial(DialConfig{})
 	rep := do(t, c, wire.ClientRequest{Op: wire.ClientRing})
-	var ring api.RingView
+	var ring render.RingView
 	if err := json.Unmarshal(rep.Value, &ring); err != nil || ring.RingVersion != rep.RingVersion || len(ring.Nodes) != 1 || ring.Nodes[0].Frames != "127.0.0.1:7403" {
 		t.Errorf("%+v: %s", rep, rep.Value)
 	}
-	if rep = do(t, c, wire.ClientRequest{Op: wire.ClientRing, IfNoneMatch: api.RingETag(rep.RingVersion)}); rep.Status != 304 || rep.Value != nil {
+	if rep = do(t, c, wire.ClientRequest{Op: wire.ClientRing, IfNoneMatch: protocol.RingETag(rep.RingVersion)}); rep.Status != 304 || rep.Value != nil {
 		t.Errorf("%+v", rep)
 	}
 }
@@ -399,7 +399,7 @@ func TestPing(t *testing.T) {
 
 // Whether a value has expired is judged by the cluster's time (E8), not by this machine's clock.
 func TestExpiryByTheClustersTime(t *testing.T) {
-	ring, self := testRing(t), api.Self{Node: "n1"}
+	ring, self := testRing(t), render.Self{Node: "n1"}
 	o := &version.Object{Siblings: []version.Sibling{{Dot: version.Dot{Actor: 1, Counter: 1}, ExpiryMS: 5000}}}
 	for at, status := range map[int64]uint16{4999: 200, 5000: 404} {
 		var p Printer

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -83,11 +83,11 @@ func TestStrongBuckets(t *testing.T) {
 		}
 	}
 	ask(wire.ClientIncrement, func(q *wire.ClientRequest) { q.Delta, q.IdempotencyKey, q.IfMatch = -5, "7-a", "*" })
-	if got := s.last(); got.Op != protocol.OpIncrement || got.Delta != -5 || got.StrongID != api.StrongID("7-a") || !got.If.IfPresent {
+	if got := s.last(); got.Op != protocol.OpIncrement || got.Delta != -5 || got.StrongID != render.StrongID("7-a") || !got.If.IfPresent {
 		t.Errorf("%+v", got)
 	}
 
-	value := &strong.Value{Version: v, Data: []byte("x"), ContentType: "text/plain", Sum: api.Checksum([]byte("x"))}
+	value := &strong.Value{Version: v, Data: []byte("x"), ContentType: "text/plain", Sum: protocol.Checksum([]byte("x"))}
 	s.answer(protocol.OK, &step.StrongReply{Version: v, Value: value, Level: protocol.LevelStale, Applied: 12})
 	label := wire.ClientStrong{Version: v, Level: protocol.LevelStale, Stale: true, Applied: 12}
 	g := ask(wire.ClientGet, func(q *wire.ClientRequest) { q.Consistency = "stale" })
@@ -131,7 +131,7 @@ func TestStrongBucketsNeedVersion2(t *testing.T) {
 	s := newScripted(t)
 	p := &pending{c: &conn{version: 1}}
 	_, f := (&Server{}).prepare(p, &wire.ClientRequest{Op: wire.ClientGet, Bucket: "s", Key: []byte("k")}, s.ring)
-	if f == nil || f.Code != api.NotSupported {
+	if f == nil || f.Code != protocol.NotSupported {
 		t.Error(f)
 	}
 	p.c.version = 2

@@ -10,7 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/framing"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -128,11 +128,11 @@ func downgrade(rep *wire.ClientReply, to uint16) {
 func (w *writer) add(a *answer) {
 	p := a.p
 	if who := w.c.visitor.who; who != nil && a.reply != nil {
-		a.reply = api.Withhold(who.Rules(), &p.req, a.reply)
+		a.reply = render.Withhold(who.Rules(), &p.req, a.reply)
 	}
 	rep, code := w.p.print(a, w.ring)
 	downgrade(rep, w.c.version)
-	if code == api.Internal && a.fault == nil && a.reply.Code == protocol.OK {
+	if code == protocol.Internal && a.fault == nil && a.reply.Code == protocol.OK {
 		w.c.s.Log.Error("value failed its checksum while being served", "request", p.req.ID, "partition", a.reply.Partition)
 	}
 	switch size := wire.ClientReplySize(rep); {
@@ -145,7 +145,7 @@ func (w *writer) add(a *answer) {
 		w.out = wire.AppendClientReply(codec.Begin(w.out, p.id), rep)
 		codec.Seal(w.out[at:], frameMessage, nil)
 	}
-	if who := w.c.visitor.who; who != nil && code != api.RateLimited {
+	if who := w.c.visitor.who; who != nil && code != protocol.RateLimited {
 		who.Charge(0, wire.ClientReplySize(rep))
 	}
 	w.c.s.Observe(&Served{Op: p.op, Code: code, Mode: p.mode, Took: w.now.Sub(p.began), In: p.in, Out: len(rep.Value)})
@@ -153,15 +153,15 @@ func (w *writer) add(a *answer) {
 
 // printer converts core replies to client replies. Each result is valid until the next call.
 type printer struct {
-	self    *api.Self
+	self    *render.Self
 	rep     wire.ClientReply
 	token   []byte
-	scratch api.Scratch
+	scratch render.Scratch
 	values  []wire.ClientSibling
 	failed  []wire.ClientFailure
 }
 
-func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, api.Code) {
+func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, protocol.Code) {
 	p := a.p
 	x.rep = wire.ClientReply{RequestID: p.req.ID}
 	fault := a.fault
@@ -169,9 +169,9 @@ func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, api.
 	case fault != nil:
 	case a.reply == nil:
 		x.ring(a, ring)
-		return &x.rep, api.OK
+		return &x.rep, protocol.OK
 	case p.op.Write():
-		if fault = api.FromReply(a.reply); fault == nil {
+		if fault = render.FromReply(a.reply); fault == nil {
 			x.rep.Status, x.rep.Outcome = 204, a.reply.Outcome
 			if isStrong(a) {
 				x.strongWrite(a)
@@ -190,18 +190,18 @@ func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, api.
 		fault = x.read(a, ring)
 	}
 	if fault == nil {
-		return &x.rep, api.OK
+		return &x.rep, protocol.OK
 	}
-	if fault.Code != api.Siblings {
+	if fault.Code != protocol.Siblings {
 		x.fault(fault, p, ring)
 	}
 	return &x.rep, fault.Code
 }
 
-func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
+func (x *printer) read(a *answer, ring *hashring.Ring) *render.Fault {
 	p := a.p
-	v, fault := api.Present(a.reply, a.reply.AtMS, p.noneMatch, p.newest, &x.scratch)
-	if fault != nil && fault.Code != api.Siblings {
+	v, fault := render.Present(a.reply, a.reply.AtMS, p.noneMatch, p.newest, &x.scratch)
+	if fault != nil && fault.Code != protocol.Siblings {
 		return fault
 	}
 	r := &x.rep
@@ -215,7 +215,7 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 		r.Status = 300
 		x.siblings(fault.Siblings)
 	} else if s := v.Value; s != nil {
-		r.ContentType, r.Size, r.Value = api.ContentTypeOf(s), uint64(len(s.Value)), s.Value
+		r.ContentType, r.Size, r.Value = render.ContentTypeOf(s), uint64(len(s.Value)), s.Value
 	}
 	if a.reply.Object.Counter().Exists() {
 		x.count(a.reply)
@@ -229,7 +229,7 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *api.Fault {
 
 // count adds the value of a counter in an eventual bucket as a number.
 func (x *printer) count(rep *step.Reply) {
-	n, fault := api.CounterOf(rep)
+	n, fault := render.CounterOf(rep)
 	x.rep.Strong.Count, x.rep.Strong.Counted = n, fault == nil
 }
 
@@ -252,13 +252,13 @@ func (x *printer) ring(a *answer, ring *hashring.Ring) {
 }
 
 // fault sets the fields that correspond to an HTTP problem document.
-func (x *printer) fault(f *api.Fault, p *pending, ring *hashring.Ring) {
-	row := &api.Table[f.Code]
+func (x *printer) fault(f *render.Fault, p *pending, ring *hashring.Ring) {
+	row := f.Code.Info()
 	r := &x.rep
 	*r = wire.ClientReply{RequestID: p.req.ID, Status: uint16(row.Status), Outcome: f.Outcome(p.op.Write()), Retryable: row.Retryable,
 		Code: row.Name, Detail: f.Detail, RetryAfter: f.RetryAfter(), Quorum: f.HasQuorum()}
-	if f.Code == api.PreconditionFailed { // the client may have read its ETag through a proxy
-		r.Detail = cmp.Or(api.RewrittenETag(p.match), r.Detail)
+	if f.Code == protocol.PreconditionFailed { // the client may have read its ETag through a proxy
+		r.Detail = cmp.Or(render.RewrittenETag(p.match), r.Detail)
 	}
 	if f.Reply == nil {
 		x.local(ring)
@@ -270,7 +270,7 @@ func (x *printer) fault(f *api.Fault, p *pending, ring *hashring.Ring) {
 	}
 	r.Failed = x.failed
 	if f.ETag != "" {
-		r.Strong.Version, _ = api.ParseVersionETag(f.ETag)
+		r.Strong.Version, _ = render.ParseVersionETag(f.ETag)
 	}
 	if !p.op.Write() {
 		x.label(f.Reply)
@@ -318,7 +318,7 @@ type Printer struct {
 
 // Print returns the reply that a client of self would get for op on a bucket of the given mode. It is
 // valid until the next call.
-func (p *Printer) Print(op wire.ClientOp, mode hashring.Mode, rep *step.Reply, self *api.Self, ring *hashring.Ring) *wire.ClientReply {
+func (p *Printer) Print(op wire.ClientOp, mode hashring.Mode, rep *step.Reply, self *render.Self, ring *hashring.Ring) *wire.ClientReply {
 	p.x.self, p.p.op, p.p.mode = self, op, mode
 	out, _ := p.x.print(&answer{p: &p.p, reply: rep}, ring)
 	return out

@@ -2,7 +2,7 @@ package frames
 
 import (
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -14,7 +14,7 @@ func isStrong(a *answer) bool { return a.p.mode == hashring.Strong || a.reply.St
 // strongWrite sets the result of a strong write.
 func (x *printer) strongWrite(a *answer) {
 	r, s := &x.rep, a.reply.Strong
-	if api.Created(&a.p.req) {
+	if render.Created(&a.p.req) {
 		r.Status = 201
 	}
 	if a.p.op == wire.ClientIncrement {
@@ -29,8 +29,8 @@ func (x *printer) strongWrite(a *answer) {
 }
 
 // strongRead sets the result of a strong read. A counter is returned both as text and as a number.
-func (x *printer) strongRead(a *answer, ring *hashring.Ring) *api.Fault {
-	v, fault := api.PresentStrong(a.reply, a.p.match, a.p.noneMatch)
+func (x *printer) strongRead(a *answer, ring *hashring.Ring) *render.Fault {
+	v, fault := render.PresentStrong(a.reply, a.p.match, a.p.noneMatch)
 	if fault != nil {
 		return fault
 	}
@@ -38,8 +38,8 @@ func (x *printer) strongRead(a *answer, ring *hashring.Ring) *api.Fault {
 	r.Status, r.Strong.Version = uint16(v.Status), v.Version
 	x.label(a.reply)
 	if v.Value != nil {
-		r.ContentType, r.Size = api.StrongContentType(v.Value), uint64(len(v.Value.Data))
-		r.Strong.Count, r.Strong.Counted = api.Counter(v.Value)
+		r.ContentType, r.Size = render.StrongContentType(v.Value), uint64(len(v.Value.Data))
+		r.Strong.Count, r.Strong.Counted = render.Counter(v.Value)
 		if a.p.op != wire.ClientHead {
 			r.Value = v.Value.Data
 		}

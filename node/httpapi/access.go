@@ -8,9 +8,9 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -58,12 +58,12 @@ type visit struct {
 }
 
 // authorize identifies the caller and checks what can be checked before the request is parsed.
-func (c *call) authorize() *api.Fault {
+func (c *call) authorize() *render.Fault {
 	if c.a.Guard == nil {
 		return nil
 	}
 	if c.conn = c.guarded(); c.conn == nil {
-		return api.Refuse(api.Internal, "the connection did not pass the node's guard")
+		return render.Refuse(protocol.Internal, "the connection did not pass the node's guard")
 	}
 	n := c.op.needs
 	var no *access.Refusal
@@ -122,7 +122,7 @@ func bearer(h headers) string {
 
 // permitBucket checks that the operation is allowed on at least part of a bucket. It comes before the lookup,
 // so that a refusal does not reveal whether the bucket exists.
-func (c *call) permitBucket(name string) *api.Fault {
+func (c *call) permitBucket(name string) *render.Fault {
 	if c.who == nil {
 		return nil
 	}
@@ -137,33 +137,33 @@ func (c *call) mayUse(bucket string) bool {
 }
 
 // permit checks a request for the node against the caller's rules.
-func (c *call) permit(req *step.Request) *api.Fault {
+func (c *call) permit(req *step.Request) *render.Fault {
 	if c.who == nil {
 		return nil
 	}
 	c.action.Bucket = req.Bucket
-	return c.refuse(api.Permit(c.who.Rules(), req))
+	return c.refuse(render.Permit(c.who.Rules(), req))
 }
 
 // permitOne is like permit for one key of a batch, and may be called concurrently.
-func (c *call) permitOne(req *step.Request) *api.Fault {
+func (c *call) permitOne(req *step.Request) *render.Fault {
 	if c.who == nil {
 		return nil
 	}
-	no := api.Permit(c.who.Rules(), req)
+	no := render.Permit(c.who.Rules(), req)
 	if no != nil {
 		c.conn.Refused(c.who, c.described(), no)
 	}
-	return api.FromRefusal(no)
+	return render.FromRefusal(no)
 }
 
 // refuse logs a refusal, if there is one, and returns its fault.
-func (c *call) refuse(no *access.Refusal) *api.Fault {
+func (c *call) refuse(no *access.Refusal) *render.Fault {
 	if no != nil {
 		c.refused = true
 		c.conn.Refused(c.who, c.described(), no)
 	}
-	return api.FromRefusal(no)
+	return render.FromRefusal(no)
 }
 
 // described returns the call as the audit log shows it. It names the route, because the path may hold a key.
@@ -178,12 +178,12 @@ func (c *call) described() guard.Action {
 		if name, _ = bucketAction(name); !named && strings.HasPrefix(c.op.route, "/v1/kv/") {
 			name = hashring.DefaultBucket
 		}
-		if hashring.ValidBucketName(name) {
+		if protocol.ValidBucketName(name) {
 			a.Bucket = name
 		}
 	}
 	if a.Target == "" && c.r != nil {
-		if id := mux.Vars(c.r)["id"]; hashring.ValidNodeName(id) && !access.WellFormed(id) {
+		if id := mux.Vars(c.r)["id"]; hashring.ValidNodeName(id) && !protocol.WellFormedSecret(id) {
 			a.Target = id
 		}
 	}
@@ -199,7 +199,7 @@ func (c *call) chargeKeys(n int) {
 
 // pace runs between the parts of a streamed response. It slows the stream down to the caller's limits, and
 // ends it if the credentials are no longer valid.
-func (c *call) pace() *api.Fault { return c.holdBack(c.owed()) }
+func (c *call) pace() *render.Fault { return c.holdBack(c.owed()) }
 
 // owed charges what the stream has sent, and returns how long it must now wait.
 func (c *call) owed() time.Duration {
@@ -212,7 +212,7 @@ func (c *call) owed() time.Duration {
 }
 
 // holdBack waits, unless the node stops, and then checks the credentials.
-func (c *call) holdBack(wait time.Duration) *api.Fault {
+func (c *call) holdBack(wait time.Duration) *render.Fault {
 	if c.who == nil {
 		return nil
 	}
@@ -220,7 +220,7 @@ func (c *call) holdBack(wait time.Duration) *api.Fault {
 		select {
 		case <-time.After(wait):
 		case <-c.a.stopping.Done():
-			return api.Refuse(api.Draining, "this node is stopping")
+			return render.Refuse(protocol.Draining, "this node is stopping")
 		case <-c.ctx.Done():
 		}
 	}

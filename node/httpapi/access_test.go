@@ -24,6 +24,7 @@ import (
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -217,9 +218,9 @@ func (g *guarded) token(t access.Token, rules ...string) string {
 	}
 	random := sha256.Sum256([]byte(t.Name + strings.Join(rules, " ")))
 	t.Name = cmp.Or(t.Name, "t"+hex.EncodeToString(random[:4]))
-	t.Hash = access.HashOf(access.NewSecret(random))
+	t.Hash = access.HashOf(protocol.NewSecret(random))
 	g.change(hashring.Command{Kind: hashring.KindCreateToken, CreateToken: &t})
-	return access.NewSecret(random)
+	return protocol.NewSecret(random)
 }
 
 func (g *guarded) allowing(rules ...string) string { return g.token(access.Token{}, rules...) }
@@ -293,7 +294,7 @@ func TestStrangersAreRefusedOnEveryRoute(t *testing.T) {
 		"plain":                  {nil, ""},
 		"a token without TLS":    {nil, admin},
 		"no credentials":         {g.tls, ""},
-		"an unknown token":       {g.tls, access.NewSecret([32]byte{1})},
+		"an unknown token":       {g.tls, protocol.NewSecret([32]byte{1})},
 		"the hash of a token":    {g.tls, string(must(access.HashOf(admin).MarshalText()))},
 		"a revoked token":        {g.tls, revoked},
 		"an expired token":       {g.tls, g.token(access.Token{Name: "old", ExpiresMS: 1}, "admin")},

@@ -3,14 +3,15 @@ package httpapi
 import (
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // enter admits a request, or defers admission until its body has been read. If the node is at its limit,
 // the request is refused before any of the body is read.
-func (c *call) enter() *api.Fault {
+func (c *call) enter() *render.Fault {
 	switch {
 	case c.op.exempt:
 		return nil
@@ -23,7 +24,7 @@ func (c *call) enter() *api.Fault {
 }
 
 // admit takes an in-flight slot.
-func (c *call) admit() *api.Fault {
+func (c *call) admit() *render.Fault {
 	c.admitted = true
 	if c.a.inFlight.Add(1) > int64(c.a.MaxInFlight) {
 		return c.full()
@@ -40,35 +41,35 @@ func (c *call) leave() {
 	}
 }
 
-func (c *call) full() *api.Fault {
+func (c *call) full() *render.Fault {
 	c.a.metrics.shed.Inc()
-	return api.Refuse(api.Overloaded, "the limit of concurrent requests has been reached")
+	return render.Refuse(protocol.Overloaded, "the limit of concurrent requests has been reached")
 }
 
 // checkQueue sheds a request whose shard has been falling behind. Queueing it would only add latency for
 // everyone.
-func (c *call) checkQueue(req *step.Request) *api.Fault {
+func (c *call) checkQueue(req *step.Request) *render.Fault {
 	if c.a.b.Admit(req) {
 		return nil
 	}
 	c.a.metrics.shed.Inc()
-	return api.Refuse(api.Overloaded, "requests are queueing too long for this shard")
+	return render.Refuse(protocol.Overloaded, "requests are queueing too long for this shard")
 }
 
 // refuseBytes returns the fault for a request whose body does not fit the memory budget.
-func (c *call) refuseBytes() *api.Fault {
+func (c *call) refuseBytes() *render.Fault {
 	c.a.metrics.shed.Inc()
-	return api.Refuse(api.Overloaded, "the memory limit for request bodies has been reached; this attempt wrote nothing")
+	return render.Refuse(protocol.Overloaded, "the memory limit for request bodies has been reached; this attempt wrote nothing")
 }
 
 // chargeAnswer charges n more bytes to the response being built, or returns a fault if they do not fit. Earlier
 // charges remain.
-func (c *call) chargeAnswer(n int) *api.Fault {
+func (c *call) chargeAnswer(n int) *render.Fault {
 	if c.answerAccount.TryGrow(n) {
 		return nil
 	}
 	c.a.metrics.shed.Inc()
-	return api.Refuse(api.Overloaded, "the memory limit for responses has been reached")
+	return render.Refuse(protocol.Overloaded, "the memory limit for responses has been reached")
 }
 
 // openAnswer opens the memory account for a response or its next part. The account cannot be evicted while
@@ -92,7 +93,7 @@ func (c *call) deliver(n int, write func()) {
 }
 
 // resume releases the delivered part and readmits the request for the next one.
-func (c *call) resume() *api.Fault {
+func (c *call) resume() *render.Fault {
 	c.openAnswer()
 	if f := c.pace(); f != nil {
 		return f

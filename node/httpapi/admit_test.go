@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A shard that does not keep up sheds before the body is read: nothing has happened.
@@ -184,7 +184,7 @@ func TestLargeValuesInParts(t *testing.T) {
 	if a := readAnswer(t, in, "PUT"); a.StatusCode != 204 {
 		t.Fatalf("%d %s", a.StatusCode, a.body)
 	}
-	if got := r.b.last(t); string(got.Value) != value || got.Sum != api.Checksum([]byte(value)) {
+	if got := r.b.last(t); string(got.Value) != value || got.Sum != protocol.Checksum([]byte(value)) {
 		t.Errorf("%d bytes, sum %x", len(got.Value), got.Sum)
 	}
 }

@@ -18,8 +18,8 @@ import (
 
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -94,7 +94,7 @@ func (o *Options) fill() {
 type apiHandler struct {
 	Options
 	b       Backend
-	self    api.Self
+	self    render.Self
 	mux     *mux.Router
 	fast    fastPath
 	metrics *metrics
@@ -111,7 +111,7 @@ type apiHandler struct {
 func New(b Backend, o Options) http.Handler {
 	o.fill()
 	self := b.Self()
-	a := &apiHandler{Options: o, b: b, self: api.Self{SID: self.SID, Node: self.Node, Cluster: self.Cluster},
+	a := &apiHandler{Options: o, b: b, self: render.Self{SID: self.SID, Node: self.Node, Cluster: self.Cluster},
 		hosts: newHosts(o.AllowedHosts)}
 	a.metrics = newMetrics(a.inFlight.Load, a.watches.Load, o.Registerer)
 	a.refresh = newRefresher(b.RefreshRing)

@@ -9,7 +9,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -76,19 +76,19 @@ type batchReply struct {
 	Results []batchResult `json:"results"`
 }
 
-func (c *call) newBatch(kind protocol.Op) (*batchRun, *api.Fault) {
+func (c *call) newBatch(kind protocol.Op) (*batchRun, *render.Fault) {
 	b := &batchRun{c: c, base: step.Request{Op: kind}}
 	name, _ := bucketAction(mux.Vars(c.r)["bucket"])
-	var f *api.Fault
+	var f *render.Fault
 	if b.base.Bucket, f = parseBucket(name); f != nil {
 		return nil, f
 	}
 	h := c.h
 	if len(h.Values(hdrContext)) > 0 || len(h.Values(hdrReadAfter)) > 0 {
-		return nil, api.Refuse(api.InvalidArgument, "a causal token applies to one key, not to a batch")
+		return nil, render.Refuse(protocol.InvalidArgument, "a causal token applies to one key, not to a batch")
 	}
 	if len(h.Values(hdrIfNoneMatch)) > 0 {
-		return nil, api.Refuse(api.InvalidArgument, "If-None-Match applies to one key, not to a batch")
+		return nil, render.Refuse(protocol.InvalidArgument, "If-None-Match applies to one key, not to a batch")
 	}
 	if f = parseCommon(h, &b.base, &c.p); f != nil {
 		return nil, f
@@ -97,7 +97,7 @@ func (c *call) newBatch(kind protocol.Op) (*batchRun, *api.Fault) {
 	c.catchUp(c.p.ring)
 	bucket, ring, f := c.find(b.base.Bucket)
 	if f == nil && bucket.Mode == hashring.Strong && len(h.Values(hdrIfMatch)) > 0 {
-		f = api.Refuse(api.InvalidArgument, "If-Match applies to one key, not to a batch; use if_match on each operation")
+		f = render.Refuse(protocol.InvalidArgument, "If-Match applies to one key, not to a batch; use if_match on each operation")
 	}
 	if f == nil {
 		f = c.parseForBucket(&b.base, bucket, ring)
@@ -125,7 +125,7 @@ func (c *call) multiGet() {
 		return
 	}
 	b.begin(n)
-	b.answer(func(i int) (*step.Request, *api.Fault) {
+	b.answer(func(i int) (*step.Request, *render.Fault) {
 		var key *string
 		key64 := ""
 		if i < len(body.Keys) {
@@ -162,31 +162,31 @@ func (c *call) batch() {
 	b.begin(len(body.Operations))
 	b.largest = 1 // writes return no values
 	b.orderByKey(body.Operations)
-	b.run(0, func(i int) (*step.Request, *api.Fault) { return b.operation(i, &body.Operations[i]) })
+	b.run(0, func(i int) (*step.Request, *render.Fault) { return b.operation(i, &body.Operations[i]) })
 	for i := range body.Operations {
 		b.results[i].Problem.nameRewrittenETag(body.Operations[i].ifMatch())
 	}
 	c.json(http.StatusOK, batchReply{b.results})
 }
 
-func checkBatch(n int, what string) *api.Fault {
+func checkBatch(n int, what string) *render.Fault {
 	if n == 0 || n > MaxBatch {
-		return api.Refuse(api.InvalidArgument, "a batch must have 1 to "+strconv.Itoa(MaxBatch)+" "+what+"; this one has "+strconv.Itoa(n))
+		return render.Refuse(protocol.InvalidArgument, "a batch must have 1 to "+strconv.Itoa(MaxBatch)+" "+what+"; this one has "+strconv.Itoa(n))
 	}
 	return nil
 }
 
 // request returns the request for one key, with the batch's shared parameters.
-func (b *batchRun) request(key *string, key64 string) (*step.Request, *api.Fault) {
+func (b *batchRun) request(key *string, key64 string) (*step.Request, *render.Fault) {
 	req := b.base
-	var f *api.Fault
+	var f *render.Fault
 	if req.Key, f = jsonKey(key, key64); f != nil {
 		return nil, f
 	}
 	return &req, b.c.permitOne(&req)
 }
 
-func (b *batchRun) operation(i int, o *batchOperation) (*step.Request, *api.Fault) {
+func (b *batchRun) operation(i int, o *batchOperation) (*step.Request, *render.Fault) {
 	b.results[i].Key, b.results[i].Key64 = o.Key, o.Key64
 	req, f := b.request(o.Key, o.Key64)
 	if f != nil {
@@ -199,7 +199,7 @@ func (b *batchRun) operation(i int, o *batchOperation) (*step.Request, *api.Faul
 		return req, b.strong(i, req, o)
 	}
 	if o.IfMatch != nil || o.IfNoneMatch != nil {
-		return nil, api.NeedsStrong()
+		return nil, render.NeedsStrong()
 	}
 	if o.Context != nil {
 		if req.Context, f = contextJSON(*o.Context); f != nil {
@@ -210,11 +210,11 @@ func (b *batchRun) operation(i int, o *batchOperation) (*step.Request, *api.Faul
 	key := b.key(i, o)
 	switch req.ID = randomID(); {
 	case key == "":
-	case !api.ValidIdempotencyKey(key):
-		return nil, api.Refuse(api.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
+	case !protocol.ValidIdempotencyKey(key):
+		return nil, render.Refuse(protocol.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
 	default:
-		req.ID = api.HashID(key)
-		api.BindID(req, key)
+		req.ID = render.HashID(key)
+		render.BindID(req, key)
 	}
 	return req, nil
 }
@@ -225,47 +225,47 @@ func (b *batchRun) key(i int, o *batchOperation) string {
 		return o.IdempotencyKey
 	}
 	if key := b.c.h.Values(hdrIdempotencyKey); len(key) > 0 {
-		return api.BatchKey(key[0], i)
+		return render.BatchKey(key[0], i)
 	}
 	return ""
 }
 
 // fill validates an operation and sets its value, content type and TTL in req.
-func (b *batchRun) fill(req *step.Request, o *batchOperation) *api.Fault {
+func (b *batchRun) fill(req *step.Request, o *batchOperation) *render.Fault {
 	switch o.Op {
 	case "delete":
 		if o.Value != nil || o.ContentType != "" || o.expires() {
-			return api.Refuse(api.InvalidArgument, "a delete must not have a value, content_type or ttl_ms")
+			return render.Refuse(protocol.InvalidArgument, "a delete must not have a value, content_type or ttl_ms")
 		}
 		req.Op = protocol.OpDelete
 		return nil
 	case "put":
 	default:
-		return api.Refuse(api.InvalidArgument, "op must be put or delete")
+		return render.Refuse(protocol.InvalidArgument, "op must be put or delete")
 	}
 	if o.Value == nil {
-		return api.Refuse(api.InvalidArgument, "a put needs a value, as base64")
+		return render.Refuse(protocol.InvalidArgument, "a put needs a value, as base64")
 	}
 	value, err := base64.StdEncoding.DecodeString(*o.Value)
 	switch {
 	case err != nil:
-		return api.Refuse(api.InvalidArgument, "value is not base64")
+		return render.Refuse(protocol.InvalidArgument, "value is not base64")
 	case len(value) > b.c.a.MaxValue:
-		return api.TooLarge(int64(len(value)), b.c.a.MaxValue)
+		return render.TooLarge(int64(len(value)), b.c.a.MaxValue)
 	case len(o.ContentType) > protocol.MaxContentType || !printable(o.ContentType):
-		return api.Refuse(api.InvalidArgument, "content_type must be at most 256 printable characters")
+		return render.Refuse(protocol.InvalidArgument, "content_type must be at most 256 printable characters")
 	case o.TTLMS == nil:
 	case *o.TTLMS == 0:
 		req.TTL = step.Forever
-	case *o.TTLMS < 0 || *o.TTLMS > api.MaxTTL.Milliseconds():
-		return api.Refuse(api.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
+	case *o.TTLMS < 0 || *o.TTLMS > render.MaxTTL.Milliseconds():
+		return render.Refuse(protocol.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
 	default:
 		req.TTL = time.Duration(*o.TTLMS) * time.Millisecond
 	}
 	if req.ContentType = o.ContentType; req.ContentType == "" {
-		req.ContentType = api.TypeOctets
+		req.ContentType = protocol.TypeOctets
 	}
-	req.Value, req.Sum = value, api.Checksum(value)
+	req.Value, req.Sum = value, protocol.Checksum(value)
 	return nil
 }
 
@@ -290,10 +290,10 @@ func printable(text string) bool {
 	return true
 }
 
-func contextJSON(token string) (version.Context, *api.Fault) {
+func contextJSON(token string) (version.Context, *render.Fault) {
 	ctx, err := version.ParseContext(token)
 	if err != nil {
-		return ctx, api.Refuse(api.ContextInvalid, err.Error())
+		return ctx, render.Refuse(protocol.ContextInvalid, err.Error())
 	}
 	return ctx, nil
 }

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -15,7 +15,7 @@ import (
 func (b *batchRun) atomic(ops []batchOperation) {
 	c, req := b.c, b.base
 	if !c.strong() {
-		c.fail(api.Refuse(api.AtomicNeedsTag, "an atomic batch needs a strong bucket that was created with tags"))
+		c.fail(render.Refuse(protocol.AtomicNeedsTag, "an atomic batch needs a strong bucket that was created with tags"))
 		return
 	}
 	b.begin(len(ops))
@@ -39,14 +39,14 @@ func (b *batchRun) atomic(ops []batchOperation) {
 		}
 		c.json(http.StatusOK, batchReply{b.results})
 	case rep.Strong != nil:
-		c.failAt(api.FromReply(rep), ops, int(rep.Strong.Count))
+		c.failAt(render.FromReply(rep), ops, int(rep.Strong.Count))
 	default:
-		c.fail(api.FromReply(rep))
+		c.fail(render.FromReply(rep))
 	}
 }
 
 // step validates one operation of an atomic batch and fills in its step.
-func (b *batchRun) step(req *step.Request, o *batchOperation) (f *api.Fault) {
+func (b *batchRun) step(req *step.Request, o *batchOperation) (f *render.Fault) {
 	*req = step.Request{Op: protocol.OpPut, Bucket: b.base.Bucket}
 	if req.Key, f = jsonKey(o.Key, o.Key64); f != nil {
 		return f
@@ -59,10 +59,10 @@ func (b *batchRun) step(req *step.Request, o *batchOperation) (f *api.Fault) {
 			req.Op = protocol.OpCheck
 		}
 		if o.Value != nil || o.ContentType != "" || o.expires() {
-			f = api.Refuse(api.InvalidArgument, "a "+o.Op+" must not have a value, content_type or ttl_ms")
+			f = render.Refuse(protocol.InvalidArgument, "a "+o.Op+" must not have a value, content_type or ttl_ms")
 		}
 	default:
-		f = api.Refuse(api.InvalidArgument, "op must be put, delete, get or check")
+		f = render.Refuse(protocol.InvalidArgument, "op must be put, delete, get or check")
 	}
 	if f != nil {
 		return f
@@ -72,9 +72,9 @@ func (b *batchRun) step(req *step.Request, o *batchOperation) (f *api.Fault) {
 	case f != nil:
 		return f
 	case o.IdempotencyKey != "":
-		return api.Refuse(api.InvalidArgument, "an atomic batch has one idempotency key, in the Idempotency-Key header")
+		return render.Refuse(protocol.InvalidArgument, "an atomic batch has one idempotency key, in the Idempotency-Key header")
 	case o.Op == "check" && a.IfMatch == "" && a.IfNoneMatch == "":
-		return api.Refuse(api.InvalidArgument, "a check needs if_match or if_none_match")
+		return render.Refuse(protocol.InvalidArgument, "a check needs if_match or if_none_match")
 	}
 	if f = a.FillStep(req); f != nil {
 		return f
@@ -91,7 +91,7 @@ func (b *batchRun) showStep(i int, req *step.Request, rep *step.Reply) {
 	case req.Op != protocol.OpGet:
 		b.showStrong(res, req, rep)
 	case s.Again && s.Values[i] == nil:
-		b.fail(res, api.Refuse(api.Conflict, "an earlier attempt has applied the batch, and what it read of this key is no longer known"))
+		b.fail(res, render.Refuse(protocol.Conflict, "an earlier attempt has applied the batch, and what it read of this key is no longer known"))
 	default:
 		b.showStrong(res, req, &step.Reply{Strong: &step.StrongReply{Value: s.Values[i], TTL: step.Remaining(s.Values[i].Expiry(), rep.LatestMS)}})
 	}
@@ -103,7 +103,7 @@ func (b *batchRun) showStep(i int, req *step.Request, rep *step.Reply) {
 }
 
 // failAt answers with a problem that names the operation which caused it.
-func (c *call) failAt(f *api.Fault, ops []batchOperation, operation int) {
+func (c *call) failAt(f *render.Fault, ops []batchOperation, operation int) {
 	p := c.problem(f)
 	if operation >= 0 && operation < len(ops) {
 		p.nameRewrittenETag(ops[operation].ifMatch())

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -37,11 +37,11 @@ type batchRun struct {
 	c        *call
 	base     step.Request // everything except key and value
 	results  []batchResult
-	deadline time.Time  // excludes time spent waiting for the client
-	width    int        // operations in progress, at most
-	largest  int        // bytes of the largest value so far, 0: none has been read
-	values   int        // bytes of values in the answer
-	refused  *api.Fault // if set, the remaining operations fail with it
+	deadline time.Time     // excludes time spent waiting for the client
+	width    int           // operations in progress, at most
+	largest  int           // bytes of the largest value so far, 0: none has been read
+	values   int           // bytes of values in the answer
+	refused  *render.Fault // if set, the remaining operations fail with it
 
 	// Operations on the same key are chained: operation i waits for before[i] and closes after[i] when it
 	// is done.
@@ -49,7 +49,7 @@ type batchRun struct {
 }
 
 // maker builds the request for operation i.
-type maker func(i int) (*step.Request, *api.Fault)
+type maker func(i int) (*step.Request, *render.Fault)
 
 // begin allocates the results of n operations and sets their deadline.
 func (b *batchRun) begin(n int) {
@@ -85,7 +85,7 @@ func (b *batchRun) orderByKey(ops []batchOperation) {
 func (b *batchRun) run(from int, build maker) (next, held int) {
 	type task struct {
 		i       int
-		refused *api.Fault
+		refused *render.Fault
 	}
 	todo, done := make(chan task, b.width), make(chan int, b.width)
 	defer close(todo)
@@ -101,7 +101,7 @@ func (b *batchRun) run(from int, build maker) (next, held int) {
 	for running, workers := 0, 0; ; running-- {
 		for next < len(b.results) && b.canStart(held, running) {
 			if b.refused == nil && b.values > batchAnswer {
-				b.refused = api.Refuse(api.Overloaded, "the response has reached its limit of "+strconv.Itoa(batchAnswer>>20)+" MiB; request this key again")
+				b.refused = render.Refuse(protocol.Overloaded, "the response has reached its limit of "+strconv.Itoa(batchAnswer>>20)+" MiB; request this key again")
 			}
 			todo <- task{next, b.refused}
 			next++
@@ -134,7 +134,7 @@ func (b *batchRun) canStart(held, running int) bool {
 }
 
 // one executes operation i, or fails it if refused is set.
-func (b *batchRun) one(ctx context.Context, i int, build maker, refused *api.Fault) {
+func (b *batchRun) one(ctx context.Context, i int, build maker, refused *render.Fault) {
 	if done := b.before[i]; done != nil {
 		<-done // the predecessor has already started
 	}
@@ -156,9 +156,9 @@ func (b *batchRun) one(ctx context.Context, i int, build maker, refused *api.Fau
 }
 
 // limit gives a request the batch's remaining time, or refuses it if none is left.
-func (b *batchRun) limit(req *step.Request) *api.Fault {
+func (b *batchRun) limit(req *step.Request) *render.Fault {
 	if req.Timeout = b.deadline.Sub(b.c.a.Now()); req.Timeout <= 0 {
-		return api.Refuse(api.Overloaded, "the batch's deadline passed before this operation started")
+		return render.Refuse(protocol.Overloaded, "the batch's deadline passed before this operation started")
 	}
 	return nil
 }
@@ -168,14 +168,14 @@ func (b *batchRun) do(ctx context.Context, res *batchResult, req *step.Request) 
 	rep := b.c.do(ctx, req)
 	switch {
 	case rep.Code != protocol.OK:
-		b.fail(res, api.FromReply(rep))
+		b.fail(res, render.FromReply(rep))
 	case b.c.strong():
 		res.Receipt = rep.Receipt.String()
 		b.showStrong(res, req, rep)
 	case req.Op == protocol.OpGet:
 		b.show(res, rep)
 	default:
-		res.Status, res.ETag, res.Context, res.Receipt = http.StatusNoContent, api.ETag(rep.Object.Hash()), rep.Context.Token(), rep.Receipt.String()
+		res.Status, res.ETag, res.Context, res.Receipt = http.StatusNoContent, protocol.ETag(rep.Object.Hash()), rep.Context.Token(), rep.Receipt.String()
 	}
 	if n := res.size(); n > 0 {
 		if f := b.c.chargeAnswer(n); f != nil {
@@ -186,23 +186,23 @@ func (b *batchRun) do(ctx context.Context, res *batchResult, req *step.Request) 
 }
 
 func (b *batchRun) show(res *batchResult, rep *step.Reply) {
-	var scratch api.Scratch
-	v, f := api.Present(rep, rep.AtMS, "", b.c.p.newest, &scratch)
+	var scratch render.Scratch
+	v, f := render.Present(rep, rep.AtMS, "", b.c.p.newest, &scratch)
 	if f != nil {
 		b.c.logDamage(f, rep)
 		b.fail(res, f)
 		return
 	}
-	res.Status, res.ETag, res.Context, res.Receipt = http.StatusOK, api.ETag(v.Hash), rep.Context.Token(), rep.Receipt.String()
+	res.Status, res.ETag, res.Context, res.Receipt = http.StatusOK, protocol.ETag(v.Hash), rep.Context.Token(), rep.Receipt.String()
 	if v.Siblings > 1 {
 		res.Count = v.Siblings
 	}
-	if res.ContentType, res.Value = api.ContentTypeOf(v.Value), v.Value.Value; res.Value == nil {
+	if res.ContentType, res.Value = render.ContentTypeOf(v.Value), v.Value.Value; res.Value == nil {
 		res.Value = []byte{}
 	}
 }
 
-func (b *batchRun) fail(res *batchResult, f *api.Fault) {
+func (b *batchRun) fail(res *batchResult, f *render.Fault) {
 	p := b.c.problem(f)
 	res.Status, res.Problem, res.ETag, res.Context = p.Status, p, f.ETag, p.Context
 	res.Siblings, p.Siblings = p.Siblings, nil

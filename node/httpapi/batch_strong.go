@@ -3,13 +3,13 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // strongParams returns the conditions of an operation on a strong bucket.
-func (o *batchOperation) strongParams() (a api.StrongParams, f *api.Fault) {
+func (o *batchOperation) strongParams() (a render.StrongParams, f *render.Fault) {
 	if o.Context != nil {
 		a.Token = "context"
 	}
@@ -21,20 +21,20 @@ func (o *batchOperation) strongParams() (a api.StrongParams, f *api.Fault) {
 			continue
 		}
 		if *tag.to = *tag.from; *tag.to == "" {
-			return a, api.Refuse(api.InvalidArgument, "if_match and if_none_match must be * or quoted ETags")
+			return a, render.Refuse(protocol.InvalidArgument, "if_match and if_none_match must be * or quoted ETags")
 		}
 	}
 	return a, nil
 }
 
 // strong sets the conditions and the id of an operation on a strong bucket.
-func (b *batchRun) strong(i int, req *step.Request, o *batchOperation) *api.Fault {
+func (b *batchRun) strong(i int, req *step.Request, o *batchOperation) *render.Fault {
 	a, f := o.strongParams()
 	if f != nil {
 		return f
 	}
-	if a.IdempotencyKey = b.key(i, o); o.IdempotencyKey != "" && !api.ValidIdempotencyKey(o.IdempotencyKey) {
-		return api.Refuse(api.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
+	if a.IdempotencyKey = b.key(i, o); o.IdempotencyKey != "" && !protocol.ValidIdempotencyKey(o.IdempotencyKey) {
+		return render.Refuse(protocol.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
 	}
 	req.ID = randomID()
 	return a.Fill(req)
@@ -43,18 +43,18 @@ func (b *batchRun) strong(i int, req *step.Request, o *batchOperation) *api.Faul
 // showStrong records the result of a request to a strong bucket.
 func (b *batchRun) showStrong(res *batchResult, req *step.Request, rep *step.Reply) {
 	if req.Op != protocol.OpGet {
-		if res.Status = http.StatusNoContent; api.Created(req) {
+		if res.Status = http.StatusNoContent; render.Created(req) {
 			res.Status = http.StatusCreated
 		}
 		if rep.Strong != nil {
-			res.ETag = api.VersionETag(rep.Strong.Version)
+			res.ETag = render.VersionETag(rep.Strong.Version)
 		}
 		return
 	}
 	if s := rep.Strong; s != nil {
 		res.TTLMS = s.TTL.Milliseconds()
-		if res.Consistency = api.LevelName(s.Level); s.Level == protocol.LevelStale {
-			res.Stale = string(api.AppendStale(nil, s))
+		if res.Consistency = s.Level.String(); s.Level == protocol.LevelStale {
+			res.Stale = string(render.AppendStale(nil, s))
 		}
 	}
 	v, f := b.c.presentStrong(rep)
@@ -62,7 +62,7 @@ func (b *batchRun) showStrong(res *batchResult, req *step.Request, rep *step.Rep
 		b.fail(res, f)
 		return
 	}
-	res.Status, res.ETag, res.ContentType, res.Value = http.StatusOK, api.VersionETag(v.Version), api.StrongContentType(v.Value), v.Value.Data
+	res.Status, res.ETag, res.ContentType, res.Value = http.StatusOK, render.VersionETag(v.Version), render.StrongContentType(v.Value), v.Value.Data
 	if res.Value == nil {
 		res.Value = []byte{}
 	}

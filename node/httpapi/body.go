@@ -9,7 +9,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // smallBody is how much of a body is buffered uncharged. The rest is charged to the request budget as it
@@ -19,14 +20,14 @@ const smallBody = 4 << 10
 // body reads the whole request body, up to limit bytes. A truncated or oversized body is a fault; an
 // oversized Content-Length is refused without reading. The request is admitted only afterwards, so a slow
 // upload holds no in-flight slot.
-func (c *call) body(limit int) ([]byte, *api.Fault) {
+func (c *call) body(limit int) ([]byte, *render.Fault) {
 	n := c.length
 	if n > int64(limit) {
-		return nil, api.TooLarge(n, limit)
+		return nil, render.TooLarge(n, limit)
 	}
 	b := []byte{}
 	if n != 0 {
-		var f *api.Fault
+		var f *render.Fault
 		if b, f = c.readBody(n, limit); f != nil {
 			return nil, f
 		}
@@ -36,7 +37,7 @@ func (c *call) body(limit int) ([]byte, *api.Fault) {
 }
 
 // readBody reads n bytes, or until EOF if n is negative.
-func (c *call) readBody(n int64, limit int) ([]byte, *api.Fault) {
+func (c *call) readBody(n int64, limit int) ([]byte, *render.Fault) {
 	most := int(n)
 	if n < 0 {
 		most = limit + 1 // one extra byte detects an oversized body
@@ -71,7 +72,7 @@ func (c *call) readBody(n int64, limit int) ([]byte, *api.Fault) {
 	}
 	c.clearReadDeadline()
 	if len(b) > limit {
-		return nil, api.TooLarge(-1, limit)
+		return nil, render.TooLarge(-1, limit)
 	}
 	return b, nil
 }
@@ -86,16 +87,16 @@ func (c *call) growBody(b []byte, most int) ([]byte, error) {
 
 // bodyReadFault returns the fault for a failed body read. Chunked bodies get the generic message, because chunk
 // readers differ in how they report EOF inside a trailer.
-func bodyReadFault(n int64, err error) *api.Fault {
+func bodyReadFault(n int64, err error) *render.Fault {
 	if n >= 0 && (errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)) {
-		return api.Refuse(api.InvalidArgument, "the body is shorter than its Content-Length; this attempt wrote nothing")
+		return render.Refuse(protocol.InvalidArgument, "the body is shorter than its Content-Length; this attempt wrote nothing")
 	}
-	return api.Refuse(api.InvalidArgument, "the body could not be read completely; this attempt wrote nothing")
+	return render.Refuse(protocol.InvalidArgument, "the body could not be read completely; this attempt wrote nothing")
 }
 
 // checkDigest verifies the Content-Digest header (RFC 9530), if present. It must contain a sha-256 or
 // sha-512 digest, and all such digests must match.
-func checkDigest(h headers, body []byte) *api.Fault {
+func checkDigest(h headers, body []byte) *render.Fault {
 	lines := h.Values(hdrContentDigest)
 	if len(lines) == 0 {
 		return nil
@@ -117,14 +118,14 @@ func checkDigest(h headers, body []byte) *api.Fault {
 		known = true
 		want, ok := digestBytes(value)
 		if !ok {
-			return api.Refuse(api.InvalidArgument, "Content-Digest is not of the form sha-256=:<base64>:")
+			return render.Refuse(protocol.InvalidArgument, "Content-Digest is not of the form sha-256=:<base64>:")
 		}
 		if !bytes.Equal(want, sum) {
-			return api.Refuse(api.DigestMismatch, "the body's "+name+" does not match Content-Digest; this attempt wrote nothing")
+			return render.Refuse(protocol.DigestMismatch, "the body's "+name+" does not match Content-Digest; this attempt wrote nothing")
 		}
 	}
 	if !known {
-		return api.Refuse(api.InvalidArgument, "Content-Digest has neither sha-256 nor sha-512")
+		return render.Refuse(protocol.InvalidArgument, "Content-Digest has neither sha-256 nor sha-512")
 	}
 	return nil
 }
@@ -140,12 +141,12 @@ func digestBytes(value string) ([]byte, bool) {
 }
 
 // checkRepresentation refuses a body that would read back as something else.
-func checkRepresentation(h headers) *api.Fault {
+func checkRepresentation(h headers) *render.Fault {
 	if v := h.Values(hdrContentCoding); len(v) > 0 && !(len(v) == 1 && v[0] == "identity") {
-		return api.Refuse(api.UnsupportedMedia, "Content-Encoding is not stored with a value; send the body without it")
+		return render.Refuse(protocol.UnsupportedMedia, "Content-Encoding is not stored with a value; send the body without it")
 	}
 	if len(h.Values(hdrContentRange)) > 0 {
-		return api.Refuse(api.InvalidArgument, "a PUT replaces the whole value; Content-Range is not supported")
+		return render.Refuse(protocol.InvalidArgument, "a PUT replaces the whole value; Content-Range is not supported")
 	}
 	return nil
 }

@@ -13,7 +13,8 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // maxControlBody bounds the JSON of a control request.
@@ -74,7 +75,7 @@ type bucketBody struct {
 func (c *call) listBuckets() {
 	ring := c.a.b.Ring()
 	if ring == nil {
-		c.fail(api.Refuse(api.Starting, "the node does not know the ring yet"))
+		c.fail(render.Refuse(protocol.Starting, "the node does not know the ring yet"))
 		return
 	}
 	out := struct {
@@ -102,9 +103,9 @@ func (c *call) getBucket() {
 	c.json(http.StatusOK, showBucketIn(c.a.b.Ring().State, b))
 }
 
-func (c *call) bucketName() (string, *api.Fault) {
+func (c *call) bucketName() (string, *render.Fault) {
 	if c.write && (len(c.h.Values(hdrIfMatch)) > 0 || len(c.h.Values(hdrIfNoneMatch)) > 0) {
-		return "", api.Refuse(api.NotSupported, "conditional changes of buckets are not supported yet")
+		return "", render.Refuse(protocol.NotSupported, "conditional changes of buckets are not supported yet")
 	}
 	return parseBucket(mux.Vars(c.r)["bucket"])
 }
@@ -137,15 +138,15 @@ func (c *call) createBucket() {
 }
 
 // newBucket fills the defaults and checks what can be checked without the leader.
-func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *api.Fault) {
+func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *render.Fault) {
 	ring := c.a.b.Ring()
 	if ring == nil {
-		return b, api.Refuse(api.Starting, "the node does not know the ring yet")
+		return b, render.Refuse(protocol.Starting, "the node does not know the ring yet")
 	}
 	if body.Name == nil {
-		return b, api.Refuse(api.InvalidArgument, "name is missing")
+		return b, render.Refuse(protocol.InvalidArgument, "name is missing")
 	}
-	if f = api.CheckBucket(*body.Name); f == nil {
+	if f = render.CheckBucket(*body.Name); f == nil {
 		f = c.permitBucket(*body.Name)
 	}
 	if f != nil {
@@ -163,11 +164,11 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 	setIf(&b.Sloppy, body.Sloppy)
 	switch {
 	case b.Mode != hashring.Eventual:
-		return b, api.Refuse(api.InvalidArgument, "mode must be eventual or strong")
+		return b, render.Refuse(protocol.InvalidArgument, "mode must be eventual or strong")
 	case b.Conflict != hashring.Siblings && b.Conflict != hashring.LWW:
-		return b, api.Refuse(api.InvalidArgument, "conflict must be siblings or lww")
+		return b, render.Refuse(protocol.InvalidArgument, "conflict must be siblings or lww")
 	case body.Tags != nil && *body.Tags:
-		return b, api.Refuse(api.NotSupported, "only strong buckets can have tags")
+		return b, render.Refuse(protocol.NotSupported, "only strong buckets can have tags")
 	}
 	if b.TTL, f = checkMutable(body, b, ring.Replicas); f == nil && body.CacheMS != nil {
 		b.Cache, f = c.checkCache(*body.CacheMS)
@@ -176,26 +177,26 @@ func (c *call) newBucket(body *bucketBody) (b hashring.Bucket, f *api.Fault) {
 }
 
 // checkCache validates cache_ms.
-func (c *call) checkCache(ms int64) (time.Duration, *api.Fault) {
+func (c *call) checkCache(ms int64) (time.Duration, *render.Fault) {
 	switch most := hashring.MaxCache.Milliseconds(); {
 	case ms == 0:
 		return 0, nil
 	case ms < 0 || ms > most:
-		return 0, api.Refuse(api.InvalidArgument, "cache_ms must be between 1 and "+strconv.FormatInt(most, 10)+", or 0 for no cache")
+		return 0, render.Refuse(protocol.InvalidArgument, "cache_ms must be between 1 and "+strconv.FormatInt(most, 10)+", or 0 for no cache")
 	}
 	return time.Duration(ms) * time.Millisecond, c.awaitFeature(hashring.FeatureHot, "cache_ms")
 }
 
 // checkMutable validates the mutable members of body, combined with b's current values.
-func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.Duration, f *api.Fault) {
+func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.Duration, f *render.Fault) {
 	setIf(&b.N, body.N)
 	setIf(&b.R, body.R)
 	setIf(&b.W, body.W)
 	switch {
 	case b.N < 1:
-		return 0, api.Refuse(api.InvalidArgument, "n must be at least 1")
+		return 0, render.Refuse(protocol.InvalidArgument, "n must be at least 1")
 	case b.N > replicas:
-		return 0, api.Refuse(api.QuorumImpossible, "n is "+strconv.Itoa(b.N)+", but the cluster keeps at most "+strconv.Itoa(replicas)+" replicas")
+		return 0, render.Refuse(protocol.QuorumImpossible, "n is "+strconv.Itoa(b.N)+", but the cluster keeps at most "+strconv.Itoa(replicas)+" replicas")
 	}
 	for _, m := range []struct {
 		name string
@@ -203,24 +204,24 @@ func checkMutable(body *bucketBody, b hashring.Bucket, replicas int) (ttl time.D
 	}{{"r", b.R}, {"w", b.W}} {
 		switch {
 		case m.v < 0:
-			return 0, api.Refuse(api.InvalidArgument, m.name+" must be a number of replicas, or 0 for a majority")
+			return 0, render.Refuse(protocol.InvalidArgument, m.name+" must be a number of replicas, or 0 for a majority")
 		case m.v > b.N:
-			return 0, api.Refuse(api.QuorumImpossible, m.name+" is "+strconv.Itoa(m.v)+", but the bucket has n="+strconv.Itoa(b.N))
+			return 0, render.Refuse(protocol.QuorumImpossible, m.name+" is "+strconv.Itoa(m.v)+", but the bucket has n="+strconv.Itoa(b.N))
 		}
 	}
 	if body.Limits != nil {
-		return 0, api.Refuse(api.NotSupported, "limits is reserved and not supported yet")
+		return 0, render.Refuse(protocol.NotSupported, "limits is reserved and not supported yet")
 	}
 	return bucketTTL(body)
 }
 
 // bucketTTL validates ttl_ms.
-func bucketTTL(body *bucketBody) (time.Duration, *api.Fault) {
+func bucketTTL(body *bucketBody) (time.Duration, *render.Fault) {
 	if body.TTLMS == nil {
 		return 0, nil
 	}
-	if *body.TTLMS < 0 || *body.TTLMS > api.MaxTTL.Milliseconds() {
-		return 0, api.Refuse(api.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
+	if *body.TTLMS < 0 || *body.TTLMS > render.MaxTTL.Milliseconds() {
+		return 0, render.Refuse(protocol.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
 	}
 	return time.Duration(*body.TTLMS) * time.Millisecond, nil
 }
@@ -280,26 +281,26 @@ func (c *call) patchBucket() {
 }
 
 // checkResize checks that the bucket's n can be changed.
-func (c *call) checkResize(b *hashring.Bucket) *api.Fault {
+func (c *call) checkResize(b *hashring.Bucket) *render.Fault {
 	if b.Mode == hashring.Strong {
-		return api.Refuse(api.NotSupported, `strong buckets use the whole replica list; "quorate ring replicas" changes its length`)
+		return render.Refuse(protocol.NotSupported, `strong buckets use the whole replica list; "quorate ring replicas" changes its length`)
 	}
 	return c.checkMoves()
 }
 
 // onlyMutable rejects changes to members that are fixed at creation.
-func onlyMutable(body *bucketBody) *api.Fault {
+func onlyMutable(body *bucketBody) *render.Fault {
 	switch {
 	case body.Mode != nil:
-		return api.Refuse(api.NotSupported, "mode is fixed at creation")
+		return render.Refuse(protocol.NotSupported, "mode is fixed at creation")
 	case body.Conflict != nil:
-		return api.Refuse(api.NotSupported, "conflict is fixed at creation")
+		return render.Refuse(protocol.NotSupported, "conflict is fixed at creation")
 	case body.Tags != nil:
-		return api.Refuse(api.NotSupported, "tags is fixed at creation")
+		return render.Refuse(protocol.NotSupported, "tags is fixed at creation")
 	case body.Name != nil:
-		return api.Refuse(api.NotSupported, "a bucket cannot be renamed")
+		return render.Refuse(protocol.NotSupported, "a bucket cannot be renamed")
 	case body.N == nil && body.R == nil && body.W == nil && body.Sloppy == nil && body.TTLMS == nil && body.CacheMS == nil && body.Restore == nil && body.Limits == nil:
-		return api.Refuse(api.InvalidArgument, "nothing to change: specify n, r, w, sloppy, ttl_ms or cache_ms")
+		return render.Refuse(protocol.InvalidArgument, "nothing to change: specify n, r, w, sloppy, ttl_ms or cache_ms")
 	}
 	return nil
 }
@@ -310,7 +311,7 @@ func (c *call) deleteBucket() {
 		_, _, f = c.find(name)
 	}
 	if f == nil && c.length != 0 {
-		f = api.Refuse(api.InvalidArgument, "a DELETE must not have a body")
+		f = render.Refuse(protocol.InvalidArgument, "a DELETE must not have a body")
 	}
 	if f != nil {
 		c.fail(f)
@@ -348,30 +349,30 @@ func (c *call) propose(cmd hashring.Command) (*hashring.State, error) {
 }
 
 // proposeFault converts the error of a ring command to a fault.
-func proposeFault(err error) *api.Fault {
-	var f *api.Fault
+func proposeFault(err error) *render.Fault {
+	var f *render.Fault
 	var refusal *hashring.Refusal
 	switch {
 	case errors.As(err, &f):
 		return f
 	case errors.Is(err, hashring.ErrUnknownBucket):
-		return api.Refuse(api.BucketNotFound, "there is no such bucket")
+		return render.Refuse(protocol.BucketNotFound, "there is no such bucket")
 	case errors.Is(err, hashring.ErrExists):
-		return api.Refuse(api.Conflict, "the bucket already exists with different properties")
+		return render.Refuse(protocol.Conflict, "the bucket already exists with different properties")
 	case errors.Is(err, hashring.ErrNotSupported):
-		return api.Refuse(api.NotSupported, "the ring does not support this yet")
+		return render.Refuse(protocol.NotSupported, "the ring does not support this yet")
 	case errors.Is(err, hashring.ErrNoCluster):
-		return api.Refuse(api.Starting, "the cluster has not been created yet")
+		return render.Refuse(protocol.Starting, "the cluster has not been created yet")
 	case errors.Is(err, hashring.ErrTooMany) && errors.As(err, &refusal):
-		return api.Refuse(api.LimitReached, refusal.Detail)
+		return render.Refuse(protocol.LimitReached, refusal.Detail)
 	case errors.As(err, &refusal):
-		return api.Refuse(api.InvalidArgument, refusal.Error())
+		return render.Refuse(protocol.InvalidArgument, refusal.Error())
 	case errors.Is(err, hashring.ErrNotProposed):
-		return api.Refuse(api.QuorumUnavailable, "the Raft group has no leader that accepted the change: "+err.Error())
+		return render.Refuse(protocol.QuorumUnavailable, "the Raft group has no leader that accepted the change: "+err.Error())
 	case errors.Is(err, hashring.ErrMaybeProposed):
-		return api.Refuse(api.WriteQuorumTimeout, err.Error())
+		return render.Refuse(protocol.WriteQuorumTimeout, err.Error())
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return api.Refuse(api.WriteQuorumTimeout, "the Raft group had not committed the change by the deadline")
+		return render.Refuse(protocol.WriteQuorumTimeout, "the Raft group had not committed the change by the deadline")
 	}
-	return api.Refuse(api.Internal, "the change failed: "+err.Error())
+	return render.Refuse(protocol.Internal, "the change failed: "+err.Error())
 }

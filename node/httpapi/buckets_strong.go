@@ -7,23 +7,24 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // newStrong builds a strong bucket. Its replication is not configurable: it uses the partition's whole
 // replica list and majority writes. Values that restate this (r and w 0, sloppy false, conflict
 // siblings, n the list's length) are accepted, so that the output of GET can be posted again.
-func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Bucket, f *api.Fault) {
+func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Bucket, f *render.Fault) {
 	b = hashring.Bucket{Name: *body.Name, Mode: hashring.Strong, Conflict: hashring.Siblings, N: ring.Replicas}
 	switch {
 	case body.N != nil && *body.N < 1:
-		return b, api.Refuse(api.InvalidArgument, "n must be at least 1")
+		return b, render.Refuse(protocol.InvalidArgument, "n must be at least 1")
 	case body.N != nil && *body.N != ring.Replicas:
-		return b, api.Refuse(api.NotSupported, "strong buckets use the whole replica list: n is "+strconv.Itoa(ring.Replicas)+" in this cluster, "+strconv.Itoa(*body.N)+" is not supported")
+		return b, render.Refuse(protocol.NotSupported, "strong buckets use the whole replica list: n is "+strconv.Itoa(ring.Replicas)+" in this cluster, "+strconv.Itoa(*body.N)+" is not supported")
 	case body.Conflict != nil && *body.Conflict != hashring.Siblings && *body.Conflict != hashring.LWW:
-		return b, api.Refuse(api.InvalidArgument, "conflict must be siblings or lww")
+		return b, render.Refuse(protocol.InvalidArgument, "conflict must be siblings or lww")
 	case body.Conflict != nil && *body.Conflict == hashring.LWW:
-		return b, api.Refuse(api.InvalidArgument, "conflict lww is for eventual buckets: a strong bucket has no concurrent values")
+		return b, render.Refuse(protocol.InvalidArgument, "conflict lww is for eventual buckets: a strong bucket has no concurrent values")
 	}
 	if f = c.checkStrong(body); f == nil {
 		b.TTL, f = bucketTTL(body)
@@ -38,16 +39,16 @@ func (c *call) newStrong(ring *hashring.Ring, body *bucketBody) (b hashring.Buck
 }
 
 // checkStrong rejects settings that do not apply to strong buckets.
-func (c *call) checkStrong(body *bucketBody) *api.Fault {
+func (c *call) checkStrong(body *bucketBody) *render.Fault {
 	switch {
 	case body.R != nil && *body.R != 0, body.W != nil && *body.W != 0:
-		return api.Refuse(api.InvalidArgument, "a strong bucket has no r or w: a write needs a majority of the replica list")
+		return render.Refuse(protocol.InvalidArgument, "a strong bucket has no r or w: a write needs a majority of the replica list")
 	case body.Sloppy != nil && *body.Sloppy:
-		return api.Refuse(api.InvalidArgument, "a strong bucket cannot be sloppy")
+		return render.Refuse(protocol.InvalidArgument, "a strong bucket cannot be sloppy")
 	case body.CacheMS != nil && *body.CacheMS != 0:
-		return api.Refuse(api.NotSupported, "reads of a strong bucket are never cached: cache_ms is not supported")
+		return render.Refuse(protocol.NotSupported, "reads of a strong bucket are never cached: cache_ms is not supported")
 	case body.Limits != nil:
-		return api.Refuse(api.NotSupported, "limits is reserved and not supported yet")
+		return render.Refuse(protocol.NotSupported, "limits is reserved and not supported yet")
 	case body.TTLMS != nil && *body.TTLMS > 0:
 		return c.awaitFeature(hashring.FeatureExpiry, "ttl_ms in a strong bucket")
 	}
@@ -59,7 +60,7 @@ const featurePoll = 50 * time.Millisecond
 
 // awaitFeature waits until the ring has the feature level that what needs. If any node runs an older version, it
 // fails at once and names those nodes; otherwise the level is about to rise.
-func (c *call) awaitFeature(level uint16, what string) *api.Fault {
+func (c *call) awaitFeature(level uint16, what string) *render.Fault {
 	ctx, cancel, f := c.controlContext()
 	if f != nil {
 		return f
@@ -77,12 +78,12 @@ func (c *call) awaitFeature(level uint16, what string) *api.Fault {
 			return nil
 		}
 		if old := olderThan(ring, level); len(old) > 0 {
-			return api.Refuse(api.NotSupported, what+" needs every node to be upgraded first; older versions run on "+strings.Join(old, ", "))
+			return render.Refuse(protocol.NotSupported, what+" needs every node to be upgraded first; older versions run on "+strings.Join(old, ", "))
 		}
 		select {
 		case <-look.C:
 		case <-ctx.Done():
-			return api.Refuse(api.Starting, "the cluster has not agreed on its feature level yet")
+			return render.Refuse(protocol.Starting, "the cluster has not agreed on its feature level yet")
 		}
 	}
 }
@@ -101,7 +102,7 @@ func olderThan(ring *hashring.Ring, level uint16) (names []string) {
 }
 
 // controlContext returns a context with the deadline of a control request.
-func (c *call) controlContext() (context.Context, context.CancelFunc, *api.Fault) {
+func (c *call) controlContext() (context.Context, context.CancelFunc, *render.Fault) {
 	limit := c.a.RoundTrip().Stretch(controlTimeout, 60)
 	if v, given, f := one(c.h, hdrTimeout); f != nil {
 		return nil, nil, f

@@ -9,9 +9,9 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/console"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -64,7 +64,7 @@ type callState struct {
 	start time.Time
 
 	// For the metrics.
-	code api.Code
+	code protocol.Code
 	mode hashring.Mode
 	in   int // value bytes received
 	out  int // value bytes sent
@@ -115,9 +115,9 @@ func (c *call) serve() {
 
 // checkOrigin rejects what a browser sends for a page of another origin. Any web page could otherwise reach
 // a node on loopback. Probes and the console's files hold no data, and a link to the console must work.
-func (c *call) checkOrigin() *api.Fault {
+func (c *call) checkOrigin() *render.Fault {
 	if c.op.needs != needNothing && console.FromAnotherOrigin(c.r) {
-		return api.Refuse(api.PermissionDenied, "requests from a web page of another origin are not allowed")
+		return render.Refuse(protocol.PermissionDenied, "requests from a web page of another origin are not allowed")
 	}
 	return nil
 }
@@ -138,20 +138,20 @@ func (c *call) finish() {
 
 // do hands a request to the node on behalf of the call's client.
 func (c *call) do(ctx context.Context, req *step.Request) *step.Reply {
-	if c.who != nil && api.Permit(c.who.Rules(), req) != nil { // the handler should have refused it
+	if c.who != nil && render.Permit(c.who.Rules(), req) != nil { // the handler should have refused it
 		return &step.Reply{Code: protocol.Internal, Outcome: protocol.NotApplied, Detail: "the request was not checked against the caller's rules"}
 	}
 	req.Client = c.client
 	rep := c.a.b.Do(ctx, req)
 	if c.who != nil {
-		return api.Withhold(c.who.Rules(), req, rep)
+		return render.Withhold(c.who.Rules(), req, rep)
 	}
 	return rep
 }
 
 // find looks up a bucket. If the name is unknown it refreshes the ring once, since the bucket may just
 // have been created through another node.
-func (c *call) find(name string) (*hashring.Bucket, *hashring.Ring, *api.Fault) {
+func (c *call) find(name string) (*hashring.Bucket, *hashring.Ring, *render.Fault) {
 	if f := c.permitBucket(name); f != nil {
 		return nil, nil, f
 	}
@@ -164,11 +164,11 @@ func (c *call) find(name string) (*hashring.Bucket, *hashring.Ring, *api.Fault) 
 	}
 	c.a.refresh.wait(c.ctx)
 	if ring = c.a.b.Ring(); ring == nil {
-		return nil, nil, api.Refuse(api.Starting, "the node does not know the ring yet")
+		return nil, nil, render.Refuse(protocol.Starting, "the node does not know the ring yet")
 	}
 	b, ok := ring.Bucket(name)
 	if !ok {
-		return nil, nil, api.Refuse(api.BucketNotFound, "there is no bucket "+name)
+		return nil, nil, render.Refuse(protocol.BucketNotFound, "there is no bucket "+name)
 	}
 	c.mode = b.Mode
 	return b, ring, nil
@@ -185,7 +185,7 @@ func (c *call) catchUp(seen uint64) {
 }
 
 // parseForBucket parses the parameters that depend on the bucket's mode.
-func (c *call) parseForBucket(req *step.Request, b *hashring.Bucket, ring *hashring.Ring) *api.Fault {
+func (c *call) parseForBucket(req *step.Request, b *hashring.Bucket, ring *hashring.Ring) *render.Fault {
 	if b.Mode == hashring.Strong {
 		return parseStrong(c.h, &c.q, req, &c.p)
 	}
@@ -193,12 +193,12 @@ func (c *call) parseForBucket(req *step.Request, b *hashring.Bucket, ring *hashr
 	if f != nil {
 		return f
 	}
-	api.Resolve(req, c.p.consistency, b, ring)
+	render.Resolve(req, c.p.consistency, b, ring)
 	key := ""
 	if req.Op == protocol.OpIncrement {
 		key, _, _ = one(c.h, hdrIdempotencyKey) // validated by requestID
 	}
-	return api.EventualIncrement(req, key)
+	return render.EventualIncrement(req, key)
 }
 
 // strong reports whether the request's bucket is strong.

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -290,7 +290,7 @@ func TestCluster(t *testing.T) {
 func TestRing(t *testing.T) {
 	r := newRig(t)
 	a := r.want(200, "", "GET", "/v1/cluster/ring", "")
-	got := decodeInto[api.RingView](t, a)
+	got := decodeInto[render.RingView](t, a)
 	tag := fmt.Sprintf("%q", fmt.Sprint(r.b.ring.Version))
 	if got.RingVersion != r.b.ring.Version || a.Header.Get("ETag") != tag || len(got.Partitions) != 8 || len(got.Nodes) != 4 {
 		t.Errorf("%+v %v", got, a.Header)
@@ -314,7 +314,7 @@ func TestRing(t *testing.T) {
 func TestLocate(t *testing.T) {
 	r := newRig(t)
 	got := decodeInto[locateJSON](t, r.want(200, "", "GET", "/v1/cluster/locate?bucket=default&key=a%2Fb", ""))
-	p := r.b.ring.PartitionOf(hashring.Hash("default", []byte("a/b")))
+	p := r.b.ring.PartitionOf(protocol.Hash("default", []byte("a/b")))
 	if got.Partition != p || len(got.Replicas) != 3 || fmt.Sprint(got.Fallbacks) != "[n4]" || got.Epoch == 0 {
 		t.Errorf("%+v", got)
 	}
@@ -339,7 +339,7 @@ func TestInspect(t *testing.T) {
 	if got.Key != "a/b" || got.Partition != 5 || got.Epoch != 2 || len(got.Replicas) != 4 {
 		t.Fatalf("%+v", got)
 	}
-	if x := got.Replicas[0]; x.Node != "n1" || x.Role != "owner" || x.State != "present" || x.ETag != api.ETag(o.Hash()) || !x.InSync || x.Size != 40 || *x.AgeMS != 2500 || x.Dots[0] != "0000000000000001-1" {
+	if x := got.Replicas[0]; x.Node != "n1" || x.Role != "owner" || x.State != "present" || x.ETag != protocol.ETag(o.Hash()) || !x.InSync || x.Size != 40 || *x.AgeMS != 2500 || x.Dots[0] != "0000000000000001-1" {
 		t.Errorf("%+v", x)
 	}
 	if x := got.Replicas[2]; x.State != "unreachable" || x.InSync || x.ETag != "" {

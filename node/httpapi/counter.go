@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -32,10 +32,10 @@ func (c *call) increment() {
 		f = c.decode(&body, maxCounterBody)
 	}
 	if f == nil && body.Delta == nil {
-		f = api.Refuse(api.InvalidArgument, "delta is missing; it must be an integer and may be negative")
+		f = render.Refuse(protocol.InvalidArgument, "delta is missing; it must be an integer and may be negative")
 	}
 	if f == nil && body.Stripes != nil {
-		req.Stripes, f = api.Stripes(*body.Stripes)
+		req.Stripes, f = render.Stripes(*body.Stripes)
 	}
 	if f == nil && (!c.strong() || req.Stripes != 0) && c.a.b.Ring().Feature < hashring.FeatureHot {
 		f = c.awaitFeature(hashring.FeatureHot, "a striped or eventual counter")
@@ -46,8 +46,8 @@ func (c *call) increment() {
 	}
 	req.Delta = *body.Delta
 	rep := c.do(c.ctx, req)
-	if f = api.FromReply(rep); f == nil && rep.Strong == nil && rep.Object == nil {
-		f = api.Refuse(api.Internal, "the increment returned no result")
+	if f = render.FromReply(rep); f == nil && rep.Strong == nil && rep.Object == nil {
+		f = render.Refuse(protocol.Internal, "the increment returned no result")
 	}
 	if f != nil {
 		c.fail(f)
@@ -75,12 +75,12 @@ func (c *call) counter() {
 }
 
 // counterStatus returns 200 or 304 for a read that found a value.
-func (c *call) counterStatus(rep *step.Reply) (int, *api.Fault) {
+func (c *call) counterStatus(rep *step.Reply) (int, *render.Fault) {
 	if c.strong() {
 		v, f := c.presentStrong(rep)
 		return v.Status, f
 	}
-	v, f := api.Present(rep, rep.AtMS, c.p.noneMatch, true, new(api.Scratch))
+	v, f := render.Present(rep, rep.AtMS, c.p.noneMatch, true, new(render.Scratch))
 	return v.Status, f
 }
 
@@ -89,7 +89,7 @@ func (c *call) counterHeaders(rep *step.Reply) *headerList {
 	if c.strong() {
 		h.version(rep)
 	} else {
-		h.buf = api.AppendETag(h.buf, rep.Object.Hash())
+		h.buf = protocol.AppendETag(h.buf, rep.Object.Hash())
 		h.done(hdrETag)
 	}
 	c.replyHeaders(h, rep)
@@ -97,14 +97,14 @@ func (c *call) counterHeaders(rep *step.Reply) *headerList {
 }
 
 func (c *call) showCounter(rep *step.Reply) {
-	n, f := api.CounterOf(rep)
+	n, f := render.CounterOf(rep)
 	if f != nil {
 		c.fail(f)
 		return
 	}
 	body, err := json.Marshal(counterJSON{n})
 	if err != nil { // cannot happen for a number
-		c.fail(api.Refuse(api.Internal, "the reply could not be encoded"))
+		c.fail(render.Refuse(protocol.Internal, "the reply could not be encoded"))
 		return
 	}
 	body = append(body, '\n')

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -42,13 +42,13 @@ func cursorSum(body []byte, of *step.ListRequest) uint32 {
 	if of.Ranged() {
 		body = fmt.Appendf(slices.Clip(body), "%t %x %x %x", of.Reverse, of.Prefix, of.Start, of.End)
 	}
-	return api.Checksum(body)
+	return protocol.Checksum(body)
 }
 
 // parseCursor undoes text.
-func parseCursor(text string, id hashring.BucketID, of *step.ListRequest) (listCursor, *api.Fault) {
+func parseCursor(text string, id hashring.BucketID, of *step.ListRequest) (listCursor, *render.Fault) {
 	const most = 1 + binary.MaxVarintLen64 + protocol.MaxKey + 4
-	bad := api.Refuse(api.InvalidArgument, "the cursor is invalid or belongs to another list; repeat the bucket, prefix, start, end and reverse of the first page")
+	bad := render.Refuse(protocol.InvalidArgument, "the cursor is invalid or belongs to another list; repeat the bucket, prefix, start, end and reverse of the first page")
 	if base64.RawURLEncoding.DecodedLen(len(text)) > most {
 		return listCursor{}, bad
 	}
@@ -58,7 +58,7 @@ func parseCursor(text string, id hashring.BucketID, of *step.ListRequest) (listC
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	bucket, n := binary.Uvarint(body[1:])
-	if cursorSum(body, of) != sum || n <= 0 || hashring.BucketID(bucket) != id || api.CheckKey(body[1+n:]) != nil {
+	if cursorSum(body, of) != sum || n <= 0 || hashring.BucketID(bucket) != id || render.CheckKey(body[1+n:]) != nil {
 		return listCursor{}, bad
 	}
 	return listCursor{last: body[1+n:], partial: b[0] == cursorPartial}, nil

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -17,10 +16,10 @@ import (
 
 // later lists the codes that nothing can produce yet, with the issue that brings
 // each. A code must be here or be produced below, never both.
-var later = map[api.Code]string{
-	api.Unauthenticated:     "security and tenancy: authentication",
-	api.IdempotencyInFlight: "nothing: a repeat waits for the first one instead",
-	api.RateLimited:         "limits: quotas per bucket",
+var later = map[protocol.Code]string{
+	protocol.Unauthenticated:     "security and tenancy: authentication",
+	protocol.IdempotencyInFlight: "nothing: a repeat waits for the first one instead",
+	protocol.RateLimited:         "limits: quotas per bucket",
 }
 
 // want is the row of the contract (API.md), written down again so that a slip in
@@ -75,8 +74,8 @@ var wantRows = map[string]struct {
 
 func TestErrorTableIsTheContract(t *testing.T) {
 	seen := map[string]bool{}
-	for c := api.OK + 1; c < api.CodeCount; c++ {
-		row := api.Table[c]
+	for c := protocol.OK + 1; c < protocol.CodeCount; c++ {
+		row := c.Info()
 		want, ok := wantRows[row.Name]
 		if !ok || seen[row.Name] || row.Title == "" {
 			t.Errorf("row %d: %+v is not in the contract, or stands twice", c, row)
@@ -101,26 +100,21 @@ func TestErrorTableIsTheContract(t *testing.T) {
 	if len(enum) != len(wantRows) || len(seen) != 0 {
 		t.Errorf("the API document has %d codes, lacks %v", len(enum), seen)
 	}
-	for c := protocol.Code(0); c < protocol.CodeCount; c++ {
-		if name := api.Table[api.CodeOf(c)].Name; name != c.String() {
-			t.Errorf("core code %v maps to %s", c, name)
-		}
-	}
 }
 
 // Every code that can happen is produced over HTTP.
 func TestEveryCodeIsProduced(t *testing.T) {
-	produced := map[api.Code]bool{}
-	for c := api.OK + 1; c < api.CodeCount; c++ {
+	produced := map[protocol.Code]bool{}
+	for c := protocol.OK + 1; c < protocol.CodeCount; c++ {
 		if later[c] != "" {
 			continue
 		}
-		build, ok := producers[api.Table[c].Name]
+		build, ok := producers[c.Info().Name]
 		if !ok {
 			build = byCore(c)
 		}
 		if build == nil {
-			t.Errorf("%s: neither produced here nor listed with the issue that brings it", api.Table[c].Name)
+			t.Errorf("%s: neither produced here nor listed with the issue that brings it", c.Info().Name)
 			continue
 		}
 		r := newRig(t)
@@ -130,17 +124,17 @@ func TestEveryCodeIsProduced(t *testing.T) {
 	}
 	for c := range later {
 		if produced[c] {
-			t.Errorf("%s is produced: take it off the list of later codes", api.Table[c].Name)
+			t.Errorf("%s is produced: take it off the list of later codes", c.Info().Name)
 		}
 	}
-	if len(produced)+len(later) != int(api.CodeCount)-1 {
-		t.Errorf("%d produced, %d later, %d in all", len(produced), len(later), api.CodeCount-1)
+	if len(produced)+len(later) != int(protocol.CodeCount)-1 {
+		t.Errorf("%d produced, %d later, %d in all", len(produced), len(later), protocol.CodeCount-1)
 	}
 }
 
-func checkProblem(t *testing.T, c api.Code, a *answer) {
+func checkProblem(t *testing.T, c protocol.Code, a *answer) {
 	t.Helper()
-	row := api.Table[c]
+	row := c.Info()
 	p := a.problem(t)
 	if a.StatusCode != row.Status || p.Status != row.Status || p.Code != row.Name || p.Retryable != row.Retryable || p.Title != row.Title {
 		t.Errorf("%s: status %d, problem %+v", row.Name, a.StatusCode, p)
@@ -187,26 +181,23 @@ var producers = map[string]func(*rig) *answer{
 	},
 }
 
-// byCore scripts the core's reply; nil if no core code maps to c.
-func byCore(c api.Code) func(*rig) *answer {
-	for k := protocol.KeyNotFound; k < protocol.CodeCount; k++ {
-		if api.CodeOf(k) != c {
-			continue
-		}
-		return func(r *rig) *answer {
-			method := http.MethodPut
-			if api.Table[c].Outcome == protocol.OutcomeNone {
-				method = http.MethodGet
-			}
-			r.b.answer(failure(k, method == http.MethodPut))
-			a := r.do(method, "/keys/k", "")
-			if len(r.b.requests()) != 1 {
-				r.t.Errorf("%v: the backend was not asked", k)
-			}
-			return a
-		}
+// byCore scripts the shard's reply. It returns nil if no shard gives the code.
+func byCore(c protocol.Code) func(*rig) *answer {
+	if !c.FromShard() {
+		return nil
 	}
-	return nil
+	return func(r *rig) *answer {
+		method := http.MethodPut
+		if c.Info().Outcome == protocol.OutcomeNone {
+			method = http.MethodGet
+		}
+		r.b.answer(failure(c, method == http.MethodPut))
+		a := r.do(method, "/keys/k", "")
+		if len(r.b.requests()) != 1 {
+			r.t.Errorf("%v: the backend was not asked", c)
+		}
+		return a
+	}
 }
 
 func failure(k protocol.Code, write bool) *step.Reply {
@@ -214,7 +205,7 @@ func failure(k protocol.Code, write bool) *step.Reply {
 		Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Synced: 1},
 		Failed:  []quorum.Failure{{Store: testSID(3), Reason: quorum.ReasonTimeout}, {Store: testSID(77), Reason: quorum.ReasonUnreachable}}}
 	if write {
-		rep.Outcome = api.Table[api.CodeOf(k)].Outcome
+		rep.Outcome = k.Info().Outcome
 	}
 	if k == protocol.NotOwner {
 		rep.Owners = []hashring.SID{testSID(3), testSID(1)}
@@ -224,7 +215,7 @@ func failure(k protocol.Code, write bool) *step.Reply {
 
 func TestProblemMembers(t *testing.T) {
 	r := newRig(t)
-	rep := failure(protocol.WriteTimeout, true)
+	rep := failure(protocol.WriteQuorumTimeout, true)
 	rep.RetryAfter = 1500 * time.Millisecond
 	r.b.answer(rep)
 	p := r.want(504, "write_quorum_timeout", "PUT", "/keys/k", "v").problem(t)

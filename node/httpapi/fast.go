@@ -4,9 +4,9 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // fastHeaders are the headers that affect a single-key request.
@@ -58,8 +58,8 @@ func splitPath(path string) (bucket, key string, named, ok bool) {
 // Common types are shared.
 func keptType(kind string) string {
 	switch kind {
-	case api.TypeOctets:
-		return api.TypeOctets
+	case protocol.TypeOctets:
+		return protocol.TypeOctets
 	case typeJSON:
 		return typeJSON
 	case "text/plain":

@@ -5,8 +5,9 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Header names in canonical form. Indexing http.Header with them avoids the canonicalisation in Get and
@@ -137,7 +138,7 @@ func (h *headerList) number(key string, v uint64) {
 // version adds the ETag of a strong reply, if it has one.
 func (h *headerList) version(rep *step.Reply) {
 	if rep.Strong != nil && !rep.Strong.Version.IsZero() {
-		h.buf = api.AppendVersion(h.buf, rep.Strong.Version)
+		h.buf = render.AppendVersion(h.buf, rep.Strong.Version)
 		h.done(hdrETag)
 	}
 }
@@ -181,12 +182,12 @@ type netHeaders http.Header
 func (h netHeaders) Values(name string) []string { return h[name] }
 
 // one returns the single value of a header. A repeated header is ambiguous and is rejected.
-func one(h headers, key string) (value string, given bool, f *api.Fault) {
+func one(h headers, key string) (value string, given bool, f *render.Fault) {
 	switch v := h.Values(key); len(v) {
 	case 0:
 		return "", false, nil
 	case 1:
 		return v[0], true, nil
 	}
-	return "", true, api.Refuse(api.InvalidArgument, "the header "+key+" appears more than once")
+	return "", true, render.Refuse(protocol.InvalidArgument, "the header "+key+" appears more than once")
 }

@@ -7,7 +7,8 @@ import (
 	"strconv"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // NodeHints describes the hints that one node holds (E3).
@@ -122,7 +123,7 @@ func (c *call) hints() {
 }
 
 // partition returns the partition query parameter, or -1 if it is absent.
-func (c *call) partition() (int, *api.Fault) {
+func (c *call) partition() (int, *render.Fault) {
 	text, given := c.q.get(paramPartition)
 	if !given {
 		return -1, nil
@@ -134,13 +135,13 @@ func (c *call) partition() (int, *api.Fault) {
 	return p, c.checkPartition(p)
 }
 
-func (c *call) checkPartition(p int) *api.Fault {
+func (c *call) checkPartition(p int) *render.Fault {
 	ring := c.a.b.Ring()
 	if ring == nil || !ring.HasRing() {
-		return api.Refuse(api.Starting, "the cluster has not been created yet")
+		return render.Refuse(protocol.Starting, "the cluster has not been created yet")
 	}
 	if p < 0 || p >= len(ring.Partitions) {
-		return api.Refuse(api.InvalidArgument, "partition must be a number from 0 to "+strconv.Itoa(len(ring.Partitions)-1))
+		return render.Refuse(protocol.InvalidArgument, "partition must be a number from 0 to "+strconv.Itoa(len(ring.Partitions)-1))
 	}
 	return nil
 }

@@ -6,7 +6,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // hosts is the set of allowed Host names; nil allows any.
@@ -56,7 +57,7 @@ func (a *apiHandler) checkHost(w http.ResponseWriter, r *http.Request) bool {
 		return true
 	}
 	c := a.newCall(w, r, &operation{name: opOther})
-	c.fail(api.Refuse(api.PermissionDenied, fmt.Sprintf("requests for the host %.253q are not allowed; add it to the node's --allowed-hosts", r.Host)))
+	c.fail(render.Refuse(protocol.PermissionDenied, fmt.Sprintf("requests for the host %.253q are not allowed; add it to the node's --allowed-hosts", r.Host)))
 	c.finish()
 	return false
 }

@@ -7,10 +7,11 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/topk"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func counted(key string, count, err float64) topk.Item {
-	return topk.Item{Hash: hashring.Hash("default", []byte(key)), Group: "default", Name: []byte(key), Count: count, Error: err}
+	return topk.Item{Hash: protocol.Hash("default", []byte(key)), Group: "default", Name: []byte(key), Count: count, Error: err}
 }
 
 func stateOf(key string, cooled bool, seconds int, relieved map[string]float64) HotKeyState {

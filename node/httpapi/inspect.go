@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -40,12 +40,12 @@ func (c *call) inspect() {
 		return
 	}
 	if c.p.noneMatch != "" || c.p.match != "" || c.p.consistency != "" || req.HasAfter {
-		c.fail(api.Refuse(api.InvalidArgument, "inspect queries every replica and does not accept conditions or a consistency level"))
+		c.fail(render.Refuse(protocol.InvalidArgument, "inspect queries every replica and does not accept conditions or a consistency level"))
 		return
 	}
 	req.OwnerOnly = false // any node can query the replicas
 	rep := c.do(c.ctx, req)
-	if f := api.FromReply(rep); f != nil {
+	if f := render.FromReply(rep); f != nil {
 		c.fail(f)
 		return
 	}
@@ -69,12 +69,12 @@ func (c *call) replica(ring *hashring.Ring, row *step.InspectRow, nowMS int64) i
 	}
 	switch {
 	case !row.Version.IsZero():
-		r.ETag = api.VersionETag(row.Version)
+		r.ETag = render.VersionETag(row.Version)
 	case row.Hash != 0:
-		r.ETag = api.ETag(row.Hash)
+		r.ETag = protocol.ETag(row.Hash)
 	}
 	for _, d := range row.Dots {
-		r.Dots = append(r.Dots, strings.Trim(api.SiblingETag(d), `"`))
+		r.Dots = append(r.Dots, strings.Trim(render.SiblingETag(d), `"`))
 	}
 	if row.HLC != 0 {
 		r.HLC = hlcText(row.HLC)

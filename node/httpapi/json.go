@@ -11,23 +11,24 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func base64Text(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
 // decode reads a JSON body of at most limit bytes into v. It must be one object without unknown or
 // duplicate members.
-func (c *call) decode(v any, limit int) *api.Fault {
+func (c *call) decode(v any, limit int) *render.Fault {
 	return c.decodeBody(v, limit, false)
 }
 
 // decodeOptional is like decode but also accepts an empty body.
-func (c *call) decodeOptional(v any, limit int) *api.Fault {
+func (c *call) decodeOptional(v any, limit int) *render.Fault {
 	return c.decodeBody(v, limit, true)
 }
 
-func (c *call) decodeBody(v any, limit int, maybe bool) *api.Fault {
+func (c *call) decodeBody(v any, limit int, maybe bool) *render.Fault {
 	if maybe && c.length == 0 {
 		_, f := c.body(limit)
 		return f
@@ -40,23 +41,23 @@ func (c *call) decodeBody(v any, limit int, maybe bool) *api.Fault {
 		return f
 	}
 	if !utf8.Valid(body) {
-		return api.Refuse(api.InvalidArgument, "the body is not UTF-8")
+		return render.Refuse(protocol.InvalidArgument, "the body is not UTF-8")
 	}
 	if tooManyValues(body) {
-		return api.Refuse(api.InvalidArgument, "the body has too many JSON values; a batch has at most "+strconv.Itoa(MaxBatch)+" keys or operations")
+		return render.Refuse(protocol.InvalidArgument, "the body has too many JSON values; a batch has at most "+strconv.Itoa(MaxBatch)+" keys or operations")
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return api.Refuse(api.InvalidArgument, "invalid JSON body: "+jsonError(err))
+		return render.Refuse(protocol.InvalidArgument, "invalid JSON body: "+jsonError(err))
 	}
 	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return api.Refuse(api.InvalidArgument, "the body has trailing data after its JSON value")
+		return render.Refuse(protocol.InvalidArgument, "the body has trailing data after its JSON value")
 	}
 	// Batches allow null, because libraries write it for absent members. Control requests do not: there an
 	// absent member can mean "everything", as in a repair.
 	if why := checkMembers(body, limit > maxControlBody); why != "" {
-		return api.Refuse(api.InvalidArgument, "invalid JSON body: "+why)
+		return render.Refuse(protocol.InvalidArgument, "invalid JSON body: "+why)
 	}
 	return nil
 }
@@ -105,9 +106,9 @@ func jsonError(err error) string {
 
 // checkJSONType accepts JSON, no Content-Type, and the form type that curl -d and simple libraries send by
 // default.
-func checkJSONType(h headers) *api.Fault {
+func checkJSONType(h headers) *render.Fault {
 	if v := h.Values(hdrContentCoding); len(v) > 0 && !(len(v) == 1 && v[0] == "identity") {
-		return api.Refuse(api.UnsupportedMedia, "Content-Encoding is not supported")
+		return render.Refuse(protocol.UnsupportedMedia, "Content-Encoding is not supported")
 	}
 	v, given, f := one(h, hdrContentType)
 	if f != nil || !given || v == "" {
@@ -117,26 +118,26 @@ func checkJSONType(h headers) *api.Fault {
 	if err == nil && (kind == typeJSON || kind == "application/x-www-form-urlencoded" || strings.HasSuffix(kind, "+json")) {
 		return nil
 	}
-	return api.Refuse(api.UnsupportedMedia, "the body must be application/json")
+	return render.Refuse(protocol.UnsupportedMedia, "the body must be application/json")
 }
 
 // jsonKey takes a key from key or key64.
-func jsonKey(text *string, text64 string) ([]byte, *api.Fault) {
+func jsonKey(text *string, text64 string) ([]byte, *render.Fault) {
 	switch {
 	case text != nil && text64 != "":
-		return nil, api.Refuse(api.InvalidArgument, "key and key64 are mutually exclusive")
+		return nil, render.Refuse(protocol.InvalidArgument, "key and key64 are mutually exclusive")
 	case text64 != "":
 		key, ok := base64Bytes(text64)
 		if !ok {
-			return nil, api.Refuse(api.InvalidArgument, "key64 is not base64url")
+			return nil, render.Refuse(protocol.InvalidArgument, "key64 is not base64url")
 		}
-		return key, api.CheckKey(key)
+		return key, render.CheckKey(key)
 	case text == nil:
-		return nil, api.Refuse(api.InvalidArgument, "key or key64 is missing")
+		return nil, render.Refuse(protocol.InvalidArgument, "key or key64 is missing")
 	}
 	// The decoder replaces an unpaired surrogate with U+FFFD, which would change the key.
 	if strings.ContainsRune(*text, utf8.RuneError) {
-		return nil, api.Refuse(api.InvalidArgument, "the key is not valid Unicode; send it as key64")
+		return nil, render.Refuse(protocol.InvalidArgument, "the key is not valid Unicode; send it as key64")
 	}
-	return []byte(*text), api.CheckKey([]byte(*text))
+	return []byte(*text), render.CheckKey([]byte(*text))
 }

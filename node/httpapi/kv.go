@@ -6,23 +6,23 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // data parses a single-key request. The core request is not pooled, because the core may keep it after
 // replying.
-func (c *call) data(kind protocol.Op) (*step.Request, *api.Fault) {
+func (c *call) data(kind protocol.Op) (*step.Request, *render.Fault) {
 	req := &step.Request{Op: kind, Bucket: hashring.DefaultBucket, ID: c.id}
 	bucket, key, named := c.address()
 	if named {
-		var f *api.Fault
+		var f *render.Fault
 		if req.Bucket, f = parseBucket(bucket); f != nil {
 			return nil, f
 		}
 	}
-	var f *api.Fault
+	var f *render.Fault
 	if req.Key, f = parseKey(key, &c.q); f != nil {
 		return nil, f
 	}
@@ -85,7 +85,7 @@ func (c *call) put() {
 		c.fail(f)
 		return
 	}
-	req.Sum = api.Checksum(req.Value)
+	req.Sum = protocol.Checksum(req.Value)
 	c.bindID(req)
 	c.in = len(req.Value)
 	c.showWrite(req, c.do(c.ctx, req))
@@ -94,7 +94,7 @@ func (c *call) put() {
 func (c *call) del() {
 	req, f := c.data(protocol.OpDelete)
 	if f == nil && c.length != 0 {
-		f = api.Refuse(api.InvalidArgument, "a DELETE must not have a body")
+		f = render.Refuse(protocol.InvalidArgument, "a DELETE must not have a body")
 	}
 	if f != nil {
 		c.fail(f)
@@ -108,7 +108,7 @@ func (c *call) del() {
 func (c *call) expire() {
 	req, f := c.data(protocol.OpExpire)
 	if f == nil && c.length != 0 {
-		f = api.Refuse(api.InvalidArgument, "a change of ttl must not have a body")
+		f = render.Refuse(protocol.InvalidArgument, "a change of ttl must not have a body")
 	}
 	if f != nil {
 		c.fail(f)
@@ -120,26 +120,26 @@ func (c *call) expire() {
 // bindID applies api.BindID if the request has an Idempotency-Key.
 func (c *call) bindID(req *step.Request) {
 	if key := c.h.Values(hdrIdempotencyKey); len(key) > 0 {
-		api.BindID(req, key[0])
+		render.BindID(req, key[0])
 		c.id = req.ID
 	}
 }
 
-func contentType(h headers) (string, *api.Fault) {
+func contentType(h headers) (string, *render.Fault) {
 	v, given, f := one(h, hdrContentType)
 	switch {
 	case f != nil:
 		return "", f
 	case !given || v == "":
-		return api.TypeOctets, nil
+		return protocol.TypeOctets, nil
 	}
-	kind, f := api.ContentType(v)
+	kind, f := render.ContentType(v)
 	return keptType(kind), f
 }
 
 // showWrite answers a PUT, a DELETE or a change of ttl.
 func (c *call) showWrite(req *step.Request, rep *step.Reply) {
-	if f := api.FromReply(rep); f != nil {
+	if f := render.FromReply(rep); f != nil {
 		c.fail(f)
 		return
 	}
@@ -147,9 +147,9 @@ func (c *call) showWrite(req *step.Request, rep *step.Reply) {
 	h := c.headers()
 	switch {
 	case !c.strong():
-		h.buf = api.AppendETag(h.buf, rep.Object.Hash())
+		h.buf = protocol.AppendETag(h.buf, rep.Object.Hash())
 		h.done(hdrETag)
-	case api.Created(req):
+	case render.Created(req):
 		status = http.StatusCreated
 		h.number(hdrContentLength, 0)
 		fallthrough

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -27,7 +26,7 @@ func TestGetOneValue(t *testing.T) {
 		t.Errorf("body %q", a.body)
 	}
 	for name, want := range map[string]string{
-		"Content-Type": "text/html; charset=utf-8", "Content-Length": "9", "Etag": api.ETag(o.Hash()),
+		"Content-Type": "text/html; charset=utf-8", "Content-Length": "9", "Etag": protocol.ETag(o.Hash()),
 		"Quorate-Receipt": "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2", "Quorate-Context": okReply(o).Context.Token(),
 		"Quorate-Ring": "60", "Quorate-Epoch": "1", "Quorate-Partition": "5", "Quorate-Served-By": "n2", "Quorate-Siblings": "",
 		"X-Content-Type-Options": "nosniff", "Content-Security-Policy": "sandbox; default-src 'none'",
@@ -120,7 +119,7 @@ func TestSiblings(t *testing.T) {
 	}
 	tag := a.Header.Get("ETag")
 	if got.Context != rep.Context.Token() || a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Quorate-Siblings") != "2" ||
-		tag != api.ETag(rep.Object.Hash()) || got.ETag != tag || a.Header.Get("Quorate-Receipt") == "" || got.Outcome != "" || got.Retryable {
+		tag != protocol.ETag(rep.Object.Hash()) || got.ETag != tag || a.Header.Get("Quorate-Receipt") == "" || got.Outcome != "" || got.Retryable {
 		t.Errorf("%+v, headers %v", got, a.Header)
 	}
 	// RFC 9110, 13.2.1: a condition is for what would be a 200. The newest value, read before,
@@ -187,7 +186,7 @@ func TestIfNoneMatchOnRead(t *testing.T) {
 	r := newRig(t)
 	o := object(sibling(1, 4, 1000, "text/plain", "hello"))
 	r.b.answer(okReply(o))
-	tag := api.ETag(o.Hash())
+	tag := protocol.ETag(o.Hash())
 	for list, want := range map[string]int{tag: 304, `"x", ` + tag: 304, "W/" + tag: 304, "*": 304, `"0000000000000001"`: 200} {
 		a := r.want(want, "", "GET", "/v1/kv/default/k", "", "If-None-Match: "+list)
 		if a.Header.Get("ETag") != tag || want == 304 && (len(a.body) != 0 || a.Header.Get("Quorate-Context") == "") {
@@ -205,11 +204,11 @@ func TestPut(t *testing.T) {
 	rep.Outcome = protocol.Applied
 	r.b.answer(rep)
 	a := r.want(204, "", "PUT", "/v1/kv/default/k", "hello", "Content-Type: text/x")
-	if a.Header.Get("ETag") != api.ETag(brief.Hash()) || a.Header.Get("Quorate-Context") == "" || a.Header.Get("Quorate-Served-By") != "n2" {
+	if a.Header.Get("ETag") != protocol.ETag(brief.Hash()) || a.Header.Get("Quorate-Context") == "" || a.Header.Get("Quorate-Served-By") != "n2" {
 		t.Errorf("headers %v", a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != protocol.OpPut || string(got.Value) != "hello" || got.ContentType != "text/x" || got.Sum != api.Checksum([]byte("hello")) || got.HasContext {
+	if got.Op != protocol.OpPut || string(got.Value) != "hello" || got.ContentType != "text/x" || got.Sum != protocol.Checksum([]byte("hello")) || got.HasContext {
 		t.Errorf("request %+v", got)
 	}
 	token := rep.Context.Token()

@@ -10,7 +10,7 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -134,11 +134,11 @@ func (l *lister) status() listStatus {
 // applied.
 func (l *lister) label() {
 	if l.bucket.Mode == hashring.Strong {
-		l.c.w.Header()[hdrConsistency] = []string{api.LevelName(protocol.LevelStale)}
+		l.c.w.Header()[hdrConsistency] = []string{protocol.LevelStale.String()}
 	}
 }
 
-func (c *call) newLister() (l *lister, stream bool, f *api.Fault) {
+func (c *call) newLister() (l *lister, stream bool, f *render.Fault) {
 	l = &lister{c: c, left: defaultListLimit}
 	stream = accepts(c.h, typeNDJSON)
 	if stream {
@@ -170,26 +170,26 @@ func (c *call) newLister() (l *lister, stream bool, f *api.Fault) {
 }
 
 // oneReplicaOnly rejects consistency guarantees that a listing cannot give.
-func oneReplicaOnly(h headers, mode hashring.Mode) *api.Fault {
+func oneReplicaOnly(h headers, mode hashring.Mode) *render.Fault {
 	word := "one"
 	if mode == hashring.Strong {
 		word = "stale"
 	}
 	if v := h.Values(hdrConsistency); len(v) > 0 && !(len(v) == 1 && v[0] == word) {
-		return api.Refuse(api.InvalidArgument, "a list reads one replica of each partition; consistency must be "+word)
+		return render.Refuse(protocol.InvalidArgument, "a list reads one replica of each partition; consistency must be "+word)
 	}
 	if len(h.Values(hdrReadAfter)) > 0 {
-		return api.Refuse(api.InvalidArgument, hdrReadAfter+" applies to one key, not to a list")
+		return render.Refuse(protocol.InvalidArgument, hdrReadAfter+" applies to one key, not to a list")
 	}
 	return nil
 }
 
-func (l *lister) parse(stream bool) (f *api.Fault) {
+func (l *lister) parse(stream bool) (f *render.Fault) {
 	q := &l.c.q
 	if v, given := q.get(paramLimit); given {
 		n, err := strconv.Atoi(v)
 		if err != nil || n < 1 || !stream && n > protocol.MaxListLimit {
-			return api.Refuse(api.InvalidArgument, "limit must be a number from 1 to "+strconv.Itoa(protocol.MaxListLimit))
+			return render.Refuse(protocol.InvalidArgument, "limit must be a number from 1 to "+strconv.Itoa(protocol.MaxListLimit))
 		}
 		l.left = n
 	}
@@ -197,7 +197,7 @@ func (l *lister) parse(stream bool) (f *api.Fault) {
 	start, hasStart := q.get(paramStart)
 	end, _ := q.get(paramEnd)
 	if max(len(prefix), len(start), len(end)) > protocol.MaxKey {
-		return api.Refuse(api.KeyTooLong, "prefix, start and end must be at most "+strconv.Itoa(protocol.MaxKey)+" bytes")
+		return render.Refuse(protocol.KeyTooLong, "prefix, start and end must be at most "+strconv.Itoa(protocol.MaxKey)+" bytes")
 	}
 	l.req.List.Prefix, l.req.List.End = []byte(prefix), []byte(end)
 	if hasStart {
@@ -217,7 +217,7 @@ func (l *lister) parse(stream bool) (f *api.Fault) {
 }
 
 // page fetches the next rows from the core and advances the cursor.
-func (l *lister) page() ([]listRow, *api.Fault) {
+func (l *lister) page() ([]listRow, *render.Fault) {
 	want := protocol.MaxListLimit
 	if l.req.List.Values {
 		want = valuesPage
@@ -229,11 +229,11 @@ func (l *lister) page() ([]listRow, *api.Fault) {
 	req.ID = randomID()
 	req.List.Limit = want
 	rep := l.c.do(l.c.ctx, &req)
-	if f := api.FromReply(rep); f != nil {
+	if f := render.FromReply(rep); f != nil {
 		return nil, f
 	}
 	if rep.List == nil {
-		return nil, api.Refuse(api.Internal, "the listing returned no page")
+		return nil, render.Refuse(protocol.Internal, "the listing returned no page")
 	}
 	l.partial = l.partial || !rep.List.Complete
 	l.next, l.nowMS = rep.List.Next, rep.AtMS
@@ -259,16 +259,16 @@ func (l *lister) page() ([]listRow, *api.Fault) {
 }
 
 // row converts one key. show is false if it has no live value.
-func (l *lister) row(from *step.ListRow, nowMS int64) (row listRow, show bool, f *api.Fault) {
+func (l *lister) row(from *step.ListRow, nowMS int64) (row listRow, show bool, f *render.Fault) {
 	if l.bucket.Mode == hashring.Strong {
 		return l.strongRow(from)
 	}
 	var scratch [1]*version.Sibling
-	seen := api.Live(from.Object, nowMS, &scratch)
+	seen := render.Live(from.Object, nowMS, &scratch)
 	if len(seen) == 0 {
 		return row, false, nil
 	}
-	row = listRow{ETag: api.ETag(from.Object.Hash()), HLC: hlcText(seen[0].HLC), ContentType: seen[0].ContentType}
+	row = listRow{ETag: protocol.ETag(from.Object.Hash()), HLC: hlcText(seen[0].HLC), ContentType: seen[0].ContentType}
 	row.Key, row.Key64 = keyJSON(from.Key)
 	if len(seen) > 1 {
 		row.Siblings = len(seen)
@@ -277,8 +277,8 @@ func (l *lister) row(from *step.ListRow, nowMS int64) (row listRow, show bool, f
 		return row, true, nil
 	}
 	for _, s := range seen {
-		if api.Checksum(s.Value) != s.Sum {
-			return row, false, api.Refuse(api.Internal, "a value on this page failed its checksum and was not returned")
+		if protocol.Checksum(s.Value) != s.Sum {
+			return row, false, render.Refuse(protocol.Internal, "a value on this page failed its checksum and was not returned")
 		}
 	}
 	row.Context = l.context(from)
@@ -297,23 +297,23 @@ func (l *lister) row(from *step.ListRow, nowMS int64) (row listRow, show bool, f
 }
 
 func (l *lister) context(row *step.ListRow) string {
-	seen := version.Context{Bucket: uint64(l.bucket.ID), KeyHash: hashring.Hash(l.bucket.Name, row.Key), HLC: row.Object.MaxHLC(), Seen: row.Object.Context, Counter: row.Object.Counter()}
+	seen := version.Context{Bucket: uint64(l.bucket.ID), KeyHash: protocol.Hash(l.bucket.Name, row.Key), HLC: row.Object.MaxHLC(), Seen: row.Object.Context, Counter: row.Object.Counter()}
 	return seen.Token()
 }
 
 // strongRow is row for a strong bucket.
-func (l *lister) strongRow(from *step.ListRow) (row listRow, show bool, f *api.Fault) {
+func (l *lister) strongRow(from *step.ListRow) (row listRow, show bool, f *render.Fault) {
 	v := from.Strong
 	if !v.Live() {
 		return row, false, nil
 	}
-	row = listRow{ETag: api.VersionETag(v.Version), ContentType: api.StrongContentType(v)}
+	row = listRow{ETag: render.VersionETag(v.Version), ContentType: render.StrongContentType(v)}
 	row.Key, row.Key64 = keyJSON(from.Key)
 	if !l.req.List.Values {
 		return row, true, nil
 	}
-	if !api.Intact(v) {
-		return row, false, api.Refuse(api.Internal, "a value on this page failed its checksum and was not returned")
+	if !render.Intact(v) {
+		return row, false, render.Refuse(protocol.Internal, "a value on this page failed its checksum and was not returned")
 	}
 	row.Counter, row.Stripes, row.ExpiresMS = v.Counter, v.Stripes, v.ExpiryMS
 	if row.Value = v.Data; row.Value == nil {

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -200,7 +199,7 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 		key  string
 		seen int
 	}{&b: {"b\xff", 2}, &c: {"c", 1}} { // what is shown can be replaced, without another read
-		if got, err := version.ParseContext(row.Context); err != nil || got.KeyHash != hashring.Hash("default", []byte(want.key)) || got.Bucket == 0 || len(got.Seen) != want.seen {
+		if got, err := version.ParseContext(row.Context); err != nil || got.KeyHash != protocol.Hash("default", []byte(want.key)) || got.Bucket == 0 || len(got.Seen) != want.seen {
 			t.Errorf("%q: context %+v (%v)", want.key, got, err)
 		}
 	}
@@ -326,7 +325,7 @@ func TestMultiGet(t *testing.T) {
 		case "two":
 			return okReply(object(sibling(1, 1, 1, "", "a"), sibling(2, 1, 2, "", "b")))
 		case "late":
-			return failure(protocol.ReadTimeout, false)
+			return failure(protocol.ReadQuorumTimeout, false)
 		}
 		return okReply(nil)
 	}
@@ -363,7 +362,7 @@ func TestBatch(t *testing.T) {
 	r.b.reply = func(req *step.Request) *step.Reply {
 		rep := okReply(object(sibling(1, 1, 1, "", "")))
 		if string(req.Key) == "late" {
-			rep = failure(protocol.WriteTimeout, true)
+			rep = failure(protocol.WriteQuorumTimeout, true)
 		}
 		return rep
 	}
@@ -402,7 +401,7 @@ func TestBatch(t *testing.T) {
 		t.Fatalf("%d requests reached the backend", len(seen))
 	}
 	put, del := seen["a"], seen["b"]
-	if put.Op != protocol.OpPut || string(put.Value) != "hi" || put.Sum != api.Checksum([]byte("hi")) || put.TTL.Seconds() != 5 || !put.HasContext || put.W != 2 || put.PW != 1 || put.ContentType != "text/plain" {
+	if put.Op != protocol.OpPut || string(put.Value) != "hi" || put.Sum != protocol.Checksum([]byte("hi")) || put.TTL.Seconds() != 5 || !put.HasContext || put.W != 2 || put.PW != 1 || put.ContentType != "text/plain" {
 		t.Errorf("%+v", put)
 	}
 	if del.Op != protocol.OpDelete || del.ID == put.ID || del.HasContext {

@@ -7,7 +7,8 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // This file reports possible data loss (D2, T5) and implements forced recovery of eventual buckets. See
@@ -80,7 +81,7 @@ func (c *call) forceFull(named []int, apply bool) {
 		return
 	}
 	if lost, err := c.a.b.Refound(c.ctx, false); err == nil && lost != nil && lost.Refused == "" {
-		c.fail(api.Refuse(api.Conflict, "the Raft group has lost its majority: run `quorate ring recover` first"))
+		c.fail(render.Refuse(protocol.Conflict, "the Raft group has lost its majority: run `quorate ring recover` first"))
 		return
 	}
 	answers := c.a.b.Alive
@@ -104,7 +105,7 @@ func (c *call) forceFull(named []int, apply bool) {
 		}
 	}
 	if apply && len(out.Refused) > 0 {
-		c.fail(api.Refuse(api.Conflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
+		c.fail(render.Refuse(protocol.Conflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
 		return
 	}
 	if apply && len(places) > 0 {
@@ -129,16 +130,16 @@ func (c *call) force(places []hashring.ForcePlace) error {
 }
 
 // lossFault converts the error of a forced recovery to a fault.
-func lossFault(err error) *api.Fault {
+func lossFault(err error) *render.Fault {
 	f := proposeFault(err)
-	if f.Code == api.InvalidArgument { // the ring has changed since the plan was made
-		f.Code = api.Conflict
+	if f.Code == protocol.InvalidArgument { // the ring has changed since the plan was made
+		f.Code = protocol.Conflict
 	}
 	return f
 }
 
 // checkPartitions rejects partition numbers that are out of range.
-func (c *call) checkPartitions(named []int) *api.Fault {
+func (c *call) checkPartitions(named []int) *render.Fault {
 	f := c.checkPartition(0)
 	for _, p := range named {
 		f = cmp.Or(f, c.checkPartition(p))

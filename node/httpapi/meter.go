@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A Meter's histogram has four bins for each doubling of the latency, from 16 µs to 67 s. Nodes of
@@ -35,7 +35,7 @@ func latencyBin(took time.Duration) int {
 // is ready to use, and safe for concurrent use.
 type Meter struct {
 	latency [latencyBins]atomic.Uint64
-	codes   [api.CodeCount]atomic.Uint64
+	codes   [protocol.CodeCount]atomic.Uint64
 	backup  atomic.Pointer[backupRead]
 }
 
@@ -47,9 +47,9 @@ type backupRead struct {
 }
 
 // Observe counts one answered request.
-func (m *Meter) Observe(code api.Code, took time.Duration) {
+func (m *Meter) Observe(code protocol.Code, took time.Duration) {
 	m.latency[latencyBin(took)].Add(1)
-	if code != api.OK {
+	if code != protocol.OK {
 		m.codes[code].Add(1)
 	}
 }
@@ -79,7 +79,7 @@ func (m *Meter) Activity(started time.Time) *Activity {
 		}
 	}
 	a := &Activity{UptimeMS: time.Since(started).Milliseconds(), Latency: slices.Clone(counts[:used]), Codes: map[string]uint64{}}
-	for code := range api.CodeCount {
+	for code := range protocol.CodeCount {
 		if n := m.codes[code].Load(); n > 0 {
 			a.Codes[code.String()] = n
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // op is the operation label of the metrics. The set is closed to bound their cardinality.
@@ -69,7 +69,7 @@ type metrics struct {
 
 	watchEvents, watchResets prometheus.Counter
 
-	counters  [opCount][api.CodeCount][len(modeNames)]atomic.Pointer[prometheus.Counter]
+	counters  [opCount][protocol.CodeCount][len(modeNames)]atomic.Pointer[prometheus.Counter]
 	latencies [opCount]prometheus.Observer
 }
 
@@ -123,7 +123,7 @@ func (m *metrics) observe(c *call, took time.Duration) {
 	if o.isData() {
 		c.a.Meter.Observe(c.code, took)
 	}
-	if c.code != api.OK {
+	if c.code != protocol.OK {
 		return
 	}
 	switch o {
@@ -134,12 +134,12 @@ func (m *metrics) observe(c *call, took time.Duration) {
 	}
 }
 
-func (m *metrics) counter(o op, code api.Code, mode int) prometheus.Counter {
+func (m *metrics) counter(o op, code protocol.Code, mode int) prometheus.Counter {
 	p := &m.counters[o][code][mode]
 	if found := p.Load(); found != nil {
 		return *found
 	}
-	made := m.requests.WithLabelValues(opNames[o], api.Table[code].Name, modeNames[mode])
+	made := m.requests.WithLabelValues(opNames[o], code.Info().Name, modeNames[mode])
 	p.Store(&made)
 	return made
 }

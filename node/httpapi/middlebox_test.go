@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -53,15 +53,15 @@ func TestA412NamesARewrittenETag(t *testing.T) {
 	failed := strongReply(&step.StrongReply{Version: strongVersion(9)})
 	failed.Code = protocol.PreconditionFailed
 	r.b.answer(failed)
-	tag := api.VersionETag(strongVersion(9))
+	tag := render.VersionETag(strongVersion(9))
 	open := strings.TrimSuffix(tag, `"`)
 	for sent, want := range map[string]string{
-		"W/" + tag:                        "is weak",
-		open + `-gzip"`:                   "suffix -gzip",
-		open + `--zstd"`:                  "suffix -zstd",
-		`"other", W/` + tag:               "is weak",
-		api.VersionETag(strongVersion(8)): "",
-		`"some-thing"`:                    "",
+		"W/" + tag:                           "is weak",
+		open + `-gzip"`:                      "suffix -gzip",
+		open + `--zstd"`:                     "suffix -zstd",
+		`"other", W/` + tag:                  "is weak",
+		render.VersionETag(strongVersion(8)): "",
+		`"some-thing"`:                       "",
 	} {
 		alone := r.want(412, "precondition_failed", "PUT", "/v1/kv/s/k", "v", "If-Match: "+sent).problem(t).Detail
 		batch := r.json(map[string]any{"operations": []any{map[string]string{"op": "delete", "key": "k", "if_match": sent}}})

@@ -12,7 +12,8 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // nodeBody is the body of POST /v1/nodes/{name}:{action}.
@@ -69,7 +70,7 @@ func (c *call) changeNode() {
 	case "decommission":
 		f = c.remove(st, body.AcceptLoss)
 	default:
-		f = api.Refuse(api.NotFound, "no such action; nodes support :drain, :undrain and :decommission")
+		f = render.Refuse(protocol.NotFound, "no such action; nodes support :drain, :undrain and :decommission")
 	}
 	if f != nil {
 		c.fail(f)
@@ -88,18 +89,18 @@ func (c *call) changeNode() {
 }
 
 // checkMoves checks that every node supports moves.
-func (c *call) checkMoves() *api.Fault {
+func (c *call) checkMoves() *render.Fault {
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
-		return api.Refuse(api.Starting, "the cluster has not been created yet")
+		return render.Refuse(protocol.Starting, "the cluster has not been created yet")
 	}
 	if r.Feature < hashring.FeatureMoves {
-		return api.Refuse(api.NotSupported, fmt.Sprintf("moving replicas needs every node to be upgraded first: the cluster is at feature level %d and needs %d", r.Feature, hashring.FeatureMoves))
+		return render.Refuse(protocol.NotSupported, fmt.Sprintf("moving replicas needs every node to be upgraded first: the cluster is at feature level %d and needs %d", r.Feature, hashring.FeatureMoves))
 	}
 	return nil
 }
 
-func findNode(r *hashring.Ring, name string) (*hashring.Store, *api.Fault) {
+func findNode(r *hashring.Ring, name string) (*hashring.Store, *render.Fault) {
 	if st, ok := r.StoreByNode(name); ok {
 		return st, nil
 	}
@@ -115,7 +116,7 @@ func findNode(r *hashring.Ring, name string) (*hashring.Store, *api.Fault) {
 	if len(names) > most {
 		text += ", ..."
 	}
-	return nil, api.Refuse(api.NotFound, fmt.Sprintf("no node %s in the ring; it has %d: %s", quoteShort(name), len(names), text))
+	return nil, render.Refuse(protocol.NotFound, fmt.Sprintf("no node %s in the ring; it has %d: %s", quoteShort(name), len(names), text))
 }
 
 // withDraining returns a copy of s in which the given stores are draining.
@@ -130,14 +131,14 @@ func withDraining(s *hashring.State, sids ...hashring.SID) *hashring.State {
 	return &next
 }
 
-func (c *call) drain(st *hashring.Store, fewerZones bool) *api.Fault {
+func (c *call) drain(st *hashring.Store, fewerZones bool) *render.Fault {
 	if st.State == hashring.StoreDraining {
 		return nil
 	}
 	s := c.a.b.Ring().State
 	ahead := c.a.forecast(withDraining(s, st.SID), c.clusterNodes())
 	if why := cmp.Or(ahead.objection(fewerZones), secondDrain(s, st)); why != "" {
-		return api.Refuse(api.Conflict, "node "+st.Node+" cannot be drained: "+why)
+		return render.Refuse(protocol.Conflict, "node "+st.Node+" cannot be drained: "+why)
 	}
 	return c.setStore(st, hashring.StoreDraining)
 }
@@ -155,15 +156,15 @@ func secondDrain(s *hashring.State, stores ...*hashring.Store) string {
 	return ""
 }
 
-func (c *call) undrain(st *hashring.Store) *api.Fault {
+func (c *call) undrain(st *hashring.Store) *render.Fault {
 	if st.State != hashring.StoreDraining {
-		return api.Refuse(api.Conflict, "node "+st.Node+" is not draining; it is "+string(st.State))
+		return render.Refuse(protocol.Conflict, "node "+st.Node+" is not draining; it is "+string(st.State))
 	}
 	return c.setStore(st, hashring.StoreUp)
 }
 
 // remove retires a store that is drained or lost.
-func (c *call) remove(st *hashring.Store, acceptLoss bool) *api.Fault {
+func (c *call) remove(st *hashring.Store, acceptLoss bool) *render.Fault {
 	h := c.a.b.Ring().Holding(st.SID)
 	if !h.Drained() {
 		if c.a.b.Alive(st.SID) {
@@ -171,22 +172,22 @@ func (c *call) remove(st *hashring.Store, acceptLoss bool) *api.Fault {
 			if st.State == hashring.StoreDraining {
 				what = `wait until it is drained; "quorate ring moves" shows what that waits for`
 			}
-			return api.Refuse(api.Conflict, fmt.Sprintf("node %s is running, or was seconds ago, and %d partitions depend on it: %s", st.Node, h.Counted, what))
+			return render.Refuse(protocol.Conflict, fmt.Sprintf("node %s is running, or was seconds ago, and %d partitions depend on it: %s", st.Node, h.Counted, what))
 		}
 		if !acceptLoss {
-			return api.Refuse(api.Conflict, fmt.Sprintf("node %s does not answer and was not drained: %d partitions depend on it, and %d that were rebuilt elsewhere are waiting for its data. "+
+			return render.Refuse(protocol.Conflict, fmt.Sprintf("node %s does not answer and was not drained: %d partitions depend on it, and %d that were rebuilt elsewhere are waiting for its data. "+
 				"Acknowledged writes and hints that only it holds would be lost; accept that with accept_loss (node remove --yes)", st.Node, h.Counted, h.Absent))
 		}
 	}
 	if !acceptLoss {
 		nodes := c.a.b.Cluster(c.ctx).Nodes
 		if hints := hintsAt(nodes, st.SID); hints > 0 {
-			return api.Refuse(api.Conflict, fmt.Sprintf("node %s keeps %d hints for other nodes, which may be the only copies of acknowledged writes: "+
+			return render.Refuse(protocol.Conflict, fmt.Sprintf("node %s keeps %d hints for other nodes, which may be the only copies of acknowledged writes: "+
 				"wait until they are delivered, or accept their loss with accept_loss (node remove --yes)", st.Node, hints))
 		}
 		silent := slices.ContainsFunc(nodes, func(n NodeStatus) bool { return n.SID == st.SID.String() && n.Version == "" })
 		if silent || !c.a.b.Alive(st.SID) {
-			return api.Refuse(api.Conflict, fmt.Sprintf("node %s does not answer. It owns no partitions, but may keep hints that are the only copies of acknowledged writes: "+
+			return render.Refuse(protocol.Conflict, fmt.Sprintf("node %s does not answer. It owns no partitions, but may keep hints that are the only copies of acknowledged writes: "+
 				"start it again, or accept their loss with accept_loss (node remove --yes)", st.Node))
 		}
 	}
@@ -204,21 +205,21 @@ func hintsAt(nodes []NodeStatus, sid hashring.SID) uint64 {
 }
 
 // setStore commits a store's new state. It succeeds if the store is already in that state.
-func (c *call) setStore(st *hashring.Store, state hashring.StoreState) *api.Fault {
+func (c *call) setStore(st *hashring.Store, state hashring.StoreState) *render.Fault {
 	alone := state == hashring.StoreDraining && c.a.b.Ring().Feature >= hashring.FeatureLog // two operators may race
 	_, err := c.propose(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: st.SID, State: state, Boot: st.Boot, Alone: alone}})
 	return movesFault(err)
 }
 
 // movesFault is proposeFault for node and move commands. A refusal by the ring becomes a conflict.
-func movesFault(err error) *api.Fault {
+func movesFault(err error) *render.Fault {
 	var refusal *hashring.Refusal
 	switch {
 	case err == nil, errors.Is(err, hashring.ErrSame):
 		return nil
 	case errors.Is(err, hashring.ErrNotSupported), errors.Is(err, hashring.ErrNoCluster):
 	case errors.As(err, &refusal):
-		return api.Refuse(api.Conflict, refusal.Error())
+		return render.Refuse(protocol.Conflict, refusal.Error())
 	}
 	return proposeFault(err)
 }

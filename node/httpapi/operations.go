@@ -9,7 +9,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // An operation is long-running work: one per draining node, and "moves" for all moves together. Operations
@@ -63,10 +64,10 @@ func (c *call) operations() {
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) currentOperations() (out operationsJSON, f *api.Fault) {
+func (c *call) currentOperations() (out operationsJSON, f *render.Fault) {
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
-		return out, api.Refuse(api.Starting, "the cluster has not been created yet")
+		return out, render.Refuse(protocol.Starting, "the cluster has not been created yet")
 	}
 	out = operationsJSON{RingVersion: r.Version, Paused: r.Paused, Operations: c.a.operationsOf(r, c.clusterNodes()), Moves: []moveJSON{}}
 	for p := range r.Partitions {
@@ -218,7 +219,7 @@ func (c *call) operation() {
 	if node, drains := strings.CutPrefix(id, drainID("")); drains {
 		why = "node " + quoteShort(node) + " is not draining; a drain ends when it is cancelled or the node is removed"
 	}
-	c.fail(api.Refuse(api.NotFound, why+"; /v1/operations lists the current operations"))
+	c.fail(render.Refuse(protocol.NotFound, why+"; /v1/operations lists the current operations"))
 }
 
 // changeOperation pauses or resumes all moves, or cancels an operation. Cancelling a drain undrains the
@@ -238,9 +239,9 @@ func (c *call) changeOperation() {
 				f = c.undrain(st)
 			}
 		case drains && (action == "pause" || action == "resume"):
-			f = api.Refuse(api.Conflict, "a single drain cannot be paused or resumed, only all moves: POST /v1/operations/moves:"+action)
+			f = render.Refuse(protocol.Conflict, "a single drain cannot be paused or resumed, only all moves: POST /v1/operations/moves:"+action)
 		case id != movesID:
-			f = api.Refuse(api.NotFound, "no such operation; valid ids are moves and drain-NODE")
+			f = render.Refuse(protocol.NotFound, "no such operation; valid ids are moves and drain-NODE")
 		case action == "pause", action == "resume":
 			f = c.pause(action == "pause")
 		case action == "cancel":
@@ -248,7 +249,7 @@ func (c *call) changeOperation() {
 				f = c.abortMoves()
 			}
 		default:
-			f = api.Refuse(api.NotFound, "no such action; operations support :pause, :resume and :cancel")
+			f = render.Refuse(protocol.NotFound, "no such action; operations support :pause, :resume and :cancel")
 		}
 	}
 	var out operationsJSON
@@ -262,13 +263,13 @@ func (c *call) changeOperation() {
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) pause(paused bool) *api.Fault {
+func (c *call) pause(paused bool) *render.Fault {
 	_, err := c.propose(hashring.Command{Kind: hashring.KindRebalance, Rebalance: &hashring.Rebalance{Paused: &paused}})
 	return movesFault(err)
 }
 
 // abortMoves aborts the moves in progress. The replicas stay where they are.
-func (c *call) abortMoves() *api.Fault {
+func (c *call) abortMoves() *render.Fault {
 	r := c.a.b.Ring()
 	var changes []hashring.PlaceChange
 	for p := range r.Partitions {

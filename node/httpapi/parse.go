@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -24,47 +24,47 @@ type parsed struct {
 }
 
 // parseKey takes the key from the path or from key64, never from both.
-func parseKey(path string, q *query) ([]byte, *api.Fault) {
+func parseKey(path string, q *query) ([]byte, *render.Fault) {
 	var key []byte
 	if k64, given := q.get(paramKey64); given {
 		if path != "" {
-			return nil, api.Refuse(api.InvalidArgument, "the key is given both in the path and in key64")
+			return nil, render.Refuse(protocol.InvalidArgument, "the key is given both in the path and in key64")
 		}
 		// Do not decode text that is too long to be a key.
 		if len(k64) > (protocol.MaxKey+2)*4/3+2 {
-			return nil, api.TooLong(len(k64) * 3 / 4)
+			return nil, render.TooLong(len(k64) * 3 / 4)
 		}
 		var ok bool
 		if key, ok = base64Bytes(k64); !ok {
-			return nil, api.Refuse(api.InvalidArgument, "key64 is not base64url")
+			return nil, render.Refuse(protocol.InvalidArgument, "key64 is not base64url")
 		}
 	} else if strings.IndexByte(path, '%') < 0 {
 		key = []byte(path)
 	} else {
 		text, err := url.PathUnescape(path)
 		if err != nil {
-			return nil, api.Refuse(api.InvalidArgument, "the key is not percent-encoded correctly")
+			return nil, render.Refuse(protocol.InvalidArgument, "the key is not percent-encoded correctly")
 		}
 		key = []byte(text)
 	}
-	return key, api.CheckKey(key)
+	return key, render.CheckKey(key)
 }
 
 // parseBucket unescapes and checks a bucket's name.
-func parseBucket(path string) (string, *api.Fault) {
+func parseBucket(path string) (string, *render.Fault) {
 	if strings.IndexByte(path, '%') >= 0 {
 		text, err := url.PathUnescape(path)
 		if err != nil {
-			return "", api.Refuse(api.InvalidArgument, "the bucket is not percent-encoded correctly")
+			return "", render.Refuse(protocol.InvalidArgument, "the bucket is not percent-encoded correctly")
 		}
 		path = text
 	}
-	return path, api.CheckBucket(path)
+	return path, render.CheckBucket(path)
 }
 
 // parseEventual fills req and out with the parameters specific to eventual buckets. The query overrides
 // headers. The core applies the bucket's defaults.
-func parseEventual(h headers, q *query, req *step.Request, out *parsed) *api.Fault {
+func parseEventual(h headers, q *query, req *step.Request, out *parsed) *render.Fault {
 	write := req.Op.Writes()
 	if f := parseConditions(h, write, out); f != nil {
 		return f
@@ -82,7 +82,7 @@ func parseEventual(h headers, q *query, req *step.Request, out *parsed) *api.Fau
 }
 
 // parseCommon reads the headers that every data route has.
-func parseCommon(h headers, req *step.Request, out *parsed) *api.Fault {
+func parseCommon(h headers, req *step.Request, out *parsed) *render.Fault {
 	if v, given, f := one(h, hdrTimeout); f != nil {
 		return f
 	} else if given {
@@ -95,7 +95,7 @@ func parseCommon(h headers, req *step.Request, out *parsed) *api.Fault {
 	} else if given {
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil {
-			return api.Refuse(api.InvalidArgument, hdrRing+" must be a ring version number")
+			return render.Refuse(protocol.InvalidArgument, hdrRing+" must be a ring version number")
 		}
 		out.ring = n
 	}
@@ -103,26 +103,26 @@ func parseCommon(h headers, req *step.Request, out *parsed) *api.Fault {
 		return f
 	} else if given {
 		if v != "owner" {
-			return api.Refuse(api.InvalidArgument, hdrRoute+` must be "owner"`)
+			return render.Refuse(protocol.InvalidArgument, hdrRoute+` must be "owner"`)
 		}
 		req.OwnerOnly = true
 	}
 	return nil
 }
 
-func parseTimeout(v string) (time.Duration, *api.Fault) {
+func parseTimeout(v string) (time.Duration, *render.Fault) {
 	d, err := time.ParseDuration(v)
 	if err != nil {
 		d = 0 // report it as out of range
 	}
-	return d, api.CheckTimeout(d)
+	return d, render.CheckTimeout(d)
 }
 
 // parseConditions rejects compare-and-set: an eventual bucket has no single version to compare with.
-func parseConditions(h headers, write bool, out *parsed) *api.Fault {
+func parseConditions(h headers, write bool, out *parsed) *render.Fault {
 	none := h.Values(hdrIfNoneMatch)
 	if len(h.Values(hdrIfMatch)) > 0 || write && len(none) > 0 {
-		return api.NeedsStrong()
+		return render.NeedsStrong()
 	}
 	switch len(none) {
 	case 0:
@@ -135,7 +135,7 @@ func parseConditions(h headers, write bool, out *parsed) *api.Fault {
 }
 
 // parseTokens parses the causal token. The core checks that it belongs to this key, using its own ring.
-func parseTokens(h headers, write bool, req *step.Request) *api.Fault {
+func parseTokens(h headers, write bool, req *step.Request) *render.Fault {
 	name := hdrReadAfter
 	if write {
 		name = hdrContext
@@ -144,7 +144,7 @@ func parseTokens(h headers, write bool, req *step.Request) *api.Fault {
 	if f != nil || !given {
 		return f
 	}
-	c, f := api.Token(name, v)
+	c, f := render.Token(name, v)
 	if f != nil {
 		return f
 	}
@@ -158,13 +158,13 @@ func parseTokens(h headers, write bool, req *step.Request) *api.Fault {
 
 // parseConsistency parses the consistency level. r or w overrides the header, but is rejected as ambiguous
 // if the query also has consistency.
-func parseConsistency(h headers, q *query, write bool, req *step.Request, out *parsed) *api.Fault {
+func parseConsistency(h headers, q *query, write bool, req *step.Request, out *parsed) *render.Fault {
 	v, given, f := one(h, hdrConsistency)
 	if f != nil {
 		return f
 	}
 	if given {
-		if f := api.CheckConsistency(v); f != nil {
+		if f := render.CheckConsistency(v); f != nil {
 			return f
 		}
 		out.consistency = v
@@ -176,9 +176,9 @@ func parseConsistency(h headers, q *query, write bool, req *step.Request, out *p
 	number, hasNumber := q.get(count)
 	if v, given := q.get(paramConsistency); given {
 		if hasNumber {
-			return api.Refuse(api.InvalidArgument, "consistency and "+paramNames[count]+" are mutually exclusive; send only one")
+			return render.Refuse(protocol.InvalidArgument, "consistency and "+paramNames[count]+" are mutually exclusive; send only one")
 		}
-		if f := api.CheckConsistency(v); f != nil {
+		if f := render.CheckConsistency(v); f != nil {
 			return f
 		}
 		out.consistency = v
@@ -191,15 +191,15 @@ func parseConsistency(h headers, q *query, write bool, req *step.Request, out *p
 }
 
 // parseCount parses a replica count. The core rejects counts above n.
-func parseCount(name, v string, least int) (protocol.Count, *api.Fault) {
+func parseCount(name, v string, least int) (protocol.Count, *render.Fault) {
 	n, err := strconv.ParseUint(v, 10, 31)
 	if err != nil || int(n) < least {
-		return 0, api.Refuse(api.InvalidArgument, name+" must be a number of replicas, at least "+strconv.Itoa(least))
+		return 0, render.Refuse(protocol.InvalidArgument, name+" must be a number of replicas, at least "+strconv.Itoa(least))
 	}
-	return api.Count(uint32(n)), nil
+	return render.Count(uint32(n)), nil
 }
 
-func parseOptions(q *query, req *step.Request, out *parsed) (f *api.Fault) {
+func parseOptions(q *query, req *step.Request, out *parsed) (f *render.Fault) {
 	if v, given := q.get(paramPW); given {
 		if req.PW, f = parseCount("pw", v, 0); f != nil {
 			return f
@@ -212,19 +212,19 @@ func parseOptions(q *query, req *step.Request, out *parsed) (f *api.Fault) {
 		case "false":
 			req.Sloppy = protocol.No
 		default:
-			return api.Refuse(api.InvalidArgument, "sloppy must be true or false")
+			return render.Refuse(protocol.InvalidArgument, "sloppy must be true or false")
 		}
 	}
 	if v, given := q.get(paramResolve); given {
 		if v != "newest" {
-			return api.Refuse(api.InvalidArgument, `resolve must be "newest"`)
+			return render.Refuse(protocol.InvalidArgument, `resolve must be "newest"`)
 		}
 		out.newest = true
 	}
 	return parseTTL(q, req)
 }
 
-func parseTTL(q *query, req *step.Request) *api.Fault {
+func parseTTL(q *query, req *step.Request) *render.Fault {
 	v, given := q.get(paramTTL)
 	if !given {
 		return nil
@@ -237,21 +237,21 @@ func parseTTL(q *query, req *step.Request) *api.Fault {
 		d = step.Forever
 	}
 	req.TTL = d
-	return api.CheckTTL(d)
+	return render.CheckTTL(d)
 }
 
 // requestID derives the id from the Idempotency-Key, or returns a random one.
-func requestID(h headers, write bool) (id version.RequestID, f *api.Fault) {
+func requestID(h headers, write bool) (id version.RequestID, f *render.Fault) {
 	if write {
 		v, given, f := one(h, hdrIdempotencyKey)
 		if f != nil {
 			return randomID(), f
 		}
 		if given {
-			if !api.ValidIdempotencyKey(v) {
-				return randomID(), api.BadIdempotencyKey()
+			if !protocol.ValidIdempotencyKey(v) {
+				return randomID(), render.BadIdempotencyKey()
 			}
-			return api.HashID(v), nil
+			return render.HashID(v), nil
 		}
 	}
 	return randomID(), nil

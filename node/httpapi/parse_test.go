@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -109,10 +109,10 @@ func TestBadRequestsReachNobody(t *testing.T) {
 		{"permission_denied", "PUT", "/keys/k", []string{"Origin: https://elsewhere.example"}},
 	} {
 		r := newRig(t)
-		row := api.Table[0]
-		for _, e := range api.Table {
-			if e.Name == c.code {
-				row = e
+		row := protocol.OK.Info()
+		for code := range protocol.CodeCount {
+			if code.String() == c.code {
+				row = code.Info()
 			}
 		}
 		a := r.want(row.Status, c.code, c.method, c.target, "", c.headers...)
@@ -184,7 +184,7 @@ func FuzzParseRequest(f *testing.F) {
 		if parseCommon(h, &req, &p) != nil || parseEventual(h, &q, &req, &p) != nil {
 			return
 		}
-		if len(key) == 0 || len(key) > protocol.MaxKey || req.R < 0 || req.W < 0 || req.PW < 0 || req.TTL < 0 || req.TTL > api.MaxTTL ||
+		if len(key) == 0 || len(key) > protocol.MaxKey || req.R < 0 || req.W < 0 || req.PW < 0 || req.TTL < 0 || req.TTL > render.MaxTTL ||
 			req.Timeout < 0 || req.Timeout > protocol.MaxDeadline || req.HasContext && op == protocol.OpGet || req.HasAfter && op != protocol.OpGet {
 			t.Errorf("accepted %q %q: %+v", path, raw, req)
 		}

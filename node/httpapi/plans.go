@@ -11,7 +11,8 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Plans are not stored. A plan's id encodes the ring version, the nodes to drain and a digest of the
@@ -66,7 +67,7 @@ func (c *call) makePlan() {
 	c.json(http.StatusOK, out)
 }
 
-func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Store, *api.Fault) {
+func (c *call) plan(drain []string, fewerZones bool) (*planJSON, []*hashring.Store, *render.Fault) {
 	r := c.a.b.Ring()
 	var stores []*hashring.Store
 	var sids []hashring.SID
@@ -128,17 +129,17 @@ func (c *call) applyPlan() {
 		f = c.checkMoves()
 	}
 	if f == nil && action != "apply" {
-		f = api.Refuse(api.NotFound, "no such action; plans support :apply")
+		f = render.Refuse(protocol.NotFound, "no such action; plans support :apply")
 	}
 	parts := strings.SplitN(id, ".", 4)
 	if f == nil && len(parts) != 4 {
-		f = api.Refuse(api.NotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
+		f = render.Refuse(protocol.NotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
 	}
 	var made uint64
 	if f == nil {
 		var err error
 		if made, err = strconv.ParseUint(parts[0], 10, 64); err != nil {
-			f = api.Refuse(api.NotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
+			f = render.Refuse(protocol.NotFound, "invalid plan id; POST /v1/cluster/plans creates a plan")
 		}
 	}
 	if f == nil {
@@ -157,9 +158,9 @@ func (c *call) applyPlan() {
 	switch {
 	case f != nil:
 	case strings.SplitN(now.ID, ".", 3)[1] != parts[1]:
-		f = api.Refuse(api.PreconditionFailed, fmt.Sprintf("the plan was made for ring version %d and would be different for the current version %d: plan again", made, now.RingVersion))
+		f = render.Refuse(protocol.PreconditionFailed, fmt.Sprintf("the plan was made for ring version %d and would be different for the current version %d: plan again", made, now.RingVersion))
 	case now.Refused != nil:
-		f = api.Refuse(api.Conflict, "the plan cannot be carried out: "+*now.Refused)
+		f = render.Refuse(protocol.Conflict, "the plan cannot be carried out: "+*now.Refused)
 	}
 	for _, st := range stores {
 		if f == nil && st.State != hashring.StoreDraining {
@@ -183,15 +184,15 @@ func (c *call) applyPlan() {
 }
 
 // checkPlanVersion checks that If-Match is present and equals the plan's ring version.
-func (c *call) checkPlanVersion(version uint64) *api.Fault {
+func (c *call) checkPlanVersion(version uint64) *render.Fault {
 	v, given, f := one(c.h, hdrIfMatch)
 	switch {
 	case f != nil:
 		return f
 	case !given:
-		return api.Refuse(api.InvalidArgument, "If-Match with the plan's ring_version is required")
-	case v != api.RingETag(version) && v != strconv.FormatUint(version, 10):
-		return api.Refuse(api.PreconditionFailed, fmt.Sprintf("the plan was made for ring version %d", version))
+		return render.Refuse(protocol.InvalidArgument, "If-Match with the plan's ring_version is required")
+	case v != protocol.RingETag(version) && v != strconv.FormatUint(version, 10):
+		return render.Refuse(protocol.PreconditionFailed, fmt.Sprintf("the plan was made for ring version %d", version))
 	}
 	return nil
 }

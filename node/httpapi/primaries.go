@@ -5,7 +5,8 @@ import (
 	"net/http"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // primariesBody is the body of POST /v1/cluster/primaries.
@@ -28,7 +29,7 @@ func (c *call) movePrimary() {
 	var body primariesBody
 	f := c.decode(&body, maxControlBody)
 	if f == nil && body.Partition == nil {
-		f = api.Refuse(api.InvalidArgument, "partition is missing")
+		f = render.Refuse(protocol.InvalidArgument, "partition is missing")
 	}
 	if f == nil {
 		f = c.checkPartition(*body.Partition)
@@ -52,7 +53,7 @@ func (c *call) movePrimary() {
 	part := &r.Partitions[p]
 	if part.Primary != to {
 		if !c.a.b.Alive(to) {
-			c.fail(api.Refuse(api.PrimaryUnavailable, "node "+body.To+" is not reachable and cannot take over"))
+			c.fail(render.Refuse(protocol.PrimaryUnavailable, "node "+body.To+" is not reachable and cannot take over"))
 			return
 		}
 		if err := c.a.b.MovePrimary(ctx, uint32(p), to); err != nil {
@@ -64,17 +65,17 @@ func (c *call) movePrimary() {
 }
 
 // moveTarget returns the store of the named node, which must be a member of partition p.
-func moveTarget(r *hashring.Ring, p int, node string) (hashring.SID, *api.Fault) {
+func moveTarget(r *hashring.Ring, p int, node string) (hashring.SID, *render.Fault) {
 	strong := r.Partitions[p].Strong
 	if strong == nil {
-		return hashring.SID{}, api.Refuse(api.InvalidArgument, fmt.Sprintf("partition %d has no primary: no strong bucket has been created yet", p))
+		return hashring.SID{}, render.Refuse(protocol.InvalidArgument, fmt.Sprintf("partition %d has no primary: no strong bucket has been created yet", p))
 	}
 	st, ok := r.StoreByNode(node)
 	if !ok {
-		return hashring.SID{}, api.Refuse(api.InvalidArgument, `"to" is not the name of a node`)
+		return hashring.SID{}, render.Refuse(protocol.InvalidArgument, `"to" is not the name of a node`)
 	}
 	if !strong.IsMember(st.SID) {
-		return hashring.SID{}, api.Refuse(api.InvalidArgument, fmt.Sprintf("node %s is not a member of partition %d and cannot lead it", node, p))
+		return hashring.SID{}, render.Refuse(protocol.InvalidArgument, fmt.Sprintf("node %s is not a member of partition %d and cannot lead it", node, p))
 	}
 	return st.SID, nil
 }

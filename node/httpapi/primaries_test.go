@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 )
 
 // strongRing gives partition 2 a primary, n1, and the members n1, n2, n3.
@@ -57,7 +57,7 @@ func TestMovePrimary(t *testing.T) {
 func TestRingShowsStrongConfigurations(t *testing.T) {
 	r := newRig(t)
 	r.b.ring = strongRing(t)
-	got := decodeInto[api.RingView](t, r.want(200, "", "GET", "/v1/cluster/ring", ""))
+	got := decodeInto[render.RingView](t, r.want(200, "", "GET", "/v1/cluster/ring", ""))
 	if got.Partitions[1].Strong != nil || got.Partitions[1].Primary != nil {
 		t.Errorf("a partition without a primary: %+v", got.Partitions[1])
 	}

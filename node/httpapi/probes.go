@@ -13,7 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // livez reports that the process is responsive.
@@ -59,7 +60,7 @@ func (c *call) readyz() {
 	c.w.Header()[hdrCacheControl] = valNoStore
 	for _, check := range checks {
 		if !check.OK {
-			f = api.Refuse(api.Starting, "not ready: "+check.Name+": "+check.Detail)
+			f = render.Refuse(protocol.Starting, "not ready: "+check.Name+": "+check.Detail)
 			p := c.problem(f)
 			p.Checks = checks
 			c.failWith(f, p)
@@ -115,7 +116,7 @@ func (c *call) openAPI() {
 	doc, err := openAPIDocument()
 	if err != nil {
 		c.a.Log.Error("the API document cannot be read", "error", err)
-		c.fail(api.Refuse(api.Internal, "the API document cannot be read"))
+		c.fail(render.Refuse(protocol.Internal, "the API document cannot be read"))
 		return
 	}
 	c.jsonText(http.StatusOK, doc)

@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -51,11 +51,11 @@ type problemFailed struct {
 }
 
 // problem builds the body of a fault.
-func (c *call) problem(f *api.Fault) *problem {
+func (c *call) problem(f *render.Fault) *problem {
 	if c.id.IsZero() { // refused before serve
 		c.id = randomID()
 	}
-	row := &api.Table[f.Code]
+	row := f.Code.Info()
 	p := &problem{
 		Type:      "urn:quorate:error:" + row.Name,
 		Title:     row.Title,
@@ -100,7 +100,7 @@ func (c *call) problem(f *api.Fault) *problem {
 }
 
 // outcome returns the fate of the request, which is unknown if it was partly applied.
-func (c *call) outcome(f *api.Fault) protocol.Outcome {
+func (c *call) outcome(f *render.Fault) protocol.Outcome {
 	o := f.Outcome(c.write)
 	if c.changed && o == protocol.NotApplied { // an earlier step was applied
 		return protocol.Unknown
@@ -109,9 +109,9 @@ func (c *call) outcome(f *api.Fault) protocol.Outcome {
 }
 
 // fail answers with a problem.
-func (c *call) fail(f *api.Fault) {
+func (c *call) fail(f *render.Fault) {
 	p := c.problem(f)
-	if f.Code == api.PreconditionFailed {
+	if f.Code == protocol.PreconditionFailed {
 		p.nameRewrittenETag(strings.Join(c.h.Values(hdrIfMatch), ","))
 	}
 	c.failWith(f, p)
@@ -122,11 +122,11 @@ func (p *problem) nameRewrittenETag(ifMatch string) {
 	if p == nil || p.Status != http.StatusPreconditionFailed {
 		return
 	}
-	p.Detail = cmp.Or(api.RewrittenETag(ifMatch), p.Detail)
+	p.Detail = cmp.Or(render.RewrittenETag(ifMatch), p.Detail)
 }
 
 // failWith is fail for callers that adjust f's problem document first.
-func (c *call) failWith(f *api.Fault, p *problem) {
+func (c *call) failWith(f *render.Fault, p *problem) {
 	c.code = f.Code
 	body, err := json.Marshal(p)
 	if err != nil { // cannot happen for strings and numbers
@@ -139,7 +139,7 @@ func (c *call) failWith(f *api.Fault, p *problem) {
 	if p.RetryAfterMS >= 1000 { // the header is in whole seconds, and HTTP libraries sleep that long automatically
 		h.number(hdrRetryAfter, uint64((p.RetryAfterMS+999)/1000))
 	}
-	if f.Code == api.Unauthenticated {
+	if f.Code == protocol.Unauthenticated {
 		h.text(hdrAuthenticate, "Bearer")
 	}
 	if f.ETag != "" {
@@ -168,7 +168,7 @@ func (c *call) send(status int, h *headerList, body []byte) {
 		}
 		if f := c.chargeAnswer(len(body)); f != nil {
 			if c.write { // the write may have been applied, which overloaded would deny
-				f = api.Refuse(api.Internal, "the response could not be sent: "+f.Detail)
+				f = render.Refuse(protocol.Internal, "the response could not be sent: "+f.Detail)
 			}
 			c.fail(f)
 			return
@@ -225,7 +225,7 @@ func (c *call) json(status int, v any) {
 	body, err := json.Marshal(v)
 	if err != nil {
 		c.a.Log.Error("reply cannot be encoded", "operation", opNames[c.op.name], "error", err)
-		c.fail(api.Refuse(api.Internal, "the reply could not be encoded"))
+		c.fail(render.Refuse(protocol.Internal, "the reply could not be encoded"))
 		return
 	}
 	c.jsonText(status, append(body, '\n'))

@@ -5,7 +5,8 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // param is a query parameter of some route.
@@ -65,7 +66,7 @@ func (q *query) get(p param) (string, bool) { return q.val[p], q.given.has(p) }
 
 // parse parses raw without building a map. It rejects repeated parameters and those not in allowed, so
 // that a typo never weakens a read.
-func (q *query) parse(raw string, allowed params) *api.Fault {
+func (q *query) parse(raw string, allowed params) *render.Fault {
 	for raw != "" {
 		var pair string
 		pair, raw, _ = strings.Cut(raw, "&")
@@ -75,17 +76,17 @@ func (q *query) parse(raw string, allowed params) *api.Fault {
 		name, value, _ := strings.Cut(pair, "=")
 		name, err := url.QueryUnescape(name)
 		if err != nil || strings.Contains(pair, ";") {
-			return api.Refuse(api.InvalidArgument, "the query string is not well formed")
+			return render.Refuse(protocol.InvalidArgument, "the query string is not well formed")
 		}
 		p, ok := findParam(name)
 		if !ok || !allowed.has(p) {
-			return api.Refuse(api.UnknownParameter, "unknown query parameter "+quoteShort(name)+allowedText(allowed))
+			return render.Refuse(protocol.UnknownParameter, "unknown query parameter "+quoteShort(name)+allowedText(allowed))
 		}
 		if q.given.has(p) {
-			return api.Refuse(api.InvalidArgument, "the query parameter "+name+" appears more than once")
+			return render.Refuse(protocol.InvalidArgument, "the query parameter "+name+" appears more than once")
 		}
 		if q.val[p], err = url.QueryUnescape(value); err != nil {
-			return api.Refuse(api.InvalidArgument, "the value of "+name+" is not percent-encoded correctly")
+			return render.Refuse(protocol.InvalidArgument, "the value of "+name+" is not percent-encoded correctly")
 		}
 		q.given |= 1 << p
 	}
@@ -124,14 +125,14 @@ func quoteShort(s string) string {
 }
 
 // boolean reads true or false; a bare parameter is true.
-func (q *query) boolean(p param) (bool, *api.Fault) {
+func (q *query) boolean(p param) (bool, *render.Fault) {
 	switch v, given := q.get(p); {
 	case !given || v == "false":
 		return false, nil
 	case v == "true" || v == "":
 		return true, nil
 	}
-	return false, api.Refuse(api.InvalidArgument, paramNames[p]+" must be true or false")
+	return false, render.Refuse(protocol.InvalidArgument, paramNames[p]+" must be true or false")
 }
 
 // base64Bytes reads base64url, with or without padding.

@@ -4,8 +4,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -15,8 +16,8 @@ func (c *call) showRead(rep *step.Reply) {
 		c.showStrong(rep)
 		return
 	}
-	var scratch api.Scratch
-	v, f := api.Present(rep, rep.AtMS, c.p.noneMatch, c.p.newest, &scratch)
+	var scratch render.Scratch
+	v, f := render.Present(rep, rep.AtMS, c.p.noneMatch, c.p.newest, &scratch)
 	if f != nil {
 		c.logDamage(f, rep)
 		c.fail(f)
@@ -24,14 +25,14 @@ func (c *call) showRead(rep *step.Reply) {
 	}
 	if s := v.Value; s != nil {
 		c.out = len(s.Value)
-		c.send(v.Status, c.readHeaders(rep, &v, api.ContentTypeOf(s), len(s.Value)), s.Value)
+		c.send(v.Status, c.readHeaders(rep, &v, render.ContentTypeOf(s), len(s.Value)), s.Value)
 		return
 	}
 	c.send(v.Status, c.readHeaders(rep, &v, "", -1), nil)
 }
 
 // logDamage logs f if it is a checksum failure.
-func (c *call) logDamage(f *api.Fault, rep *step.Reply) {
+func (c *call) logDamage(f *render.Fault, rep *step.Reply) {
 	if f.Damaged {
 		c.a.Log.Error("value failed its checksum while being served", "request", c.id, "partition", rep.Partition)
 	}
@@ -39,9 +40,9 @@ func (c *call) logDamage(f *api.Fault, rep *step.Reply) {
 
 // readHeaders builds the headers of a 200 or 304. An empty kind omits Content-Type, and a negative length
 // omits Content-Length.
-func (c *call) readHeaders(rep *step.Reply, v *api.View, kind string, length int) *headerList {
+func (c *call) readHeaders(rep *step.Reply, v *render.View, kind string, length int) *headerList {
 	h := c.headers()
-	h.buf = api.AppendETag(h.buf, v.Hash)
+	h.buf = protocol.AppendETag(h.buf, v.Hash)
 	h.done(hdrETag)
 	if length >= 0 {
 		h.number(hdrContentLength, uint64(length))
@@ -81,7 +82,7 @@ func siblingList(seen []*version.Sibling) []siblingJSON {
 	}
 	out := make([]siblingJSON, len(seen))
 	for i, s := range seen {
-		out[i] = siblingJSON{api.SiblingETag(s.Dot), s.ContentType, s.Value, hlcText(s.HLC), s.ExpiryMS}
+		out[i] = siblingJSON{render.SiblingETag(s.Dot), s.ContentType, s.Value, hlcText(s.HLC), s.ExpiryMS}
 	}
 	return out
 }

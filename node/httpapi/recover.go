@@ -8,7 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -98,7 +98,7 @@ func (c *call) recoverStrong() {
 		return
 	}
 	if len(out.Refused) > 0 && (len(body.Partitions) > 0 || len(out.Partitions) == 0) { // otherwise recover the rest and list the refusals in the response
-		c.fail(api.Refuse(api.Conflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
+		c.fail(render.Refuse(protocol.Conflict, fmt.Sprintf("partition %d: %s", out.Refused[0].Partition, out.Refused[0].Reason)))
 		return
 	}
 	if err := c.recoverAll(out.Partitions); err != nil {
@@ -125,7 +125,7 @@ func (c *call) recoverAll(rows []recoveredJSON) error {
 		}
 		for i := range some {
 			if p := some[i].Partition; st != nil && st.Partitions[p].Strong.Recoveries == some[i].recoveries {
-				return api.Refuse(api.Conflict, fmt.Sprintf("partition %d has changed in the meantime; others may have been recovered, so plan again", p))
+				return render.Refuse(protocol.Conflict, fmt.Sprintf("partition %d has changed in the meantime; others may have been recovered, so plan again", p))
 			}
 		}
 	}
@@ -133,14 +133,14 @@ func (c *call) recoverAll(rows []recoveredJSON) error {
 }
 
 // recoverFrom finds the stores of the named nodes.
-func recoverFrom(r *hashring.Ring, names []string) (out []hashring.SID, f *api.Fault) {
+func recoverFrom(r *hashring.Ring, names []string) (out []hashring.SID, f *render.Fault) {
 	if len(names) > 2 {
-		return nil, api.Refuse(api.InvalidArgument, `"from" must name at most two nodes: a recovery uses one or two logs`)
+		return nil, render.Refuse(protocol.InvalidArgument, `"from" must name at most two nodes: a recovery uses one or two logs`)
 	}
 	for _, name := range names {
 		st, ok := r.StoreByNode(name)
 		if !ok || slices.Contains(out, st.SID) {
-			return nil, api.Refuse(api.InvalidArgument, `"from" names a node twice, or one that is not in the ring`)
+			return nil, render.Refuse(protocol.InvalidArgument, `"from" names a node twice, or one that is not in the ring`)
 		}
 		out = append(out, st.SID)
 	}

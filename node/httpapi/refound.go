@@ -5,7 +5,8 @@ import (
 	"net/http"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // refound answers the request and returns true if the Raft group has lost its majority.
@@ -15,7 +16,7 @@ func (c *call) refound(apply bool) bool {
 	case errors.Is(err, hashring.ErrMaybeProposed):
 		c.fail(proposeFault(err))
 	case err != nil:
-		c.fail(api.Refuse(api.Conflict, err.Error()))
+		c.fail(render.Refuse(protocol.Conflict, err.Error()))
 	case plan == nil:
 		return false
 	default:

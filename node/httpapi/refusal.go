@@ -7,7 +7,8 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // refusal returns the complete response to a request that is refused before routing, such as one with a
@@ -18,7 +19,7 @@ func (a *apiHandler) refusal(status int, reason string) []byte {
 	protect(w.header)
 	c := calls.Get().(*call)
 	c.callState = callState{a: a, w: &w, h: netHeaders(nil), ctx: context.Background(), op: &operation{name: opOther}, start: a.Now()}
-	f := api.Refuse(api.InvalidArgument, whyRefused(status, reason))
+	f := render.Refuse(protocol.InvalidArgument, whyRefused(status, reason))
 	p := c.problem(f)
 	p.Status = status
 	c.failWith(f, p)

@@ -5,7 +5,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // MaxRepairRows limits each kind of row per node. The worst rows are shown and the rest counted.
@@ -156,7 +157,7 @@ func (c *call) startRepair() {
 		c.forceFull(body.Partitions, body.Apply)
 		return
 	case f == nil && (body.ForceFull || body.Apply || body.Partitions != nil):
-		f = api.Refuse(api.InvalidArgument, `"partitions" and "apply" require force_full, and "partition" cannot be combined with it`)
+		f = render.Refuse(protocol.InvalidArgument, `"partitions" and "apply" require force_full, and "partition" cannot be combined with it`)
 	}
 	if f == nil && body.Partition != nil {
 		partition = *body.Partition

@@ -5,7 +5,8 @@ import (
 	"net/http"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // replicasJSON is the response of POST /v1/cluster/replicas.
@@ -44,20 +45,20 @@ func (c *call) setReplicas() {
 }
 
 // checkSpace checks that the disks have space for more replicas.
-func (c *call) checkSpace(replicas int) *api.Fault {
+func (c *call) checkSpace(replicas int) *render.Fault {
 	next := *c.a.b.Ring().State
 	if replicas <= next.Replicas {
 		return nil
 	}
 	next.Replicas, next.Fewer = replicas, 0
 	if why := c.a.forecast(&next, c.clusterNodes()).objection(true); why != "" {
-		return api.Refuse(api.Conflict, fmt.Sprintf("%d replicas do not fit: %s", replicas, why))
+		return render.Refuse(protocol.Conflict, fmt.Sprintf("%d replicas do not fit: %s", replicas, why))
 	}
 	return nil
 }
 
 // checkReplicas checks that the replica count is in range and that there are enough stores.
-func checkReplicas(r *hashring.Ring, replicas int) *api.Fault {
+func checkReplicas(r *hashring.Ring, replicas int) *render.Fault {
 	stores := 0
 	for i := range r.Stores {
 		if st := r.Stores[i].State; st == hashring.StoreUp || st == hashring.StoreDown {
@@ -66,9 +67,9 @@ func checkReplicas(r *hashring.Ring, replicas int) *api.Fault {
 	}
 	switch {
 	case replicas < 1 || replicas > hashring.MaxReplicas:
-		return api.Refuse(api.InvalidArgument, fmt.Sprintf("replicas is %d, but must be 1 to %d", replicas, hashring.MaxReplicas))
+		return render.Refuse(protocol.InvalidArgument, fmt.Sprintf("replicas is %d, but must be 1 to %d", replicas, hashring.MaxReplicas))
 	case replicas > stores && replicas > r.Replicas:
-		return api.Refuse(api.Conflict, fmt.Sprintf("%d replicas need as many nodes, but only %d are available and not draining: add nodes first", replicas, stores))
+		return render.Refuse(protocol.Conflict, fmt.Sprintf("%d replicas need as many nodes, but only %d are available and not draining: add nodes first", replicas, stores))
 	}
 	return nil
 }

@@ -17,7 +17,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -201,7 +200,7 @@ func (b *fakeBackend) last(t testing.TB) step.Request {
 // sibling is a live value with its checksum.
 func sibling(actor, counter uint64, ms int64, kind, value string) version.Sibling {
 	return version.Sibling{Dot: version.Dot{Actor: version.Actor(actor), Counter: counter}, HLC: version.HLCFromMS(ms),
-		ContentType: kind, Value: []byte(value), Sum: api.Checksum([]byte(value))}
+		ContentType: kind, Value: []byte(value), Sum: protocol.Checksum([]byte(value))}
 }
 
 // object holds siblings that are sorted by dot.

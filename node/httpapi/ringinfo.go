@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -19,20 +19,20 @@ func (c *call) ring() {
 	} else if given {
 		n, err := strconv.ParseUint(v, 10, 64)
 		if err != nil {
-			c.fail(api.Refuse(api.InvalidArgument, hdrRing+" must be a ring version number"))
+			c.fail(render.Refuse(protocol.InvalidArgument, hdrRing+" must be a ring version number"))
 			return
 		}
 		c.catchUp(n)
 	}
 	r := c.a.b.Ring()
 	if r == nil {
-		c.fail(api.Refuse(api.Starting, "the node does not know the ring yet"))
+		c.fail(render.Refuse(protocol.Starting, "the node does not know the ring yet"))
 		return
 	}
-	tag := api.RingETag(r.Version)
+	tag := protocol.RingETag(r.Version)
 	c.w.Header()[hdrETag] = []string{tag}
 	for _, list := range c.h.Values(hdrIfNoneMatch) {
-		if api.MatchesETag(list, tag) {
+		if protocol.MatchesETag(list, tag) {
 			h := c.headers()
 			c.localHeaders(h)
 			h.flush(c.w.Header())
@@ -56,9 +56,9 @@ type locateJSON struct {
 // locate shows the nodes responsible for a key, whether or not the key exists.
 func (c *call) locate() {
 	name, given := c.q.get(paramBucket)
-	f := api.CheckBucket(name)
+	f := render.CheckBucket(name)
 	if !given {
-		f = api.Refuse(api.InvalidArgument, "the query parameter bucket is missing")
+		f = render.Refuse(protocol.InvalidArgument, "the query parameter bucket is missing")
 	}
 	var key []byte
 	if f == nil {
@@ -73,7 +73,7 @@ func (c *call) locate() {
 		b, r, f = c.find(name)
 	}
 	if f == nil && !r.HasRing() {
-		f = api.Refuse(api.Starting, "the first ring has not been created yet")
+		f = render.Refuse(protocol.Starting, "the first ring has not been created yet")
 	}
 	if f != nil {
 		c.fail(f)
@@ -93,14 +93,14 @@ func (a *apiHandler) place(r *hashring.Ring, b *hashring.Bucket, p uint32) locat
 }
 
 // queryKey takes the key from key or key64.
-func (c *call) queryKey() ([]byte, *api.Fault) {
+func (c *call) queryKey() ([]byte, *render.Fault) {
 	text, given := c.q.get(paramKey)
 	_, given64 := c.q.get(paramKey64)
 	if given && given64 {
-		return nil, api.Refuse(api.InvalidArgument, "key and key64 are mutually exclusive")
+		return nil, render.Refuse(protocol.InvalidArgument, "key and key64 are mutually exclusive")
 	}
 	if given64 {
 		return parseKey("", &c.q)
 	}
-	return []byte(text), api.CheckKey([]byte(text))
+	return []byte(text), render.CheckKey([]byte(text))
 }

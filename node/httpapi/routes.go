@@ -11,7 +11,8 @@ import (
 	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/internal/assert"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // endpoint dispatches one route by method. mux is not used for this because it would try every other route
@@ -55,7 +56,7 @@ func (e *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if o == nil {
 		w.Header()[hdrAllow] = []string{e.allow}
-		e.a.turnAway(w, r, api.Refuse(api.MethodNotAllowed, "this route allows "+e.allow))
+		e.a.turnAway(w, r, render.Refuse(protocol.MethodNotAllowed, "this route allows "+e.allow))
 		return
 	}
 	e.a.newCall(w, r, o).serve()
@@ -192,11 +193,11 @@ func hasKey64(raw string) bool {
 }
 
 func (a *apiHandler) notFound(w http.ResponseWriter, r *http.Request) {
-	a.turnAway(w, r, api.Refuse(api.NotFound, "no such route; /openapi.json lists them all"))
+	a.turnAway(w, r, render.Refuse(protocol.NotFound, "no such route; /openapi.json lists them all"))
 }
 
 // turnAway answers a request that matches no operation.
-func (a *apiHandler) turnAway(w http.ResponseWriter, r *http.Request, f *api.Fault) {
+func (a *apiHandler) turnAway(w http.ResponseWriter, r *http.Request, f *render.Fault) {
 	c := a.newCall(w, r, &operation{name: opOther, needs: needCredentials})
 	c.fail(cmp.Or(c.authorize(), f))
 	c.finish()

@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 type safeJSON struct {
@@ -35,14 +36,14 @@ func (c *call) safeToStop() {
 	text, _ := c.q.get(paramNodes)
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
-		c.fail(api.Refuse(api.Starting, "the cluster has not been created yet"))
+		c.fail(render.Refuse(protocol.Starting, "the cluster has not been created yet"))
 		return
 	}
 	var stop []hashring.SID
 	out := safeJSON{RingVersion: r.Version, Nodes: []string{}, Partitions: []affectedRow{}, Why: []string{}, Until: []string{}}
 	for _, name := range strings.Split(text, ",") {
 		if name = strings.TrimSpace(name); name == "" {
-			c.fail(api.Refuse(api.InvalidArgument, "nodes must be a comma-separated list of node names"))
+			c.fail(render.Refuse(protocol.InvalidArgument, "nodes must be a comma-separated list of node names"))
 			return
 		}
 		st, f := findNode(r, name)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/snapshot"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -28,7 +28,7 @@ func (c *call) snapshotSource() {
 	}
 	ring := c.a.b.Ring()
 	if !ring.HasRing() {
-		c.fail(api.Refuse(api.Starting, "the node does not know the ring yet"))
+		c.fail(render.Refuse(protocol.Starting, "the node does not know the ring yet"))
 		return
 	}
 	out := snapshot.Source{Cluster: ring.Cluster, Partitions: len(ring.Partitions), Replicas: ring.Replicas, Owners: ring.Replicas, Buckets: []snapshot.Bucket{}}
@@ -62,7 +62,7 @@ func (c *call) serveSnapshot(kind snapshot.Call) {
 	})
 }
 
-func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
+func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *render.Fault) {
 	name, f := c.bucketName()
 	var common step.Request
 	if f == nil {
@@ -77,11 +77,11 @@ func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
 	}
 	m, err := snapshot.Decode(body)
 	if err != nil {
-		return nil, api.Refuse(api.InvalidArgument, "the body is not a message of quorate backup; nothing was written")
+		return nil, render.Refuse(protocol.InvalidArgument, "the body is not a message of quorate backup; nothing was written")
 	}
 	c.catchUp(uint64(m.Bucket))
 	if ring := c.a.b.Ring(); ring != nil && ring.Version < uint64(m.Bucket) { // it must not say that the bucket was deleted
-		return nil, api.Refuse(api.Starting, "this node does not know the bucket yet")
+		return nil, render.Refuse(protocol.Starting, "this node does not know the bucket yet")
 	}
 	b, _, f := c.find(name)
 	if f != nil {
@@ -90,13 +90,13 @@ func (c *call) snapshotResponse(kind snapshot.Call) ([]byte, *api.Fault) {
 	deadline := c.a.Now().Add(cmp.Or(common.Timeout, step.DeadlineAt(c.a.RoundTrip())))
 	out, failed := snapshot.Serve(kind, b, m, func(reqs []*step.Request) ([]*step.Reply, *step.Reply) { return c.doAll(reqs, deadline) })
 	if failed != nil {
-		return nil, api.FromReply(failed)
+		return nil, render.FromReply(failed)
 	}
 	if kind == snapshot.Scan {
 		c.a.Meter.backup.Store(&backupRead{b.Name, m.Partition, time.Now()})
 	}
 	if _, exists := c.a.b.Ring().BucketByID(b.ID); !exists { // shards look buckets up by name
-		return nil, api.Refuse(api.BucketNotFound, "the bucket was deleted meanwhile")
+		return nil, render.Refuse(protocol.BucketNotFound, "the bucket was deleted meanwhile")
 	}
 	return out.Encode(), nil
 }

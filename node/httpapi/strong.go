@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -15,8 +15,8 @@ var countParams = [...]param{paramR, paramW, paramPW, paramSloppy}
 
 // parseStrong fills req and out with the parameters specific to strong buckets. The query overrides
 // headers.
-func parseStrong(h headers, q *query, req *step.Request, out *parsed) (f *api.Fault) {
-	var a api.StrongParams
+func parseStrong(h headers, q *query, req *step.Request, out *parsed) (f *render.Fault) {
+	var a render.StrongParams
 	if q.given != 0 {
 		for _, p := range countParams {
 			if q.given.has(p) {
@@ -24,7 +24,7 @@ func parseStrong(h headers, q *query, req *step.Request, out *parsed) (f *api.Fa
 			}
 		}
 		if v, given := q.get(paramResolve); given && v != "newest" {
-			return api.Refuse(api.InvalidArgument, `resolve must be "newest"`)
+			return render.Refuse(protocol.InvalidArgument, `resolve must be "newest"`)
 		}
 		if v, _ := q.get(paramTTL); v == "keep" {
 			req.TTL = step.KeepTTL
@@ -61,7 +61,7 @@ func parseStrong(h headers, q *query, req *step.Request, out *parsed) (f *api.Fa
 }
 
 // parseLevel returns the consistency level from the query or the header.
-func parseLevel(h headers, q *query) (string, *api.Fault) {
+func parseLevel(h headers, q *query) (string, *render.Fault) {
 	v, given, f := one(h, hdrConsistency)
 	if f != nil {
 		return "", f
@@ -70,14 +70,14 @@ func parseLevel(h headers, q *query) (string, *api.Fault) {
 		v, given = word, true
 	}
 	if given && v == "" {
-		return "", api.Refuse(api.InvalidArgument, "consistency is empty")
+		return "", render.Refuse(protocol.InvalidArgument, "consistency is empty")
 	}
 	return v, nil
 }
 
 // tagList joins the lines of an ETag list header. It rejects an empty header, which must not be mistaken
 // for no condition.
-func tagList(h headers, name string) (string, *api.Fault) {
+func tagList(h headers, name string) (string, *render.Fault) {
 	v := h.Values(name)
 	if len(v) == 0 {
 		return "", nil
@@ -87,14 +87,14 @@ func tagList(h headers, name string) (string, *api.Fault) {
 		list = strings.Join(v, ",")
 	}
 	if strings.Trim(list, ", \t") == "" {
-		return "", api.Refuse(api.InvalidArgument, name+" is empty; it must be * or quoted ETags")
+		return "", render.Refuse(protocol.InvalidArgument, name+" is empty; it must be * or quoted ETags")
 	}
 	return list, nil
 }
 
 // presentStrong returns the client's view of a strong read.
-func (c *call) presentStrong(rep *step.Reply) (api.StrongResult, *api.Fault) {
-	v, f := api.PresentStrong(rep, c.p.match, c.p.noneMatch)
+func (c *call) presentStrong(rep *step.Reply) (render.StrongResult, *render.Fault) {
+	v, f := render.PresentStrong(rep, c.p.match, c.p.noneMatch)
 	if f != nil {
 		c.logDamage(f, rep)
 	}
@@ -109,7 +109,7 @@ func (c *call) showStrong(rep *step.Reply) {
 		return
 	}
 	h := c.headers()
-	h.buf = api.AppendVersion(h.buf, v.Version)
+	h.buf = render.AppendVersion(h.buf, v.Version)
 	h.done(hdrETag)
 	if v.Status == http.StatusNotModified {
 		h.text(hdrNosniff, nosniff)
@@ -119,7 +119,7 @@ func (c *call) showStrong(rep *step.Reply) {
 	}
 	c.out = len(v.Value.Data)
 	h.number(hdrContentLength, uint64(len(v.Value.Data)))
-	kind := api.StrongContentType(v.Value)
+	kind := render.StrongContentType(v.Value)
 	h.text(hdrContentType, kind)
 	if activeContent(kind) {
 		h.text(hdrCSP, sandbox)
@@ -135,7 +135,7 @@ func (c *call) strongHeaders(h *headerList, rep *step.Reply) {
 	if s == nil || c.write {
 		return
 	}
-	h.text(hdrConsistency, api.LevelName(s.Level))
+	h.text(hdrConsistency, s.Level.String())
 	if s.TTL != 0 {
 		h.buf = append(strconv.AppendInt(h.buf, s.TTL.Milliseconds(), 10), "ms"...)
 		h.done(hdrTTL)
@@ -144,7 +144,7 @@ func (c *call) strongHeaders(h *headerList, rep *step.Reply) {
 		h.text(hdrHot, "1")
 	}
 	if s.Level == protocol.LevelStale {
-		h.buf = api.AppendStale(h.buf, s)
+		h.buf = render.AppendStale(h.buf, s)
 		h.done(hdrStale)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -60,7 +60,7 @@ func strongReply(s *step.StrongReply) *step.Reply {
 
 // held is a reply to a read.
 func held(index uint64, value string) *step.Reply {
-	v := &strong.Value{Version: strongVersion(index), Data: []byte(value), ContentType: "text/plain", Sum: api.Checksum([]byte(value))}
+	v := &strong.Value{Version: strongVersion(index), Data: []byte(value), ContentType: "text/plain", Sum: protocol.Checksum([]byte(value))}
 	return strongReply(&step.StrongReply{Version: v.Version, Value: v, Level: protocol.LevelLeader, Applied: index})
 }
 
@@ -73,7 +73,7 @@ func TestStrongWrites(t *testing.T) {
 		t.Errorf("%v", a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != protocol.OpPut || string(got.Value) != "v" || got.Sum != api.Checksum([]byte("v")) || !got.StrongID.IsZero() || got.If.IfNoneMatch || got.HasContext {
+	if got.Op != protocol.OpPut || string(got.Value) != "v" || got.Sum != protocol.Checksum([]byte("v")) || !got.StrongID.IsZero() || got.If.IfNoneMatch || got.HasContext {
 		t.Errorf("%+v", got)
 	}
 	never := strong.Version{Incarnation: 1<<64 - 1, Epoch: 1<<64 - 1, Index: 1<<64 - 1}
@@ -255,10 +255,10 @@ func TestStrongFates(t *testing.T) {
 		{protocol.Conflict, "conflict", 409, "not_applied"},
 		{protocol.IdempotencyExpired, "idempotency_expired", 409, "unknown"},
 		{protocol.IdempotencyMismatch, "idempotency_mismatch", 422, "not_applied"},
-		{protocol.Contention, "hot_key_throttled", 429, "not_applied"},
+		{protocol.HotKeyThrottled, "hot_key_throttled", 429, "not_applied"},
 		{protocol.PrimaryUnavailable, "primary_unavailable", 503, "not_applied"},
 		{protocol.PrimaryChanged, "primary_changed", 503, "unknown"},
-		{protocol.WriteTimeout, "write_quorum_timeout", 504, "unknown"},
+		{protocol.WriteQuorumTimeout, "write_quorum_timeout", 504, "unknown"},
 	} {
 		rep := failure(c.code, true)
 		rep.Strong = &step.StrongReply{Version: strongVersion(9)}
@@ -524,7 +524,7 @@ func TestStrongPlaces(t *testing.T) {
 }
 
 func rulesName(r *rig, sid hashring.SID) string {
-	self := api.Self{}
+	self := render.Self{}
 	return self.NodeName(r.b.ring, sid)
 }
 

@@ -10,7 +10,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // tokenJSON is a token as administrators see it. No route shows its hash.
@@ -39,10 +40,10 @@ type tokenBody struct {
 
 // checkTokenCaller refuses callers without credentials even while the cluster accepts them. Otherwise anybody
 // could make a token that still works once credentials are required.
-func (c *call) checkTokenCaller() *api.Fault {
+func (c *call) checkTokenCaller() *render.Fault {
 	switch {
 	case c.who == nil:
-		return api.Refuse(api.NotSupported, "tokens need a node that was started with --trust")
+		return render.Refuse(protocol.NotSupported, "tokens need a node that was started with --trust")
 	case c.who.Anonymous():
 		return c.refuse(&access.Refusal{Reason: access.Unauthenticated, Detail: "tokens are managed only over TLS, with an admin certificate or token"})
 	}
@@ -56,7 +57,7 @@ func (c *call) listTokens() {
 	}
 	ring := c.a.b.Ring()
 	if f == nil && ring == nil {
-		f = api.Refuse(api.Starting, "the node does not know the ring yet")
+		f = render.Refuse(protocol.Starting, "the node does not know the ring yet")
 	}
 	if f != nil {
 		c.fail(f)
@@ -93,12 +94,12 @@ func (c *call) createToken() {
 	if !body.Certificate {
 		var random [32]byte
 		_, _ = rand.Read(random[:]) // it never fails
-		secret = access.NewSecret(random)
+		secret = protocol.NewSecret(random)
 		t.Hash = access.HashOf(secret)
 	}
 	switch _, err := c.propose(hashring.Command{Kind: hashring.KindCreateToken, CreateToken: &t}); {
 	case errors.Is(err, hashring.ErrExists):
-		c.fail(api.Refuse(api.Conflict, "there is already a token "+t.Name+"; choose another name, or revoke it first"))
+		c.fail(render.Refuse(protocol.Conflict, "there is already a token "+t.Name+"; choose another name, or revoke it first"))
 	case err != nil && !errors.Is(err, hashring.ErrSame): // the same: this request's proposal was repeated
 		c.fail(proposeFault(err))
 	default:
@@ -110,18 +111,18 @@ func (c *call) createToken() {
 }
 
 // newToken validates the body and returns its token, without a hash.
-func (c *call) newToken(body *tokenBody) (access.Token, *api.Fault) {
+func (c *call) newToken(body *tokenBody) (access.Token, *render.Fault) {
 	t := access.Token{Name: body.Name, Limits: body.Limits, CreatedMS: c.start.UnixMilli()}
 	for i, text := range body.Allow {
 		rule, err := access.ParseRule(text)
 		if err != nil {
-			return t, api.Refuse(api.InvalidArgument, "rule "+strconv.Itoa(i+1)+": "+err.Error())
+			return t, render.Refuse(protocol.InvalidArgument, "rule "+strconv.Itoa(i+1)+": "+err.Error())
 		}
 		t.Rules = append(t.Rules, rule)
 	}
 	switch {
-	case body.TTLMS < 0 || body.TTLMS > api.MaxTTL.Milliseconds():
-		return t, api.Refuse(api.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
+	case body.TTLMS < 0 || body.TTLMS > render.MaxTTL.Milliseconds():
+		return t, render.Refuse(protocol.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
 	case body.TTLMS > 0:
 		t.ExpiresMS = t.CreatedMS + body.TTLMS
 	}
@@ -134,8 +135,8 @@ func (c *call) newToken(body *tokenBody) (access.Token, *api.Fault) {
 func (c *call) revokeToken() {
 	name := mux.Vars(c.r)["id"]
 	f := c.checkTokenCaller()
-	if f == nil && !hashring.ValidBucketName(name) {
-		f = api.Refuse(api.InvalidArgument, "a token is revoked by its name, which must match [a-z0-9][a-z0-9._-]{0,62}")
+	if f == nil && !protocol.ValidBucketName(name) {
+		f = render.Refuse(protocol.InvalidArgument, "a token is revoked by its name, which must match [a-z0-9][a-z0-9._-]{0,62}")
 	}
 	if f == nil {
 		f = c.awaitFeature(hashring.FeatureTrust, "a token")
@@ -146,7 +147,7 @@ func (c *call) revokeToken() {
 	}
 	switch _, err := c.propose(hashring.Command{Kind: hashring.KindRevokeToken, RevokeToken: &hashring.RevokeToken{Name: name}}); {
 	case errors.Is(err, hashring.ErrUnknownToken):
-		c.fail(api.Refuse(api.NotFound, "there is no token "+name))
+		c.fail(render.Refuse(protocol.NotFound, "there is no token "+name))
 	case err != nil:
 		c.fail(proposeFault(err))
 	default:

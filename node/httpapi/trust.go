@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Trust modes of a cluster.
@@ -89,7 +90,7 @@ func (c *call) requireTrust() {
 	var body trustJSON
 	f := c.decode(&body, maxControlBody)
 	if f == nil && body.Mode != TrustRequire {
-		f = api.Refuse(api.InvalidArgument, `mode must be "require": there is no way back from it`)
+		f = render.Refuse(protocol.InvalidArgument, `mode must be "require": there is no way back from it`)
 	}
 	if f == nil {
 		f = c.checkTrust()
@@ -105,17 +106,17 @@ func (c *call) requireTrust() {
 	c.json(http.StatusOK, body)
 }
 
-func (c *call) checkTrust() *api.Fault {
+func (c *call) checkTrust() *render.Fault {
 	c.a.b.RefreshRing(c.ctx)
 	r := c.a.b.Ring()
 	if r == nil || !r.HasRing() {
-		return api.Refuse(api.Starting, "the cluster has not been created yet")
+		return render.Refuse(protocol.Starting, "the cluster has not been created yet")
 	}
 	if r.TrustRequired {
 		return nil
 	}
 	if err := TrustObstacles(r, c.clusterNodes()); err != nil {
-		return api.Refuse(api.Conflict, err.Error())
+		return render.Refuse(protocol.Conflict, err.Error())
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -46,7 +46,7 @@ func (c *call) watch() {
 	defer c.a.watches.Add(-1)
 	if c.a.watches.Add(1) > int64(c.a.MaxWatches) {
 		c.a.metrics.shed.Inc()
-		c.fail(api.Refuse(api.Overloaded, "the limit of open watches has been reached"))
+		c.fail(render.Refuse(protocol.Overloaded, "the limit of open watches has been reached"))
 		return
 	}
 	w, timeout, foreign, f := c.newWatcher()
@@ -63,7 +63,7 @@ func (c *call) watch() {
 		first, f = w.pull(timeout)
 	}
 	if f == nil && !first.Open && !first.Reset {
-		f = api.Refuse(api.QuorumUnavailable, "not every partition had answered by the deadline")
+		f = render.Refuse(protocol.QuorumUnavailable, "not every partition had answered by the deadline")
 	}
 	if f != nil {
 		c.fail(f)
@@ -79,7 +79,7 @@ func (c *call) watch() {
 }
 
 // newWatcher parses the request. foreign means that its cursor is from an earlier bucket of that name.
-func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f *api.Fault) {
+func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f *render.Fault) {
 	var common step.Request
 	name, f := c.bucketName()
 	if f == nil {
@@ -125,11 +125,11 @@ func (w *watcher) knowsHistory() bool {
 }
 
 // parse reads the parameters and returns the cursor, which is zero if there is none.
-func (w *watcher) parse(bucket string) (from watchCursor, f *api.Fault) {
+func (w *watcher) parse(bucket string) (from watchCursor, f *render.Fault) {
 	q := &w.c.q
 	prefix, _ := q.get(paramPrefix)
 	if w.req.Prefix = []byte(prefix); len(prefix) > protocol.MaxKey {
-		return from, api.Refuse(api.KeyTooLong, "the prefix is longer than any key")
+		return from, render.Refuse(protocol.KeyTooLong, "the prefix is longer than any key")
 	}
 	if w.req.Initial, f = q.boolean(paramInitial); f != nil {
 		return from, f
@@ -151,15 +151,15 @@ func (w *watcher) request(r step.WatchRequest) *step.Request {
 }
 
 // pull waits for the next changes, at most for timeout.
-func (w *watcher) pull(timeout time.Duration) (*step.Changes, *api.Fault) {
+func (w *watcher) pull(timeout time.Duration) (*step.Changes, *render.Fault) {
 	req := w.request(w.req)
 	req.Timeout = timeout
 	rep := w.c.a.b.Do(w.c.ctx, req)
-	if f := api.FromReply(rep); f != nil {
+	if f := render.FromReply(rep); f != nil {
 		return nil, f
 	}
 	if rep.Changes == nil {
-		return nil, api.Refuse(api.Internal, "the watch returned no changes")
+		return nil, render.Refuse(protocol.Internal, "the watch returned no changes")
 	}
 	w.nowMS = rep.AtMS
 	return rep.Changes, nil
@@ -199,7 +199,7 @@ func (w *watcher) stream(ch *step.Changes) {
 
 // pace is call.pace with progress events. Without them, a client would take a long wait for a dead stream, and
 // resume at a cursor before the changes that caused it, again and again.
-func (w *watcher) pace(unavailable int) *api.Fault {
+func (w *watcher) pace(unavailable int) *render.Fault {
 	wait := w.c.owed()
 	for ; wait > progressEvery; wait -= progressEvery {
 		var b eventBuffer
@@ -214,14 +214,14 @@ func (w *watcher) pace(unavailable int) *api.Fault {
 }
 
 // next pulls until the next cursor is due. It waits for a busy shard: a new watch would cost it more.
-func (w *watcher) next() (*step.Changes, *api.Fault) {
+func (w *watcher) next() (*step.Changes, *render.Fault) {
 	for end := w.c.a.Now().Add(progressEvery); ; {
 		ch, f := w.pull(max(w.cursorDue(), time.Millisecond))
-		if f == nil || f.Code != api.Overloaded || w.c.a.Now().After(end) {
+		if f == nil || f.Code != protocol.Overloaded || w.c.a.Now().After(end) {
 			return ch, f
 		}
 		select {
-		case <-time.After(api.ShedRetryAfter):
+		case <-time.After(render.ShedRetryAfter):
 		case <-w.c.ctx.Done():
 			return nil, f
 		}

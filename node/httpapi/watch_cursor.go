@@ -6,9 +6,10 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const watchCursorVersion = 1
@@ -23,10 +24,10 @@ type watchCursor struct {
 }
 
 // clusterTag tells a cluster from the one that it was restored from, which may have used the same bucket ids.
-func clusterTag(id hashring.ClusterID) uint32 { return api.Checksum(id[:]) }
+func clusterTag(id hashring.ClusterID) uint32 { return protocol.Checksum(id[:]) }
 
 func watchSum(body []byte, bucket string, prefix []byte) uint32 {
-	return api.Checksum(slices.Concat(body, []byte(bucket+"/"), prefix))
+	return protocol.Checksum(slices.Concat(body, []byte(bucket+"/"), prefix))
 }
 
 func (c watchCursor) text(bucket string, prefix []byte) string {
@@ -36,7 +37,7 @@ func (c watchCursor) text(bucket string, prefix []byte) string {
 	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, watchSum(b, bucket, prefix)))
 }
 
-func parseWatchCursor(text, bucket string, prefix []byte) (watchCursor, *api.Fault) {
+func parseWatchCursor(text, bucket string, prefix []byte) (watchCursor, *render.Fault) {
 	const head = 1 + 4 + 8
 	if b, ok := base64Bytes(text); ok && len(b) > head+8+4 && b[0] == watchCursorVersion {
 		body := b[:len(b)-4]
@@ -46,5 +47,5 @@ func parseWatchCursor(text, bucket string, prefix []byte) (watchCursor, *api.Fau
 			return watchCursor{binary.BigEndian.Uint32(b[1:]), hashring.BucketID(binary.BigEndian.Uint64(b[5:])), at, binary.BigEndian.Uint64(history)}, nil
 		}
 	}
-	return watchCursor{}, api.Refuse(api.InvalidArgument, "the cursor is invalid, or belongs to a watch of another bucket or prefix")
+	return watchCursor{}, render.Refuse(protocol.InvalidArgument, "the cursor is invalid, or belongs to a watch of another bucket or prefix")
 }

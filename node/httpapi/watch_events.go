@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -39,7 +39,7 @@ func (b *eventBuffer) add(name string, id *string, data any) {
 }
 
 // write writes the events for ch. If it returns a fault, the watcher's positions still match what was written.
-func (w *watcher) write(ch *step.Changes) (gone bool, f *api.Fault) {
+func (w *watcher) write(ch *step.Changes) (gone bool, f *render.Fault) {
 	var b eventBuffer
 	if ch.Reset {
 		w.req.From, w.open, w.synced, w.cursor = nil, false, false, ""
@@ -69,7 +69,7 @@ func (w *watcher) write(ch *step.Changes) (gone bool, f *api.Fault) {
 }
 
 // update appends the events of one partition, all or none, and advances its position.
-func (w *watcher) update(b *eventBuffer, u *step.Update) (f *api.Fault) {
+func (w *watcher) update(b *eventBuffer, u *step.Update) (f *render.Fault) {
 	before := b.Len()
 	for i := 0; i < len(u.Rows) && f == nil; i++ {
 		f = w.change(b, u.Partition, &u.Rows[i])
@@ -90,7 +90,7 @@ func (w *watcher) update(b *eventBuffer, u *step.Update) (f *api.Fault) {
 }
 
 // change appends the event for one key. A put shows what a list would.
-func (w *watcher) change(b *eventBuffer, partition uint32, r *step.Row) *api.Fault {
+func (w *watcher) change(b *eventBuffer, partition uint32, r *step.Row) *render.Fault {
 	l := lister{bucket: w.bucket, req: step.Request{List: step.ListRequest{Values: w.req.Values}}}
 	row, live, f := l.row(&step.ListRow{Key: r.Key, Object: r.Object, Strong: r.Strong}, w.nowMS)
 	if f != nil {
@@ -100,7 +100,7 @@ func (w *watcher) change(b *eventBuffer, partition uint32, r *step.Row) *api.Fau
 	if !live {
 		name = "delete"
 		if e.Key, e.Key64 = keyJSON(r.Key); r.Strong != nil {
-			e.ETag = api.VersionETag(r.Strong.Version)
+			e.ETag = render.VersionETag(r.Strong.Version)
 		}
 	}
 	if live {
@@ -150,7 +150,7 @@ func (w *watcher) countUse() {
 }
 
 // end writes the last event of a stream, which says why it ends and where.
-func (w *watcher) end(f *api.Fault) {
+func (w *watcher) end(f *render.Fault) {
 	var b eventBuffer
 	w.c.code = f.Code
 	w.progress(&b, "end", w.c.problem(f))

@@ -8,7 +8,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -41,7 +40,7 @@ func (b *fakeBackend) opening() (all []step.Update) {
 // wrote is an update that gives the key "in/k" a value.
 func wrote(index uint64, value string) step.Update {
 	dot := version.Dot{Actor: 1, Counter: index}
-	o := version.Write(nil, nil, version.Sibling{Dot: dot, Value: []byte(value), Sum: api.Checksum([]byte(value))})
+	o := version.Write(nil, nil, version.Sibling{Dot: dot, Value: []byte(value), Sum: protocol.Checksum([]byte(value))})
 	return step.Update{Rows: []step.Row{{Key: []byte("in/k"), Object: o}}, To: step.Position{Open: true, Index: index}}
 }
 

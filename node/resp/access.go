@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -61,7 +61,7 @@ func (c *call) permit(req step.Request) *failure {
 		return nil
 	}
 	req.Bucket = c.s.Databases[c.db]
-	return c.refuse(c.who, api.Permit(c.who.Rules(), &req))
+	return c.refuse(c.who, render.Permit(c.who.Rules(), &req))
 }
 
 // charge counts further requests of one command against the client's limit.
@@ -77,7 +77,7 @@ func (c *call) refuse(who *guard.Caller, no *access.Refusal) *failure {
 		return nil
 	}
 	c.guard.Refused(who, guard.Action{What: "redis " + c.cmd.name, Bucket: c.s.Databases[c.db]}, no)
-	return fromFault(api.FromRefusal(no), false)
+	return fromFault(render.FromRefusal(no), false)
 }
 
 // permitSome checks that the client may do anything in a bucket. If not, it must not learn whether it exists.

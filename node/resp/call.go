@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -100,7 +100,7 @@ func (c *conn) refuseTransaction(name string) *failure {
 		return nil
 	case name == "exec" || name == "discard":
 		c.inMulti = false
-		return &failure{"EXECABORT", "Transaction discarded because " + noTransactions, api.NotSupported}
+		return &failure{"EXECABORT", "Transaction discarded because " + noTransactions, protocol.NotSupported}
 	}
 	return unsupported("the command belongs to a refused transaction; send DISCARD to end it")
 }
@@ -131,7 +131,7 @@ func (c *call) checkKeys(keys [][]byte) (f *failure) {
 		return tooManyKeys
 	}
 	for _, key := range keys {
-		f = fromFault(api.CheckKey(key), false)
+		f = fromFault(render.CheckKey(key), false)
 		if f == nil && c.cmd.verbs&read != 0 {
 			f = c.permit(step.Request{Op: protocol.OpGet, Key: key})
 		}
@@ -151,7 +151,7 @@ func (c *call) database(db int) (*hashring.Bucket, *failure) {
 	if f := c.permitSome(name); f != nil {
 		return nil, f
 	}
-	b, retry, f := api.Bucket(c.s.Backend.Ring(), name)
+	b, retry, f := render.Bucket(c.s.Backend.Ring(), name)
 	patience := c.s.RoundTrip().Stretch(refreshFor, 8) // a new connection, and the Raft leader's barrier
 	if retry && c.left() > patience {
 		_, _, _ = c.s.refresh.Do("", func() (any, error) {
@@ -160,13 +160,13 @@ func (c *call) database(db int) (*hashring.Bucket, *failure) {
 			c.s.Backend.RefreshRing(ctx)
 			return nil, nil
 		})
-		b, _, f = api.Bucket(c.s.Backend.Ring(), name)
+		b, _, f = render.Bucket(c.s.Backend.Ring(), name)
 	}
 	switch {
-	case f != nil && f.Code == api.BucketNotFound:
+	case f != nil && f.Code == protocol.BucketNotFound:
 		f.Detail += "; create it with: quorate bucket create " + name + " --mode strong"
 	case f == nil && b.Mode == hashring.Eventual && b.Conflict != hashring.LWW:
-		f = api.Refuse(api.NotSupported, "bucket "+name+" keeps concurrent values as siblings, which GET cannot return; a database must be a strong or a last-write-wins bucket")
+		f = render.Refuse(protocol.NotSupported, "bucket "+name+" keeps concurrent values as siblings, which GET cannot return; a database must be a strong or a last-write-wins bucket")
 	}
 	if f != nil {
 		return nil, fromFault(f, false)
@@ -180,5 +180,5 @@ func (c *call) strong() bool { return c.bucket.Mode == hashring.Strong }
 func (c *call) left() time.Duration { return time.Until(c.deadline) }
 
 func (c *call) needsStrong(what string) *failure {
-	return fromFault(api.Refuse(api.ConditionalNeedsStrong, what+" needs a strong bucket, and "+c.bucket.Name+" is last-write-wins"), false)
+	return fromFault(render.Refuse(protocol.ConditionalNeedsStrong, what+" needs a strong bucket, and "+c.bucket.Name+" is last-write-wins"), false)
 }

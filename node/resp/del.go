@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -39,7 +39,7 @@ func (c *call) remove(key []byte) (found bool, _ *failure) {
 		case protocol.Conflict:
 			return c.removeStriped(key)
 		default:
-			return true, fromFault(api.FromReply(rep), true)
+			return true, fromFault(render.FromReply(rep), true)
 		}
 	}
 	switch old, f := c.read(key); {

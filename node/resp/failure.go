@@ -1,7 +1,7 @@
 package resp
 
 import (
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -17,13 +17,17 @@ const (
 // failure is an error reply.
 type failure struct {
 	word, text string
-	code       api.Code // for metrics
+	code       protocol.Code // for metrics
 }
 
-func invalid(text string) *failure     { return &failure{wordRefused, text, api.InvalidArgument} }
-func unsupported(text string) *failure { return &failure{wordRefused, text, api.NotSupported} }
-func tooLarge(text string) *failure    { return fromFault(api.Refuse(api.ValueTooLarge, text), false) }
-func overloaded(text string) *failure  { return fromFault(api.Refuse(api.Overloaded, text), false) }
+func invalid(text string) *failure     { return &failure{wordRefused, text, protocol.InvalidArgument} }
+func unsupported(text string) *failure { return &failure{wordRefused, text, protocol.NotSupported} }
+func tooLarge(text string) *failure {
+	return fromFault(render.Refuse(protocol.ValueTooLarge, text), false)
+}
+func overloaded(text string) *failure {
+	return fromFault(render.Refuse(protocol.Overloaded, text), false)
+}
 
 // Clients recognize some of these by Redis' wording.
 var (
@@ -38,7 +42,7 @@ func badArity(name string) *failure {
 }
 
 // fromFault returns the error for a fault of a read or a write, or nil if f is nil.
-func fromFault(f *api.Fault, write bool) *failure {
+func fromFault(f *render.Fault, write bool) *failure {
 	if f == nil {
 		return nil
 	}
@@ -46,11 +50,11 @@ func fromFault(f *api.Fault, write bool) *failure {
 	switch outcome := f.Outcome(write); {
 	case write && outcome != protocol.NotApplied:
 		word = wordUnknown
-	case f.Code == api.Unauthenticated:
+	case f.Code == protocol.Unauthenticated:
 		word = "NOAUTH"
-	case f.Code == api.PermissionDenied:
+	case f.Code == protocol.PermissionDenied:
 		word = "NOPERM"
-	case api.Table[f.Code].Retryable, f.Code == api.Internal:
+	case f.Code.Info().Retryable, f.Code == protocol.Internal:
 		word = wordUnavailable
 	}
 	return &failure{word, f.Error(), f.Code}

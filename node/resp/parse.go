@@ -7,7 +7,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -97,7 +97,7 @@ func (p *parser) bulk(limit int, refused *failure) (arg []byte, _ *failure, err 
 		return nil, nil, err
 	case refused != nil:
 	case size > max(p.maxValue, protocol.MaxKey):
-		refused = fromFault(api.TooLarge(int64(size), p.maxValue), false)
+		refused = fromFault(render.TooLarge(int64(size), p.maxValue), false)
 	case size > limit:
 		refused = tooLarge("the command is larger than 16 MiB, or than 16 KiB before AUTH")
 	}

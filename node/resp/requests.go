@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -57,20 +57,20 @@ func (c *call) do(req *step.Request) *step.Reply {
 // read returns what a key holds. A counter is its decimal text.
 func (c *call) read(key []byte) (v value, _ *failure) {
 	rep := c.do(&step.Request{Op: protocol.OpGet, Key: key})
-	var f *api.Fault
+	var f *render.Fault
 	if c.strong() {
-		var r api.StrongResult
-		if r, f = api.PresentStrong(rep, "", ""); f == nil {
+		var r render.StrongResult
+		if r, f = render.PresentStrong(rep, "", ""); f == nil {
 			v = value{found: true, data: r.Value.Data, kind: r.Value.ContentType, ttl: rep.Strong.TTL, version: r.Version, stripes: r.Value.Stripes}
 		}
 	} else {
-		var r api.View
-		if r, f = api.Present(rep, rep.AtMS, "", true, new(api.Scratch)); f == nil {
+		var r render.View
+		if r, f = render.Present(rep, rep.AtMS, "", true, new(render.Scratch)); f == nil {
 			v = value{found: true, data: r.Value.Value, context: rep.Context, stripes: step.ListRow{Object: rep.Object}.Stripes()}
 			v.ttl = step.Remaining(r.Value.ExpiryMS, rep.LatestMS)
 		}
 	}
-	if f != nil && f.Code != api.KeyNotFound {
+	if f != nil && f.Code != protocol.KeyNotFound {
 		return v, fromFault(f, false)
 	}
 	return v, nil
@@ -91,7 +91,7 @@ func (c *call) write(req *step.Request) (done bool, _ *failure) {
 	if rep.Code == protocol.PreconditionFailed {
 		return false, nil
 	}
-	return rep.Code == protocol.OK, fromFault(api.FromReply(rep), true)
+	return rep.Code == protocol.OK, fromFault(render.FromReply(rep), true)
 }
 
 // put returns the request that stores a value. It marks numbers, so that INCR needs no read.
@@ -100,7 +100,7 @@ func (c *call) put(key, data []byte, ttl time.Duration) (*step.Request, *failure
 	if _, ok := integer(data); ok && c.strong() {
 		kind = strong.TypeInteger
 	}
-	return req, fromFault(api.PutValue(req, data, kind, "", c.s.MaxValue), false)
+	return req, fromFault(render.PutValue(req, data, kind, "", c.s.MaxValue), false)
 }
 
 func deletion(key []byte) *step.Request { return &step.Request{Op: protocol.OpDelete, Key: key} }
@@ -123,14 +123,14 @@ func (c *call) update(key []byte, change func(old *value) (*step.Request, *failu
 			return old, f
 		}
 		if old.stripes != 0 { // the version of its sum would never match
-			return old, fromFault(api.Refuse(api.Conflict, "the key holds a striped counter, which only DEL can remove"), true)
+			return old, fromFault(render.Refuse(protocol.Conflict, "the key holds a striped counter, which only DEL can remove"), true)
 		}
 		req.If = strong.Condition{IfMatch: old.version, IfNoneMatch: !old.found}
 		if done, f := c.write(req); done || f != nil {
 			return old, f
 		}
 		if c.left() < c.s.RoundTrip().Stretch(answerMargin, 5) { // a write that begins now might end as unknown
-			return old, fromFault(api.Refuse(api.HotKeyThrottled, "other clients kept changing the key"), true)
+			return old, fromFault(render.Refuse(protocol.HotKeyThrottled, "other clients kept changing the key"), true)
 		}
 		time.Sleep(rand.N(pause))
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/testing/resptest"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -97,7 +97,7 @@ func (r *rig) requests() int {
 
 // holds returns a successful reply to any request.
 func holds(data string) *step.Reply {
-	v := &strong.Value{Version: strong.Version{Epoch: 1, Index: 1}, Data: []byte(data), Sum: api.Checksum([]byte(data))}
+	v := &strong.Value{Version: strong.Version{Epoch: 1, Index: 1}, Data: []byte(data), Sum: protocol.Checksum([]byte(data))}
 	return &step.Reply{Strong: &step.StrongReply{Value: v}, List: &step.ListPage{Complete: true}}
 }
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strconv"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -25,9 +25,9 @@ func (c *call) page(prefix, after []byte, limit int) (keys [][]byte, next []byte
 		return nil, nil, f
 	}
 	rep := c.do(req)
-	f := api.FromReply(rep)
+	f := render.FromReply(rep)
 	if f == nil && !rep.List.Complete {
-		f = api.Refuse(api.QuorumUnavailable, "a partition could not be read, so keys would be missing")
+		f = render.Refuse(protocol.QuorumUnavailable, "a partition could not be read, so keys would be missing")
 	}
 	if f != nil {
 		return nil, nil, fromFault(f, false)

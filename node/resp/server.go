@@ -17,8 +17,8 @@ import (
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/limitlog"
-	"github.com/quoratedb/quorate/node/api"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -50,7 +50,7 @@ type Backend interface {
 type Served struct {
 	Command string // in lower case; "other" if it is unknown
 	Op      string // one of Ops
-	Code    api.Code
+	Code    protocol.Code
 	Mode    hashring.Mode // empty unless the command has reached a bucket
 	Took    time.Duration
 }

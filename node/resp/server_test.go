@@ -11,7 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/testing/resptest"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -45,10 +45,10 @@ func TestWhatCannotBeKeptIsRefused(t *testing.T) {
 
 // Whatever a shard answers, the first word tells the fate of a write, and no client repeats it.
 func TestErrorWords(t *testing.T) {
-	for code := protocol.KeyNotFound; code < protocol.CodeCount; code++ {
+	for code := protocol.KeyNotFound; code.FromShard(); code++ {
 		for outcome, words := range map[protocol.Outcome][]string{protocol.NotApplied: {"ERR", "UNAVAILABLE"}, protocol.Unknown: {"UNKNOWN"}, protocol.OutcomeNone: {"ERR", "UNAVAILABLE"}} {
-			f := fromFault(api.FromReply(&step.Reply{Code: code, Outcome: outcome}), outcome != protocol.OutcomeNone)
-			if !slices.Contains(words, f.word) || f.word == "ERR" && api.Table[f.code].Retryable {
+			f := fromFault(render.FromReply(&step.Reply{Code: code, Outcome: outcome}), outcome != protocol.OutcomeNone)
+			if !slices.Contains(words, f.word) || f.word == "ERR" && f.code.Info().Retryable {
 				t.Errorf("%v with outcome %q: %s", code, outcome, f.word)
 			}
 		}
@@ -58,7 +58,7 @@ func TestErrorWords(t *testing.T) {
 // A write of several keys is "not applied" only if that holds for every key.
 func TestPartialWritesAreUnknown(t *testing.T) {
 	replies := map[string]*step.Reply{"ok": holds(""), "no": {Code: protocol.PrimaryUnavailable, Outcome: protocol.NotApplied},
-		"maybe": {Code: protocol.WriteTimeout, Outcome: protocol.Unknown}}
+		"maybe": {Code: protocol.WriteQuorumTimeout, Outcome: protocol.Unknown}}
 	inRig(t, nil, func(r *rig) {
 		r.tell(func(req *step.Request) *step.Reply {
 			fate, after, _ := strings.Cut(string(req.Key), "@")

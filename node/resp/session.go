@@ -4,7 +4,8 @@ import (
 	"bytes"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // maxName limits a connection's name, in bytes.
@@ -15,7 +16,7 @@ func hello(c *call, args [][]byte) (f *failure) {
 	version, name, secret := int64(c.out.version), c.name, []byte(nil)
 	if len(args) > 0 {
 		if version, _ = integer(args[0]); version != 2 && version != 3 {
-			return &failure{"NOPROTO", "unsupported protocol version", api.NotSupported}
+			return &failure{"NOPROTO", "unsupported protocol version", protocol.NotSupported}
 		}
 		args = args[1:]
 	}
@@ -103,7 +104,7 @@ func ping(c *call, args [][]byte) *failure {
 		return badArity("ping")
 	}
 	if why := c.cannotServe(); why != "" {
-		return fromFault(api.Refuse(api.QuorumUnavailable, why), false)
+		return fromFault(render.Refuse(protocol.QuorumUnavailable, why), false)
 	}
 	if len(args) == 1 {
 		return echo(c, args)

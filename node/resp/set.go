@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -164,7 +164,7 @@ func mset(c *call, args [][]byte) (f *failure) {
 func appendTo(c *call, args [][]byte) *failure {
 	old, f := c.update(args[0], func(old *value) (*step.Request, *failure) {
 		req, f := c.put(args[0], slices.Concat(old.data, args[1]), step.KeepTTL)
-		if old.kind != "" && old.kind != strong.TypeInteger && old.kind != api.TypeOctets { // it was written over HTTP
+		if old.kind != "" && old.kind != strong.TypeInteger && old.kind != protocol.TypeOctets { // it was written over HTTP
 			req.ContentType = old.kind
 		}
 		return req, f
@@ -201,12 +201,12 @@ func (c *call) add(key []byte, delta int64) (sum int64, f *failure) {
 	switch rep := c.do(&step.Request{Op: protocol.OpIncrement, Key: key, Delta: delta}); rep.Code {
 	case protocol.OK:
 		if rep.Strong == nil {
-			return 0, &failure{wordUnknown, "the bucket was replaced by an eventual one meanwhile", api.Internal}
+			return 0, &failure{wordUnknown, "the bucket was replaced by an eventual one meanwhile", protocol.Internal}
 		}
 		return rep.Strong.Count, nil
 	case protocol.Conflict: // an overflow, or a value that is not marked as a number
 	default:
-		return 0, fromFault(api.FromReply(rep), true)
+		return 0, fromFault(render.FromReply(rep), true)
 	}
 	_, f = c.update(key, func(old *value) (*step.Request, *failure) {
 		n, ok := integer(old.data)

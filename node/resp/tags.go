@@ -4,8 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -13,8 +12,8 @@ import (
 // oneTag reports whether several keys lie together, so that a command for them can be atomic. It then must be:
 // one that exceeds the limits of an atomic batch is refused.
 func (c *call) oneTag(keys [][]byte) bool {
-	tag := hashring.Tag(keys[0])
-	return c.bucket.Tags && len(keys) > 1 && tag != nil && !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(hashring.Tag(key), tag) })
+	tag := protocol.Tag(keys[0])
+	return c.bucket.Tags && len(keys) > 1 && tag != nil && !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(protocol.Tag(key), tag) })
 }
 
 func batch(steps []step.Request) *step.Request {
@@ -34,7 +33,7 @@ func (c *call) fetchTogether(keys [][]byte) ([]value, *failure) {
 	}
 	rep := c.do(batch(steps))
 	if rep.Code != protocol.OK {
-		return nil, fromFault(api.FromReply(rep), false)
+		return nil, fromFault(render.FromReply(rep), false)
 	}
 	values := make([]value, len(keys))
 	for i, key := range keys {
@@ -42,8 +41,8 @@ func (c *call) fetchTogether(keys [][]byte) ([]value, *failure) {
 		case !v.Live():
 		case v.Stripes != 0:
 			return nil, unsupported("a striped counter cannot be read together with other keys of its tag")
-		case !api.Intact(v):
-			return nil, fromFault(api.Refuse(api.Internal, "a value failed its checksum and was not returned"), false)
+		case !render.Intact(v):
+			return nil, fromFault(render.Refuse(protocol.Internal, "a value failed its checksum and was not returned"), false)
 		default:
 			if f := c.mem.take(len(v.Data)); f != nil {
 				return nil, f

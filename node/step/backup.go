@@ -3,7 +3,7 @@ package step
 import (
 	"encoding/binary"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -65,7 +65,7 @@ type Restore struct {
 // does not rely on that alone. Backups store fingerprints: a change here makes the next one copy every key.
 func (r *Row) Fingerprint() uint64 {
 	var space [256]byte
-	b := binary.AppendUvarint(space[:0], hashring.Hash("", r.Key))
+	b := binary.AppendUvarint(space[:0], protocol.Hash("", r.Key))
 	if v := r.Strong; v != nil {
 		b = binary.AppendUvarint(b, v.Version.Incarnation)
 		b = binary.AppendUvarint(b, v.Version.Epoch)
@@ -80,7 +80,7 @@ func (r *Row) Fingerprint() uint64 {
 			b = binary.AppendVarint(b, s.Counter.Sum().Low)
 		}
 	}
-	return max(1, hashring.Hash("", b))
+	return max(1, protocol.Hash("", b))
 }
 
 func appendContent(b []byte, checksum uint32, contentType string, expiryMS int64) []byte {

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -44,6 +43,16 @@ type Request struct {
 	TTL       time.Duration // 0: the bucket's default. An increment applies it only to a new counter
 	Timeout   time.Duration // deadline from arrival, 0: DeadlineAt the present distance
 	OwnerOnly bool          // Quorate-Route: owner
+
+	// As the client sent them; see protocol.Request.
+	Consistency    string
+	Newest         bool
+	ContextToken   string
+	AfterToken     string
+	IfMatch        string
+	IfNoneMatch    string
+	IdempotencyKey string
+	RingVersion    uint64
 
 	// Strong buckets and counters only.
 	Level    protocol.Level
@@ -134,5 +143,5 @@ func ClientAt(addr string) *Client {
 	if i := strings.LastIndexByte(addr, ':'); i >= 0 {
 		addr = strings.Trim(addr[:i], "[]")
 	}
-	return &Client{Host: addr, Hash: hashring.Hash(addr, nil)}
+	return &Client{Host: addr, Hash: protocol.Hash(addr, nil)}
 }

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -12,7 +12,7 @@ const (
 	// MaxStripes limits the stripes of a counter in either mode.
 	MaxStripes = version.MaxStripes
 	// StripePrefix begins the keys of stripes, which listings omit.
-	StripePrefix = hashring.StripePrefix
+	StripePrefix = protocol.StripePrefix
 	// counterKeptFor is how long a deleted counter outlasts its claims. Request ids that are older than
 	// that are not counted once a purge round has passed.
 	CounterKeptFor = time.Minute

@@ -5,15 +5,15 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // load100 is the batch of one PUT of 100 bytes: record, leaf row, counters.
 func load100(i int, value string) *step.Batch {
 	key := fmt.Sprintf("key-%016d", i)
-	p := hashring.PartitionOf(hashring.Hash("b", []byte(key)), 64)
+	p := protocol.PartitionOf(protocol.Hash("b", []byte(key)), 64)
 	return &step.Batch{Records: []step.RecordWrite{record(p, 1, key, object(uint64(i+1), value))},
 		Counters: []step.CountersWrite{{Partition: p, Counters: step.Counters{Keys: uint64(i), Bytes: uint64(i) * 100}}}}
 }

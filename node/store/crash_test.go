@@ -18,6 +18,7 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -66,7 +67,7 @@ func (m *shardModel) next() *step.Batch {
 	for range 1 + m.rng.IntN(4) {
 		key := fmt.Appendf(nil, "key-%d", m.rng.IntN(12))
 		p, bucket := m.partition(m.rng.IntN(2)), hashring.BucketID(1+m.rng.IntN(2))
-		w := step.RecordWrite{Partition: p, Bucket: bucket, Key: key, Leaf: step.LeafOf(hashring.Hash("b", key))}
+		w := step.RecordWrite{Partition: p, Bucket: bucket, Key: key, Leaf: step.LeafOf(protocol.Hash("b", key))}
 		if m.rng.IntN(6) > 0 {
 			w.Object = m.object(b.Seq)
 		}
@@ -350,7 +351,7 @@ func checkLeaves(all map[string]string) error {
 			if err != nil {
 				return wrong("record %x: %v", key, err)
 			}
-			leaf := appendLeafKey(nil, k.Partition, step.LeafOf(hashring.Hash("b", k.Key)), k.Bucket, k.Key)
+			leaf := appendLeafKey(nil, k.Partition, step.LeafOf(protocol.Hash("b", k.Key)), k.Bucket, k.Key)
 			want[string(leaf)] = string(binary.BigEndian.AppendUint64(nil, o.Hash()))
 		}
 	}

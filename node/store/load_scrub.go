@@ -13,6 +13,7 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // scrubRows bounds one slice of a scrub. Each row costs a point read in addition to the scan.
@@ -99,7 +100,7 @@ func (s *scrubber) verify(k *Key, value []byte, counted *step.Counters) (intact 
 			}
 			return err == nil, 0, nil
 		}
-		s.buf = appendLeafKey(s.buf[:0], k.Partition, step.LeafOf(hashring.Hash(name, k.Key)), k.Bucket, k.Key)
+		s.buf = appendLeafKey(s.buf[:0], k.Partition, step.LeafOf(protocol.Hash(name, k.Key)), k.Bucket, k.Key)
 		leaf, err = s.snap.Get(s.buf)
 		read = len(leaf)
 	} else {

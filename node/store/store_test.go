@@ -18,6 +18,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -74,7 +75,7 @@ func fresh(t testing.TB) *Store {
 }
 
 func record(p uint32, b hashring.BucketID, key string, o *version.Object) step.RecordWrite {
-	return step.RecordWrite{Partition: p, Bucket: b, Key: []byte(key), Leaf: step.LeafOf(hashring.Hash("b", []byte(key))), Object: o}
+	return step.RecordWrite{Partition: p, Bucket: b, Key: []byte(key), Leaf: step.LeafOf(protocol.Hash("b", []byte(key))), Object: o}
 }
 
 func commitAll(t testing.TB, s *Store, shard int, b ...*step.Batch) {

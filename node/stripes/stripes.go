@@ -124,7 +124,7 @@ func (c *call) ask(key []byte, change func(*step.Request)) *step.Reply {
 	r := *c.req
 	r.Key, r.Stripes, r.OwnerOnly = key, 0, false
 	if r.HasAfter { // the token says nothing about this key, but such a read must not come from the cache (H3)
-		r.After = version.Context{Bucket: r.After.Bucket, KeyHash: hashring.Hash(r.Bucket, key)}
+		r.After = version.Context{Bucket: r.After.Bucket, KeyHash: protocol.Hash(r.Bucket, key)}
 	}
 	r.Timeout = max(time.Until(c.deadline), time.Millisecond)
 	if change != nil {
@@ -173,7 +173,7 @@ func failure(failed *step.Reply, outcome protocol.Outcome) *step.Reply {
 	switch {
 	case outcome == protocol.Unknown && failed.Outcome != protocol.Unknown:
 		r.Code = protocol.ReplicaFailure
-	case outcome == protocol.NotApplied && (failed.Outcome == protocol.Unknown || failed.Code == protocol.ReadTimeout):
+	case outcome == protocol.NotApplied && (failed.Outcome == protocol.Unknown || failed.Code == protocol.ReadQuorumTimeout):
 		r.Code = protocol.QuorumUnavailable
 	}
 	return r

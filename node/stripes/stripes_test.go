@@ -160,7 +160,7 @@ func TestFailuresTellTheFate(t *testing.T) {
 				return nil
 			}
 		}
-		failOn([]byte("k"), step.Reply{Code: protocol.WriteTimeout, Outcome: protocol.Unknown})
+		failOn([]byte("k"), step.Reply{Code: protocol.WriteQuorumTimeout, Outcome: protocol.Unknown})
 		if rep := add(c, 1, 2, 1); rep.Outcome != protocol.NotApplied || len(b.values) > 0 {
 			t.Errorf("without a head: %v, %d keys", rep.Outcome, len(b.values))
 		}
@@ -201,7 +201,7 @@ func TestASumTellsOfCachedStripes(t *testing.T) {
 	c := b.node()
 	add(c, 1, 2, 0)
 	b.before = func(r *step.Request) *step.Reply {
-		if r.HasAfter && r.After.KeyHash != hashring.Hash(r.Bucket, r.Key) {
+		if r.HasAfter && r.After.KeyHash != protocol.Hash(r.Bucket, r.Key) {
 			return &step.Reply{Code: protocol.ContextInvalid}
 		}
 		if !r.HasAfter && string(r.Key) == string(step.StripeKey([]byte("k"), 1)) {
@@ -211,7 +211,7 @@ func TestASumTellsOfCachedStripes(t *testing.T) {
 	}
 	for after, want := range map[bool]int{false: 70, true: 0} {
 		r := &step.Request{Op: protocol.OpGet, Bucket: "b", Key: []byte("k"), HasAfter: after}
-		r.After.KeyHash = hashring.Hash(r.Bucket, r.Key)
+		r.After.KeyHash = protocol.Hash(r.Bucket, r.Key)
 		if rep := c.Do(context.Background(), r); rep.Code != protocol.OK || rep.Receipt.AgeMS != want {
 			t.Errorf("with Quorate-Read-After %v: %v, %d ms old", after, rep.Code, rep.Receipt.AgeMS)
 		}
@@ -230,7 +230,7 @@ func TestAPageOfSlowSumsEndsEarly(t *testing.T) {
 			case r.Op == protocol.OpList:
 				return &step.Reply{List: page}
 			case r.Timeout < takes:
-				return &step.Reply{Code: protocol.ReadTimeout}
+				return &step.Reply{Code: protocol.ReadQuorumTimeout}
 			}
 			time.Sleep(takes)
 			return nil

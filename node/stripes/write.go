@@ -57,7 +57,7 @@ func (c *Counters) increment(ctx context.Context, req *step.Request) *step.Reply
 		return failure(failed, protocol.Unknown)
 	}
 	if !rep.Context.IsZero() { // the stripe's context does not fit the client's key
-		rep.Context = version.Context{Bucket: uint64(bucket), KeyHash: hashring.Hash(req.Bucket, req.Key)}
+		rep.Context = version.Context{Bucket: uint64(bucket), KeyHash: protocol.Hash(req.Bucket, req.Key)}
 	}
 	return &rep
 }
@@ -163,7 +163,7 @@ func (c *Counters) delete(ctx context.Context, req *step.Request) *step.Reply {
 		}
 	}
 	if time.Sleep(leaseOver); time.Now().After(last.deadline) { // the node was paused, and the stripes may hold a new counter
-		return failure(&step.Reply{Code: protocol.WriteTimeout, Outcome: protocol.Unknown, Detail: "the stripes had not been cleared by the deadline"}, protocol.Unknown)
+		return failure(&step.Reply{Code: protocol.WriteQuorumTimeout, Outcome: protocol.Unknown, Detail: "the stripes had not been cleared by the deadline"}, protocol.Unknown)
 	}
 	if _, failed := last.askAll(stripes, asStep(3)); failed != nil {
 		return failure(failed, protocol.Unknown)

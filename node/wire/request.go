@@ -217,7 +217,7 @@ func (d *decoder) request(strong bool) *step.Request {
 
 // replicaCount reads a replica count: All, 0 for the default, or a number.
 func (d *decoder) replicaCount() protocol.Count {
-	c := protocol.Count(d.u8())
+	c := protocol.Count(int8(d.u8()))
 	if c < protocol.All {
 		d.fail()
 		return 0

@@ -14,6 +14,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/snapshot"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // format is the version of a backup's files.
@@ -167,7 +168,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 func (m *Manifest) valid() bool {
 	outside := func(c Chunk) bool { return !fs.ValidPath(c.Name) || !isID(path.Dir(c.Name)) }
 	return isID(m.ID) && !slices.ContainsFunc(m.Buckets, func(b Bucket) bool {
-		return !hashring.ValidBucketName(b.Name) || len(b.Parts) == 0 || slices.ContainsFunc(b.Chunks(), outside)
+		return !protocol.ValidBucketName(b.Name) || len(b.Parts) == 0 || slices.ContainsFunc(b.Chunks(), outside)
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -71,7 +72,7 @@ func check(l *Loaded) error {
 		fault("redis", checkListen(c.Redis))
 	}
 	for _, name := range c.RedisDatabases {
-		if !hashring.ValidBucketName(name) {
+		if !protocol.ValidBucketName(name) {
 			fault("redis-databases", fmt.Errorf("%q is not a bucket name", name))
 		}
 	}

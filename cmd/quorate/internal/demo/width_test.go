@@ -8,7 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
-	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/sim/live"
 )
 
@@ -18,7 +18,7 @@ func TestWelcomeFits80Columns(t *testing.T) {
 		dir := filepath.FromSlash("/tmp/quorate-demo-1234567890")
 		d := &demo{o: o, plans: o.plan(dir), links: &live.Links{}, web: &webConsole{addr: "127.0.0.1:60009"}}
 		if secure {
-			d.admin, d.secret = filepath.Join(dir, "pki", "admin"), access.NewSecret([32]byte{})
+			d.admin, d.secret = filepath.Join(dir, "pki", "admin"), protocol.NewSecret([32]byte{})
 			d.web.secret = d.secret
 			var err error
 			if d.creds, err = rest.NewCredentials("", "", d.secret); err != nil {

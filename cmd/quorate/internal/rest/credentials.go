@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // rereadEvery is how often a long command, such as bench, looks for a rotated token or certificate.
@@ -58,7 +58,7 @@ func (c *Credentials) readToken() error {
 }
 
 func (c *Credentials) setToken(text, source string) error {
-	if text = strings.TrimSpace(text); !access.WellFormed(text) {
+	if text = strings.TrimSpace(text); !protocol.WellFormedSecret(text) {
 		return fmt.Errorf(`%s does not hold a secret as "quorate token create" prints it`, source)
 	}
 	c.header.Store(&[]string{"Bearer " + text})

@@ -8,7 +8,8 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
-	"github.com/quoratedb/quorate/node/api"
+	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Fate says what became of a key. Any fate other than Written, Unchanged and Expired is the reason why the
@@ -125,7 +126,7 @@ func (r *Rules) compare(have, want []dump.Value) Fate {
 func includes(all, some []dump.Value) bool {
 	for _, s := range some {
 		same := func(v dump.Value) bool {
-			return bytes.Equal(v.Data, s.Data) && cmp.Or(v.ContentType, api.TypeOctets) == cmp.Or(s.ContentType, api.TypeOctets)
+			return bytes.Equal(v.Data, s.Data) && cmp.Or(v.ContentType, protocol.TypeOctets) == cmp.Or(s.ContentType, protocol.TypeOctets)
 		}
 		if !slices.ContainsFunc(all, same) {
 			return false
@@ -140,5 +141,5 @@ func ttlMS(expiresMS, nowMS int64) int64 {
 	if expiresMS == 0 {
 		return 0
 	}
-	return min(max(expiresMS-nowMS, 1), api.MaxTTL.Milliseconds())
+	return min(max(expiresMS-nowMS, 1), render.MaxTTL.Milliseconds())
 }

@@ -1,4 +1,4 @@
-package api
+package render
 
 import (
 	"github.com/quoratedb/quorate/internal/access"
@@ -55,7 +55,7 @@ func Withhold(rules access.Rules, req *step.Request, rep *step.Reply) *step.Repl
 	return &bare
 }
 
-var refusalCodes = [...]Code{access.Unauthenticated: Unauthenticated, access.Denied: PermissionDenied, access.Limited: RateLimited, access.Undecided: Starting}
+var refusalCodes = [...]protocol.Code{access.Unauthenticated: protocol.Unauthenticated, access.Denied: protocol.PermissionDenied, access.Limited: protocol.RateLimited, access.Undecided: protocol.Starting}
 
 // FromRefusal returns the fault for a refusal, or nil if there is none.
 func FromRefusal(no *access.Refusal) *Fault {

@@ -1,4 +1,4 @@
-package api
+package render
 
 import (
 	"time"
@@ -19,7 +19,7 @@ const (
 
 // Fault is an error to be sent to a client.
 type Fault struct {
-	Code   Code
+	Code   protocol.Code
 	Detail string      // one sentence; never contains a key or a value
 	Reply  *step.Reply // set if the error came from the core: receipt, failures, owners
 	ETag   string      // the current version, quotes included
@@ -33,14 +33,14 @@ type Fault struct {
 func (f *Fault) Error() string { return f.Code.String() + ": " + f.Detail }
 
 // Refuse returns a fault that originates in the front end.
-func Refuse(c Code, detail string) *Fault { return &Fault{Code: c, Detail: detail} }
+func Refuse(c protocol.Code, detail string) *Fault { return &Fault{Code: c, Detail: detail} }
 
 // FromReply returns the fault in a reply, or nil if the request succeeded.
 func FromReply(rep *step.Reply) *Fault {
 	if rep.Code == protocol.OK {
 		return nil
 	}
-	f := &Fault{Code: CodeOf(rep.Code), Detail: rep.Detail, Reply: rep}
+	f := &Fault{Code: rep.Code, Detail: rep.Detail, Reply: rep}
 	if rep.Code == protocol.PreconditionFailed && rep.Strong != nil {
 		f.ETag = VersionETag(rep.Strong.Version)
 	}
@@ -50,7 +50,7 @@ func FromReply(rep *step.Reply) *Fault {
 // Outcome returns the fate of a write. Reads have none, except that a request refused before any work was
 // done is labelled not applied either way.
 func (f *Fault) Outcome(write bool) protocol.Outcome {
-	row := &Table[f.Code]
+	row := f.Code.Info()
 	switch {
 	case f.Reply != nil && f.Reply.Outcome != protocol.OutcomeNone:
 		return f.Reply.Outcome
@@ -63,14 +63,14 @@ func (f *Fault) Outcome(write bool) protocol.Outcome {
 // RetryAfter returns how long the client should wait before retrying, or 0 unless the status is 429 or
 // 503.
 func (f *Fault) RetryAfter() time.Duration {
-	switch status := Table[f.Code].Status; {
+	switch status := f.Code.Info().Status; {
 	case status != 429 && status != 503:
 		return 0
 	case f.Reply != nil && f.Reply.RetryAfter > 0:
 		return max(f.Reply.RetryAfter, time.Millisecond)
 	case f.Wait > 0:
 		return max(f.Wait, time.Millisecond)
-	case f.Code == Overloaded:
+	case f.Code == protocol.Overloaded:
 		return ShedRetryAfter
 	}
 	return DefaultRetryAfter

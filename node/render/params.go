@@ -1,7 +1,6 @@
-package api
+package render
 
 import (
-	"hash/crc32"
 	"strconv"
 	"time"
 
@@ -14,10 +13,6 @@ import (
 const (
 	// MaxTTL keeps expiry times (int64 Unix milliseconds) far from overflow.
 	MaxTTL = step.Forever
-	// MaxCount is the largest core.Count, far above any n.
-	MaxCount = 127
-	// TypeOctets is the content type of a value that was written without one.
-	TypeOctets = "application/octet-stream"
 )
 
 // Params holds the parsed but unvalidated parameters of a single-key request. A zero field means that the
@@ -53,7 +48,7 @@ func (p *Params) Write() bool { return p.Op != protocol.OpGet }
 func (p *Params) Request(req *step.Request, id version.RequestID) *Fault {
 	req.Op, req.Bucket, req.Key, req.ID = p.Op, p.Bucket, p.Key, id
 	if p.IdempotencyKey != "" && p.Write() {
-		if !ValidIdempotencyKey(p.IdempotencyKey) {
+		if !protocol.ValidIdempotencyKey(p.IdempotencyKey) {
 			return BadIdempotencyKey()
 		}
 		req.ID = HashID(p.IdempotencyKey)
@@ -151,13 +146,13 @@ func (p *Params) checkApplicable() *Fault {
 			extra = "ttl"
 		}
 	default:
-		return Refuse(NotSupported, "the operation does not apply to a key")
+		return Refuse(protocol.NotSupported, "the operation does not apply to a key")
 	}
 	if extra != "" {
-		return Refuse(UnknownParameter, "the operation has no parameter "+extra)
+		return Refuse(protocol.UnknownParameter, "the operation has no parameter "+extra)
 	}
 	if p.Op != protocol.OpPut && len(p.Value) != 0 {
-		return Refuse(InvalidArgument, "a "+[...]string{protocol.OpGet: "GET", protocol.OpDelete: "DELETE", protocol.OpIncrement: "counter", protocol.OpExpire: "change of ttl"}[p.Op]+" must not have a body")
+		return Refuse(protocol.InvalidArgument, "a "+[...]string{protocol.OpGet: "GET", protocol.OpDelete: "DELETE", protocol.OpIncrement: "counter", protocol.OpExpire: "change of ttl"}[p.Op]+" must not have a body")
 	}
 	return nil
 }
@@ -172,7 +167,7 @@ func (p *Params) conditions() *Fault {
 
 // NeedsStrong returns the fault for compare-and-set in an eventual bucket.
 func NeedsStrong() *Fault {
-	return Refuse(ConditionalNeedsStrong, "If-Match, and If-None-Match on a write, require a strong bucket; this bucket is eventual")
+	return Refuse(protocol.ConditionalNeedsStrong, "If-Match, and If-None-Match on a write, require a strong bucket; this bucket is eventual")
 }
 
 // tokens parses the operation's causal token. The core checks that it belongs to this key, using its own
@@ -193,7 +188,7 @@ func (p *Params) tokens(req *step.Request) (f *Fault) {
 func Token(name, text string) (version.Context, *Fault) {
 	c, err := version.ParseContext(text)
 	if err != nil {
-		return c, Refuse(ContextInvalid, name+": "+err.Error())
+		return c, Refuse(protocol.ContextInvalid, name+": "+err.Error())
 	}
 	return c, nil
 }
@@ -204,7 +199,7 @@ func (p *Params) counts(req *step.Request) *Fault {
 			return f
 		}
 		if p.R != 0 || p.W != 0 {
-			return Refuse(InvalidArgument, "consistency and "+map[bool]string{false: "r", true: "w"}[p.Write()]+" are mutually exclusive; send only one")
+			return Refuse(protocol.InvalidArgument, "consistency and "+map[bool]string{false: "r", true: "w"}[p.Write()]+" are mutually exclusive; send only one")
 		}
 	}
 	req.R, req.W, req.PW = Count(p.R), Count(p.W), Count(p.PW)
@@ -212,7 +207,7 @@ func (p *Params) counts(req *step.Request) *Fault {
 }
 
 // Count converts a replica count for the core. The core rejects counts above n, since it knows n.
-func Count(n uint32) protocol.Count { return protocol.Count(min(n, MaxCount)) }
+func Count(n uint32) protocol.Count { return protocol.Count(min(n, protocol.MaxCount)) }
 
 // Resolve sets r or w from a consistency level that passed CheckConsistency. It does nothing for "".
 func Resolve(req *step.Request, consistency string, b *hashring.Bucket, ring *hashring.Ring) {
@@ -232,7 +227,7 @@ func Resolve(req *step.Request, consistency string, b *hashring.Bucket, ring *ha
 		// Without a bucket default, 0 already means a majority, which the core computes from the ring it
 		// plans with.
 		if *count = 0; byDefault != 0 {
-			part := ring.PartitionOf(hashring.Hash(req.Bucket, req.Key))
+			part := ring.PartitionOf(protocol.Hash(req.Bucket, req.Key))
 			*count = protocol.Count(hashring.Majority(ring.Counted(b, part)))
 		}
 	default:
@@ -244,14 +239,14 @@ func Resolve(req *step.Request, consistency string, b *hashring.Bucket, ring *ha
 // caller should refresh the ring once and look again.
 func Bucket(ring *hashring.Ring, name string) (b *hashring.Bucket, retry bool, f *Fault) {
 	if ring == nil {
-		return nil, true, Refuse(Starting, "the node does not know the ring yet")
+		return nil, true, Refuse(protocol.Starting, "the node does not know the ring yet")
 	}
 	b, ok := ring.Bucket(name)
 	switch {
 	case !ok:
-		return nil, true, Refuse(BucketNotFound, "there is no bucket "+name)
+		return nil, true, Refuse(protocol.BucketNotFound, "there is no bucket "+name)
 	case b.Mode != hashring.Eventual && b.Mode != hashring.Strong:
-		return b, false, Refuse(NotSupported, "buckets in "+string(b.Mode)+" mode are not supported yet")
+		return b, false, Refuse(protocol.NotSupported, "buckets in "+string(b.Mode)+" mode are not supported yet")
 	}
 	return b, false, nil
 }
@@ -269,15 +264,9 @@ func PutValue(req *step.Request, value []byte, contentType, idempotencyKey strin
 	if value == nil {
 		value = []byte{}
 	}
-	req.ContentType, req.Value, req.Sum = kind, value, Checksum(value)
+	req.ContentType, req.Value, req.Sum = kind, value, protocol.Checksum(value)
 	BindID(req, idempotencyKey)
 	return nil
 }
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// Checksum returns the CRC-32C that accompanies a value from the node that receives it to every node that
-// serves it.
-func Checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
 
 func itoa(n int) string { return strconv.Itoa(n) }

@@ -1,4 +1,4 @@
-package api
+package render
 
 import (
 	"strconv"
@@ -31,9 +31,9 @@ func PresentStrong(rep *step.Reply, match, noneMatch string) (v StrongResult, f 
 	}
 	switch {
 	case v.Value == nil:
-		return v, &Fault{Code: KeyNotFound, Detail: "the key has no value", Reply: rep}
+		return v, &Fault{Code: protocol.KeyNotFound, Detail: "the key has no value", Reply: rep}
 	case !Intact(v.Value):
-		return v, &Fault{Code: Internal, Detail: "the value failed its checksum and was not returned", Reply: rep, Damaged: true}
+		return v, &Fault{Code: protocol.Internal, Detail: "the value failed its checksum and was not returned", Reply: rep, Damaged: true}
 	case noneMatch != "" && matchesVersion(noneMatch, v.Version):
 		v.Status, v.Value = 304, nil
 		return v, nil
@@ -44,7 +44,7 @@ func PresentStrong(rep *step.Reply, match, noneMatch string) (v StrongResult, f 
 
 // Intact reports whether a value matches its checksum. Counters always pass: the primary computes them, so
 // only the log entry's checksum covers them.
-func Intact(v *strong.Value) bool { return v.Counter || Checksum(v.Data) == v.Sum }
+func Intact(v *strong.Value) bool { return v.Counter || protocol.Checksum(v.Data) == v.Sum }
 
 // checkMatch rejects a read whose If-Match condition fails.
 func checkMatch(rep *step.Reply, match string, v *StrongResult) *Fault {
@@ -52,13 +52,13 @@ func checkMatch(rep *step.Reply, match string, v *StrongResult) *Fault {
 	if f != nil || c.Holds(v.Value) {
 		return f
 	}
-	return &Fault{Code: PreconditionFailed, Detail: "the key's current version does not match If-Match", Reply: rep, ETag: VersionETag(v.Version)}
+	return &Fault{Code: protocol.PreconditionFailed, Detail: "the key's current version does not match If-Match", Reply: rep, ETag: VersionETag(v.Version)}
 }
 
 // matchesVersion is MatchesETag for a strong bucket's version.
 func matchesVersion(list string, v strong.Version) bool {
 	var scratch [64]byte
-	return MatchesETag(list, string(AppendVersion(scratch[:0], v)))
+	return protocol.MatchesETag(list, string(AppendVersion(scratch[:0], v)))
 }
 
 // StrongContentType returns the content type to serve a strong value with.
@@ -67,7 +67,7 @@ func StrongContentType(v *strong.Value) string {
 	case v.Counter:
 		return "text/plain"
 	case v.ContentType == "":
-		return TypeOctets
+		return protocol.TypeOctets
 	}
 	return v.ContentType
 }

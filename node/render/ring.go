@@ -1,10 +1,10 @@
-package api
+package render
 
 import (
 	"encoding/json"
-	"strconv"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // RingView is the JSON form of the ring.
@@ -99,20 +99,17 @@ func (s *Self) Names(r *hashring.Ring, sids []hashring.SID) []string {
 	return out
 }
 
-// RingETag returns the ETag of a ring version.
-func RingETag(v uint64) string { return `"` + strconv.FormatUint(v, 10) + `"` }
-
 // PresentRing returns the ring as JSON, or status 304 if the ETag list noneMatch contains its version.
 func (s *Self) PresentRing(r *hashring.Ring, noneMatch string) (status int, body []byte, f *Fault) {
 	if r == nil {
-		return 0, nil, Refuse(Starting, "the node does not know the ring yet")
+		return 0, nil, Refuse(protocol.Starting, "the node does not know the ring yet")
 	}
-	if noneMatch != "" && MatchesETag(noneMatch, RingETag(r.Version)) {
+	if noneMatch != "" && protocol.MatchesETag(noneMatch, protocol.RingETag(r.Version)) {
 		return 304, nil, nil
 	}
 	body, err := json.Marshal(s.Ring(r))
 	if err != nil {
-		return 0, nil, &Fault{Code: Internal, Detail: "the reply could not be encoded", Damaged: true}
+		return 0, nil, &Fault{Code: protocol.Internal, Detail: "the reply could not be encoded", Damaged: true}
 	}
 	return 200, body, nil
 }

@@ -1,6 +1,7 @@
-package hashring
+package protocol
 
 import (
+	"cmp"
 	"math/big"
 	"strings"
 	"testing"
@@ -61,7 +62,7 @@ func TestHashIsOfBucketZeroKey(t *testing.T) {
 
 func TestPartitionOfIsTheExactQuotient(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		hash, n := rapid.Uint64().Draw(t, "hash"), rapid.IntRange(1, MaxPartitions).Draw(t, "partitions")
+		hash, n := rapid.Uint64().Draw(t, "hash"), rapid.IntRange(1, 1<<16).Draw(t, "partitions")
 		want := new(big.Int).Mul(new(big.Int).SetUint64(hash), big.NewInt(int64(n)))
 		want.Rsh(want, 64)
 		if got := PartitionOf(hash, n); uint64(got) != want.Uint64() {
@@ -96,7 +97,7 @@ func TestKeysSpreadOverPartitions(t *testing.T) {
 
 func TestHashAllocatesNothing(t *testing.T) {
 	key := []byte(strings.Repeat("k", 1024))
-	bucket := strings.Repeat("b", MaxName)
+	bucket := strings.Repeat("b", MaxBucketName)
 	for _, n := range []int{1, 40, 200, 1024} {
 		if allocs := testing.AllocsPerRun(100, func() { sink += Hash(bucket, key[:n]) }); allocs != 0 {
 			t.Errorf("key of %d bytes: %v allocations", n, allocs)
@@ -105,3 +106,18 @@ func TestHashAllocatesNothing(t *testing.T) {
 }
 
 var sink uint64
+
+// These cases are part of the storage format.
+func TestTags(t *testing.T) {
+	for key, want := range map[string]string{
+		"{a}": "a", "x{a}y": "a", "{a}{b}": "a", "{{a}}": "{a", "}{a}": "a", "{\x00\xff}": "\x00\xff",
+		"a": "", "{a": "", "a}": "", "{}": "", "{}{a}": "", StripePrefix + "\x01{a}": "",
+	} {
+		if got := Tag([]byte(key)); string(got) != want || (got == nil) != (want == "") {
+			t.Errorf("the tag of %q is %q, want %q", key, got, want)
+		}
+		if Placement("b", true, []byte(key)) != Hash("b", []byte(cmp.Or(want, key))) || Placement("b", false, []byte(key)) != Hash("b", []byte(key)) {
+			t.Errorf("%q is misplaced", key)
+		}
+	}
+}

@@ -1,4 +1,4 @@
-package api
+package render
 
 import (
 	"fmt"
@@ -74,23 +74,23 @@ func TestParamsOfStrongBuckets(t *testing.T) {
 	token := version.Context{Bucket: 1, Seen: version.Vector{{Actor: 1, Counter: 2}}}.Token()
 	for _, c := range []struct {
 		p    Params
-		code Code
+		code protocol.Code
 	}{
-		{Params{Op: protocol.OpGet, R: 1}, InvalidArgument},
-		{Params{Op: protocol.OpGet, Sloppy: protocol.No}, InvalidArgument},
-		{Params{Op: protocol.OpGet, Consistency: "one"}, InvalidArgument},
-		{Params{Op: protocol.OpGet, ReadAfter: token}, ContextInvalid},
-		{Params{Op: protocol.OpPut, W: 1}, InvalidArgument},
-		{Params{Op: protocol.OpPut, PW: 1}, InvalidArgument},
-		{Params{Op: protocol.OpPut, Consistency: "leader"}, InvalidArgument},
-		{Params{Op: protocol.OpPut, TTL: 1}, InvalidArgument},
-		{Params{Op: protocol.OpDelete, Context: token}, ContextInvalid},
-		{Params{Op: protocol.OpPut, IfMatch: "*", IfNoneMatch: "*"}, InvalidArgument},
-		{Params{Op: protocol.OpIncrement, W: 2}, InvalidArgument},
-		{Params{Op: protocol.OpGet, Consistency: "stale", Context: "not of a read", IdempotencyKey: "not of a read", Newest: true}, OK},
-		{Params{Op: protocol.OpPut, IfMatch: `"1.2.3"`, IdempotencyKey: "7-a"}, OK},
-		{Params{Op: protocol.OpPut, TTL: step.Forever, IdempotencyKey: "7-a"}, OK},
-		{Params{Op: protocol.OpIncrement, Delta: -4, IfNoneMatch: "*"}, OK},
+		{Params{Op: protocol.OpGet, R: 1}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpGet, Sloppy: protocol.No}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpGet, Consistency: "one"}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpGet, ReadAfter: token}, protocol.ContextInvalid},
+		{Params{Op: protocol.OpPut, W: 1}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpPut, PW: 1}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpPut, Consistency: "leader"}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpPut, TTL: 1}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpDelete, Context: token}, protocol.ContextInvalid},
+		{Params{Op: protocol.OpPut, IfMatch: "*", IfNoneMatch: "*"}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpIncrement, W: 2}, protocol.InvalidArgument},
+		{Params{Op: protocol.OpGet, Consistency: "stale", Context: "not of a read", IdempotencyKey: "not of a read", Newest: true}, protocol.OK},
+		{Params{Op: protocol.OpPut, IfMatch: `"1.2.3"`, IdempotencyKey: "7-a"}, protocol.OK},
+		{Params{Op: protocol.OpPut, TTL: step.Forever, IdempotencyKey: "7-a"}, protocol.OK},
+		{Params{Op: protocol.OpIncrement, Delta: -4, IfNoneMatch: "*"}, protocol.OK},
 	} {
 		c.p.Bucket, c.p.Key = "b", []byte("k")
 		var req step.Request
@@ -98,7 +98,7 @@ func TestParamsOfStrongBuckets(t *testing.T) {
 		if f == nil {
 			f = c.p.For(&req, b, nil)
 		}
-		if (f == nil) != (c.code == OK) || f != nil && f.Code != c.code {
+		if (f == nil) != (c.code == protocol.OK) || f != nil && f.Code != c.code {
 			t.Errorf("%+v: %v", c.p, f)
 		}
 		if f != nil {
@@ -124,7 +124,7 @@ func TestStrongID(t *testing.T) {
 }
 
 func TestLookStrong(t *testing.T) {
-	v := &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: 2, Index: 3}, Data: []byte("x"), Sum: Checksum([]byte("x"))}
+	v := &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: 2, Index: 3}, Data: []byte("x"), Sum: protocol.Checksum([]byte("x"))}
 	damaged := *v
 	damaged.Sum++
 	for _, c := range []struct {
@@ -132,29 +132,29 @@ func TestLookStrong(t *testing.T) {
 		value       *strong.Value
 		match, none string
 		status      int
-		code        Code
+		code        protocol.Code
 	}{
-		{"held", v, "", "", 200, OK},
-		{"known", v, "", `"1.2.3"`, 304, OK},
-		{"known, and as asked", v, `"1.2.3"`, `"1.2.3"`, 304, OK},
-		{"another one", v, "", `"1.2.4"`, 200, OK},
-		{"as asked", v, `"1.2.3"`, "", 200, OK},
-		{"not as asked", v, `"1.2.4"`, "", 0, PreconditionFailed},
-		{"malformed", v, `1.2.4`, "", 0, InvalidArgument},
-		{"damaged", &damaged, "", "", 0, Internal},
-		{"absent", nil, "", "", 0, KeyNotFound},
-		{"deleted", &strong.Value{Tombstone: true}, "", "*", 0, KeyNotFound},
-		{"absent, and asked for", nil, "*", "", 0, PreconditionFailed},
+		{"held", v, "", "", 200, protocol.OK},
+		{"known", v, "", `"1.2.3"`, 304, protocol.OK},
+		{"known, and as asked", v, `"1.2.3"`, `"1.2.3"`, 304, protocol.OK},
+		{"another one", v, "", `"1.2.4"`, 200, protocol.OK},
+		{"as asked", v, `"1.2.3"`, "", 200, protocol.OK},
+		{"not as asked", v, `"1.2.4"`, "", 0, protocol.PreconditionFailed},
+		{"malformed", v, `1.2.4`, "", 0, protocol.InvalidArgument},
+		{"damaged", &damaged, "", "", 0, protocol.Internal},
+		{"absent", nil, "", "", 0, protocol.KeyNotFound},
+		{"deleted", &strong.Value{Tombstone: true}, "", "*", 0, protocol.KeyNotFound},
+		{"absent, and asked for", nil, "*", "", 0, protocol.PreconditionFailed},
 	} {
 		got, f := PresentStrong(&step.Reply{Strong: &step.StrongReply{Value: c.value}}, c.match, c.none)
-		if (f == nil) != (c.code == OK) || f != nil && f.Code != c.code || f == nil && (got.Status != c.status || got.Version != v.Version || (got.Value == nil) != (c.status == 304)) {
+		if (f == nil) != (c.code == protocol.OK) || f != nil && f.Code != c.code || f == nil && (got.Status != c.status || got.Version != v.Version || (got.Value == nil) != (c.status == 304)) {
 			t.Errorf("%s: %+v, %v", c.name, got, f)
 		}
 	}
-	if _, f := PresentStrong(&step.Reply{Code: protocol.ReadTimeout}, "", ""); f == nil || f.Code != ReadQuorumTimeout {
+	if _, f := PresentStrong(&step.Reply{Code: protocol.ReadQuorumTimeout}, "", ""); f == nil || f.Code != protocol.ReadQuorumTimeout {
 		t.Error(f)
 	}
-	if _, f := PresentStrong(&step.Reply{}, "", ""); f == nil || f.Code != KeyNotFound {
+	if _, f := PresentStrong(&step.Reply{}, "", ""); f == nil || f.Code != protocol.KeyNotFound {
 		t.Error(f)
 	}
 }

@@ -1,4 +1,4 @@
-package api
+package render
 
 import (
 	"crypto/sha256"
@@ -25,11 +25,11 @@ func (a *StrongParams) Fill(req *step.Request) (f *Fault) {
 	write := req.Op.Writes()
 	switch {
 	case a.Counts != "":
-		return Refuse(InvalidArgument, a.Counts+" is for eventual buckets: a strong write needs a majority, and a strong read takes consistency leader, quorum, replica or stale")
+		return Refuse(protocol.InvalidArgument, a.Counts+" is for eventual buckets: a strong write needs a majority, and a strong read takes consistency leader, quorum, replica or stale")
 	case a.Token != "":
-		return Refuse(ContextInvalid, a.Token+" is for eventual buckets; a strong bucket compares ETags (If-Match) and its reads need no token")
+		return Refuse(protocol.ContextInvalid, a.Token+" is for eventual buckets; a strong bucket compares ETags (If-Match) and its reads need no token")
 	case write && a.Consistency != "":
-		return Refuse(InvalidArgument, "a strong write always needs a majority; consistency is for reads")
+		return Refuse(protocol.InvalidArgument, "a strong write always needs a majority; consistency is for reads")
 	}
 	if f = checkStrongTTL(req); f != nil {
 		return f
@@ -59,35 +59,25 @@ func (a *StrongParams) FillStep(step *step.Request) (f *Fault) {
 func checkStrongTTL(req *step.Request) *Fault {
 	switch {
 	case req.TTL == 0 && req.Op == protocol.OpExpire:
-		return Refuse(InvalidArgument, "ttl is missing; it must be a duration such as 30s, or 0 for no expiry")
+		return Refuse(protocol.InvalidArgument, "ttl is missing; it must be a duration such as 30s, or 0 for no expiry")
 	case req.TTL == 0, req.TTL == step.KeepTTL && req.Op == protocol.OpPut:
 		return nil
 	}
 	return CheckTTL(req.TTL)
 }
 
-// levelNames are the consistency levels of strong buckets.
-var levelNames = [...]string{protocol.LevelDefault: "leader", protocol.LevelLeader: "leader", protocol.LevelQuorum: "quorum", protocol.LevelReplica: "replica", protocol.LevelStale: "stale", protocol.LevelLease: "lease"}
-
-// LevelName returns the name of a strong read's consistency level.
-func LevelName(l protocol.Level) string { return levelNames[min(int(l), len(levelNames)-1)] }
-
 // ParseLevel parses a consistency level; "" is the default.
 func ParseLevel(word string) (protocol.Level, *Fault) {
-	if word == "" {
-		return protocol.LevelDefault, nil
+	level, ok := protocol.ParseLevel(word)
+	if !ok {
+		return 0, Refuse(protocol.InvalidArgument, "consistency must be leader, lease, quorum, replica or stale in a strong bucket")
 	}
-	for l := protocol.LevelLeader; l <= protocol.LevelLease; l++ {
-		if word == levelNames[l] {
-			return l, nil
-		}
-	}
-	return 0, Refuse(InvalidArgument, "consistency must be leader, lease, quorum, replica or stale in a strong bucket")
+	return level, nil
 }
 
 // StrongID derives a strong request id from a valid Idempotency-Key: its timestamp and its hash.
 func StrongID(key string) (id strong.RequestID) {
-	id.StampMS, _ = keyTime(key)
+	id.StampMS, _ = protocol.IdempotencyKeyTime(key)
 	sum := sha256.Sum256([]byte(key))
 	copy(id.Nonce[:], sum[:])
 	return id

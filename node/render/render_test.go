@@ -1,4 +1,4 @@
-package api
+package render
 
 import (
 	"strings"
@@ -11,25 +11,6 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-func TestTableIsWhole(t *testing.T) {
-	names := map[string]bool{}
-	for c := range CodeCount {
-		row := Table[c]
-		if row.Name == "" || row.Status == 0 || names[row.Name] || c != OK && row.Title == "" {
-			t.Errorf("code %d: %+v", c, row)
-		}
-		names[row.Name] = true
-	}
-	for c := range protocol.CodeCount {
-		if CodeOf(c).String() != c.String() {
-			t.Errorf("the core's %s is shown as %s", c, CodeOf(c))
-		}
-	}
-	if CodeOf(protocol.CodeCount) != Internal || Code(200).String() != "internal" {
-		t.Error("a code out of range")
-	}
-}
-
 func TestFault(t *testing.T) {
 	for _, c := range []struct {
 		f     *Fault
@@ -37,13 +18,13 @@ func TestFault(t *testing.T) {
 		fate  protocol.Outcome
 		retry time.Duration
 	}{
-		{Refuse(Overloaded, ""), true, protocol.NotApplied, ShedRetryAfter},
-		{Refuse(Overloaded, ""), false, protocol.NotApplied, ShedRetryAfter},
-		{Refuse(KeyNotFound, ""), false, protocol.OutcomeNone, 0},
-		{Refuse(BucketNotFound, ""), false, protocol.OutcomeNone, 0},
-		{Refuse(BucketNotFound, ""), true, protocol.NotApplied, 0},
-		{Refuse(Internal, ""), false, protocol.OutcomeNone, 0},
-		{Refuse(Starting, ""), true, protocol.NotApplied, DefaultRetryAfter},
+		{Refuse(protocol.Overloaded, ""), true, protocol.NotApplied, ShedRetryAfter},
+		{Refuse(protocol.Overloaded, ""), false, protocol.NotApplied, ShedRetryAfter},
+		{Refuse(protocol.KeyNotFound, ""), false, protocol.OutcomeNone, 0},
+		{Refuse(protocol.BucketNotFound, ""), false, protocol.OutcomeNone, 0},
+		{Refuse(protocol.BucketNotFound, ""), true, protocol.NotApplied, 0},
+		{Refuse(protocol.Internal, ""), false, protocol.OutcomeNone, 0},
+		{Refuse(protocol.Starting, ""), true, protocol.NotApplied, DefaultRetryAfter},
 		{FromReply(&step.Reply{Code: protocol.ReplicaFailure, Outcome: protocol.Unknown, RetryAfter: 3 * time.Second}), true, protocol.Unknown, 3 * time.Second},
 		{FromReply(&step.Reply{Code: protocol.QuorumUnavailable, RetryAfter: time.Nanosecond}), true, protocol.NotApplied, time.Millisecond},
 	} {
@@ -71,10 +52,10 @@ func TestRequest(t *testing.T) {
 	if f := p.For(&req, eventual, nil); f != nil {
 		t.Fatal(f)
 	}
-	if f := PutValue(&req, nil, "", p.IdempotencyKey, 10); f != nil || req.Value == nil || req.ContentType != TypeOctets {
+	if f := PutValue(&req, nil, "", p.IdempotencyKey, 10); f != nil || req.Value == nil || req.ContentType != protocol.TypeOctets {
 		t.Errorf("%v: %+v", f, req)
 	}
-	if req.W != MaxCount || req.PW != 1 || req.Sloppy != protocol.No || !req.HasContext || req.Context.Token() != token || !req.OwnerOnly || req.ID == HashID("1-a") || req.ID[0] != HashID("1-a")[0] {
+	if req.W != protocol.MaxCount || req.PW != 1 || req.Sloppy != protocol.No || !req.HasContext || req.Context.Token() != token || !req.OwnerOnly || req.ID == HashID("1-a") || req.ID[0] != HashID("1-a")[0] {
 		t.Errorf("%+v", req)
 	}
 	get := Params{Op: protocol.OpGet, Bucket: "b", Key: []byte("k"), ReadAfter: token, Context: "not of a read", IdempotencyKey: "not of a read"}
@@ -83,20 +64,20 @@ func TestRequest(t *testing.T) {
 		t.Errorf("%v: %+v", f, req)
 	}
 	for _, bad := range []Params{{Op: protocol.OpList, Bucket: "b", Key: []byte("k")}, {Bucket: "b", Key: []byte("k")}} {
-		if f := bad.Request(&req, version.RequestID{}); f == nil || f.Code != NotSupported {
+		if f := bad.Request(&req, version.RequestID{}); f == nil || f.Code != protocol.NotSupported {
 			t.Errorf("op %d: %v", bad.Op, f)
 		}
 	}
 }
 
 func TestBucket(t *testing.T) {
-	if _, retry, f := Bucket(nil, "b"); !retry || f.Code != Starting {
+	if _, retry, f := Bucket(nil, "b"); !retry || f.Code != protocol.Starting {
 		t.Error(f)
 	}
 	ring := hashring.NewRing(&hashring.State{Version: 1, Buckets: map[string]hashring.Bucket{"e": {Name: "e", Mode: hashring.Eventual}, "s": {Name: "s", Mode: hashring.Strong}, "x": {Name: "x", Mode: "other"}}})
-	for name, want := range map[string]Code{"e": OK, "s": OK, "x": NotSupported, "none": BucketNotFound} {
+	for name, want := range map[string]protocol.Code{"e": protocol.OK, "s": protocol.OK, "x": protocol.NotSupported, "none": protocol.BucketNotFound} {
 		_, retry, f := Bucket(ring, name)
-		if (f == nil) != (want == OK) || f != nil && f.Code != want || retry != (want == BucketNotFound) {
+		if (f == nil) != (want == protocol.OK) || f != nil && f.Code != want || retry != (want == protocol.BucketNotFound) {
 			t.Errorf("%s: %v, retry %v", name, f, retry)
 		}
 	}
@@ -104,7 +85,7 @@ func TestBucket(t *testing.T) {
 
 func TestLook(t *testing.T) {
 	at := func(actor uint64, value string, expiry int64) version.Sibling {
-		return version.Sibling{Dot: version.Dot{Actor: version.Actor(actor), Counter: 1}, HLC: version.HLC(actor), Value: []byte(value), Sum: Checksum([]byte(value)), ExpiryMS: expiry}
+		return version.Sibling{Dot: version.Dot{Actor: version.Actor(actor), Counter: 1}, HLC: version.HLC(actor), Value: []byte(value), Sum: protocol.Checksum([]byte(value)), ExpiryMS: expiry}
 	}
 	object := func(all ...version.Sibling) *version.Object {
 		o := &version.Object{Siblings: all}
@@ -124,20 +105,20 @@ func TestLook(t *testing.T) {
 		newest bool
 		status int
 		shown  string
-		code   Code
+		code   protocol.Code
 	}{
-		{"one", one, "", false, 200, "a", OK},
-		{"two", two, "", false, 0, "ba", Siblings},
-		{"two, known", two, ETag(two.Hash()), false, 0, "ba", Siblings},
-		{"newest, known", two, ETag(two.Hash()), true, 304, "", OK},
-		{"newest", two, "", true, 200, "b", OK},
-		{"known", one, ETag(one.Hash()), false, 304, "", OK},
-		{"known among others", one, `"x", W/` + ETag(one.Hash()), false, 304, "", OK},
-		{"not known", one, `"x"`, false, 200, "a", OK},
-		{"one has run out", brief, ETag(brief.Hash()), false, 200, "a", OK},
-		{"damaged", damaged, "", false, 0, "", Internal},
-		{"nothing", nil, "", false, 0, "", KeyNotFound},
-		{"run out", object(at(1, "a", 50)), "", false, 0, "", KeyNotFound},
+		{"one", one, "", false, 200, "a", protocol.OK},
+		{"two", two, "", false, 0, "ba", protocol.Siblings},
+		{"two, known", two, protocol.ETag(two.Hash()), false, 0, "ba", protocol.Siblings},
+		{"newest, known", two, protocol.ETag(two.Hash()), true, 304, "", protocol.OK},
+		{"newest", two, "", true, 200, "b", protocol.OK},
+		{"known", one, protocol.ETag(one.Hash()), false, 304, "", protocol.OK},
+		{"known among others", one, `"x", W/` + protocol.ETag(one.Hash()), false, 304, "", protocol.OK},
+		{"not known", one, `"x"`, false, 200, "a", protocol.OK},
+		{"one has run out", brief, protocol.ETag(brief.Hash()), false, 200, "a", protocol.OK},
+		{"damaged", damaged, "", false, 0, "", protocol.Internal},
+		{"nothing", nil, "", false, 0, "", protocol.KeyNotFound},
+		{"run out", object(at(1, "a", 50)), "", false, 0, "", protocol.KeyNotFound},
 	} {
 		var scratch Scratch
 		v, f := Present(&step.Reply{Object: c.o, Context: version.Context{Bucket: 1}}, 100, c.none, c.newest, &scratch)
@@ -153,11 +134,11 @@ func TestLook(t *testing.T) {
 				t.Errorf("%s: a context where nothing is shown, or none: %v", c.name, f)
 			}
 		}
-		if v.Status != c.status || shown.String() != c.shown || (f == nil) != (c.code == OK) || f != nil && (f.Code != c.code || f.Damaged != (c.code == Internal)) {
+		if v.Status != c.status || shown.String() != c.shown || (f == nil) != (c.code == protocol.OK) || f != nil && (f.Code != c.code || f.Damaged != (c.code == protocol.Internal)) {
 			t.Errorf("%s: %d %q, %v", c.name, v.Status, shown.String(), f)
 		}
 	}
-	if _, f := Present(&step.Reply{Code: protocol.ReadTimeout}, 0, "", false, &Scratch{}); f == nil || f.Code != ReadQuorumTimeout {
+	if _, f := Present(&step.Reply{Code: protocol.ReadQuorumTimeout}, 0, "", false, &Scratch{}); f == nil || f.Code != protocol.ReadQuorumTimeout {
 		t.Error(f)
 	}
 }

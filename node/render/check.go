@@ -1,17 +1,16 @@
-package api
+package render
 
 import (
 	"strconv"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // CheckKey checks the length of a key.
 func CheckKey(key []byte) *Fault {
 	if len(key) == 0 {
-		return Refuse(InvalidArgument, "the key is empty; it must be 1 to 1024 bytes long")
+		return Refuse(protocol.InvalidArgument, "the key is empty; it must be 1 to 1024 bytes long")
 	}
 	if len(key) > protocol.MaxKey {
 		return TooLong(len(key))
@@ -21,13 +20,13 @@ func CheckKey(key []byte) *Fault {
 
 // TooLong returns the fault for a key that exceeds the limit.
 func TooLong(bytes int) *Fault {
-	return Refuse(KeyTooLong, "the key has "+itoa(bytes)+" bytes, the limit is "+itoa(protocol.MaxKey))
+	return Refuse(protocol.KeyTooLong, "the key has "+itoa(bytes)+" bytes, the limit is "+itoa(protocol.MaxKey))
 }
 
 // CheckBucket checks the syntax of a bucket name.
 func CheckBucket(name string) *Fault {
-	if !hashring.ValidBucketName(name) {
-		return Refuse(InvalidArgument, "a bucket name must match [a-z0-9][a-z0-9._-]{0,62}")
+	if !protocol.ValidBucketName(name) {
+		return Refuse(protocol.InvalidArgument, "a bucket name must match [a-z0-9][a-z0-9._-]{0,62}")
 	}
 	return nil
 }
@@ -38,13 +37,13 @@ func TooLarge(announced int64, limit int) *Fault {
 	if announced >= 0 {
 		text = "the body has " + strconv.FormatInt(announced, 10) + " bytes, the limit is "
 	}
-	return Refuse(ValueTooLarge, text+itoa(limit))
+	return Refuse(protocol.ValueTooLarge, text+itoa(limit))
 }
 
 // CheckTimeout checks that a request timeout is in range.
 func CheckTimeout(d time.Duration) *Fault {
 	if d <= 0 || d > protocol.MaxDeadline {
-		return Refuse(InvalidArgument, "Quorate-Timeout must be a duration such as 250ms, above 0 and at most "+protocol.MaxDeadline.String())
+		return Refuse(protocol.InvalidArgument, "Quorate-Timeout must be a duration such as 250ms, above 0 and at most "+protocol.MaxDeadline.String())
 	}
 	return nil
 }
@@ -52,7 +51,7 @@ func CheckTimeout(d time.Duration) *Fault {
 // CheckTTL checks that a time to live is in range.
 func CheckTTL(d time.Duration) *Fault {
 	if d < time.Millisecond || d > MaxTTL {
-		return Refuse(InvalidArgument, "ttl must be a duration such as 90s or 24h, from 1ms to 100 years, or 0 for no expiry")
+		return Refuse(protocol.InvalidArgument, "ttl must be a duration such as 90s or 24h, from 1ms to 100 years, or 0 for no expiry")
 	}
 	return nil
 }
@@ -64,10 +63,10 @@ func CheckConsistency(v string) *Fault {
 	case "one", "quorum", "all":
 		return nil
 	case "leader", "lease", "replica", "stale":
-		return Refuse(InvalidArgument, "consistency "+v+" is for strong buckets; in this bucket use "+words)
+		return Refuse(protocol.InvalidArgument, "consistency "+v+" is for strong buckets; in this bucket use "+words)
 	}
 	if replicas(v) == 0 {
-		return Refuse(InvalidArgument, "consistency must be "+words)
+		return Refuse(protocol.InvalidArgument, "consistency must be "+words)
 	}
 	return nil
 }
@@ -85,9 +84,9 @@ func replicas(v string) uint32 {
 func ContentType(v string) (string, *Fault) {
 	switch {
 	case v == "":
-		return TypeOctets, nil
+		return protocol.TypeOctets, nil
 	case len(v) > protocol.MaxContentType:
-		return "", Refuse(InvalidArgument, "the Content-Type is longer than 256 bytes")
+		return "", Refuse(protocol.InvalidArgument, "the Content-Type is longer than 256 bytes")
 	}
 	return v, nil
 }

@@ -1,56 +1,29 @@
-package api
+package render
 
 import (
 	"math"
-	"strconv"
 	"strings"
 
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// AppendVersion appends the ETag of a value in a strong bucket: incarnation.epoch.index in quotes. It
-// increases with every write to the key (S16).
-func AppendVersion(b []byte, v strong.Version) []byte {
-	b = strconv.AppendUint(append(b, '"'), v.Incarnation, 10)
-	b = strconv.AppendUint(append(b, '.'), v.Epoch, 10)
-	b = strconv.AppendUint(append(b, '.'), v.Index, 10)
-	return append(b, '"')
-}
+// AppendVersion appends the ETag of a value in a strong bucket.
+func AppendVersion(b []byte, v strong.Version) []byte { return protocol.Version(v).AppendETag(b) }
 
 // VersionETag returns the ETag of v, or "" for the zero version.
-func VersionETag(v strong.Version) string {
-	if v.IsZero() {
-		return ""
-	}
-	var scratch [64]byte
-	return string(AppendVersion(scratch[:0], v))
-}
+func VersionETag(v strong.Version) string { return protocol.Version(v).ETag() }
 
 // unmatchable is a version that no key ever has. It represents ETags that this cluster cannot have issued.
 var unmatchable = strong.Version{Incarnation: math.MaxUint64, Epoch: math.MaxUint64, Index: math.MaxUint64}
 
 // parseVersion parses an ETag without its quotes. It returns unmatchable if text is not a version.
 func parseVersion(text string) strong.Version {
-	first, rest, ok := strings.Cut(text, ".")
-	second, third, ok2 := strings.Cut(rest, ".")
-	if !ok || !ok2 {
+	v, ok := protocol.ParseVersion(text)
+	if !ok || v.IsZero() {
 		return unmatchable
 	}
-	var v strong.Version
-	for _, part := range [...]struct {
-		text string
-		to   *uint64
-	}{{first, &v.Incarnation}, {second, &v.Epoch}, {third, &v.Index}} {
-		n, err := strconv.ParseUint(part.text, 10, 64)
-		if err != nil || len(part.text) > 1 && part.text[0] == '0' {
-			return unmatchable // not in canonical form, so this cluster did not issue it
-		}
-		*part.to = n
-	}
-	if v.IsZero() {
-		return unmatchable
-	}
-	return v
+	return strong.Version(v)
 }
 
 // ParseVersionETag parses a quoted ETag. ok is false if a strong bucket cannot have issued it.
@@ -89,13 +62,13 @@ func nextTag(list string) (opaque string, weak bool, rest string, ok bool) {
 // condition parses the If-Match and If-None-Match headers of a write; "" means absent.
 func condition(match, noneMatch string) (c strong.Condition, f *Fault) {
 	if match != "" && noneMatch != "" {
-		return c, Refuse(InvalidArgument, "a write cannot have both If-Match and If-None-Match")
+		return c, Refuse(protocol.InvalidArgument, "a write cannot have both If-Match and If-None-Match")
 	}
 	switch match, noneMatch = strings.Trim(match, " \t"), strings.Trim(noneMatch, " \t"); {
 	case noneMatch == "*":
 		c.IfNoneMatch = true
 	case noneMatch != "":
-		f = Refuse(InvalidArgument, "If-None-Match on a write must be *, which requires the key to be absent")
+		f = Refuse(protocol.InvalidArgument, "If-None-Match on a write must be *, which requires the key to be absent")
 	case match == "*":
 		c.IfPresent = true
 	case match != "":
@@ -110,7 +83,7 @@ func matchAny(c *strong.Condition, list string) *Fault {
 	for list = strings.TrimLeft(list, ", \t"); list != ""; {
 		opaque, weak, rest, ok := nextTag(list)
 		if !ok {
-			return Refuse(InvalidArgument, `If-Match must be * or a list of quoted ETags, such as "1.7.42"`)
+			return Refuse(protocol.InvalidArgument, `If-Match must be * or a list of quoted ETags, such as "1.7.42"`)
 		}
 		v := parseVersion(opaque)
 		switch list = rest; {
@@ -118,7 +91,7 @@ func matchAny(c *strong.Condition, list string) *Fault {
 		case c.IfMatch.IsZero():
 			c.IfMatch = v
 		case len(c.Or) == strong.MaxMatches-1:
-			return Refuse(InvalidArgument, "If-Match has more than "+itoa(strong.MaxMatches)+" ETags")
+			return Refuse(protocol.InvalidArgument, "If-Match has more than "+itoa(strong.MaxMatches)+" ETags")
 		default:
 			c.Or = append(c.Or, v)
 		}

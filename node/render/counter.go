@@ -1,4 +1,4 @@
-package api
+package render
 
 import (
 	"github.com/quoratedb/quorate/node/step"
@@ -11,7 +11,7 @@ func EventualIncrement(req *step.Request, idempotencyKey string) *Fault {
 	switch {
 	case req.Op != protocol.OpIncrement:
 	case req.HasContext:
-		return Refuse(InvalidArgument, "an increment replaces nothing, so it takes no Quorate-Context")
+		return Refuse(protocol.InvalidArgument, "an increment replaces nothing, so it takes no Quorate-Context")
 	case idempotencyKey != "":
 		req.StrongID = StrongID(idempotencyKey)
 	}
@@ -22,7 +22,7 @@ func EventualIncrement(req *step.Request, idempotencyKey string) *Fault {
 func Stripes(n int64) (uint8, *Fault) {
 	switch {
 	case n < 1 || n > step.MaxStripes:
-		return 0, Refuse(InvalidArgument, "stripes must be 1 to "+itoa(step.MaxStripes))
+		return 0, Refuse(protocol.InvalidArgument, "stripes must be 1 to "+itoa(step.MaxStripes))
 	case n == 1:
 		return 0, nil
 	}
@@ -43,9 +43,9 @@ func CounterOf(rep *step.Reply) (int64, *Fault) {
 	case write, state.Exists():
 		sum := state.Sum()
 		if !sum.Fits() && !write { // only the retry of an increment can find such a sum, and it must not fail
-			return 0, &Fault{Code: Conflict, Detail: "the counter has exceeded 64 bits; GET /v1/kv shows its value", Reply: rep}
+			return 0, &Fault{Code: protocol.Conflict, Detail: "the counter has exceeded 64 bits; GET /v1/kv shows its value", Reply: rep}
 		}
 		return sum.Low, nil
 	}
-	return 0, &Fault{Code: Conflict, Detail: "the key holds a value that is not a counter", Reply: rep}
+	return 0, &Fault{Code: protocol.Conflict, Detail: "the key holds a value that is not a counter", Reply: rep}
 }

@@ -1,6 +1,7 @@
-package hashring
+package protocol
 
 import (
+	"bytes"
 	"math/bits"
 	"unsafe"
 
@@ -56,4 +57,35 @@ func noescape(b []byte) []byte {
 func PartitionOf(hash uint64, partitions int) uint32 {
 	high, _ := bits.Mul64(hash, uint64(partitions))
 	return uint32(high)
+}
+
+// StripePrefix begins the hidden keys over which a counter is spread (E14c).
+const StripePrefix = "\xff\xffstripe"
+
+// Tag returns the bytes between a key's first '{' and the next '}', or nil if there are none (A1). The
+// stripes of a counter have no tag, since their purpose is to lie in different partitions.
+//
+// Like Hash, it is part of the storage format.
+func Tag(key []byte) []byte {
+	open := bytes.IndexByte(key, '{')
+	if open < 0 || bytes.HasPrefix(key, []byte(StripePrefix)) {
+		return nil
+	}
+	rest := key[open+1:]
+	if end := bytes.IndexByte(rest, '}'); end > 0 {
+		return rest[:end]
+	}
+	return nil
+}
+
+// Placement returns the hash that selects a key's partition: that of its tag if the bucket has tags and the key
+// has one, and otherwise that of the key. Keys may share it; what identifies a key is Hash.
+func Placement(bucket string, hasTags bool, key []byte) uint64 {
+	if !hasTags {
+		return Hash(bucket, key)
+	}
+	if tag := Tag(key); tag != nil {
+		return Hash(bucket, tag)
+	}
+	return Hash(bucket, key)
 }

@@ -1,9 +1,6 @@
-package api
+package render
 
 import (
-	"strconv"
-	"strings"
-
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -16,12 +13,12 @@ type View struct {
 	Value  *version.Sibling
 	// Siblings is the number of live siblings, whether returned or not.
 	Siblings int
-	Hash     uint64 // the version, see AppendETag
+	Hash     uint64 // the version, see protocol.AppendETag
 }
 
 // siblingsFault returns the fault for a read that found siblings.
 func siblingsFault(rep *step.Reply, hash uint64, seen []*version.Sibling) *Fault {
-	return &Fault{Code: Siblings, Reply: rep, ETag: ETag(hash), Siblings: seen,
+	return &Fault{Code: protocol.Siblings, Reply: rep, ETag: protocol.ETag(hash), Siblings: seen,
 		Detail: "the key has " + itoa(len(seen)) + " concurrent values: write the merged value with this context, or read with resolve=newest"}
 }
 
@@ -36,10 +33,10 @@ func Present(rep *step.Reply, nowMS int64, noneMatch string, newest bool, scratc
 	}
 	seen := Live(rep.Object, nowMS, scratch)
 	if len(seen) == 0 {
-		return View{}, &Fault{Code: KeyNotFound, Detail: "the key has no value", Reply: rep}
+		return View{}, &Fault{Code: protocol.KeyNotFound, Detail: "the key has no value", Reply: rep}
 	}
 	for _, s := range seen {
-		if Checksum(s.Value) != s.Sum {
+		if protocol.Checksum(s.Value) != s.Sum {
 			return View{}, damaged(rep)
 		}
 	}
@@ -61,7 +58,7 @@ func Present(rep *step.Reply, nowMS int64, noneMatch string, newest bool, scratc
 func damaged(rep *step.Reply) *Fault {
 	bare := *rep
 	bare.Context = version.Context{}
-	return &Fault{Code: Internal, Detail: "the value failed its checksum and was not returned", Reply: &bare, Damaged: true}
+	return &Fault{Code: protocol.Internal, Detail: "the value failed its checksum and was not returned", Reply: &bare, Damaged: true}
 }
 
 // Live returns the siblings that are visible at wall time nowMS, newest first.
@@ -91,7 +88,7 @@ func expired(o *version.Object, nowMS int64) bool {
 // ContentTypeOf returns the content type to serve a sibling with.
 func ContentTypeOf(s *version.Sibling) string {
 	if s.ContentType == "" {
-		return TypeOctets
+		return protocol.TypeOctets
 	}
 	return s.ContentType
 }
@@ -99,39 +96,8 @@ func ContentTypeOf(s *version.Sibling) string {
 // matches reports whether an If-None-Match list contains a version, by weak comparison (RFC 9110).
 func matches(list string, hash uint64) bool {
 	var scratch [18]byte
-	return MatchesETag(list, string(AppendETag(scratch[:0], hash)))
+	return protocol.MatchesETag(list, string(protocol.AppendETag(scratch[:0], hash)))
 }
 
-// MatchesETag reports whether a list of ETags matches tag.
-func MatchesETag(list, tag string) bool {
-	for item := range strings.SplitSeq(list, ",") {
-		item = strings.TrimSpace(item)
-		if item == "*" || strings.TrimPrefix(item, "W/") == tag {
-			return true
-		}
-	}
-	return false
-}
-
-const hexDigits = "0123456789abcdef"
-
-func appendHex64(b []byte, v uint64) []byte {
-	for shift := 60; shift >= 0; shift -= 4 {
-		b = append(b, hexDigits[v>>shift&15])
-	}
-	return b
-}
-
-// AppendETag appends a version's strong ETag: 16 hex digits in quotes.
-func AppendETag(b []byte, hash uint64) []byte {
-	return append(appendHex64(append(b, '"'), hash), '"')
-}
-
-// ETag is AppendETag as a string.
-func ETag(hash uint64) string { return string(AppendETag(nil, hash)) }
-
-// SiblingETag returns the ETag of one sibling, which is its dot.
-func SiblingETag(d version.Dot) string {
-	b := appendHex64([]byte{'"'}, uint64(d.Actor))
-	return string(append(strconv.AppendUint(append(b, '-'), d.Counter, 16), '"'))
-}
+// SiblingETag returns the ETag of the sibling that has the dot d.
+func SiblingETag(d version.Dot) string { return protocol.SiblingETag(uint64(d.Actor), d.Counter) }
