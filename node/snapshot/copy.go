@@ -23,7 +23,7 @@ type Copy struct {
 	Bucket    Bucket
 	Partition uint32
 	// Call makes a call on the bucket, and retries it as it sees fit. If a Scan is answered with
-	// core.Conflict, it returns ErrRestart.
+	// protocol.Conflict, it returns ErrRestart.
 	Call func(Call, *Message) (*Message, error)
 	// Base returns the next key and fingerprint of an earlier copy, in key order, and nil at the end. It is
 	// nil for a full copy.
@@ -47,8 +47,9 @@ func (c *Copy) Run() (step.Cut, error) {
 		if err != nil {
 			return step.Cut{}, err
 		}
+		after, more = s.End, s.More
 		// Large values end a slice early. The owners that send none should not walk much further.
-		after, more, limit = s.End, s.More, min(most, 2*s.Walked+8)
+		limit = min(most, 2*s.Walked+8)
 	}
 	// Keys were read after the last slice's log, so at least one more is needed.
 	for behind := c.Bucket.Mode == hashring.Strong; behind; {
@@ -63,7 +64,9 @@ func (c *Copy) Run() (step.Cut, error) {
 
 // scan makes one Scan and passes on its log.
 func (c *Copy) scan(m *Message) (*Message, error) {
-	m.Bucket, m.Partition, m.Since = c.Bucket.ID, c.Partition, c.cut
+	m.Bucket = c.Bucket.ID
+	m.Partition = c.Partition
+	m.Since = c.cut
 	s, err := c.Call(Scan, m)
 	if err != nil {
 		return nil, err
@@ -92,7 +95,9 @@ func (c *Copy) slice(after []byte, limit int) (*Message, error) {
 		return nil, err
 	}
 	if len(c.known) > limit && (!s.More || bytes.Compare(s.End, sent[limit-1].Key) > 0) { // the rest was not compared
-		s.End, s.More, s.Walked = sent[limit-1].Key, true, limit
+		s.End = sent[limit-1].Key
+		s.More = true
+		s.Walked = limit
 	}
 	rows := s.Records
 	for _, i := range s.Missing {
@@ -103,7 +108,8 @@ func (c *Copy) slice(after []byte, limit int) (*Message, error) {
 	}
 	beyond := func(r Record) bool { return s.More && bytes.Compare(r.Key, s.End) > 0 }
 	slices.SortStableFunc(rows, ByKey)
-	rows = slices.CompactFunc(slices.DeleteFunc(rows, beyond), func(a, b Record) bool { return ByKey(a, b) == 0 })
+	rows = slices.DeleteFunc(rows, beyond)
+	rows = slices.CompactFunc(rows, func(a, b Record) bool { return ByKey(a, b) == 0 })
 	if err := c.emit(rows); err != nil {
 		return nil, err
 	}
@@ -145,7 +151,8 @@ func (c *Copy) emit(rows []Record) error {
 			if len(read) == 0 || ByKey(read[0], r) != 0 {
 				return ErrMalformed
 			}
-			r, read, unread = read[0], read[1:], unread[1:]
+			r = read[0]
+			read, unread = read[1:], unread[1:]
 		}
 		var old uint64
 		if i, found := slices.BinarySearchFunc(c.known, r, ByKey); found {

@@ -38,7 +38,20 @@ type Bucket struct {
 
 // BucketOf converts a bucket of the ring.
 func BucketOf(b *hashring.Bucket) Bucket {
-	return Bucket{b.ID, b.Name, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL.Milliseconds(), b.Cache.Milliseconds(), b.Tags, b.Restore}
+	return Bucket{
+		ID:       b.ID,
+		Name:     b.Name,
+		Mode:     b.Mode,
+		Conflict: b.Conflict,
+		N:        b.N,
+		R:        b.R,
+		W:        b.W,
+		Sloppy:   b.Sloppy,
+		TTLMS:    b.TTL.Milliseconds(),
+		CacheMS:  b.Cache.Milliseconds(),
+		Tags:     b.Tags,
+		Restore:  b.Restore,
+	}
 }
 
 // Call names a call on one bucket. It is the last element of its route.
@@ -104,12 +117,16 @@ func (m *Message) Encode() []byte {
 
 // Decode is the inverse of Encode. The records alias b. The error is ErrMalformed.
 func Decode(b []byte) (*Message, error) {
-	n, m := len(b)-crc32.Size, &Message{}
+	n := len(b) - crc32.Size
 	if n < 0 || crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) {
 		return nil, ErrMalformed
 	}
 	line, rest, _ := bytes.Cut(b[:n], []byte{'\n'})
-	if json.Unmarshal(line, m) != nil || m.Limit < 0 || m.Limit > MaxRecords || len(m.After) > protocol.MaxKey {
+	m := &Message{}
+	if json.Unmarshal(line, m) != nil {
+		return nil, ErrMalformed
+	}
+	if m.Limit < 0 || m.Limit > MaxRecords || len(m.After) > protocol.MaxKey {
 		return nil, ErrMalformed
 	}
 	d := decoder{b: rest}

@@ -1,6 +1,3 @@
-// Package snapshot is the protocol of backups and restores (PROTOCOLS.md, 7). It has the record that both
-// backup files and /v1/snapshots carry, the node's side of the calls (Serve), and the caller's side of a
-// partition's copy (Copy). It starts no goroutine and reads no clock, so the simulator runs it too.
 package snapshot
 
 import (
@@ -52,7 +49,8 @@ func (r *Record) Size() int {
 
 // AppendRecord appends the encoding of r.
 func AppendRecord(dst []byte, r *Record) []byte {
-	dst = binary.BigEndian.AppendUint64(appendBytes(dst, r.Key), r.Fingerprint)
+	dst = appendBytes(dst, r.Key)
+	dst = binary.BigEndian.AppendUint64(dst, r.Fingerprint)
 	dst = binary.AppendUvarint(dst, uint64(len(r.Values)))
 	for i := range r.Values {
 		dst = AppendValue(dst, &r.Values[i])
@@ -64,11 +62,19 @@ func AppendRecord(dst []byte, r *Record) []byte {
 func AppendValue(dst []byte, v *Value) []byte {
 	switch {
 	case !v.Counter:
-		return appendBytes(appendBytes(binary.AppendUvarint(append(dst, kindPlain), uint64(v.ExpiryMS)), v.ContentType), v.Data)
+		dst = append(dst, kindPlain)
+		dst = binary.AppendUvarint(dst, uint64(v.ExpiryMS))
+		dst = appendBytes(dst, v.ContentType)
+		return appendBytes(dst, v.Data)
 	case v.ExpiryMS != 0:
-		return binary.AppendVarint(binary.AppendUvarint(append(dst, kindExpiringCounter), uint64(v.ExpiryMS)), v.Sum.Low)
+		dst = append(dst, kindExpiringCounter)
+		dst = binary.AppendUvarint(dst, uint64(v.ExpiryMS))
+		return binary.AppendVarint(dst, v.Sum.Low)
 	}
-	return append(binary.AppendVarint(binary.AppendVarint(append(dst, kindCounter), v.Sum.Low), v.Sum.Wraps), v.Stripes)
+	dst = append(dst, kindCounter)
+	dst = binary.AppendVarint(dst, v.Sum.Low)
+	dst = binary.AppendVarint(dst, v.Sum.Wraps)
+	return append(dst, v.Stripes)
 }
 
 // The first byte of an encoded Value.
@@ -124,14 +130,16 @@ func (d *decoder) take(n uint64) []byte {
 }
 
 func (d *decoder) fixed64() uint64 {
-	if b := d.take(8); d.err == nil {
-		return binary.BigEndian.Uint64(b)
+	b := d.take(8)
+	if d.err != nil {
+		return 0
 	}
-	return 0
+	return binary.BigEndian.Uint64(b)
 }
 
 func (d *decoder) record() (r Record) {
-	if r.Key = d.take(d.uvarint(protocol.MaxKey)); len(r.Key) == 0 {
+	r.Key = d.take(d.uvarint(protocol.MaxKey))
+	if len(r.Key) == 0 {
 		d.fail()
 	}
 	r.Fingerprint = d.fixed64()
@@ -141,16 +149,24 @@ func (d *decoder) record() (r Record) {
 	return r
 }
 
-func (d *decoder) value() Value {
+func (d *decoder) value() (v Value) {
 	switch d.uvarint(kindExpiringCounter) {
 	case kindExpiringCounter:
-		v := Value{Counter: true, ExpiryMS: int64(d.uvarint(math.MaxInt64)), Sum: version.Sum{Low: d.varint(math.MaxUint64)}}
+		v.Counter = true
+		v.ExpiryMS = int64(d.uvarint(math.MaxInt64))
+		v.Sum.Low = d.varint(math.MaxUint64)
 		if v.ExpiryMS == 0 {
 			d.fail()
 		}
-		return v
 	case kindCounter:
-		return Value{Counter: true, Sum: version.Sum{Low: d.varint(math.MaxUint64), Wraps: d.varint(2 * maxWraps)}, Stripes: uint8(d.uvarint(step.MaxStripes))}
+		v.Counter = true
+		v.Sum.Low = d.varint(math.MaxUint64)
+		v.Sum.Wraps = d.varint(2 * maxWraps)
+		v.Stripes = uint8(d.uvarint(step.MaxStripes))
+	default:
+		v.ExpiryMS = int64(d.uvarint(math.MaxInt64))
+		v.ContentType = string(d.take(d.uvarint(protocol.MaxContentType)))
+		v.Data = d.take(d.uvarint(protocol.MaxValue))
 	}
-	return Value{ExpiryMS: int64(d.uvarint(math.MaxInt64)), ContentType: string(d.take(d.uvarint(protocol.MaxContentType))), Data: d.take(d.uvarint(protocol.MaxValue))}
+	return v
 }

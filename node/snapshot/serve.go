@@ -91,7 +91,9 @@ func read(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply)
 			if !intact {
 				return nil, damaged
 			}
-			if out.Records, size = append(out.Records, r), size+r.Size(); size > readBytes {
+			out.Records = append(out.Records, r)
+			size += r.Size()
+			if size > readBytes {
 				return out, nil
 			}
 		}
@@ -110,7 +112,8 @@ func recordOf(row *step.Row, nowMS int64) (r Record, intact bool) {
 	case !v.Live():
 	case v.Counter:
 		n, err := strconv.ParseInt(string(v.Data), 10, 64)
-		r.Values, intact = []Value{{Counter: true, Sum: version.Sum{Low: n}, Stripes: v.Stripes, ExpiryMS: v.ExpiryMS}}, err == nil
+		intact = err == nil
+		r.Values = []Value{{Counter: true, Sum: version.Sum{Low: n}, Stripes: v.Stripes, ExpiryMS: v.ExpiryMS}}
 	default:
 		plain(v.Data, v.ContentType, v.ExpiryMS, v.Sum)
 	}
@@ -133,8 +136,13 @@ func restore(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Rep
 		if len(r.Values) == 0 {
 			return nil, &step.Reply{Code: protocol.InvalidArgument, Detail: "a record has no value; nothing was written"}
 		}
-		reqs[i] = &step.Request{Op: protocol.OpPut, Bucket: b.Name, Key: r.Key, Sloppy: strict(b),
-			Restore: &step.Restore{Incarnation: m.Incarnation, Merge: b.Restore.Merge, Values: objectOf(r.Values, m.Incarnation)}}
+		reqs[i] = &step.Request{
+			Op:      protocol.OpPut,
+			Bucket:  b.Name,
+			Key:     r.Key,
+			Sloppy:  strict(b),
+			Restore: &step.Restore{Incarnation: m.Incarnation, Merge: b.Restore.Merge, Values: objectOf(r.Values, m.Incarnation)},
+		}
 	}
 	if _, failed := shards(reqs); failed != nil {
 		whole := *failed
@@ -148,11 +156,13 @@ func restore(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Rep
 func objectOf(values []Value, incarnation uint64) *version.Object {
 	o := &version.Object{Context: version.Vector{{Counter: uint64(len(values))}}}
 	for i, v := range slices.Backward(values) {
-		s := version.Sibling{Dot: version.Dot{Counter: uint64(len(values) - i)}}
+		s := version.Sibling{Dot: version.Dot{Counter: uint64(len(values) - i)}, ExpiryMS: v.ExpiryMS}
 		if v.Counter {
-			s.Counter, s.ExpiryMS = counterOf(v, incarnation), v.ExpiryMS
+			s.Counter = counterOf(v, incarnation)
 		} else {
-			s.Value, s.ContentType, s.ExpiryMS, s.Sum = v.Data, v.ContentType, v.ExpiryMS, crc32.Checksum(v.Data, castagnoli)
+			s.Value = v.Data
+			s.ContentType = v.ContentType
+			s.Sum = crc32.Checksum(v.Data, castagnoli)
 		}
 		o.Siblings = append(o.Siblings, s)
 	}

@@ -38,7 +38,15 @@ func TestRecordFormat(t *testing.T) {
 }
 
 func TestMessageDetectsEveryFlippedBit(t *testing.T) {
-	m := &Message{Bucket: 7, After: []byte("a"), Limit: 3, Since: step.Cut{Incarnation: 1, Index: 2}, Known: []uint64{9}, Records: []Record{sample}, Log: []Record{{Key: []byte("k")}}}
+	m := &Message{
+		Bucket:  7,
+		After:   []byte("a"),
+		Limit:   3,
+		Since:   step.Cut{Incarnation: 1, Index: 2},
+		Known:   []uint64{9},
+		Records: []Record{sample},
+		Log:     []Record{{Key: []byte("k")}},
+	}
 	b := m.Encode()
 	if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, m) {
 		t.Fatalf("got %+v, %v", got, err)
@@ -75,7 +83,8 @@ func FuzzDecode(f *testing.F) {
 func TestRestoredCounterJoinsToItsSum(t *testing.T) {
 	for _, sum := range []version.Sum{{}, {Low: math.MinInt64}, {Low: 5, Wraps: 1}, {Low: math.MaxInt64, Wraps: -maxWraps}} {
 		v := Value{Counter: true, Sum: sum, Stripes: 3}
-		if c := counterOf(v, hashring.MaxIncarnation).Join(counterOf(v, hashring.MaxIncarnation)); c.Sum() != sum || !c.Exists() || c.Stripes != 3 {
+		if c := counterOf(v, hashring.MaxIncarnation).Join(counterOf(v,
+			hashring.MaxIncarnation)); c.Sum() != sum || !c.Exists() || c.Stripes != 3 {
 			t.Errorf("%v became %+v", sum, c)
 		}
 	}
@@ -98,7 +107,11 @@ func TestServeRefuses(t *testing.T) {
 		"a damaged value in a read":      {Read, Message{Bucket: 7, Records: []Record{sample}}, protocol.Internal},
 		"an earlier restore":             {Restore, Message{Bucket: 7, Incarnation: 4}, protocol.Conflict},
 		"a later restore":                {Restore, Message{Bucket: 7, Incarnation: 6}, protocol.Starting},
-		"a record without values":        {Restore, Message{Bucket: 7, Incarnation: 5, Records: []Record{{Key: []byte("k")}}}, protocol.InvalidArgument},
+		"a record without values": {Restore, Message{
+			Bucket:      7,
+			Incarnation: 5,
+			Records:     []Record{{Key: []byte("k")}},
+		}, protocol.InvalidArgument},
 	} {
 		if _, failed := Serve(c.call, b, &c.m, shards); failed == nil || failed.Code != c.want {
 			t.Errorf("%s: %+v", name, failed)

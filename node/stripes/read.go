@@ -21,17 +21,22 @@ func (c *Counters) read(ctx context.Context, req *step.Request, head *step.Reply
 	}
 	rep := *head
 	rep.Receipt.AgeMS = max(rep.Receipt.AgeMS, call.ageMS)
-	if rep.Object = row.Object; head.Strong != nil {
-		s := *head.Strong
-		s.Value, s.Version, rep.Strong = row.Strong, row.Strong.Version, &s
+	rep.Object = row.Object
+	if head.Strong != nil {
+		summed := *head.Strong
+		summed.Value = row.Strong
+		summed.Version = row.Strong.Version
+		rep.Strong = &summed
 	}
 	return &rep
 }
 
 // sumRows completes a listing with values. It ends the page early when half of its time has passed.
 func (c *Counters) sumRows(ctx context.Context, req *step.Request, listed *step.Reply) *step.Reply {
-	rep, page := *listed, *listed.List
-	rep.List, page.Rows = &page, slices.Clone(page.Rows)
+	page := *listed.List
+	page.Rows = slices.Clone(page.Rows)
+	rep := *listed
+	rep.List = &page
 	call := c.begin(ctx, req)
 	half := time.Until(call.deadline) / 2
 	for i, row := range page.Rows {
@@ -39,14 +44,16 @@ func (c *Counters) sumRows(ctx context.Context, req *step.Request, listed *step.
 			continue
 		}
 		if i > 0 && time.Until(call.deadline) <= half {
-			page.Rows, page.Next = page.Rows[:i], page.Rows[i-1].Key
+			page.Next = page.Rows[i-1].Key
+			page.Rows = page.Rows[:i]
 			break
 		}
 		call.req = &step.Request{Op: protocol.OpGet, Bucket: req.Bucket, Key: row.Key}
-		var failed *step.Reply
-		if page.Rows[i], failed = call.sum(row); failed != nil {
+		summed, failed := call.sum(row)
+		if failed != nil {
 			return failed
 		}
+		page.Rows[i] = summed
 	}
 	return &rep
 }

@@ -1,10 +1,3 @@
-// Package stripes spreads a counter over several keys, in buckets of either mode (E14c,
-// docs/design/2026-12-25-counters.md). It sits between the front ends and the shards, and makes only
-// ordinary requests.
-//
-// A stripe is a counter under a hidden key. The counter's own key, the head, records the number of
-// stripes. An increment goes to one stripe, a read sums the head and all stripes, and a delete removes
-// them all.
 package stripes
 
 import (
@@ -43,7 +36,8 @@ type Counters struct {
 func (c *Counters) Do(ctx context.Context, req *step.Request) *step.Reply {
 	switch {
 	case forges(req):
-		return &step.Reply{Code: protocol.InvalidArgument, Outcome: protocol.NotApplied, Detail: `keys that begin with the bytes FF FF and "stripe" are reserved for the stripes of counters`}
+		return refusal(protocol.InvalidArgument,
+			`keys that begin with the bytes FF FF and "stripe" are reserved for the stripes of counters`)
 	case Spread(req):
 		return c.increment(ctx, req)
 	}
@@ -58,7 +52,7 @@ func (c *Counters) Do(ctx context.Context, req *step.Request) *step.Reply {
 func Spread(req *step.Request) bool { return req.Stripes != 0 || forges(req) }
 
 // forges reports whether a client's request would store something under a stripe's key. Reads and deletes
-// may name such a key: it may be from before stripes existed.
+// may name such a key: a restore may have brought it.
 func forges(req *step.Request) bool {
 	return req.Op.Writes() && req.Op != protocol.OpDelete && step.IsStripe(req.Key) && req.Restore == nil
 }
@@ -70,9 +64,11 @@ func Unfinished(req *step.Request, rep *step.Reply) bool {
 	case protocol.OpGet:
 		return rep.Code == protocol.OK && !req.Backup && rowOf(req, rep).Stripes() != 0
 	case protocol.OpList:
-		return req.List.Values && rep.List != nil && slices.ContainsFunc(rep.List.Rows, func(r step.ListRow) bool { return r.Stripes() != 0 })
+		striped := func(r step.ListRow) bool { return r.Stripes() != 0 }
+		return req.List.Values && rep.List != nil && slices.ContainsFunc(rep.List.Rows, striped)
 	case protocol.OpDelete: // a context or a condition tells nothing about the stripes, so the refusal stands
-		return (rep.Code == protocol.Conflict || deletedHead(rep)) && !req.HasContext && req.If.IsZero()
+		unconditional := !req.HasContext && req.If.IsZero()
+		return unconditional && (rep.Code == protocol.Conflict || deletedHead(rep))
 	}
 	return false
 }
@@ -122,7 +118,9 @@ func (c *Counters) begin(ctx context.Context, req *step.Request) *call {
 // ask sends the client's request for another key, with the time that is left. change may be nil.
 func (c *call) ask(key []byte, change func(*step.Request)) *step.Reply {
 	r := *c.req
-	r.Key, r.Stripes, r.OwnerOnly = key, 0, false
+	r.Key = key
+	r.Stripes = 0
+	r.OwnerOnly = false
 	if r.HasAfter { // the token says nothing about this key, but such a read must not come from the cache (H3)
 		r.After = version.Context{Bucket: r.After.Bucket, KeyHash: protocol.Hash(r.Bucket, key)}
 	}
@@ -166,10 +164,25 @@ func rowOf(req *step.Request, rep *step.Reply) step.ListRow {
 	return row
 }
 
+// refusal returns the reply to a write that has changed nothing.
+func refusal(code protocol.Code, detail string) *step.Reply {
+	return &step.Reply{Code: code, Outcome: protocol.NotApplied, Detail: detail}
+}
+
 // failure returns the reply for a request of which one step has failed.
 func failure(failed *step.Reply, outcome protocol.Outcome) *step.Reply {
-	r := &step.Reply{Code: failed.Code, Outcome: outcome, Detail: failed.Detail, Receipt: failed.Receipt, Failed: failed.Failed, RetryAfter: failed.RetryAfter,
-		RingVersion: failed.RingVersion, Epoch: failed.Epoch, Partition: failed.Partition, ServedBy: failed.ServedBy}
+	r := &step.Reply{
+		Code:        failed.Code,
+		Outcome:     outcome,
+		Detail:      failed.Detail,
+		Receipt:     failed.Receipt,
+		Failed:      failed.Failed,
+		RetryAfter:  failed.RetryAfter,
+		RingVersion: failed.RingVersion,
+		Epoch:       failed.Epoch,
+		Partition:   failed.Partition,
+		ServedBy:    failed.ServedBy,
+	}
 	switch {
 	case outcome == protocol.Unknown && failed.Outcome != protocol.Unknown:
 		r.Code = protocol.ReplicaFailure

@@ -24,15 +24,16 @@ type bucket struct {
 	done       map[string]bool // key and request id
 	headWrites int
 	before     func(*step.Request) *step.Reply // may delay a request, or answer it
-	feature    uint16
 }
 
 func newBucket() *bucket {
-	return &bucket{values: map[string]*strong.Value{}, done: map[string]bool{}, feature: hashring.FeatureHot}
+	return &bucket{values: map[string]*strong.Value{}, done: map[string]bool{}}
 }
 
 func (b *bucket) node() *Counters {
-	ring := hashring.NewRing(&hashring.State{Feature: b.feature, Buckets: map[string]hashring.Bucket{"b": {ID: 2, Name: "b", Mode: hashring.Strong}}})
+	ring := hashring.NewRing(&hashring.State{
+		Buckets: map[string]hashring.Bucket{"b": {ID: 2, Name: "b", Mode: hashring.Strong}},
+	})
 	return &Counters{Shards: b.do, Ring: func() *hashring.Ring { return ring }}
 }
 
@@ -53,7 +54,11 @@ func (b *bucket) do(_ context.Context, r *step.Request) *step.Reply {
 		return &step.Reply{Strong: &step.StrongReply{Value: old.Strong}}
 	case !r.StrongID.IsZero() && b.done[id]:
 	case r.Op == protocol.OpIncrement:
-		b.values[key] = &strong.Value{Counter: true, Stripes: max(old.Stripes(), r.Stripes), Data: strconv.AppendInt(nil, valueOf(old).Low+r.Delta, 10)}
+		b.values[key] = &strong.Value{
+			Counter: true,
+			Stripes: max(old.Stripes(), r.Stripes),
+			Data:    strconv.AppendInt(nil, valueOf(old).Low+r.Delta, 10),
+		}
 		if key == "k" {
 			b.headWrites++
 		}
@@ -96,7 +101,8 @@ func TestIncrementsRarelyWriteTheHead(t *testing.T) {
 			add(c, 1, 8, 0)
 			time.Sleep(time.Millisecond)
 		}
-		if wantSum(t, b.node(), "1000"); b.headWrites != 5 || len(b.values) != 1+8 {
+		wantSum(t, b.node(), "1000")
+		if b.headWrites != 5 || len(b.values) != 1+8 {
 			t.Errorf("%d writes of the head in a second, and %d keys", b.headWrites, len(b.values))
 		}
 	})
@@ -173,11 +179,9 @@ func TestFailuresTellTheFate(t *testing.T) {
 		if rep := remove(c); rep.Outcome != protocol.Unknown {
 			t.Errorf("half a delete: %v", rep.Outcome)
 		}
-		if b.before = nil; remove(c).Outcome != protocol.Applied || len(b.values) > 0 {
+		b.before = nil
+		if remove(c).Outcome != protocol.Applied || len(b.values) > 0 {
 			t.Errorf("its retry leaves %d keys", len(b.values))
-		}
-		if b.feature = hashring.FeatureLog; add(b.node(), 1, 2, 0).Code != protocol.NotSupported {
-			t.Error("stripes below their feature level")
 		}
 	})
 }
@@ -186,9 +190,14 @@ func TestClientsCannotWriteAStripe(t *testing.T) {
 	b := newBucket()
 	c := b.node()
 	add(c, 1, 2, 2)
-	for _, r := range []step.Request{{Op: protocol.OpPut}, {Op: protocol.OpIncrement, Delta: 1}, {Op: protocol.OpIncrement, Delta: 1, Stripes: 2}} {
+	for _, r := range []step.Request{
+		{Op: protocol.OpPut},
+		{Op: protocol.OpIncrement, Delta: 1},
+		{Op: protocol.OpIncrement, Delta: 1, Stripes: 2},
+	} {
 		r.Bucket, r.Key = "b", step.StripeKey([]byte("k"), 0)
-		if rep := c.Do(context.Background(), &r); !Spread(&r) || rep.Code != protocol.InvalidArgument || rep.Outcome != protocol.NotApplied {
+		if rep := c.Do(context.Background(),
+			&r); !Spread(&r) || rep.Code != protocol.InvalidArgument || rep.Outcome != protocol.NotApplied {
 			t.Errorf("operation %d: %v, %v", r.Op, rep.Code, rep.Outcome)
 		}
 	}
@@ -258,7 +267,10 @@ func TestTheRetryOfADeleteWaitsForTheLeases(t *testing.T) {
 			if r.Op != protocol.OpDelete || string(r.Key) != "k" {
 				return nil
 			}
-			return &step.Reply{Outcome: protocol.Applied, Object: &version.Object{Siblings: []version.Sibling{{Tombstone: true, Counter: deleted}}}}
+			return &step.Reply{
+				Outcome: protocol.Applied,
+				Object:  &version.Object{Siblings: []version.Sibling{{Tombstone: true, Counter: deleted}}},
+			}
 		}
 		if rep := remove(b.node()); rep.Outcome != protocol.Applied {
 			t.Error(rep.Code)

@@ -45,7 +45,8 @@ func (c *Counters) increment(ctx context.Context, req *step.Request) *step.Reply
 	if refused != nil {
 		return refused
 	}
-	call, key := c.begin(ctx, req), leaseKey{bucket, string(req.Key), req.Stripes, req.W, req.PW, req.Sloppy}
+	call := c.begin(ctx, req)
+	key := leaseKey{bucket: bucket, key: string(req.Key), stripes: req.Stripes, w: req.W, pw: req.PW, sloppy: req.Sloppy}
 	if failed := call.keepLease(key, true); failed != nil {
 		return failure(failed, protocol.NotApplied)
 	}
@@ -64,25 +65,20 @@ func (c *Counters) increment(ctx context.Context, req *step.Request) *step.Reply
 
 // check returns the id of the increment's bucket, or a refusal.
 func (c *Counters) check(req *step.Request) (hashring.BucketID, *step.Reply) {
-	refuse := func(code protocol.Code, detail string) (hashring.BucketID, *step.Reply) {
-		return 0, &step.Reply{Code: code, Outcome: protocol.NotApplied, Detail: detail}
-	}
 	ring := c.Ring()
 	if ring == nil {
-		return refuse(protocol.Starting, "the node does not know the ring yet")
+		return 0, refusal(protocol.Starting, "the node does not know the ring yet")
 	}
 	bucket, ok := ring.Bucket(req.Bucket)
 	switch {
 	case !ok:
-		return refuse(protocol.BucketNotFound, "there is no such bucket")
-	case ring.Feature < hashring.FeatureHot:
-		return refuse(protocol.NotSupported, "stripes are not supported until all nodes are upgraded")
+		return 0, refusal(protocol.BucketNotFound, "there is no such bucket")
 	case len(req.Key) > MaxKey:
-		return refuse(protocol.InvalidArgument, fmt.Sprintf("the key of a striped counter must be at most %d bytes", MaxKey))
+		return 0, refusal(protocol.InvalidArgument, fmt.Sprintf("the key of a striped counter must be at most %d bytes", MaxKey))
 	case req.TTL != 0 && req.TTL != step.Forever:
-		return refuse(protocol.InvalidArgument, "a striped counter cannot expire, so it takes no ttl")
+		return 0, refusal(protocol.InvalidArgument, "a striped counter cannot expire, so it takes no ttl")
 	case !req.If.IsZero():
-		return refuse(protocol.InvalidArgument, "a striped counter has no single version, so it takes no condition")
+		return 0, refusal(protocol.InvalidArgument, "a striped counter has no single version, so it takes no condition")
 	}
 	return bucket.ID, nil
 }
@@ -100,22 +96,30 @@ func stripeOf(req *step.Request) uint8 {
 // one of the callers renews a lease that is half over, so that the others need not wait.
 func (c *call) keepLease(key leaseKey, early bool) (failed *step.Reply) {
 	c.mu.Lock()
-	l, now := c.leases[key], time.Now()
-	if now.Sub(l.granted) < leaseFor && (!early || now.Sub(l.asked) < leaseFor/2) {
+	now := time.Now()
+	l := c.leases[key]
+	valid := now.Sub(l.granted) < leaseFor
+	renewalDue := early && now.Sub(l.asked) >= leaseFor/2
+	if valid && !renewalDue {
 		c.mu.Unlock()
 		return nil
 	}
-	c.setLease(key, lease{now, l.granted})
+	c.setLease(key, lease{asked: now, granted: l.granted})
 	c.mu.Unlock()
 
-	rep := c.ask(c.req.Key, func(r *step.Request) { r.Delta, r.Stripes, r.StrongID = 0, key.stripes, strong.RequestID{} })
+	rep := c.ask(c.req.Key, func(r *step.Request) {
+		r.Delta = 0
+		r.Stripes = key.stripes
+		r.StrongID = strong.RequestID{}
+	})
 	if rep.Code != protocol.OK {
 		return rep
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l = c.leases[key]; now.After(l.granted) {
-		c.setLease(key, lease{l.asked, now})
+	l = c.leases[key]
+	if now.After(l.granted) {
+		c.setLease(key, lease{asked: l.asked, granted: now})
 	}
 	return nil
 }
@@ -140,34 +144,57 @@ func (c *Counters) delete(ctx context.Context, req *step.Request) *step.Reply {
 	if !head.Answered() {
 		return failure(head, protocol.NotApplied)
 	}
-	stripes, done := rowOf(req, head).Stripes(), *head
-	if stripes == 0 { // another delete, or an earlier attempt, has come as far as the head
+	listed := rowOf(req, head).Stripes()
+	stripes := listed
+	// Without a head the number is unknown. And a retry may find a new counter with more stripes, each of which
+	// must know its id.
+	if listed == 0 || !req.StrongID.IsZero() {
 		stripes = step.MaxStripes
-		done.Code, done.Detail, done.Outcome, done.Object, done.Strong = protocol.OK, "", protocol.Applied, nil, nil
-		done.Context = version.Context{Bucket: head.Context.Bucket, KeyHash: head.Context.KeyHash}
-	} else {
-		listed := stripes
-		if !req.StrongID.IsZero() { // a retry may find a new counter with more stripes, and each must know its id
-			stripes = step.MaxStripes
-		}
-		if _, failed := call.askAll(stripes, asStep(1)); failed != nil {
-			return failure(failed, protocol.Unknown)
-		}
-		done = *call.ask(req.Key, func(r *step.Request) {
-			asStep(2)(r, 0)
-			r.ID = req.ID // in an eventual bucket, the head recognizes a retry before any step is taken
-			r.Stripes = listed
-		})
+	}
+	done := alreadyDeleted(head)
+	if listed != 0 {
+		done = call.deleteHead(listed, stripes)
 		if done.Code != protocol.OK {
-			return failure(&done, protocol.Unknown)
+			return failure(done, protocol.Unknown)
 		}
 	}
-	if time.Sleep(leaseOver); time.Now().After(last.deadline) { // the node was paused, and the stripes may hold a new counter
-		return failure(&step.Reply{Code: protocol.WriteQuorumTimeout, Outcome: protocol.Unknown, Detail: "the stripes had not been cleared by the deadline"}, protocol.Unknown)
+	time.Sleep(leaseOver)
+	if time.Now().After(last.deadline) { // the node was paused, and the stripes may hold a new counter
+		return &step.Reply{
+			Code:    protocol.WriteQuorumTimeout,
+			Outcome: protocol.Unknown,
+			Detail:  "the stripes had not been cleared by the deadline",
+		}
 	}
 	if _, failed := last.askAll(stripes, asStep(3)); failed != nil {
 		return failure(failed, protocol.Unknown)
 	}
+	return done
+}
+
+// deleteHead clears the first stripes and then removes the head, which lists some of them. It returns the reply of
+// the head, or of a stripe that failed.
+func (c *call) deleteHead(listed, stripes uint8) *step.Reply {
+	if _, failed := c.askAll(stripes, asStep(1)); failed != nil {
+		return failed
+	}
+	return c.ask(c.req.Key, func(r *step.Request) {
+		asStep(2)(r, 0)
+		r.ID = c.req.ID // in an eventual bucket, the head recognizes a retry before any step is taken
+		r.Stripes = listed
+	})
+}
+
+// alreadyDeleted returns the reply to a delete whose head another delete, or an earlier attempt, has removed. head is
+// the read that found so.
+func alreadyDeleted(head *step.Reply) *step.Reply {
+	done := *head
+	done.Code = protocol.OK
+	done.Detail = ""
+	done.Outcome = protocol.Applied
+	done.Object = nil
+	done.Strong = nil
+	done.Context = version.Context{Bucket: head.Context.Bucket, KeyHash: head.Context.KeyHash}
 	return &done
 }
 
