@@ -36,8 +36,13 @@ func capacity(r Runs) float64 {
 // ofCapacity returns a figure derived from the capacity per core. It counts all cores, although the
 // clients also use them.
 func ofCapacity(id, what, unit string, value func(perCore float64) (float64, error)) Figure {
-	f := Figure{ID: id, What: what, Unit: unit, Better: Published,
-		value: func(r Runs) (float64, error) { return value(capacity(r) / float64(runtime.NumCPU())) }}
+	f := Figure{
+		ID:     id,
+		What:   what,
+		Unit:   unit,
+		Better: Published,
+		value:  func(r Runs) (float64, error) { return value(capacity(r) / float64(runtime.NumCPU())) },
+	}
 	for _, rate := range trialRates {
 		f.Needs = append(f.Needs, trial(rate))
 	}

@@ -116,27 +116,56 @@ func (f Figure) scale() float64 {
 
 // ratio returns a figure for the throughput ratio of two runs.
 func ratio(id, what string, ours, peer Need, floor, aim float64) Figure {
-	return Figure{ID: id, What: what, Unit: "x", Better: Higher, Floor: floor, Aim: aim, Needs: []Need{ours, peer},
-		value: func(r Runs) (float64, error) { return divide(r[ours].Good, r[peer].Good) }}
+	return Figure{
+		ID:     id,
+		What:   what,
+		Unit:   "x",
+		Better: Higher,
+		Floor:  floor,
+		Aim:    aim,
+		Needs:  []Need{ours, peer},
+		value:  func(r Runs) (float64, error) { return divide(r[ours].Good, r[peer].Good) },
+	}
 }
 
 // of returns a figure for one value of one run, where lower is better.
 func of(id, what, unit string, n Need, get func(load.Result) float64, floor, aim float64) Figure {
-	return Figure{ID: id, What: what, Unit: unit, Better: Lower, Floor: floor, Aim: aim, Needs: []Need{n},
-		value: func(r Runs) (float64, error) { return get(r[n]), nil }}
+	return Figure{
+		ID:     id,
+		What:   what,
+		Unit:   unit,
+		Better: Lower,
+		Floor:  floor,
+		Aim:    aim,
+		Needs:  []Need{n},
+		value:  func(r Runs) (float64, error) { return get(r[n]), nil },
+	}
 }
 
 // relative returns a figure for the ratio of a value in two runs, where lower is better.
 func relative(id, what string, ours, other Need, get func(load.Result) float64, floor, aim float64) Figure {
-	return Figure{ID: id, What: what, Unit: "x", Better: Lower, Floor: floor, Aim: aim, Needs: []Need{ours, other},
-		value: func(r Runs) (float64, error) { return divide(get(r[ours]), get(r[other])) }}
+	return Figure{
+		ID:     id,
+		What:   what,
+		Unit:   "x",
+		Better: Lower,
+		Floor:  floor,
+		Aim:    aim,
+		Needs:  []Need{ours, other},
+		value:  func(r Runs) (float64, error) { return divide(get(r[ours]), get(r[other])) },
+	}
 }
 
 func cassandra(id, what, phase string) Figure {
 	return published(ratio(id, what, Need{BesideCassandra, phase}, Need{Cassandra, phase}, 0, 0))
 }
 
-func published(f Figure) Figure { f.Better, f.Floor, f.Aim = Published, 0, 0; return f }
+func published(f Figure) Figure {
+	f.Better = Published
+	f.Floor = 0
+	f.Aim = 0
+	return f
+}
 
 func mean(r load.Result) float64 { return r.Mean }
 func p99(r load.Result) float64  { return r.P99 }
@@ -160,8 +189,10 @@ func All() []Figure {
 		ratio("get-etcd-256", "HTTP quorum GET against etcd's linearizable GET, 256 clients", http(get256), etcd(get256), 1.0, 1.4),
 		ratio("mix-etcd-64", "HTTP 50:50 mix against etcd, 64 clients", http(mix64), etcd(mix64), 1.8, 2.4),
 		ratio("strong-put-etcd-64", "strong PUT against etcd, HTTP, 64 clients", strong(put64), etcd(put64), 1.5, 2.0),
-		ratio("strong-get-etcd-64", "strong leader GET against etcd's linearizable GET, HTTP, 64 clients", strong(get64), etcd(get64), 1.5, 2.0),
-		ratio("strong-cas-etcd-64", "compare-and-set on 1,000 keys against etcd's transaction, HTTP, 64 clients", strong(cas64), etcd(cas64), 1.5, 2.0),
+		ratio("strong-get-etcd-64", "strong leader GET against etcd's linearizable GET, HTTP, 64 clients",
+			strong(get64), etcd(get64), 1.5, 2.0),
+		ratio("strong-cas-etcd-64", "compare-and-set on 1,000 keys against etcd's transaction, HTTP, 64 clients",
+			strong(cas64), etcd(cas64), 1.5, 2.0),
 		published(ratio("strong-put-primary", "the same PUT sent straight to the primary", primary(put64), etcd(put64), 0, 0)),
 		published(ratio("strong-get-primary", "the same GET sent straight to the primary", primary(get64), etcd(get64), 0, 0)),
 		published(ratio("strong-cas-primary", "the same compare-and-set sent straight to the primary", primary(cas64), etcd(cas64), 0, 0)),
@@ -169,8 +200,10 @@ func All() []Figure {
 		published(of("strong-get-p99", "p99 of the strong leader GET, 64 clients", "ms", strong(get64), p99, 0, 0)),
 		published(of("strong-cpu-put", "server CPU of a strong PUT, 64 clients", "us", strong(put64), cpu, 0, 0)),
 		published(of("strong-cpu-get", "server CPU of a strong leader GET, 64 clients", "us", strong(get64), cpu, 0, 0)),
-		ratio("put-redis-64", "frames PUT against Redis with appendfsync always and WAIT 1, 64 clients", frames(put64), redis(put64), 1.1, 1.4),
-		ratio("put-redis-256", "frames PUT against Redis with appendfsync always and WAIT 1, 256 clients", frames(put256), redis(put256), 1.3, 2.0),
+		ratio("put-redis-64", "frames PUT against Redis with appendfsync always and WAIT 1, 64 clients",
+			frames(put64), redis(put64), 1.1, 1.4),
+		ratio("put-redis-256", "frames PUT against Redis with appendfsync always and WAIT 1, 256 clients",
+			frames(put256), redis(put256), 1.3, 2.0),
 		ratio("get-redis-64", "frames quorum GET against a Redis primary's GET, 64 clients", frames(get64), redis(get64), 0.5, 0.7),
 		ratio("get-redis-256", "frames quorum GET against a Redis primary's GET, 256 clients", frames(get256), redis(get256), 0.7, 1.0),
 		cassandra("put-cassandra-64", "HTTP PUT against Cassandra with commitlog_sync batch, 64 clients", put64),
@@ -183,8 +216,11 @@ func All() []Figure {
 		of("open-10k", "p99, HTTP open loop 50:50 mix, 10,000/s", "ms", http(open10k), p99, 15, 9),
 		relative("open-5k-etcd", "the p99 at 5,000/s relative to etcd's", http(open5k), etcd(open5k), p99, 1.0/3, 1.0/3),
 		of("five-10k", "p99, five nodes, HTTP open loop 50:50 mix, 10,000/s", "ms", Need{Five, open10k}, p99, 20, 12),
-		ofCapacity("five-core-rate", "five nodes: rate per core at which p99 reaches 20 ms (2,500 to 20,000/s tried)", "per second", func(v float64) (float64, error) { return v, nil }),
-		ofCapacity("five-cores", "cores that 20,000/s need at that rate, clients included", "cores", func(v float64) (float64, error) { return divide(targetRate, v) }),
+		ofCapacity("five-core-rate", "five nodes: rate per core at which p99 reaches 20 ms (2,500 to 20,000/s tried)",
+			"per second", func(v float64) (float64, error) { return v, nil }),
+		ofCapacity("five-cores", "cores that 20,000/s need at that rate, clients included", "cores", func(v float64) (float64, error) {
+			return divide(targetRate, v)
+		}),
 		published(of("spread-mean", "five nodes, Go client to any node, 5,000/s: mean", "ms", spread, mean, 0, 0)),
 		published(of("owner-mean", "five nodes, Go client straight to an owner, 5,000/s: mean", "ms", owner, mean, 0, 0)),
 		published(of("spread-p99", "five nodes, Go client to any node, 5,000/s: p99", "ms", spread, p99, 0, 0)),
@@ -192,11 +228,24 @@ func All() []Figure {
 		relative("owner-part", "straight to an owner relative to any node: p99", owner, spread, p99, 0, 2.0/3),
 		published(relative("bare-owner-part", "the same with the generator's own client", bareOwner, bareSpread, p99, 0, 0)),
 		of("p999-put-256", "p99.9 under saturating HTTP PUT, 256 clients", "ms", http(put256), p999, 150, 60),
-		{ID: "overload", What: "goodput of writes at twice the saturating load, relative to its peak", Unit: "x", Better: Higher, Floor: 0.9, Aim: 0.9,
-			Needs: []Need{Saturating, http(Overload1), http(Overload2)}, value: overload},
-		of("overload-lost", "acknowledged writes lost in the overload", "keys", http(Overload2), func(r load.Result) float64 { return float64(r.Lost + r.Unread) }, 0, 0),
-		published(of("overload-answered", "requests answered in the overload, 503s included, relative to those due", "x", http(Overload2), func(r load.Result) float64 { return r.Rate / max(r.Target, 1) }, 0, 0)),
-		published(of("overload-shed", "requests shed with 503 in the overload", "per second", http(Overload2), func(r load.Result) float64 { return float64(r.Shed) / r.Seconds }, 0, 0)),
+		{
+			ID:     "overload",
+			What:   "goodput of writes at twice the saturating load, relative to its peak",
+			Unit:   "x",
+			Better: Higher,
+			Floor:  0.9,
+			Aim:    0.9,
+			Needs:  []Need{Saturating, http(Overload1), http(Overload2)},
+			value:  overload,
+		},
+		of("overload-lost", "acknowledged writes lost in the overload", "keys", http(Overload2), func(r load.Result) float64 {
+			return float64(r.Lost + r.Unread)
+		}, 0, 0),
+		published(of("overload-answered", "requests answered in the overload, 503s included, relative to those due",
+			"x", http(Overload2), func(r load.Result) float64 { return r.Rate / max(r.Target, 1) }, 0, 0)),
+		published(of("overload-shed", "requests shed with 503 in the overload", "per second", http(Overload2), func(r load.Result) float64 {
+			return float64(r.Shed) / r.Seconds
+		}, 0, 0)),
 		published(of("overload-p99", "p99 of what was not shed in the overload", "ms", http(Overload2), p99, 0, 0)),
 	}
 	return out

@@ -59,7 +59,9 @@ func (m Measured) WithVerdict() Measured {
 		return m
 	}
 	sorted := slices.Sorted(slices.Values(m.Rounds))
-	m.Median, m.Min, m.Max = Median(sorted), sorted[0], sorted[len(sorted)-1]
+	m.Median = Median(sorted)
+	m.Min = sorted[0]
+	m.Max = sorted[len(sorted)-1]
 	m.Verdict = m.verdictOf(m.Median)
 	if m.ID == "overload-lost" { // a lost write in any round is a failure
 		m.Verdict = m.verdictOf(m.Max)
@@ -114,8 +116,9 @@ func (r Runs) remark(needs []Need) string {
 	return ""
 }
 
-// Median returns the median of sorted numbers, averaging the middle two if the count is even.
-func Median(sorted []float64) float64 {
+// Median returns the median of the numbers, averaging the middle two if their count is even, or 0 if there are none.
+func Median(numbers []float64) float64 {
+	sorted := slices.Sorted(slices.Values(numbers))
 	n := len(sorted)
 	if n == 0 {
 		return 0

@@ -28,7 +28,19 @@ func roundOf(rates map[string]float64) Runs {
 	r := Runs{}
 	for _, f := range All() {
 		for _, n := range f.Needs {
-			r[n] = load.Result{System: n.System, Phase: n.Phase, Good: rates[n.System], Seconds: 2, P99: 4, P999: 60, Mean: 2, ServerCPU: 30, Acked: 9, Shed: 10, Other: 0.1}
+			r[n] = load.Result{
+				System:    n.System,
+				Phase:     n.Phase,
+				Good:      rates[n.System],
+				Seconds:   2,
+				P99:       4,
+				P999:      60,
+				Mean:      2,
+				ServerCPU: 30,
+				Acked:     9,
+				Shed:      10,
+				Other:     0.1,
+			}
 		}
 	}
 	return r
@@ -46,27 +58,34 @@ func find(t *testing.T, id string) Figure {
 }
 
 func TestMeasure(t *testing.T) {
-	rounds := []Runs{roundOf(map[string]float64{HTTP: 300, Etcd: 100}), roundOf(map[string]float64{HTTP: 500, Etcd: 100}), roundOf(map[string]float64{HTTP: 170, Etcd: 100})}
+	rounds := []Runs{roundOf(map[string]float64{HTTP: 300, Etcd: 100}),
+		roundOf(map[string]float64{HTTP: 500, Etcd: 100}), roundOf(map[string]float64{HTTP: 170, Etcd: 100})}
 	m := Measure(find(t, "put-etcd-64"), rounds)
 	if m.Median != 3 || m.Min != 1.7 || m.Max != 5 || m.Verdict != FloorMet || len(m.Rounds) != 3 || m.Why != "" || m.Other != 0.1 {
 		t.Errorf("%+v", m)
 	}
-	if m = Measure(find(t, "get-etcd-64"), rounds); m.Verdict != AimMet {
+	m = Measure(find(t, "get-etcd-64"), rounds)
+	if m.Verdict != AimMet {
 		t.Errorf("%+v", m)
 	}
-	if m = Measure(find(t, "cpu-get-r1"), rounds); m.Median != 30 || m.Verdict != FloorMet {
+	m = Measure(find(t, "cpu-get-r1"), rounds)
+	if m.Median != 30 || m.Verdict != FloorMet {
 		t.Errorf("30 us of 32 and 26: %+v", m)
 	}
-	if m = Measure(find(t, "open-5k-etcd"), rounds); m.Verdict != Missed {
+	m = Measure(find(t, "open-5k-etcd"), rounds)
+	if m.Verdict != Missed {
 		t.Errorf("as late as etcd: %+v", m)
 	}
-	if m = Measure(find(t, "owner-part"), rounds); m.Median != 1 || m.Verdict != Shown {
+	m = Measure(find(t, "owner-part"), rounds)
+	if m.Median != 1 || m.Verdict != Shown {
 		t.Errorf("an aim alone cannot be missed: %+v", m)
 	}
-	if m = Measure(find(t, "overload-shed"), rounds); m.Median != 5 || m.Verdict != Shown {
+	m = Measure(find(t, "overload-shed"), rounds)
+	if m.Median != 5 || m.Verdict != Shown {
 		t.Errorf("%+v", m)
 	}
-	if m = Measure(find(t, "put-redis-64"), rounds); m.Verdict != Unmeasured || !strings.Contains(m.Why, "by zero") {
+	m = Measure(find(t, "put-redis-64"), rounds)
+	if m.Verdict != Unmeasured || !strings.Contains(m.Why, "by zero") {
 		t.Errorf("against a Redis that answered nothing: %+v", m)
 	}
 }

@@ -31,18 +31,23 @@ func Plot(all []Measured, title string) string {
 	}
 	height := plotTop + plotRow*len(rows) + plotBottom
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" font-family="sans-serif" font-size="12">`+"\n",
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" `+
+		`viewBox="0 0 %[1]d %[2]d" font-family="sans-serif" font-size="12">`+"\n",
 		plotLabel+plotWidth+plotValues, height)
 	b.WriteString(`<rect width="100%" height="100%" fill="#ffffff"/>` + "\n")
 	fmt.Fprintf(&b, `<text x="12" y="22" font-size="15" font-weight="bold">%s</text>`+"\n", html.EscapeString(title))
-	b.WriteString(`<text x="12" y="40" fill="#555555">Longer is better. Bar: relative to the floor (or the aim, if there is no floor). Tick: the aim. Thin line: range over the rounds.</text>` + "\n")
+	b.WriteString(`<text x="12" y="40" fill="#555555">Longer is better. ` +
+		`Bar: relative to the floor (or the aim, if there is no floor). ` +
+		`Tick: the aim. Thin line: range over the rounds.</text>` + "\n")
 	for v := 0.0; v <= plotMax; v += 0.5 {
 		colour, width := "#dddddd", 1
 		if v == 1 {
 			colour, width = "#222222", 2
 		}
-		fmt.Fprintf(&b, `<line x1="%.1f" y1="%d" x2="%.1f" y2="%d" stroke="%s" stroke-width="%d"/>`+"\n", plotX(v), plotTop-4, plotX(v), height-plotBottom, colour, width)
-		fmt.Fprintf(&b, `<text x="%.1f" y="%d" text-anchor="middle" fill="#555555" font-size="10">%s</text>`+"\n", plotX(v), plotTop-8, axisLabel(v))
+		fmt.Fprintf(&b, `<line x1="%.1f" y1="%d" x2="%.1f" y2="%d" stroke="%s" stroke-width="%d"/>`+"\n", plotX(v),
+			plotTop-4, plotX(v), height-plotBottom, colour, width)
+		fmt.Fprintf(&b, `<text x="%.1f" y="%d" text-anchor="middle" fill="#555555" font-size="10">%s</text>`+"\n",
+			plotX(v), plotTop-8, axisLabel(v))
 	}
 	for i, m := range rows {
 		m.draw(&b, plotTop+plotRow*i)
@@ -83,7 +88,8 @@ func (m Measured) draw(b *strings.Builder, y int) {
 		return
 	}
 	top := y + (plotRow-plotBar)/2
-	fmt.Fprintf(b, `<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/>`+"\n", plotLabel, top, plotX(m.times(m.Median))-plotLabel, plotBar, plotColours[m.Verdict])
+	fmt.Fprintf(b, `<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/>`+"\n", plotLabel, top,
+		plotX(m.times(m.Median))-plotLabel, plotBar, plotColours[m.Verdict])
 	line := func(x1, y1, x2, y2 float64, colour string, width int) {
 		fmt.Fprintf(b, `<line x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f" stroke="%s" stroke-width="%d"/>`+"\n", x1, y1, x2, y2, colour, width)
 	}

@@ -24,7 +24,9 @@ const runtimeLayer = "runtime"
 
 // disk matches file writes and syncs. It omits internal/poll, which sockets also use. File reads count
 // toward the store.
-var disk = Layer{"sync", []string{"os.(*File).Sync", "os.(*File).Write", "syscall.Fsync", "syscall.Fdatasync", "unix.Fdatasync", "fileutil.Fsync", "fileutil.Fdatasync", "bbolt.fdatasync", "bolt.fdatasync", "syscall.Fallocate", "unix.SyncFileRange"}}
+var disk = Layer{"sync",
+	[]string{"os.(*File).Sync", "os.(*File).Write", "syscall.Fsync", "syscall.Fdatasync", "unix.Fdatasync",
+		"fileutil.Fsync", "fileutil.Fdatasync", "bbolt.fdatasync", "bolt.fdatasync", "syscall.Fallocate", "unix.SyncFileRange"}}
 
 // Quorate lists quorate's layers. The first match wins. No layer matches node/wire, so encoding counts
 // toward its caller.
@@ -32,7 +34,9 @@ var Quorate = []Layer{
 	disk,
 	{"store", []string{"syndtr/goleveldb", "quorate/node/store", "quorate/internal/leveldisk", "golang/snappy"}},
 	{"peers", []string{"quorate/node/peer"}},
-	{"front", []string{"quorate/node/httpapi", "quorate/node/frames", "quorate/node/api", "net/http", "gorilla/mux", "prometheus"}},
+	{"front",
+		[]string{"quorate/node/httpapi", "quorate/node/frames", "quorate/node/resp", "quorate/node/gate",
+			"quorate/node/render", "net/http", "gorilla/mux", "prometheus"}},
 	{"shard", []string{"quorate/node/core", "quorate/quorum", "quorate/hashring.", "quorate/node."}},
 	{"cluster", []string{"quorate/gossip", "quorate/node/membership", "hashicorp/memberlist", "hashicorp/raft", "quorate/hashring/"}},
 }
@@ -42,7 +46,9 @@ var Etcd = []Layer{
 	disk,
 	{"store", []string{"/mvcc", "bbolt", "coreos/bbolt", "etcd/lease", "etcd/server/v3/lease"}},
 	{"peers", []string{"/rafthttp", "etcdserver/api/snap"}},
-	{"front", []string{"google.golang.org/grpc", "golang.org/x/net/http2", "net/http", "v3rpc", "grpc-gateway", "grpc-ecosystem", "soheilhy/cmux", "prometheus"}},
+	{"front",
+		[]string{"google.golang.org/grpc", "golang.org/x/net/http2", "net/http", "v3rpc", "grpc-gateway",
+			"grpc-ecosystem", "soheilhy/cmux", "prometheus"}},
 	{"shard", []string{"etcd/raft", "etcd/wal", "/storage/wal", "etcdserver", "go.etcd.io/raft"}},
 }
 
@@ -142,13 +148,15 @@ func (c *counter) layerOf(function string) int {
 
 // inKernel reports whether a function only wraps a system call.
 func inKernel(function string) bool {
-	return strings.Contains(function, "internal/runtime/syscall") || strings.Contains(function, "runtime/internal/syscall") || strings.HasPrefix(function, "syscall.") ||
+	return strings.Contains(function, "internal/runtime/syscall") ||
+		strings.Contains(function, "runtime/internal/syscall") || strings.HasPrefix(function, "syscall.") ||
 		slices.Contains([]string{"runtime.futex", "runtime.epollwait", "runtime.usleep", "runtime.madvise"}, function)
 }
 
 // allocates reports whether a function allocates memory or assists the garbage collector.
 func allocates(function string) bool {
-	return strings.HasPrefix(function, "runtime.mallocgc") || function == "runtime.growslice" || strings.HasPrefix(function, "runtime.gcAssist")
+	return strings.HasPrefix(function, "runtime.mallocgc") || function == "runtime.growslice" ||
+		strings.HasPrefix(function, "runtime.gcAssist")
 }
 
 func (c *counter) shares(cpuMicros float64) []Share {

@@ -27,10 +27,16 @@ func TestInnermostLayerWins(t *testing.T) {
 		want  string
 		stack []string
 	}{
-		{"sync", []string{"internal/runtime/syscall/linux.Syscall6", "syscall.fdatasync", "os.(*File).Sync", "github.com/syndtr/goleveldb/leveldb/journal.(*Writer).Flush", q + "node/store.(*Store).Commit"}},
+		{"sync",
+			[]string{"internal/runtime/syscall/linux.Syscall6", "syscall.fdatasync", "os.(*File).Sync",
+				"github.com/syndtr/goleveldb/leveldb/journal.(*Writer).Flush", q + "node/store.(*Store).Commit"}},
 		{"store", []string{"runtime.memmove", "github.com/syndtr/goleveldb/leveldb/memdb.(*DB).Put", q + "node/store.(*Store).Commit"}},
-		{"peers", []string{"internal/runtime/syscall/linux.Syscall6", "syscall.write", "internal/poll.(*FD).Write", "net.(*conn).Write", q + "node/peer.(*conn).flush"}},
-		{"front", []string{"internal/runtime/syscall/linux.Syscall6", "syscall.write", "net.(*conn).Write", "net/http.checkConnErrorWriter.Write", "bufio.(*Writer).Flush"}},
+		{"peers",
+			[]string{"internal/runtime/syscall/linux.Syscall6", "syscall.write", "internal/poll.(*FD).Write",
+				"net.(*conn).Write", q + "node/peer.(*conn).flush"}},
+		{"front",
+			[]string{"internal/runtime/syscall/linux.Syscall6", "syscall.write", "net.(*conn).Write",
+				"net/http.checkConnErrorWriter.Write", "bufio.(*Writer).Flush"}},
 		{"shard", []string{"runtime.mallocgc", q + "quorum.Merge", q + "node/core.(*Core).put", q + "node.(*shard).run"}},
 		{"shard", []string{q + "node/wire.AppendPut", q + "node.(*link).send", q + "node/peer.f"}},
 		{"cluster", []string{"github.com/hashicorp/memberlist.(*Memberlist).probe"}},

@@ -17,7 +17,9 @@ type cassandraDriver struct{ s *gocql.Session }
 
 func newCassandra(addrs []string, _ Opts) (Driver, error) {
 	cfg := gocql.NewCluster(addrs...)
-	cfg.Consistency, cfg.ProtoVersion, cfg.Timeout = gocql.Quorum, 4, cassandraTimeout
+	cfg.Consistency = gocql.Quorum
+	cfg.ProtoVersion = 4
+	cfg.Timeout = cassandraTimeout
 	if err := createCassandraTable(cfg); err != nil {
 		return nil, fmt.Errorf("create the table: %w", err)
 	}
@@ -43,7 +45,8 @@ func createCassandraTable(cfg *gocql.ClusterConfig) error {
 	if peers+1 < len(cfg.Hosts) { // QUORUM would succeed with a replica missing
 		return fmt.Errorf("only %d of %d nodes have joined", peers+1, len(cfg.Hosts))
 	}
-	if err := s.Query("CREATE KEYSPACE IF NOT EXISTS bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}").Exec(); err != nil {
+	if err := s.Query("CREATE KEYSPACE IF NOT EXISTS bench WITH replication = {'class': " +
+		"'SimpleStrategy', 'replication_factor': 3}").Exec(); err != nil {
 		return err
 	}
 	return s.Query("CREATE TABLE IF NOT EXISTS bench.kv (k blob PRIMARY KEY, v blob)").Exec()

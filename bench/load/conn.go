@@ -3,6 +3,7 @@ package load
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"net"
 	"time"
 )
@@ -14,6 +15,7 @@ const dialTimeout = 5 * time.Second
 type conn struct {
 	ctx  context.Context
 	addr string
+	tls  *tls.Config // nil: plain TCP
 	c    net.Conn
 	r    *bufio.Reader
 	w    []byte // the request being built
@@ -30,6 +32,9 @@ func (c *conn) open() error {
 	nc, err := d.DialContext(c.ctx, "tcp", c.addr)
 	if err != nil {
 		return err
+	}
+	if c.tls != nil {
+		nc = tls.Client(nc, c.tls)
 	}
 	c.c, c.r = nc, bufio.NewReaderSize(nc, 16<<10)
 	c.stop = context.AfterFunc(c.ctx, func() { nc.Close() })

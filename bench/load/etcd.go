@@ -104,7 +104,8 @@ func (w etcdWorker) Increment(key []byte) error {
 		var n, revision int64
 		if len(kvs) > 0 {
 			revision = kvs[0].ModRevision
-			if n, err = strconv.ParseInt(string(kvs[0].Value), 10, 64); err != nil {
+			n, err = strconv.ParseInt(string(kvs[0].Value), 10, 64)
+			if err != nil {
 				return err
 			}
 		}

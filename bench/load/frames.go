@@ -95,12 +95,20 @@ type framesWorker struct {
 func (w *framesWorker) Close() {}
 
 func (w *framesWorker) Put(key, val []byte) error {
-	w.req.Op, w.req.Key, w.req.Value, w.req.W, w.req.R = wire.ClientPut, key, val, 2, 0
+	w.req.Op = wire.ClientPut
+	w.req.Key = key
+	w.req.Value = val
+	w.req.W = 2
+	w.req.R = 0
 	return w.do()
 }
 
 func (w *framesWorker) Delete(key []byte) error {
-	w.req.Op, w.req.Key, w.req.Value, w.req.W, w.req.R = wire.ClientDelete, key, nil, 2, 0
+	w.req.Op = wire.ClientDelete
+	w.req.Key = key
+	w.req.Value = nil
+	w.req.W = 2
+	w.req.R = 0
 	return w.do()
 }
 
@@ -115,7 +123,11 @@ func idempotencyKey() string {
 }
 
 func (w *framesWorker) Get(key []byte, stale bool) ([]byte, error) {
-	w.req.Op, w.req.Key, w.req.Value, w.req.W, w.req.R = wire.ClientGet, key, nil, 0, 2
+	w.req.Op = wire.ClientGet
+	w.req.Key = key
+	w.req.Value = nil
+	w.req.W = 0
+	w.req.R = 2
 	if stale {
 		w.req.R = 1
 	}
@@ -130,7 +142,10 @@ func (w *framesWorker) Get(key []byte, stale bool) ([]byte, error) {
 func (w *framesWorker) do() error {
 	w.reply = wire.ClientReply{}
 	if w.strong { // as the Go client does
-		if w.req.R, w.req.W, w.req.IdempotencyKey = 0, 0, ""; w.req.Op.Write() {
+		w.req.R = 0
+		w.req.W = 0
+		w.req.IdempotencyKey = ""
+		if w.req.Op.Write() {
 			w.req.IdempotencyKey = idempotencyKey()
 		}
 	}

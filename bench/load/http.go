@@ -3,9 +3,12 @@ package load
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -20,12 +23,16 @@ import (
 //	retry           how often one operation retries a write after a 503
 //	route           how to choose a server; see route
 //	bucket          the bucket name, for routing by key
+//	ca              a file with the certificate of the servers' authority; it turns TLS on
+//	token           the secret of a token
 type httpDriver struct {
 	addrs          []string
 	method         string
 	retry          int
 	put, get, sget template
 	route          route
+	tls            *tls.Config  // nil: plain HTTP
+	credentials    string       // a header line, or empty
 	seen           seen[string] // ETags
 }
 
@@ -33,7 +40,8 @@ func newHTTP(addrs []string, o Opts) (Driver, error) {
 	d := &httpDriver{addrs: addrs, method: o.or("method", "PUT")}
 	if s := o["retry"]; s != "" {
 		var err error
-		if d.retry, err = strconv.Atoi(s); err != nil || d.retry < 0 {
+		d.retry, err = strconv.Atoi(s)
+		if err != nil || d.retry < 0 {
 			return nil, fmt.Errorf("option retry: %q is not a non-negative integer", s)
 		}
 	}
@@ -44,9 +52,33 @@ func newHTTP(addrs []string, o Opts) (Driver, error) {
 		}
 		t.before, t.after, _ = strings.Cut(s, "%s")
 	}
+	if o["token"] != "" {
+		d.credentials = "Authorization: Bearer " + o["token"] + "\r\n"
+	}
 	var err error
+	d.tls, err = trusting(o["ca"])
+	if err != nil {
+		return nil, fmt.Errorf("option ca: %w", err)
+	}
 	d.route, err = newRoute(addrs, o)
 	return d, err
+}
+
+// trusting returns the configuration for servers on loopback with certificates from the authority in caFile, or nil if
+// caFile is empty.
+func trusting(caFile string) (*tls.Config, error) {
+	if caFile == "" {
+		return nil, nil
+	}
+	pem, err := os.ReadFile(caFile)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s holds no certificate", caFile)
+	}
+	return &tls.Config{RootCAs: roots, ServerName: "127.0.0.1"}, nil
 }
 
 const retryPause = 100 * time.Millisecond
@@ -59,7 +91,7 @@ func (d *httpDriver) Worker(ctx context.Context, id int) (Worker, error) {
 	w := &httpWorker{d: d, ctx: ctx, conns: make([]httpConn, len(d.addrs)), rng: rand.New(rand.NewPCG(uint64(id), routeSeed))}
 	w.home = id % len(d.addrs)
 	for i, a := range d.addrs {
-		w.conns[i].ctx, w.conns[i].addr = ctx, a
+		w.conns[i] = httpConn{conn: conn{ctx: ctx, addr: a, tls: d.tls}, credentials: d.credentials}
 	}
 	return w, w.conns[w.home].open()
 }
@@ -144,8 +176,9 @@ const quoteMax = 200
 // use more CPU than the servers on the same machine.
 type httpConn struct {
 	conn
-	tags bool   // parse the ETag header
-	etag string // of the last reply
+	credentials string // a header line, or empty
+	tags        bool   // parse the ETag header
+	etag        string // of the last reply
 }
 
 // do sends one request. more holds additional header lines.
@@ -161,6 +194,7 @@ func (c *httpConn) do(method string, t template, key, body []byte, more string) 
 	b = append(b, " HTTP/1.1\r\nHost: "...)
 	b = append(b, c.addr...)
 	b = append(b, "\r\n"...)
+	b = append(b, c.credentials...)
 	b = append(b, more...)
 	if body != nil {
 		b = append(b, "Content-Type: application/octet-stream\r\nContent-Length: "...)
@@ -221,7 +255,8 @@ func (c *httpConn) headers() (length int, chunked bool, err error) {
 		case !ok && len(name) == 0:
 			return length, chunked, nil
 		case bytes.EqualFold(name, []byte("content-length")):
-			if length, err = strconv.Atoi(string(bytes.TrimSpace(value))); err != nil || length < 0 || length > bodyMax {
+			length, err = strconv.Atoi(string(bytes.TrimSpace(value)))
+			if err != nil || length < 0 || length > bodyMax {
 				return 0, false, fmt.Errorf("bad content length %.60q", value)
 			}
 		case c.tags && bytes.EqualFold(name, []byte("etag")):

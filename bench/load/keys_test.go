@@ -65,7 +65,8 @@ func TestParseStat(t *testing.T) {
 	if u != 2.5 || s != 0.5 || rss <= 0 || rss%7 != 0 {
 		t.Errorf("user %v sys %v rss %v", u, s, rss)
 	}
-	if u, s, rss = parseStat("garbage"); u != 0 || s != 0 || rss != 0 {
+	u, s, rss = parseStat("garbage")
+	if u != 0 || s != 0 || rss != 0 {
 		t.Errorf("garbage read as %v %v %v", u, s, rss)
 	}
 }

@@ -48,7 +48,8 @@ func (l *Ledger) open(p Phase, keys int) error {
 		return nil
 	}
 	if p.reads > 0 || p.Mode == "load" || p.swaps() || p.Workers > keys || p.Value < keyLen+seqLen {
-		return fmt.Errorf("phase %s: a ledger needs writes only, a key for each of its workers and values of %d bytes or more", p, keyLen+seqLen)
+		return fmt.Errorf("phase %s: a ledger needs writes only, a key for each of its workers and values of %d bytes or more",
+			p, keyLen+seqLen)
 	}
 	workers := p.Workers
 	l.logs = nil
@@ -135,13 +136,16 @@ func (l *Ledger) verify(ctx context.Context, d Driver, ks *Keyspace, valueBytes 
 		})
 	}
 	wg.Wait()
-	r.Acked, r.Lost, r.Unread = len(all), int(lost.Load()), int(unread.Load())
+	r.Acked = len(all)
+	r.Lost = int(lost.Load())
+	r.Unread = int(unread.Load())
 	return ctx.Err()
 }
 
 func readBack(ctx context.Context, w Worker, key []byte) (val []byte, err error) {
 	for range verifyTries {
-		if val, err = w.Get(key, false); err == nil {
+		val, err = w.Get(key, false)
+		if err == nil {
 			return val, nil
 		}
 		if stopped := workload.Sleep(ctx, retryPause); stopped != nil {

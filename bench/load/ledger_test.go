@@ -66,7 +66,8 @@ func TestLedger(t *testing.T) {
 	if r.Shed == 0 || r.Errs == 0 || r.Good >= r.Rate || !strings.Contains(r.String(), "shed") {
 		t.Errorf("shed %d, failed %d, good %.0f of %.0f", r.Shed, r.Errs, r.Good, r.Rate)
 	}
-	if r, err = withLedger(t, &faultyStore{forget: true}, "put:7:80:zipf"); err != nil || r.Lost == 0 {
+	r, err = withLedger(t, &faultyStore{forget: true}, "put:7:80:zipf")
+	if err != nil || r.Lost == 0 {
 		t.Errorf("a store that keeps only first writes: %+v, %v", r, err)
 	}
 	for _, phase := range []string{"mix:2:80:zipf", "put:41:80:zipf", "put:2:30:zipf", "load:2:80:zipf"} {
@@ -104,7 +105,11 @@ func TestLedgerPage(t *testing.T) {
 		workerLog.settle(3, err)
 		return append([]byte(nil), val...)
 	}
-	first, second, unknown, third, shed := write(nil), write(nil), write(errors.New("late")), write(nil), write(ErrShed)
+	first := write(nil)
+	second := write(nil)
+	unknown := write(errors.New("late"))
+	third := write(nil)
+	shed := write(ErrShed)
 	for i, c := range []struct {
 		val  []byte
 		lost bool

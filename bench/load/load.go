@@ -59,7 +59,7 @@ type driver struct {
 }
 
 var drivers = map[string]driver{
-	"http":      {newHTTP, []string{"put", "get", "sget", "method", "retry", "route", "bucket"}},
+	"http":      {newHTTP, []string{"put", "get", "sget", "method", "retry", "route", "bucket", "ca", "token"}},
 	"etcd":      {newEtcd, []string{"conns"}},
 	"cassandra": {newCassandra, nil},
 	"redis":     {newRedis, []string{"wait"}},

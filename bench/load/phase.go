@@ -55,20 +55,24 @@ func ParsePhase(s string) (Phase, error) {
 	}
 	p := Phase{Mode: f[0], Dist: f[3]}
 	var err error
-	if p.reads, err = readPercent(p.Mode); err != nil {
+	p.reads, err = readPercent(p.Mode)
+	if err != nil {
 		return bad(err.Error())
 	}
-	if p.Workers, err = strconv.Atoi(f[1]); err != nil || p.Workers < 1 || p.Workers > workersMax {
+	p.Workers, err = strconv.Atoi(f[1])
+	if err != nil || p.Workers < 1 || p.Workers > workersMax {
 		return bad(fmt.Sprintf("workers must be 1 to %d", workersMax))
 	}
-	if p.Value, err = strconv.Atoi(f[2]); err != nil || p.Value < keyLen || p.Value > valueMax {
+	p.Value, err = strconv.Atoi(f[2])
+	if err != nil || p.Value < keyLen || p.Value > valueMax {
 		return bad(fmt.Sprintf("value must be %d to %d bytes", keyLen, valueMax))
 	}
 	if !slices.Contains([]string{"uniform", "zipf", "hot", "one"}, p.Dist) {
 		return bad("distribution must be uniform, zipf, hot or one")
 	}
 	if open {
-		if p.Rate, err = strconv.ParseFloat(rate, 64); err != nil || p.Rate <= 0 || p.Rate > 1e7 {
+		p.Rate, err = strconv.ParseFloat(rate, 64)
+		if err != nil || p.Rate <= 0 || p.Rate > 1e7 {
 			return bad("rate must be above 0")
 		}
 		if p.Sweeps() {

@@ -3,7 +3,8 @@ package load
 import "testing"
 
 func TestParsePhase(t *testing.T) {
-	for _, s := range []string{"load:128:80:uniform", "put:64:80:zipf", "r95:1:20:zipf", "smix:256:1024:uniform@2500", "mix:64:80:zipf@0.5", "get:8:80:hot", "incr:8:80:one"} {
+	for _, s := range []string{"load:128:80:uniform", "put:64:80:zipf", "r95:1:20:zipf", "smix:256:1024:uniform@2500",
+		"mix:64:80:zipf@0.5", "get:8:80:hot", "incr:8:80:one"} {
 		p, err := ParsePhase(s)
 		if err != nil {
 			t.Errorf("%s: %v", s, err)

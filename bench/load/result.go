@@ -82,7 +82,11 @@ func result(p Phase, tallies []*tally, before, after meter, secs float64) Result
 		}
 	}
 	s, ms := h.Summary(), func(ns int64) float64 { return float64(ns) / 1e6 }
-	r.Mean, r.P50, r.P99, r.P999, r.Max = s.Mean/1e6, ms(s.P50), ms(s.P99), ms(s.P999), ms(s.Max)
+	r.Mean = s.Mean / 1e6
+	r.P50 = ms(s.P50)
+	r.P99 = ms(s.P99)
+	r.P999 = ms(s.P999)
+	r.Max = ms(s.Max)
 	servers := after.servers.CPU - before.servers.CPU
 	client := after.client - before.client
 	r.Rate = float64(r.Ops) / secs
@@ -100,7 +104,8 @@ func result(p Phase, tallies []*tally, before, after meter, secs float64) Result
 
 // String formats the result on one line.
 func (r Result) String() string {
-	s := fmt.Sprintf("%-9s %-18s #%d %8.0f op/s  p50 %7.3f p99 %7.3f p99.9 %8.3f max %7.1f ms  server %5.1f us/op (kernel %5.1f) client %5.1f  idle %.2f other %.2f cores  rss %s MiB  written %.2f KiB/op  err %d missing %d wrong %d",
+	s := fmt.Sprintf("%-9s %-18s #%d %8.0f op/s  p50 %7.3f p99 %7.3f p99.9 %8.3f max %7.1f ms  server %5.1f us/op "+
+		"(kernel %5.1f) client %5.1f  idle %.2f other %.2f cores  rss %s MiB  written %.2f KiB/op  err %d missing %d wrong %d",
 		r.System, r.Phase, r.Round, r.Rate, r.P50, r.P99, r.P999, r.Max, r.ServerCPU, r.ServerSys, r.ClientCPU,
 		r.Idle, r.Other, mebibytes(r.RSS), r.WriteKiB, r.Errs, r.Missing, r.Wrong)
 	if r.Shed > 0 {

@@ -94,7 +94,12 @@ func httpDriverFor(t *testing.T, h http.Handler, retry string) Driver {
 	t.Helper()
 	srv := httptest.NewServer(h)
 	t.Cleanup(srv.Close)
-	d, err := Open("http", []string{srv.Listener.Addr().String()}, Opts{"put": "/kv/%s?w=2", "get": "/kv/%s", "sget": "/kv/%s?r=1", "retry": retry})
+	d, err := Open("http", []string{srv.Listener.Addr().String()}, Opts{
+		"put":   "/kv/%s?w=2",
+		"get":   "/kv/%s",
+		"sget":  "/kv/%s?r=1",
+		"retry": retry,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -293,7 +298,8 @@ func TestRunOverRedis(t *testing.T) {
 		if (r.Errs == 0) != good {
 			t.Errorf("wait=%s with one replica: %v", wait, r)
 		}
-		if r = runPhase(t, d, ks, "get:2:80:zipf"); r.Ops == 0 || r.Errs+r.Missing+r.Wrong != 0 {
+		r = runPhase(t, d, ks, "get:2:80:zipf")
+		if r.Ops == 0 || r.Errs+r.Missing+r.Wrong != 0 {
 			t.Errorf("reads: %v", r)
 		}
 	}

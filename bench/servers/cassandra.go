@@ -51,7 +51,8 @@ func StartCassandra(ctx context.Context, dir string, n int) (*Cassandra, error) 
 	if err != nil {
 		return nil, err
 	}
-	if dir, err = filepath.Abs(dir); err != nil {
+	dir, err = filepath.Abs(dir)
+	if err != nil {
 		return nil, err
 	}
 	ports, err := freePorts(2)
@@ -64,7 +65,8 @@ func StartCassandra(ctx context.Context, dir string, n int) (*Cassandra, error) 
 	for i := 0; i < n && err == nil; i++ {
 		host, token := fmt.Sprint("127.0.0.", i+1), int64(math.MaxUint64/uint64(n)*uint64(i))
 		c.addrs = append(c.addrs, net.JoinHostPort(host, client))
-		c.procs[i], err = startCassandraNode(bin, dir, fmt.Sprint("cassandra-c", i+1), fmt.Sprintf(cassandraConfig, token, host, client, peer))
+		c.procs[i], err = startCassandraNode(bin, dir, fmt.Sprint("cassandra-c", i+1),
+			fmt.Sprintf(cassandraConfig, token, host, client, peer))
 	}
 	for i := 0; i < n && err == nil; i++ {
 		err = await(ctx, c.procs[i], "listening", cassandraReadyMax, func(ctx context.Context) error {
@@ -87,7 +89,8 @@ func startCassandraNode(bin, dir, name, config string) (*process.Child, error) {
 	if err := os.WriteFile(data+".yaml", []byte(config), 0o644); err != nil {
 		return nil, err
 	}
-	return start(name, dir, nil, bin, "-Xms2g", "-Xmx2g", "-XX:+UseG1GC", "-Dcassandra.config=file://"+data+".yaml", "-Dcassandra.storagedir="+data)
+	return start(name, dir, nil, bin, "-Xms2g", "-Xmx2g", "-XX:+UseG1GC", "-Dcassandra.config=file://"+data+".yaml",
+		"-Dcassandra.storagedir="+data)
 }
 
 // Addrs returns the client addresses.

@@ -49,7 +49,8 @@ func findCPUController(mounts string) (*Quotas, error) {
 			}
 		}
 	}
-	return nil, errors.New("cannot limit processor time: no cgroup v1 hierarchy has the cpu controller, and no cgroup v2 root lists cpu in cgroup.subtree_control")
+	return nil, errors.New("cannot limit processor time: no cgroup v1 hierarchy has the cpu controller, " +
+		"and no cgroup v2 root lists cpu in cgroup.subtree_control")
 }
 
 // Limit holds each process to the given number of cores, at least MinCores.

@@ -8,7 +8,9 @@ import (
 
 // Plain directories stand in for the two kinds of hierarchy.
 func TestQuotas(t *testing.T) {
-	v1, v2, bare := t.TempDir(), t.TempDir(), t.TempDir()
+	v1 := t.TempDir()
+	v2 := t.TempDir()
+	bare := t.TempDir()
 	if err := os.WriteFile(filepath.Join(v2, "cgroup.subtree_control"), []byte("cpuset cpu io\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,14 @@ type Machine struct {
 const fsyncProbes = 200
 
 // File systems by the magic number of statfs(2).
-var fileSystems = map[int64]string{0xef53: "ext4", 0x58465342: "xfs", 0x9123683e: "btrfs", 0x01021994: "tmpfs", 0x794c7630: "overlayfs", 0x2fc12fc1: "zfs"}
+var fileSystems = map[int64]string{
+	0xef53:     "ext4",
+	0x58465342: "xfs",
+	0x9123683e: "btrfs",
+	0x01021994: "tmpfs",
+	0x794c7630: "overlayfs",
+	0x2fc12fc1: "zfs",
+}
 
 // ReadMachine describes this machine and the file system under dir.
 func ReadMachine(dir string) (Machine, error) {
@@ -42,7 +49,8 @@ func ReadMachine(dir string) (Machine, error) {
 	if err := syscall.Statfs(dir, &st); err != nil {
 		return m, fmt.Errorf("statfs %s: %w", dir, err)
 	}
-	if m.FileSystem = fileSystems[int64(st.Type)]; m.FileSystem == "" {
+	m.FileSystem = fileSystems[int64(st.Type)]
+	if m.FileSystem == "" {
 		m.FileSystem = fmt.Sprintf("%#x", int64(st.Type))
 	}
 	p50, err := probeFsync(dir)

@@ -20,7 +20,8 @@ func (q *Quorate) Metrics(ctx context.Context, i int) (map[string]float64, error
 		if strings.HasPrefix(line, "#") || !ok {
 			continue
 		}
-		if name, _, _ = strings.Cut(name, "{"); strings.HasPrefix(name, "quorate_") {
+		name, _, _ = strings.Cut(name, "{")
+		if strings.HasPrefix(name, "quorate_") {
 			v, err := strconv.ParseFloat(rest[strings.LastIndexByte(rest, ' ')+1:], 64)
 			if err != nil {
 				return nil, fmt.Errorf("metrics of node %d: %q: %w", i+1, line, err)

@@ -29,7 +29,8 @@ func freePorts(n int) ([]string, error) {
 			return out, nil
 		}
 		addr := fmt.Sprintf("127.0.0.1:%d", at)
-		if at++; at == portHigh {
+		at++
+		if at == portHigh {
 			at = portLow
 		}
 		tcp, err := net.Listen("tcp", addr)

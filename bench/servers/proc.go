@@ -21,8 +21,13 @@ const (
 
 // start starts a server that logs to NAME.log in logDir. env is added to the environment.
 func start(name, logDir string, env []string, path string, args ...string) (*process.Child, error) {
-	c := &process.Child{Name: name, Command: append([]string{path}, args...), Env: append(os.Environ(), env...),
-		Log: filepath.Join(logDir, name+".log"), StopSignal: syscall.SIGTERM}
+	c := &process.Child{
+		Name:       name,
+		Command:    append([]string{path}, args...),
+		Env:        append(os.Environ(), env...),
+		Log:        filepath.Join(logDir, name+".log"),
+		StopSignal: syscall.SIGTERM,
+	}
 	return c, c.Start()
 }
 

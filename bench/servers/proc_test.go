@@ -37,7 +37,9 @@ func TestAwaitShowsLog(t *testing.T) {
 }
 
 func TestFind(t *testing.T) {
-	if _, err := find("no-such-server", "apt-get install no-such-package"); !errors.Is(err, ErrMissing) || !strings.Contains(err.Error(), "apt-get install no-such-package") {
+	if _, err := find("no-such-server",
+		"apt-get install no-such-package"); !errors.Is(err, ErrMissing) ||
+		!strings.Contains(err.Error(), "apt-get install no-such-package") {
 		t.Errorf("%v", err)
 	}
 }

@@ -36,6 +36,7 @@ type Quorate struct {
 	env               []string
 	api, gossip, peer []string
 	frames            []string // nil if frames are disabled
+	redis             []string // nil unless the environment has RedisPort
 	procs
 	first int // number of nodes that bootstrap the cluster
 }
@@ -43,16 +44,28 @@ type Quorate struct {
 // StartQuorate starts n nodes with fresh data under dir and waits until all are ready. frames enables the
 // binary protocol. env holds additional variables, such as QUORATE_PROFILE=true.
 func StartQuorate(ctx context.Context, bin, dir string, n int, frames bool, env ...string) (*Quorate, error) {
-	ports, err := freePorts(4 * n)
+	ports, err := freePorts(5 * n)
 	if err != nil {
 		return nil, err
 	}
-	q := &Quorate{bin: bin, dir: dir, env: env, api: ports[:n], gossip: ports[n : 2*n], peer: ports[2*n : 3*n], procs: make(procs, n), first: n}
+	q := &Quorate{
+		bin:    bin,
+		dir:    dir,
+		env:    env,
+		api:    ports[:n],
+		gossip: ports[n : 2*n],
+		peer:   ports[2*n : 3*n],
+		procs:  make(procs, n),
+		first:  n,
+	}
 	if n > 20 { // earlier builds may fail to bootstrap with this many; the others join before the first ring
 		q.first = 3
 	}
 	if frames {
-		q.frames = ports[3*n:]
+		q.frames = ports[3*n : 4*n]
+	}
+	if slices.Contains(env, RedisPort) {
+		q.redis = ports[4*n:]
 	}
 	for i := range n {
 		if err := q.Start(i); err != nil {
@@ -72,10 +85,16 @@ func StartQuorate(ctx context.Context, bin, dir string, n int, frames bool, env 
 // nodeName stands for each node's name in the environment.
 const nodeName = "{node}"
 
+// RedisPort, in the environment of StartQuorate, opens the Redis port of each node on a free address.
+const RedisPort = "QUORATE_REDIS={free}"
+
+// PKIDir is the directory, below the one given to PeerTLS, with the trust directories n1, n2, ... and admin.
+const PKIDir = "pki"
+
 // PeerTLS creates certificates for n nodes under dir. It returns the environment with which they use TLS
 // between themselves and still serve plain clients.
 func PeerTLS(ctx context.Context, bin, dir string, n int) (env []string, err error) {
-	pki := filepath.Join(dir, "pki")
+	pki := filepath.Join(dir, PKIDir)
 	args := []string{"trust", "create", "--out", pki}
 	for i := range n {
 		args = append(args, fmt.Sprintf("n%d=127.0.0.1", i+1))
@@ -99,6 +118,9 @@ func (q *Quorate) Start(i int) error {
 	}
 	env := slices.Clone(q.env)
 	for k := range env {
+		if env[k] == RedisPort {
+			env[k] = "QUORATE_REDIS=" + q.redis[i]
+		}
 		env[k] = strings.ReplaceAll(env[k], nodeName, name)
 	}
 	if q.frames != nil {
@@ -113,13 +135,19 @@ func (q *Quorate) Start(i int) error {
 
 // Add starts one more node, which joins the others, and returns once it is ready.
 func (q *Quorate) Add(ctx context.Context) error {
-	ports, err := freePorts(4)
+	ports, err := freePorts(5)
 	if err != nil {
 		return err
 	}
-	q.api, q.gossip, q.peer, q.procs = append(slices.Clone(q.api), ports[0]), append(slices.Clone(q.gossip), ports[1]), append(slices.Clone(q.peer), ports[2]), append(q.procs, nil)
+	q.api = append(slices.Clone(q.api), ports[0])
+	q.gossip = append(slices.Clone(q.gossip), ports[1])
+	q.peer = append(slices.Clone(q.peer), ports[2])
+	q.procs = append(q.procs, nil)
 	if q.frames != nil {
 		q.frames = append(slices.Clone(q.frames), ports[3])
+	}
+	if q.redis != nil {
+		q.redis = append(slices.Clone(q.redis), ports[4])
 	}
 	return q.Restart(ctx, len(q.procs)-1)
 }
@@ -161,6 +189,9 @@ func (q *Quorate) Addrs() []string { return q.api }
 
 // FrameAddrs returns the addresses for frames, in the order of Addrs.
 func (q *Quorate) FrameAddrs() []string { return q.frames }
+
+// RedisAddrs returns the addresses of the Redis ports, in the order of Addrs.
+func (q *Quorate) RedisAddrs() []string { return q.redis }
 
 func (q *Quorate) url(i int, path string) string { return "http://" + q.api[i] + path }
 

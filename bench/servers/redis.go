@@ -31,7 +31,8 @@ func StartRedis(ctx context.Context, dir string, replicas int) (*Redis, error) {
 	}
 	r := &Redis{addrs: ports, procs: make(procs, len(ports))}
 	for i := range ports {
-		if r.procs[i], err = r.start(bin, dir, i); err != nil {
+		r.procs[i], err = r.start(bin, dir, i)
+		if err != nil {
 			r.Stop()
 			return nil, err
 		}
