@@ -96,9 +96,9 @@ func (n *bubbleNode) writesAFullBatch() {
 }
 
 func (n *bubbleNode) hearsFromAllNodes() {
-	for _, probed := range n.node.probeAll(n.b.t.Context(), n.node.ring.Load().State) {
-		if probed.report == nil {
-			n.b.t.Error("a healthy node's status did not arrive in time")
+	for _, probed := range n.node.status.Cluster(n.b.t.Context()).Nodes {
+		if probed.Activity == nil { // only a node's own report has it
+			n.b.t.Errorf("the status of %s, a healthy node, did not arrive in time", probed.Name)
 		}
 	}
 	var ring client.Ring

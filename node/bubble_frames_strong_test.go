@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/testswitch"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -228,7 +229,7 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 			t.Fatalf("%+v", rep)
 		}
 		// A full disk stops the writes that its node leads, but not those that it forwards.
-		n.node.testing.diskFull.Store(true)
+		n.node.testing.Set(testswitch.Faults{DiskFull: true})
 		time.Sleep(2 * time.Second)
 		for _, c := range []oneCase{
 			{name: "full disk", q: Q{Op: put, Value: []byte("v")}, status: 507, code: "insufficient_storage", pick: n.led},
@@ -239,7 +240,7 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 			c.q.Bucket = "s"
 			c.run(w, n)
 		}
-		n.node.testing.diskFull.Store(false)
+		n.node.testing.Set(testswitch.Faults{DiskFull: false})
 		time.Sleep(2 * time.Second)
 		last.kill()
 		for i, do := range []way{w.byHTTP, w.byFrames} {

@@ -21,6 +21,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/testswitch"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -581,7 +582,7 @@ func TestBubbleBothWaysInTrouble(t *testing.T) {
 		w.united(time.Minute)
 		w.whole(30 * time.Second)
 		for _, nd := range w.nodes {
-			nd.node.testing.diskFull.Store(true)
+			nd.node.testing.Set(testswitch.Faults{DiskFull: true})
 		}
 		time.Sleep(2 * time.Second)
 		full := oneCase{name: "full disk", q: Q{Op: put, Value: []byte("v")}, status: 507, code: "insufficient_storage"}

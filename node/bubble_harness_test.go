@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -305,7 +306,7 @@ func (n *bubbleNode) get(key, value, query string) {
 func (b *bubble) hints() (count uint64) {
 	for _, nd := range b.nodes {
 		if nd.node != nil {
-			count += nd.node.totals().Hints
+			count += step.SumStats(local{nd.node}.ShardStats()).Hints
 		}
 	}
 	return count

@@ -37,8 +37,7 @@ func monotonicOrigin(now time.Time) time.Time { return now.Add(-time.Duration(no
 // readClocks returns this machine's clocks.
 func (n *Node) readClocks() clustertime.Reading {
 	now := time.Now()
-	offset := time.Duration(n.testing.clockMS.Load()) * time.Millisecond
-	return clustertime.Reading{Mono: now.Sub(n.began), Wall: time.Duration(now.UnixNano()) + offset}
+	return clustertime.Reading{Mono: now.Sub(n.began), Wall: time.Duration(now.UnixNano()) + n.testing.ClockOffset()}
 }
 
 // now returns the monotonic, local and cluster times for the core.

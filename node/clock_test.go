@@ -6,6 +6,8 @@ import (
 	"testing"
 	_ "testing/synctest" // time is virtual here
 	"time"
+
+	"github.com/quoratedb/quorate/node/testswitch"
 )
 
 // E8: with one clock half a minute off, a key with a ttl of 10 s is there for 10 s and gone
@@ -18,7 +20,7 @@ func TestOneWrongClockChangesNoExpiry(t *testing.T) {
 		for i, off := range []time.Duration{30 * time.Second, -30 * time.Second} {
 			wrong.stop()
 			wrong.start()
-			wrong.node.testing.clockMS.Store(off.Milliseconds())
+			wrong.node.testing.Set(testswitch.Faults{ClockOffset: testswitch.Duration(off)})
 			b.whole(time.Minute)
 			b.quiet(3 * time.Second)
 			each := func(status int, when string) {

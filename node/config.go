@@ -1,6 +1,10 @@
 package node
 
-import "time"
+import (
+	"math"
+	"strconv"
+	"time"
+)
 
 // Config holds all settings of a node. The koanf tags name the keys of the configuration file, the flags,
 // and the QUORATE_ environment variables (with dots and dashes as underscores). docs/CONFIG.md is
@@ -54,7 +58,7 @@ type Config struct {
 	// Reload, if set, makes the node read its trust directory again with each value received.
 	Reload <-chan struct{} `koanf:"-"`
 
-	// Settings for tests; see testing.go.
+	// Settings for tests; see package testswitch.
 	TestingPeerVia     []string      `koanf:"testing.peer-via" hidden:"true" doc:"Peer addresses and what to dial instead: ADDR=VIA."`
 	TestingGossipVia   []string      `koanf:"testing.gossip-via" hidden:"true" doc:"Gossip addresses and what to dial and send to instead: ADDR=VIA."`
 	TestingClockOffset time.Duration `koanf:"testing.clock-offset" hidden:"true" doc:"Offset added to the wall clock used for timestamps." default:"0s"`
@@ -62,4 +66,13 @@ type Config struct {
 	TestingDiskFull    bool          `koanf:"testing.disk-full" hidden:"true" doc:"Behave as if free space were below the reserve." default:"false"`
 	TestingRepairOff   bool          `koanf:"testing.repair-off" hidden:"true" doc:"Disable hash trees and replica comparison, as a baseline for measuring anti-entropy." default:"false"`
 	TestingSwitches    string        `koanf:"testing.switches" hidden:"true" doc:"JSON file with any of clock-offset, raft-paused, disk-full and disk-hangs. It is polled and overrides the other testing keys."`
+}
+
+// hundredths converts the already validated --capacity to hundredths. The default capacity becomes 0.
+func hundredths(capacity string) uint32 {
+	v, err := strconv.ParseFloat(capacity, 64)
+	if err != nil || v == 1 {
+		return 0
+	}
+	return uint32(math.Round(v * 100))
 }

@@ -2,10 +2,8 @@ package node
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/quoratedb/quorate/internal/distance"
-	"github.com/quoratedb/quorate/node/peer"
 )
 
 // farthestPeer is the longest round trip to a connected peer, which timeouts follow (G1).
@@ -30,9 +28,4 @@ func (n *Node) roundTripForCalls() distance.RoundTrip {
 		return distance.Of(distance.Limit)
 	}
 	return n.roundTrip()
-}
-
-// statusTimeout returns how long to wait for other nodes' reports. A slower node is shown without statistics.
-func (n *Node) statusTimeout() time.Duration {
-	return n.roundTrip().Stretch(statusTimeout, 2*peer.CallTrips)
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	_ "testing/synctest" // sleeps are virtual
 	"time"
+
+	"github.com/quoratedb/quorate/node/sightings"
 )
 
 // Two clusters that meet keep serving, and both report it to operators while it lasts.
@@ -35,19 +37,9 @@ func TestBubbleForeignCluster(t *testing.T) {
 		two.stop()
 		two.join = nil
 		two.start()
-		time.Sleep(foreignKept + time.Minute)
+		time.Sleep(sightings.ForeignKept + time.Minute)
 		if _, got := one.ask("GET", "/v1/cluster", ""); strings.Contains(got, "foreign_clusters") {
 			b.t.Fatal("said for ever: " + got)
 		}
 	})
-}
-
-func TestForeignersAreBounded(t *testing.T) {
-	var f foreignClusters
-	for i := range 1000 {
-		f.meet([16]byte{byte(i >> 8), byte(i)}, "x", "y")
-	}
-	if len(f.list()) != foreignMax {
-		t.Fatal(len(f.list()))
-	}
 }

@@ -3,12 +3,14 @@ package node
 import (
 	"fmt"
 	"maps"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -63,8 +65,8 @@ func (n *Node) aliveCount() int {
 // onView passes gossip's liveness view to the shards.
 func (n *Node) onView(v *gossip.View) {
 	n.view.Store(v)
-	n.away.observe(v)
-	n.incidents.observe(n.log, v, time.Now())
+	n.away.Observe(v)
+	n.incidents.Observe(n.log, v, time.Now())
 	alive := make(map[hashring.SID]bool, len(v.Members)+1)
 	for _, m := range v.Members {
 		alive[m.SID] = v.Alive(m.SID)
@@ -172,19 +174,33 @@ func (b backend) Ready() []httpapi.Check {
 		checks[1].Detail = fmt.Sprintf("not reached yet: %v", missing)
 	}
 	if !n.ready.confirmed {
-		checks[2].Detail = notConfirmed
+		checks[2].Detail = status.NoteNotConfirmed
 	}
-	if why := n.refused(ring.State); why != "" {
+	if why := n.status.Refused(ring.State); why != "" {
 		checks[3].OK, checks[3].Detail = false, "the other nodes refuse this node's store, so it serves nothing: "+why
 	}
 	if building, owned := ring.Owned(n.self); building > 0 {
 		checks[4].Detail = httpapi.BuildingNote(building, owned)
 	}
 	if n.space.low.Load() {
-		checks = append(checks, httpapi.Check{Name: "disk", OK: true, Detail: noteFull})
+		checks = append(checks, httpapi.Check{Name: "disk", OK: true, Detail: status.NoteDiskFull})
 	}
 	for _, ignored := range n.ignored(ring) {
 		checks = append(checks, httpapi.Check{Name: "configuration", OK: true, Detail: "a setting is ignored: " + ignored})
 	}
-	return append(checks, n.foreign.check()...)
+	if others := n.foreign.List(); len(others) > 0 {
+		checks = append(checks, foreignCheck(others))
+	}
+	return checks
+}
+
+// foreignCheck names the other clusters that the node has encountered. It never makes the node unready, because
+// the node's own cluster is unaffected.
+func foreignCheck(others []httpapi.ForeignCluster) httpapi.Check {
+	var names []string
+	for _, c := range others {
+		names = append(names, fmt.Sprintf("%s (node %s at %s)", c.Cluster, c.Node, c.Address))
+	}
+	const detail = "this node refuses nodes of another cluster that contacted it or are listed in --join: "
+	return httpapi.Check{Name: "other clusters", OK: true, Detail: detail + strings.Join(names, ", ")}
 }

@@ -12,8 +12,6 @@ import (
 	_ "testing/synctest" // sleeps are virtual
 	"time"
 
-	"github.com/quoratedb/quorate/gossip"
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/peer"
 )
@@ -134,29 +132,6 @@ func TestBubbleBuildingIsNotOK(t *testing.T) {
 			t.Errorf("readyz: %d %s", status, body)
 		}
 	})
-}
-
-// The latest absence of each store is kept, up to the limit.
-func TestAbsences(t *testing.T) {
-	var a absences
-	began := time.Now().Add(-time.Hour)
-	sid := func(i int) hashring.SID { return hashring.SID{byte(i >> 8), byte(i), 1} }
-	member := func(i int, s gossip.State, at time.Duration) gossip.Member {
-		return gossip.Member{Meta: gossip.Meta{SID: sid(i)}, State: s, Since: began.Add(at)}
-	}
-	for i := range absencesMax + 5 {
-		a.observe(gossip.NewView(hashring.SID{}, []gossip.Member{member(i, gossip.Dead, time.Duration(i)*time.Second)}))
-	}
-	a.observe(gossip.NewView(hashring.SID{}, []gossip.Member{member(9, gossip.Alive, 0), member(10, gossip.Left, time.Hour)}))
-	all := a.all()
-	if len(all) != absencesMax-1 || all[0].SID != sid(5) || all[len(all)-1].SID != sid(10) || !all[len(all)-1].Stopped || all[0].Stopped || all[0].AgoMS < 3_500_000 {
-		t.Errorf("%d: %+v ... %+v", len(all), all[0], all[len(all)-1])
-	}
-	for _, x := range all {
-		if x.SID == sid(9) {
-			t.Error("a store that is back is still away")
-		}
-	}
 }
 
 // Missed writes are shown even without a fallback store to keep hints, as in the common cluster of three

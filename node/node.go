@@ -24,22 +24,25 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/membership"
+	"github.com/quoratedb/quorate/node/metrics"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/proposals"
 	"github.com/quoratedb/quorate/node/resp"
+	"github.com/quoratedb/quorate/node/sightings"
+	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
+	"github.com/quoratedb/quorate/node/testswitch"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-type storeStats = store.Stats
 
 // Node is one running node.
 type Node struct {
 	cfg      Config
 	log      *slog.Logger
 	seams    seams
-	testing  testSection
+	testing  *testswitch.Switches
 	self     hashring.SID
 	began    time.Time
 	meter    httpapi.Meter
@@ -54,7 +57,8 @@ type Node struct {
 	membership   *membership.Lifecycle
 	router       *router
 	commit       *committer
-	proposer     *proposer
+	proposer     *proposals.Proposer
+	status       *status.Collector
 	registry     *prometheus.Registry
 	api          *h1.Server
 	apiAddr      string
@@ -69,13 +73,13 @@ type Node struct {
 	lastAlive map[hashring.SID]bool // the view last sent to the shards; used only by onView
 	ready     readiness
 	quorumAt  atomic.Pointer[time.Time] // when this node last reached a quorum; nil: never
-	away      absences
-	incidents incidentLog
+	away      sightings.Absences
+	incidents sightings.IncidentLog
 	clock     *clusterClock
 	space     space
 
-	foreign       foreignClusters
-	strongChanges strongChangeCounts
+	foreign       sightings.ForeignClusters
+	strongChanges metrics.StrongChanges
 
 	cancel   context.CancelFunc
 	stopData chan struct{}  // stops shards and loaders
@@ -100,19 +104,33 @@ func startOn(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Node,
 	if err == nil || !Recoverable(err) {
 		return n, err
 	}
-	if err := setAside(ctx, newNode(s, cfg, log), err); err != nil {
+	if err := setAside(ctx, s, cfg, log, err); err != nil {
 		return nil, err
 	}
 	return startOnce(ctx, s, cfg, log)
 }
 
-func newNode(s seams, cfg Config, log *slog.Logger) *Node {
-	return &Node{cfg: cfg, log: log, seams: s, began: monotonicOrigin(time.Now()), clock: newClusterClock(), stopData: make(chan struct{}), stopDisk: make(chan struct{}), done: make(chan error, 1)}
+func newNode(s seams, cfg Config, log *slog.Logger) (*Node, error) {
+	switches, err := testswitch.New(cfg.testingSettings())
+	if err != nil {
+		return nil, err
+	}
+	return &Node{
+		cfg:      cfg,
+		log:      log,
+		seams:    s,
+		testing:  switches,
+		began:    monotonicOrigin(time.Now()),
+		clock:    newClusterClock(),
+		stopData: make(chan struct{}),
+		stopDisk: make(chan struct{}),
+		done:     make(chan error, 1),
+	}, nil
 }
 
 func startOnce(ctx context.Context, s seams, cfg Config, log *slog.Logger) (*Node, error) {
-	n := newNode(s, cfg, log)
-	if err := n.testing.init(&cfg); err != nil {
+	n, err := newNode(s, cfg, log)
+	if err != nil {
 		return nil, err
 	}
 	ctx, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
@@ -146,13 +164,16 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.router.striped.RoundTrip = n.roundTrip
 	time.Sleep(version.ResumeAfter(n.store.HLCBound(), n.readClocks().Wall)) // 250 ms at most
 	n.buildShards()
+	n.status = &status.Collector{Name: n.cfg.Name, Store: n.self, HotKeyMode: n.cfg.HotKeys, Local: local{n}}
 	n.membership = membership.New(n.membershipConfig(ports))
+	n.status.Membership = n.membership
 	if err = n.loadTrustMode(n.store); err != nil {
 		return errors.Join(err, ports.close())
 	}
 	n.peers = peer.New(ports.peer, n.peerConfig())
 	n.router.send = n.peers.Send
-	n.registry = newRegistry(n)
+	n.status.Peers = n.peers
+	n.registry = metrics.NewRegistry(local{n}.scrape)
 	n.runShards()
 	if err = n.membership.Open(n.peers, n.peers.Raft(), filepath.Join(n.cfg.Data, "raft")); err != nil {
 		return errors.Join(raftError(err), ports.closeClients())
@@ -166,8 +187,8 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.watchSpace() // before the first client
 	n.rest.Go(func() { n.watch(ctx) })
 	n.rest.Go(func() { n.watchQuorum(ctx) })
-	n.rest.Go(func() { n.proposer.run(ctx) })
-	n.followTesting(ctx)
+	n.rest.Go(func() { n.proposer.Run(ctx) })
+	n.rest.Go(func() { n.testing.Follow(ctx, n.log) })
 	n.rest.Go(func() { n.followTrust(ctx, n.completeTrust) })
 	n.guardPorts(&ports, n.registry)
 	if err = n.serveFrames(&ports); err != nil {
@@ -197,18 +218,18 @@ func (n *Node) buildShards() {
 	count := n.shardCount()
 	boot := seeded().Uint64()
 	n.commit = newCommitter(count, n.syncer(), n.router, n.fail)
-	n.proposer = newProposer(n.propose, n.ring.Load, n.router.decided, n.log)
+	n.proposer = proposals.New(proposals.Config{Propose: n.propose, Ring: n.ring.Load, Decided: n.router.decided, Log: n.log})
 	for i := range count {
 		identity := n.store.Identity()
 		cfg := step.Config{Self: n.self, Shard: i, Shards: count, Rand: seeded(), Boot: boot, HLCBound: n.store.HLCBound(), HintBytes: n.cfg.HintBytesMax / int64(count), HintAge: n.hintAge(),
 			Starts: identity.Boot, Nonce: identity.Nonce(),
-			RepairOff: n.testing.repairOff, RepairTarget: n.cfg.RepairTarget, RepairFloor: n.cfg.RepairFloor, RepairCeiling: n.cfg.RepairCeiling,
+			RepairOff: n.testing.RepairOff(), RepairTarget: n.cfg.RepairTarget, RepairFloor: n.cfg.RepairFloor, RepairCeiling: n.cfg.RepairCeiling,
 			ScrubEvery: n.cfg.ScrubEvery, Strong: strong.Options{Lease: n.cfg.StrongLease},
 			Hot: hotModes[n.cfg.HotKeys], HotRate: float64(n.cfg.HotKeyRate),
 			// A quarter of the request slots and memory of one front end.
 			KeyWrites: min(max(minKeyWrites, n.cfg.MaxInFlight/4), step.MaxKeyWrites),
 			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: httpapi.DefaultMemory / 4 / count}
-		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.add, n.sendReports))
+		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.Add, n.sendReports))
 	}
 }
 
@@ -240,7 +261,7 @@ func (n *Node) propose(ctx context.Context, c hashring.Command) (*hashring.State
 func (n *Node) serve(p *ports) {
 	l := p.api
 	n.apiAddr = l.Addr().String()
-	h := httpapi.New(backend{n}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxWatches: n.cfg.MaxWatches, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
+	h := httpapi.New(httpBackend{backend{n}, n.status}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxWatches: n.cfg.MaxWatches, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
 		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter, RoundTrip: n.roundTrip})
 	n.api = httpapi.NewServer(h)
 	n.rest.Go(func() {
@@ -284,7 +305,7 @@ func (n *Node) watch(ctx context.Context) {
 			n.clock.meet()
 			n.watchSpace()
 			n.store.Yield(n.clientsSlow())
-			n.watchLost(limited)
+			n.warnOfLostRecords(limited)
 		case <-ctx.Done():
 			return
 		}
@@ -367,3 +388,10 @@ const leaveTimeout = time.Second
 
 // minKeyWrites is how many writers of one key are never throttled, however low --max-in-flight is.
 const minKeyWrites = 256
+
+// warnOfLostRecords logs a warning while there are damaged records that no replica can repair.
+func (n *Node) warnOfLostRecords(log *limitlog.Logger) {
+	if note := status.LostNote(local{n}.ShardStats(), n.ring.Load()); note != "" {
+		log.Warn("lost", "damaged records cannot be repaired", "detail", note)
+	}
+}

@@ -87,7 +87,7 @@ func TestStopAndStartAgain(t *testing.T) {
 		}
 	}
 	until(t, "ring plan counts what is in no table yet", func() error {
-		if disk := n.report(context.Background()).Disk; disk <= 100 {
+		if disk := (local{n}).Report(context.Background()).Disk; disk <= 100 {
 			return fmt.Errorf("%d bytes", disk)
 		}
 		return nil

@@ -116,11 +116,11 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		RequireTrust: n.trust != nil && n.cfg.TrustMode != httpapi.TrustAccept,
 		Feature:      wire.ProtocolMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
 		RoundTrip:  n.roundTripForCalls,
-		RaftPaused: n.testing.raftPaused(), Rebuild: true, Holdings: n.holdings, OnStrongChanges: n.strongChanges.add,
+		RaftPaused: n.testing.RaftPaused, Rebuild: true, Holdings: local{n}.holdings, OnStrongChanges: n.strongChanges.Add,
 		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), ClusterMS: func() int64 { return n.now().Cluster.BestMS() },
 	}
 	if n.store != nil { // nil for a suspect store
-		cfg.Spare, cfg.Room = n.store.Spare(), n.roomForPlaces
+		cfg.Spare, cfg.Room = n.store.Spare(), n.status.RoomForPlaces
 		cfg.Reaches = n.reaches
 	}
 	if n.seams.membership != nil {
@@ -132,7 +132,7 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 func (n *Node) peerConfig() peer.Config {
 	dial := n.seams.dial
 	if dial == nil {
-		dial = n.testing.dialPeer()
+		dial = n.testing.PeerDialer()
 	}
 	return n.membership.PeerHooks(peer.Config{
 		Self:    func() peer.Hello { return n.membership.Hello(wire.ProtocolMin, wire.ProtocolMax) },
@@ -149,7 +149,7 @@ func (n *Node) peerConfig() peer.Config {
 			n.ready.settle(sid)
 			n.clock.meet()
 		},
-		Foreign: n.metAsPeer,
+		Foreign: func(h peer.Hello, addr string) { n.foreign.Meet(h.Cluster, h.Node, addr) },
 		Dial:    dial,
 		Gate:    n.gate(),
 		Log:     n.log,
@@ -158,7 +158,7 @@ func (n *Node) peerConfig() peer.Config {
 
 // control serves control calls from other nodes.
 func (n *Node) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
-	if answer, mine, err := n.statusCall(ctx, method, payload); mine {
+	if answer, handled, err := n.status.Serve(ctx, method, payload); handled {
 		return answer, err
 	}
 	return n.membership.Control(ctx, from, method, payload)
@@ -170,7 +170,7 @@ func (n *Node) gossipConfig(p ports) gossip.Config {
 		advertised = p.gossipAt
 	}
 	return n.membership.GossipHooks(gossip.Config{
-		Bind: n.cfg.Gossip, Advertise: advertised, Join: n.cfg.Join, OnChange: n.onView, Via: n.testing.gossipVia,
-		Transport: n.seams.gossip, Log: n.log, Foreign: n.metInGossip, Gate: n.gate(), RoundTrip: n.roundTrip,
+		Bind: n.cfg.Gossip, Advertise: advertised, Join: n.cfg.Join, OnChange: n.onView, Via: n.testing.GossipVia,
+		Transport: n.seams.gossip, Log: n.log, Foreign: func(m gossip.Meta, addr string) { n.foreign.Meet(m.Cluster, m.Node, addr) }, Gate: n.gate(), RoundTrip: n.roundTrip,
 	})
 }

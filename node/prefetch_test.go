@@ -75,7 +75,8 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 		}
 		disk, self, began := coldDisk{st, make(chan struct{})}, hashring.SID{1}, time.Now()
 		c := &coldShard{open: sync.OnceFunc(func() { close(disk.gate) }), sent: make(chan *step.Message, 2*maxHeld)}
-		n := newNode(seams{}, Config{}, nil)
+		n, err := newNode(seams{}, Config{}, nil)
+		must(t, err)
 		n.store, n.router = st, &router{self: self, send: func(m *step.Message) { c.sent <- m }}
 		n.commit = newCommitter(1, disk, n.router, func(err error) { t.Error(err) })
 		clock := func() step.Now {

@@ -101,3 +101,7 @@ func (n *Node) ownedInShard(ring *hashring.Ring, shard int) (partitions int) {
 	}
 	return partitions
 }
+
+// answers reports whether a store is alive and connected. /v1/cluster also probes each node, which a scrape must
+// not wait for.
+func (n *Node) answers(sid hashring.SID) bool { return backend{n}.Alive(sid) && n.reaches(sid) }

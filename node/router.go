@@ -60,9 +60,9 @@ func (r *router) tell(e step.Event) {
 }
 
 // decided reports a proposal's outcome to the shard that issued the token.
-func (r *router) decided(token uint64, e step.Event) {
-	if i := step.ShardOf(token); i < len(r.shards) {
-		r.shards[i].tell(e)
+func (r *router) decided(d step.Decided) {
+	if i := step.ShardOf(d.Token); i < len(r.shards) {
+		r.shards[i].tell(step.Event{Decided: &d})
 	}
 }
 

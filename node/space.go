@@ -16,9 +16,6 @@ const spaceEvery = time.Second
 // whole disk.
 const maxSpare = 256 << 20
 
-// noteFull is the status note of a node below the reserve.
-const noteFull = "its disk is below --disk-reserve-bytes: it accepts deletes but no new values"
-
 // space is the result of the last free space check.
 type space struct {
 	low     atomic.Bool           // below the reserve
@@ -38,7 +35,7 @@ func (n *Node) watchSpace() {
 	}
 	free, spare, reserve := int64(min(bytes, 1<<62)), n.store.Spare(), n.cfg.DiskReserve
 	held := spare.Held()
-	low := free+held < reserve || n.testing.diskFull.Load()
+	low := free+held < reserve || n.testing.DiskFull()
 	room := free + held - reserve
 	if low {
 		room = min(room, 0)

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quoratedb/quorate/node/status"
 )
 
 // A started node holds its spare file, releases it on demand, and reports when it is below the reserve.
@@ -26,12 +28,12 @@ func TestSpareBytesAreKept(t *testing.T) {
 		n.conf = func(c *Config) { c.TestingDiskFull = true }
 		b.startAll()
 		for _, path := range []string{"/readyz?verbose", "/v1/cluster"} {
-			if _, body := n.ask("GET", path, ""); !strings.Contains(body, noteFull) {
+			if _, body := n.ask("GET", path, ""); !strings.Contains(body, status.NoteDiskFull) {
 				t.Errorf("%s: %s", path, body)
 			}
 		}
-		if status, body := n.ask("PUT", "/keys/k", "v"); status != 507 {
-			t.Errorf("%d %s", status, body)
+		if code, body := n.ask("PUT", "/keys/k", "v"); code != 507 {
+			t.Errorf("%d %s", code, body)
 		}
 	})
 }
@@ -48,19 +50,14 @@ func TestAHugeReserveDoesNotTakeTheDisk(t *testing.T) {
 	})
 }
 
-// Moves fill a store to nine tenths of what its disk allows, so that clients can still write there.
-func TestMovesLeaveHeadroom(t *testing.T) {
-	for _, c := range []struct{ free, size, want int64 }{{1000, 0, 900}, {500, 500, 400}, {100, 900, 0}, {50, 950, -50}, {-20, 10, -20}} {
-		if got := roomForMoves(c.free, c.size); got != c.want {
-			t.Errorf("%d free beside %d stored: %d, want %d", c.free, c.size, got, c.want)
-		}
-	}
+// A node offers moves only the room that leaves headroom to clients.
+func TestANodeReportsItsRoomForMoves(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		b.startAll()
 		n := b.nodes[0].node
 		synctest.Wait() // the node must not measure its disk meanwhile
 		n.space.room.Store(new(int64(1 << 30)))
-		if r := n.report(b.t.Context()); *r.Room != roomForMoves(1<<30, r.Disk) {
+		if r := (local{n}).Report(b.t.Context()); *r.Room != status.RoomForMoves(1<<30, r.Disk) {
 			t.Errorf("the node offers %d bytes of 1 GiB", *r.Room)
 		}
 	})

@@ -2,9 +2,9 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"path/filepath"
 	"sync"
@@ -19,6 +19,7 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/node/wire"
@@ -55,6 +56,7 @@ type suspect struct {
 	why         error
 	store       *store.Suspect
 	membership  *membership.Lifecycle
+	status      *status.Unfit
 	peers       *peer.Transport
 	gossip      *gossip.Gossip
 	api         *h1.Server
@@ -66,9 +68,9 @@ type suspect struct {
 
 // setAside waits until a store that cannot be opened is replaceable, then moves its files aside and
 // prepares a new store. If the directory's identity cannot be read, the error includes why.
-func setAside(ctx context.Context, n *Node, why error) (err error) {
-	cfg := n.cfg
-	if err := n.testing.init(&cfg); err != nil {
+func setAside(ctx context.Context, seams seams, cfg Config, log *slog.Logger, why error) error {
+	n, err := newNode(seams, cfg, log)
+	if err != nil {
 		return err
 	}
 	if err := n.openTrust(); err != nil {
@@ -125,6 +127,13 @@ func (s *suspect) start() (err error) {
 	cfg.Holdings = holdingsOf(s.store)
 	s.membership = membership.New(cfg)
 	n.membership = s.membership
+	s.status = &status.Unfit{
+		Why:        s.why,
+		Store:      s.store.Identity().SID,
+		ClusterID:  func() hashring.ClusterID { return s.store.Identity().Cluster },
+		View:       func() *gossip.View { return s.gossip.View() },
+		Membership: s.membership,
+	}
 	if err = n.loadTrustMode(s.store); err != nil {
 		return errors.Join(err, ports.close())
 	}
@@ -140,7 +149,7 @@ func (s *suspect) start() (err error) {
 		return errors.Join(err, ports.api.Close())
 	}
 	n.guardPorts(&ports, s.reg)
-	s.api = httpapi.NewServer(httpapi.New(suspectBackend{s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
+	s.api = httpapi.NewServer(httpapi.New(suspectBackend{s.status, s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
 		AllowedHosts: ports.allowedHosts(n.cfg), Guard: ports.guard}))
 	s.rest.Go(func() {
 		if err := s.api.Serve(ports.api); err != nil && !errors.Is(err, http.ErrServerClosed) {
@@ -201,14 +210,15 @@ func (s *suspect) stop() error {
 }
 
 // suspectBackend is the httpapi.Backend of a suspect node.
-type suspectBackend struct{ s *suspect }
+type suspectBackend struct {
+	*status.Unfit
+	s *suspect
+}
 
 var _ httpapi.Backend = suspectBackend{}
 
-func (b suspectBackend) detail() string { return b.s.membership.Progress() + ": " + b.s.why.Error() }
-
 func (b suspectBackend) Do(_ context.Context, req *step.Request) *step.Reply {
-	return &step.Reply{Code: protocol.Starting, Outcome: fate(req, protocol.NotApplied), Detail: b.detail()}
+	return &step.Reply{Code: protocol.Starting, Outcome: fate(req, protocol.NotApplied), Detail: b.Reason()}
 }
 
 func (b suspectBackend) Admit(*step.Request) bool        { return true }
@@ -226,74 +236,20 @@ func (b suspectBackend) MovePrimary(ctx context.Context, partition uint32, to ha
 	return b.s.membership.MovePrimary(ctx, partition, to)
 }
 
-func (b suspectBackend) Cluster(context.Context) httpapi.ClusterStatus {
-	ring := b.s.membership.Ring()
-	out := httpapi.ClusterStatus{Cluster: b.s.store.Identity().Cluster.String(), Nodes: httpapi.NodesFromRing(ring, b.liveness)}
-	if ring == nil {
-		return out
-	}
-	out.RingVersion, out.TrustMode = ring.Version, httpapi.TrustMode(ring, nil)
-	if leader, _ := b.s.membership.Leader(); !leader.IsZero() {
-		if st, ok := ring.Store(leader); ok {
-			out.RaftLeader = st.Node
-		}
-	}
-	return out
-}
-
-// liveness returns gossip's view of another store, or why this node's own store must not serve.
-func (b suspectBackend) liveness(sid hashring.SID) httpapi.Liveness {
-	if sid == b.s.store.Identity().SID {
-		return httpapi.Liveness{Unfit: b.detail()}
-	}
-	m, known := b.s.gossip.View().Member(sid)
-	return httpapi.Liveness{Alive: known && m.State == gossip.Alive, Stopped: m.State == gossip.Left, Since: m.Since}
-}
-
 // control answers status calls and passes all others to membership.
 func (s *suspect) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
-	if method == methodStatus {
-		return json.Marshal(nodeReport{Version: buildinfo.Version, Unfit: suspectBackend{s}.detail()})
+	if answer, handled, err := s.status.Serve(method); handled {
+		return answer, err
 	}
 	return s.membership.Control(ctx, from, method, payload)
 }
 
-// Hints lists all nodes as not answering, because a suspect node does not query its peers.
-func (b suspectBackend) Hints(context.Context, int) (out []httpapi.NodeHints) {
-	for _, name := range storeNodes(b.Ring()) {
-		out = append(out, httpapi.NodeHints{Node: name})
-	}
-	return out
-}
-
-func (b suspectBackend) Repair(context.Context) (out []httpapi.NodeRepair) {
-	for _, name := range storeNodes(b.Ring()) {
-		out = append(out, httpapi.NodeRepair{Node: name})
-	}
-	return out
-}
-
-func (b suspectBackend) HotKeys(context.Context) (out []httpapi.NodeHotKeys) {
-	for _, name := range storeNodes(b.Ring()) {
-		out = append(out, httpapi.NodeHotKeys{Node: name})
-	}
-	return out
-}
-
-func (b suspectBackend) StartRepair(context.Context, int) []httpapi.NodeAsked {
-	out := []httpapi.NodeAsked{}
-	for _, name := range storeNodes(b.Ring()) {
-		out = append(out, httpapi.NodeAsked{Node: name})
-	}
-	return out
-}
-
 func (b suspectBackend) Ready() []httpapi.Check {
-	return []httpapi.Check{{Name: "store", Detail: b.detail()}}
+	return []httpapi.Check{{Name: "store", Detail: b.Reason()}}
 }
 
 // NoQuorum always gives a reason, because a suspect node coordinates nothing.
-func (b suspectBackend) NoQuorum() string { return b.detail() }
+func (b suspectBackend) NoQuorum() string { return b.Reason() }
 
 // Behind counts all partitions that still list the store.
 func (b suspectBackend) Behind(context.Context) (partitions int) {
@@ -311,4 +267,8 @@ func (b suspectBackend) Self() httpapi.Self {
 func holdingsOf(w *store.Suspect) func(context.Context) (store.Holdings, error) {
 	read := sync.OnceValues(w.Holdings)
 	return func(context.Context) (store.Holdings, error) { return read() }
+}
+
+func (b suspectBackend) Refound(ctx context.Context, apply bool) (*protocol.Refound, error) {
+	return b.s.membership.Refound(ctx, apply)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
 	"github.com/quoratedb/quorate/node/membership"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -271,7 +272,7 @@ func TestDamagedValueInTheLog(t *testing.T) {
 		if status == 404 || status == 200 && string(got) != value {
 			t.Fatalf("%d: %q", status, got)
 		}
-		if status != 200 || c.node.totals().Repair.Repaired == 0 {
+		if status != 200 || step.SumStats(local{c.node}.ShardStats()).Repair.Repaired == 0 {
 			return fmt.Errorf("%d: %.100q", status, got)
 		}
 		return nil
@@ -283,7 +284,9 @@ func TestDamagedValueInTheLog(t *testing.T) {
 
 // A node with a suspect store may lead the Raft group and plan moves, although it has no open store.
 func TestASuspectLeaderNeedsNoStore(t *testing.T) {
-	cfg := newNode(seams{}, Config{}, nil).membershipConfig(ports{})
+	n, err := newNode(seams{}, Config{}, nil)
+	must(t, err)
+	cfg := n.membershipConfig(ports{})
 	if cfg.Room != nil {
 		cfg.Room(t.Context(), &hashring.State{Stores: make([]hashring.Store, 1)})
 	}

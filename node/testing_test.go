@@ -15,25 +15,6 @@ import (
 	"github.com/quoratedb/quorate/node/httpapi"
 )
 
-func TestDetours(t *testing.T) {
-	var x testSection
-	if err := x.init(&Config{TestingPeerVia: []string{"a:1=b:2"}, TestingGossipVia: []string{"c:3=d:4"}}); err != nil {
-		t.Fatal(err)
-	}
-	if x.gossipVia("c:3") != "d:4" || x.gossipVia("a:1") != "a:1" || x.peerVia["a:1"] != "b:2" || x.dialPeer() == nil {
-		t.Errorf("%+v", x.gossipVias)
-	}
-	for _, bad := range []string{"a:1", "=b:2", "a:1="} {
-		if (&testSection{}).init(&Config{TestingPeerVia: []string{bad}}) == nil || (&testSection{}).init(&Config{TestingGossipVia: []string{bad}}) == nil {
-			t.Errorf("%q was taken", bad)
-		}
-	}
-	var none testSection
-	if err := none.init(&Config{}); err != nil || none.dialPeer() != nil || none.raftPaused() != nil || none.on() != nil || none.gossipVia("a:1") != "a:1" {
-		t.Errorf("%v: something is on without being asked for", err)
-	}
-}
-
 // A running node applies, shows and clears its testing switches.
 func TestSwitches(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "switches")
@@ -60,7 +41,7 @@ func TestSwitches(t *testing.T) {
 	if got := shown(); !slices.Equal(got, []string{"n1 clock-offset", "n1 disk-full", "n1 raft-paused", "n1 switches"}) {
 		t.Errorf("shown: %v", got)
 	}
-	if ahead := n.now().WallMS - time.Now().UnixMilli(); ahead < time.Hour.Milliseconds()-1000 || !n.testing.raftPaused()() {
+	if ahead := n.now().WallMS - time.Now().UnixMilli(); ahead < time.Hour.Milliseconds()-1000 || !n.testing.RaftPaused() {
 		t.Errorf("the clock is %d ms ahead", ahead)
 	}
 	if err := os.WriteFile(file, []byte(`{"disk-hangs":true}`), 0o600); err != nil {

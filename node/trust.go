@@ -10,6 +10,7 @@ import (
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/membership"
+	"github.com/quoratedb/quorate/node/metrics"
 )
 
 // trustEvery is how often the trust directory is read again.
@@ -117,7 +118,7 @@ func (n *Node) completeTrust(ctx context.Context) {
 	if ring == nil || ring.TrustRequired || n.cfg.TrustMode != httpapi.TrustRequire || from == "" || from == "default" {
 		return
 	}
-	err := httpapi.TrustObstacles(ring, backend{n}.Cluster(ctx).Nodes)
+	err := httpapi.TrustObstacles(ring, n.status.Cluster(ctx).Nodes)
 	if err == nil {
 		_, err = n.propose(ctx, hashring.Command{Kind: hashring.KindRequireTrust, RequireTrust: &hashring.RequireTrust{}})
 	}
@@ -143,18 +144,14 @@ func (n *Node) trustReport() *httpapi.NodeTrust {
 	return r
 }
 
-var trustMetrics = []metric{
-	flagGauge("trust_required", "1 if this node refuses plain connections and clients without credentials.", func(n *Node) bool { return !n.acceptsPlain() }),
-	flagGauge("trust_certificate_expiring", "1 if this node's certificate expires within 30 days; should be 0.", (*Node).expiresSoon),
-	flagGauge("trust_reload_failing", "1 while the files in the trust directory cannot be used; should be 0.", func(n *Node) bool { return n.trustProblem.Load() != nil }),
-	gauge("trust_certificate_expiry_timestamp_seconds", "When this node's certificate or its issuer's expires; 0 without a trust directory.", func(s *snapshot) float64 {
-		if s.n.trust == nil {
-			return 0
-		}
-		return float64(s.n.trust.Files().Expires().Unix())
-	}),
-}
-
-func flagGauge(name, help string, is func(*Node) bool) metric {
-	return gauge(name, help, func(s *snapshot) float64 { return oneIf(is(s.n)) })
+func (n *Node) trustMetrics() metrics.Trust {
+	if n.trust == nil {
+		return metrics.Trust{}
+	}
+	return metrics.Trust{
+		Required:      !n.acceptsPlain(),
+		Expires:       n.trust.Files().Expires(),
+		ExpiresSoon:   n.expiresSoon(),
+		ReloadFailing: n.trustProblem.Load() != nil,
+	}
 }

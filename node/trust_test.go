@@ -41,7 +41,8 @@ func TestTheSavedTrustModeAppliesFromTheFirstConnection(t *testing.T) {
 		"no directory":         {nil, "require", plain, true, nil},
 		"directory taken away": {nil, "require", required, true, trust.ErrPlain},
 	} {
-		n := newNode(seams{}, Config{TrustMode: c.mode}, slog.New(slog.DiscardHandler))
+		n, err := newNode(seams{}, Config{TrustMode: c.mode}, slog.New(slog.DiscardHandler))
+		must(t, err)
 		n.trust, n.membership = c.dir, membership.New(membership.Config{Store: c.saved})
 		if err := n.loadTrustMode(c.saved); !errors.Is(err, c.err) || n.acceptsPlain() != c.plain {
 			t.Errorf("%s: accepts plain %v, %v", name, n.acceptsPlain(), err)

@@ -1,4 +1,4 @@
-package node
+package proposals
 
 import (
 	"context"
@@ -56,16 +56,22 @@ func proposeAll(c *fakeRaft, ring *hashring.Ring, todo []step.Proposal) map[uint
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	heard, left := map[uint64]bool{}, len(todo)
-	p := newProposer(c.propose, func() *hashring.Ring { return ring }, func(token uint64, e step.Event) {
-		heard[token] = e.Decided.Applied
-		if left--; left == 0 {
-			cancel()
-		}
-	}, slog.New(slog.DiscardHandler))
+	p := New(Config{
+		Propose: c.propose,
+		Ring:    func() *hashring.Ring { return ring },
+		Decided: func(d step.Decided) {
+			heard[d.Token] = d.Applied
+			left--
+			if left == 0 {
+				cancel()
+			}
+		},
+		Log: slog.New(slog.DiscardHandler),
+	})
 	for _, pr := range todo {
-		p.add(pr)
+		p.Add(pr)
 	}
-	p.run(ctx)
+	p.Run(ctx)
 	return heard
 }
 
@@ -94,7 +100,10 @@ func TestProposalsGoTogether(t *testing.T) {
 		t.Fatalf("%d commands", c.asked)
 	}
 	for _, cmd := range c.taken {
-		if cmd.Filled != nil && (len(cmd.Filled.Places) > hashring.MaxPlaces || !slices.IsSortedFunc(cmd.Filled.Places, func(a, b hashring.Place) int { return int(a.Partition) - int(b.Partition) })) {
+		if cmd.Filled != nil &&
+			(len(cmd.Filled.Places) > hashring.MaxPlaces || !slices.IsSortedFunc(cmd.Filled.Places, func(a, b hashring.Place) int {
+				return int(a.Partition) - int(b.Partition)
+			})) {
 			t.Fatal("a batch is too long or out of order")
 		}
 	}

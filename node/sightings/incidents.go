@@ -1,4 +1,4 @@
-package node
+package sightings
 
 import (
 	"log/slog"
@@ -11,13 +11,14 @@ import (
 // forgetAfter is how long the log remembers a node that went away, to report its return.
 const forgetAfter = 30 * 24 * time.Hour
 
-// incidentLog logs when other nodes go and come back, as this node sees it. It goes by node names, because a
-// node may return with a new store. It is not safe for concurrent use.
-type incidentLog struct {
+// IncidentLog logs when other nodes go and come back, as this node sees it. It goes by node names, because a
+// node may return with a new store. The zero value is ready. It is not safe for concurrent use.
+type IncidentLog struct {
 	seen map[string]gossip.Member
 }
 
-func (l *incidentLog) observe(log *slog.Logger, v *gossip.View, now time.Time) {
+// Observe logs one line for each node whose state differs from the previous view.
+func (l *IncidentLog) Observe(log *slog.Logger, v *gossip.View, now time.Time) {
 	if l.seen == nil {
 		l.seen = map[string]gossip.Member{}
 	}
@@ -53,7 +54,8 @@ func (l *incidentLog) observe(log *slog.Logger, v *gossip.View, now time.Time) {
 	}
 	maps.DeleteFunc(l.seen, func(_ string, m gossip.Member) bool {
 		_, listed := v.Member(m.SID)
-		return !listed && (m.State == gossip.Alive || now.Sub(m.Since) > forgetAfter || len(l.seen) > absencesMax)
+		awaited := m.State != gossip.Alive && now.Sub(m.Since) <= forgetAfter && len(l.seen) <= absencesMax
+		return !listed && !awaited
 	})
 }
 

@@ -1,17 +1,16 @@
-package node
+package step
 
 import (
 	"reflect"
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/step"
 )
 
 // Every shard statistic is included in the total, and follower lags are summed by store.
 func TestStrongStatsAddUp(t *testing.T) {
 	a, b := hashring.SID{1}, hashring.SID{2}
-	one := step.StrongStats{Lags: map[hashring.SID]step.StrongLag{a: {Partitions: 1, Entries: 10, Snapshots: 1}}}
+	one := StrongStats{Lags: map[hashring.SID]StrongLag{a: {Partitions: 1, Entries: 10, Snapshots: 1}}}
 	v := reflect.ValueOf(&one).Elem()
 	for i := range v.NumField() {
 		switch f := v.Field(i); {
@@ -21,10 +20,10 @@ func TestStrongStatsAddUp(t *testing.T) {
 			f.SetUint(uint64(i + 1))
 		}
 	}
-	sum := step.StrongStats{Lags: map[hashring.SID]step.StrongLag{}}
-	addStrong(&sum, &one)
-	one.Lags = map[hashring.SID]step.StrongLag{a: {Entries: 5}, b: {Partitions: 2}}
-	addStrong(&sum, &one)
+	sum := StrongStats{Lags: map[hashring.SID]StrongLag{}}
+	sum.add(&one)
+	one.Lags = map[hashring.SID]StrongLag{a: {Entries: 5}, b: {Partitions: 2}}
+	sum.add(&one)
 	got := reflect.ValueOf(sum)
 	for i := range v.NumField() {
 		name := got.Type().Field(i).Name
@@ -33,7 +32,7 @@ func TestStrongStatsAddUp(t *testing.T) {
 			t.Errorf("%s: %v", name, f)
 		}
 	}
-	if len(sum.Lags) != 2 || sum.Lags[a] != (step.StrongLag{Partitions: 1, Entries: 15, Snapshots: 1}) || sum.Lags[b].Partitions != 2 {
+	if len(sum.Lags) != 2 || sum.Lags[a] != (StrongLag{Partitions: 1, Entries: 15, Snapshots: 1}) || sum.Lags[b].Partitions != 2 {
 		t.Errorf("lags: %v", sum.Lags)
 	}
 }

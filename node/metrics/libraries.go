@@ -1,4 +1,4 @@
-package node
+package metrics
 
 import (
 	"strings"
@@ -19,7 +19,8 @@ var libraryCounters = []libraryMetric{
 	{"raft.state.candidate", "raft_became_candidate_total", "Times this node stood for election."},
 	{"raft.state.leader", "raft_became_leader_total", "Times this node became the Raft leader."},
 	{"raft.transition.heartbeat_timeout", "raft_heartbeat_timeouts_total", "Times this voter did not hear from a leader in time."},
-	{"raft.transition.leader_lease_timeout", "raft_lease_timeouts_total", "Times this leader stepped down because it did not reach a majority."},
+	{"raft.transition.leader_lease_timeout", "raft_lease_timeouts_total",
+		"Times this leader stepped down because it did not reach a majority."},
 	{"memberlist.udp.sent", "memberlist_udp_sent_bytes_total", "Bytes of gossip packets sent."},
 	{"memberlist.udp.received", "memberlist_udp_received_bytes_total", "Bytes of gossip packets received."},
 	{"memberlist.tcp.sent", "memberlist_tcp_sent_bytes_total", "Bytes sent on gossip streams."},
@@ -60,7 +61,11 @@ var libraryMetrics = sync.OnceValue(func() *librarySink {
 		s.collectors = append(s.collectors, s.counters[m.key])
 	}
 	for _, m := range libraryTimers {
-		s.timers[m.key] = prometheus.NewHistogram(prometheus.HistogramOpts{Name: "quorate_" + m.name, Help: m.help, Buckets: libraryBuckets})
+		s.timers[m.key] = prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:    "quorate_" + m.name,
+			Help:    m.help,
+			Buckets: libraryBuckets,
+		})
 		s.collectors = append(s.collectors, s.timers[m.key])
 	}
 	_, err := gometrics.NewGlobal(&gometrics.Config{FilterDefault: true, TimerGranularity: time.Second}, s)
