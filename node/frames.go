@@ -58,7 +58,7 @@ func (n *Node) serveFrames(p *ports) error {
 			id := n.store.Identity()
 			return render.Self{SID: id.SID, Node: n.cfg.Name, Cluster: id.Cluster}
 		},
-		Guarded: p.guard != nil, Token: p.token, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, MaxConns: n.clients.frames, Log: n.log,
+		Guarded: p.guard != nil, Token: p.token, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, MaxConns: n.maxConns.frames, Log: n.log,
 	})
 	if err == nil {
 		m.follow(n.registry, n.frames)

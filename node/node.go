@@ -21,6 +21,7 @@ import (
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/membership"
@@ -66,7 +67,8 @@ type Node struct {
 	frames     *frames.Server // nil if disabled
 	framesAddr string
 	redis      *resp.Server // nil if disabled
-	clients    clientConns
+	clients    *gate.Gate
+	maxConns   clientConns
 
 	ring      atomic.Pointer[hashring.Ring]
 	view      atomic.Pointer[gossip.View]
@@ -157,7 +159,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, ports.close())
 	}
-	n.clients = shareFiles(files, ports.frames != nil, ports.redis != nil)
+	n.maxConns = shareFiles(files, ports.frames != nil, ports.redis != nil)
 	n.self = n.store.Identity().SID
 	n.router = &router{self: n.self}
 	n.router.striped.Ring, n.router.striped.Shards = n.ring.Load, backend{n}.ask
@@ -190,7 +192,8 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.rest.Go(func() { n.proposer.Run(ctx) })
 	n.rest.Go(func() { n.testing.Follow(ctx, n.log) })
 	n.rest.Go(func() { n.followTrust(ctx, n.completeTrust) })
-	n.guardPorts(&ports, n.registry)
+	n.openGate(backend{n}, n.registry)
+	n.guardPorts(&ports)
 	if err = n.serveFrames(&ports); err != nil {
 		return errors.Join(err, ports.closeClients())
 	}
@@ -261,7 +264,7 @@ func (n *Node) propose(ctx context.Context, c hashring.Command) (*hashring.State
 func (n *Node) serve(p *ports) {
 	l := p.api
 	n.apiAddr = l.Addr().String()
-	h := httpapi.New(httpBackend{backend{n}, n.status}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxWatches: n.cfg.MaxWatches, MaxConns: n.clients.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
+	h := httpapi.New(httpBackend{backend{n}, n.status}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxWatches: n.cfg.MaxWatches, MaxConns: n.maxConns.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
 		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter, RoundTrip: n.roundTrip})
 	n.api = httpapi.NewServer(h)
 	n.rest.Go(func() {
@@ -351,7 +354,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	if err := n.api.Shutdown(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("requests were still in flight: %w", err), n.api.Close())
 	}
-	errs = append(errs, <-drained, <-drained)
+	errs = append(errs, n.clients.Shutdown(ctx), <-drained, <-drained)
 	return errors.Join(append(errs, n.undo())...)
 }
 

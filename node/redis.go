@@ -47,7 +47,7 @@ func (n *Node) serveRedis(p *ports) {
 	}
 	m := newRedisMetrics(n.registry, &n.meter)
 	n.redis = resp.Serve(p.redis, resp.Config{Backend: backend{n}, Node: n.cfg.Name, Databases: databases, MaxValue: n.cfg.MaxValueBytes,
-		MaxConns: n.clients.redis, MaxInFlight: n.cfg.MaxInFlight, Memory: intake.New(resp.DefaultMemory, nil), Observe: m.observe, Log: n.log,
+		MaxConns: n.maxConns.redis, MaxInFlight: n.cfg.MaxInFlight, Memory: intake.New(resp.DefaultMemory, nil), Observe: m.observe, Log: n.log,
 		RoundTrip: n.roundTrip})
 	followRedis(n.registry, n.redis)
 }

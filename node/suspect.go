@@ -148,7 +148,8 @@ func (s *suspect) start() (err error) {
 	if err = s.join(ports); err != nil {
 		return errors.Join(err, ports.api.Close())
 	}
-	n.guardPorts(&ports, s.reg)
+	n.openGate(suspectBackend{s.status, s}, s.reg)
+	n.guardPorts(&ports)
 	s.api = httpapi.NewServer(httpapi.New(suspectBackend{s.status, s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
 		AllowedHosts: ports.allowedHosts(n.cfg), Guard: ports.guard}))
 	s.rest.Go(func() {

@@ -59,8 +59,8 @@ func nextTag(list string) (opaque string, weak bool, rest string, ok bool) {
 	return opaque, weak, rest, ok
 }
 
-// condition parses the If-Match and If-None-Match headers of a write; "" means absent.
-func condition(match, noneMatch string) (c strong.Condition, f *Fault) {
+// Condition parses the If-Match and If-None-Match headers of a write; "" means absent.
+func Condition(match, noneMatch string) (c strong.Condition, f *Fault) {
 	if match != "" && noneMatch != "" {
 		return c, Refuse(protocol.InvalidArgument, "a write cannot have both If-Match and If-None-Match")
 	}

@@ -41,7 +41,7 @@ func FuzzCondition(f *testing.F) {
 		f.Add("", list)
 	}
 	f.Fuzz(func(t *testing.T, match, none string) {
-		c, fault := condition(match, none)
+		c, fault := Condition(match, none)
 		if fault != nil || match == "" && none == "" {
 			return
 		}

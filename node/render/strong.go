@@ -38,7 +38,7 @@ func (a *StrongParams) Fill(req *step.Request) (f *Fault) {
 		req.Level, f = ParseLevel(a.Consistency)
 		return f
 	}
-	if req.If, f = condition(a.IfMatch, a.IfNoneMatch); f != nil {
+	if req.If, f = Condition(a.IfMatch, a.IfNoneMatch); f != nil {
 		return f
 	}
 	if a.IdempotencyKey != "" {
@@ -50,7 +50,7 @@ func (a *StrongParams) Fill(req *step.Request) (f *Fault) {
 // FillStep is Fill for a step of an atomic batch, where a read may have a condition too.
 func (a *StrongParams) FillStep(step *step.Request) (f *Fault) {
 	if f = a.Fill(step); f == nil {
-		step.If, f = condition(a.IfMatch, a.IfNoneMatch)
+		step.If, f = Condition(a.IfMatch, a.IfNoneMatch)
 	}
 	return f
 }

@@ -48,7 +48,7 @@ func Intact(v *strong.Value) bool { return v.Counter || protocol.Checksum(v.Data
 
 // checkMatch rejects a read whose If-Match condition fails.
 func checkMatch(rep *step.Reply, match string, v *StrongResult) *Fault {
-	c, f := condition(match, "")
+	c, f := Condition(match, "")
 	if f != nil || c.Holds(v.Value) {
 		return f
 	}
