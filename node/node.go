@@ -28,7 +28,6 @@ import (
 	"github.com/quoratedb/quorate/node/metrics"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/proposals"
-	"github.com/quoratedb/quorate/node/resp"
 	"github.com/quoratedb/quorate/node/sightings"
 	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
@@ -66,7 +65,6 @@ type Node struct {
 
 	frames     *frames.Server // nil if disabled
 	framesAddr string
-	redis      *resp.Server // nil if disabled
 	clients    *gate.Gate
 	maxConns   clientConns
 
@@ -350,11 +348,11 @@ func (n *Node) Stop(ctx context.Context) error {
 	var errs []error
 	drained := make(chan error, 2) // the front ends drain concurrently
 	go func() { drained <- n.stopFrames(ctx) }()
-	go func() { drained <- n.stopRedis(ctx) }()
+	go func() { drained <- n.clients.Shutdown(ctx) }()
 	if err := n.api.Shutdown(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("requests were still in flight: %w", err), n.api.Close())
 	}
-	errs = append(errs, n.clients.Shutdown(ctx), <-drained, <-drained)
+	errs = append(errs, <-drained, <-drained)
 	return errors.Join(append(errs, n.undo())...)
 }
 

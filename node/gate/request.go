@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
@@ -94,13 +95,27 @@ func (v *Visit) Do(ctx context.Context, req *step.Request) *step.Reply {
 		return g.cfg.Backend.Do(ctx, req)
 	}
 	if permit(v.Rules(), req) != nil {
-		return &step.Reply{
-			Code:    protocol.Internal,
-			Outcome: protocol.NotApplied,
-			Detail:  "the request was not checked against the caller's rules",
-		}
+		return notChecked()
 	}
 	return v.Withhold(req, g.cfg.Backend.Do(ctx, req))
+}
+
+// ReadToWrite is Do for a get that a write depends on, so the caller needs the right to write the key and not to read
+// it. The port must not show the value to a caller who may not read it.
+func (v *Visit) ReadToWrite(ctx context.Context, req *step.Request) *step.Reply {
+	if req.Op != protocol.OpGet || !v.Rules().Allow(access.Write, req.Bucket, req.Key) {
+		return notChecked()
+	}
+	v.sign(req)
+	return v.port.gate.cfg.Backend.Do(ctx, req)
+}
+
+func notChecked() *step.Reply {
+	return &step.Reply{
+		Code:    protocol.Internal,
+		Outcome: protocol.NotApplied,
+		Detail:  "the request was not checked against the caller's rules",
+	}
 }
 
 // sign notes where a request comes from, for the report on hot keys.

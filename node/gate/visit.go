@@ -12,7 +12,8 @@ import (
 )
 
 // Visit is one request on its way through the gate. A port keeps it in its own state of the request, so it costs no
-// allocation. The package comment lists its steps.
+// allocation. A port that serves one request at a time may reuse it for the connection's next. The package comment
+// lists its steps.
 //
 // Without a trust directory, the methods for credentials allow everything. With one, a visit may do nothing until
 // Identify or Resume has succeeded.

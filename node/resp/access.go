@@ -3,33 +3,38 @@ package resp
 import (
 	"time"
 
-	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/node/guard"
-	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
-// setCaller records who the client is. With nil, it has loginTimeout to show credentials.
-func (c *conn) setCaller(who *guard.Caller) {
-	if c.who, c.loginBy = who, (time.Time{}); who == nil {
-		c.loginBy = time.Now().Add(loginTimeout)
-	}
-	c.stranger.Store(who == nil)
+// Describe implements gate.Describer for the current command.
+func (c *conn) Describe() gate.Action {
+	return gate.Action{What: "redis " + c.cmd.name, Bucket: c.s.Databases[c.db]}
 }
 
-// login identifies the client by a token's secret or, if that is empty, by its certificate. A failure leaves
-// the connection as it was.
+// logOut forgets who the client is. If the node has a trust directory, the client has loginTimeout to show credentials.
+func (c *conn) logOut() {
+	c.visit = c.s.port.Visit(c.client, c)
+	if c.s.Gate.Guarded() {
+		c.loginBy = time.Now().Add(loginTimeout)
+		c.stranger.Store(true)
+	}
+}
+
+// login identifies the client by a token's secret or, if that is empty, by its certificate. A failure leaves the
+// connection as it was.
 func (c *call) login(secret string) *failure {
-	if c.guard == nil { // ioredis recognizes the first words, and carries on
+	if !c.s.Gate.Guarded() { // ioredis recognizes the first words, and carries on
 		return unsupported("AUTH called without any password configured: this node runs without --trust")
 	}
-	who, no := c.guard.Identify(c.ctx, secret, c.began)
-	if no == nil {
-		c.setCaller(who)
+	f := notApplied(c.visit.Identify(c.ctx, secret, c.began))
+	if f == nil {
+		c.loginBy = time.Time{}
+		c.stranger.Store(false)
 		return nil
 	}
-	f := c.refuse(who, no)
-	if secret != "" && no.Reason == access.Unauthenticated {
+	if secret != "" && f.code == protocol.Unauthenticated {
 		f.word = "WRONGPASS"
 	}
 	return f
@@ -37,53 +42,20 @@ func (c *call) login(secret string) *failure {
 
 // admit checks that the client has valid credentials and is within their limits.
 func (c *call) admit() *failure {
-	if c.guard == nil {
-		return nil
-	}
-	if c.who == nil {
+	if c.stranger.Load() { // it may have a certificate, or need no credentials
 		if f := c.login(""); f != nil {
 			return f
 		}
 	}
-	who := c.who
-	no := c.guard.Valid(who, c.began)
-	if no != nil {
-		c.setCaller(nil)
-	} else {
-		no = who.Admit(c.began)
+	if fault := c.visit.Recheck(c.began); fault != nil {
+		c.logOut()
+		return notApplied(fault)
 	}
-	return c.refuse(who, no)
+	return notApplied(c.visit.Admit(c.began))
 }
 
-// permit checks that the client's rules allow a request in the selected database.
-func (c *call) permit(req step.Request) *failure {
-	if c.who == nil {
-		return nil
-	}
-	req.Bucket = c.s.Databases[c.db]
-	return c.refuse(c.who, render.Permit(c.who.Rules(), &req))
-}
-
-// charge counts further requests of one command against the client's limit.
-func (c *call) charge(requests int) {
-	if c.who != nil {
-		c.who.Charge(requests, 0)
-	}
-}
-
-// refuse writes a refusal to the audit log and returns its error. It returns nil if no is nil.
-func (c *call) refuse(who *guard.Caller, no *access.Refusal) *failure {
-	if no == nil {
-		return nil
-	}
-	c.guard.Refused(who, guard.Action{What: "redis " + c.cmd.name, Bucket: c.s.Databases[c.db]}, no)
-	return fromFault(render.FromRefusal(no), false)
-}
-
-// permitSome checks that the client may do anything in a bucket. If not, it must not learn whether it exists.
-func (c *call) permitSome(bucket string) *failure {
-	if c.who == nil || c.who.Rules().AllowSome(read|write|access.List, bucket) {
-		return nil
-	}
-	return c.refuse(c.who, &access.Refusal{Reason: access.Denied, Detail: "no rule of these credentials covers the database's bucket"})
+// check has the gate check an operation on a key of the selected database.
+func (c *call) check(op protocol.Op, key []byte) *failure {
+	req := step.Request{Op: op, Bucket: c.s.Databases[c.db], Key: key}
+	return notApplied(c.visit.Check(&req))
 }

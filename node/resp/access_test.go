@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"log/slog"
-	"net"
 	"strings"
 	"testing"
 	_ "testing/synctest" // sleeps are virtual
@@ -14,7 +13,7 @@ import (
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/internal/testing/resptest"
 	"github.com/quoratedb/quorate/internal/testing/trusttest"
-	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -30,7 +29,7 @@ func inGuardedRig(t *testing.T, f func(*guarded)) {
 		return access.Token{Name: name, Hash: access.HashOf(name), Rules: access.Rules{{Verbs: verbs, Bucket: "s", Prefix: prefix}}, Limits: limits}
 	}
 	g := &guarded{}
-	inRig(t, func(r *rig, _ *Config) net.Listener {
+	inRig(t, func(r *rig, _ *Config, cfg *gate.Config) {
 		g.rig, g.ca = r, trusttest.New(r.t)
 		r.setRing(&hashring.State{Tokens: []access.Token{
 			token("app", read|write|access.List, "app:", access.Limits{}),
@@ -39,8 +38,9 @@ func inGuardedRig(t *testing.T, f func(*guarded)) {
 			token("few", read, "", access.Limits{Requests: 2, Connections: 1}),
 			token("thin", read|write, "", access.Limits{Bytes: 1000}),
 		}})
-		return guard.New(guard.Config{Trust: g.ca.Node("n1"), Ring: r.Ring, Refresh: r.RefreshRing, Required: func() bool { return true },
-			Log: slog.New(slog.NewTextHandler(&g.audit, nil))}).Listen(r)
+		cfg.Trust = g.ca.Node("n1")
+		cfg.Required = func() bool { return true }
+		cfg.Log = slog.New(slog.NewTextHandler(&g.audit, nil))
 	}, func(*rig) { f(g) })
 }
 
@@ -62,7 +62,7 @@ func TestEveryCommandIsGuarded(t *testing.T) {
 			if !in("auth quit", cmd.name) {
 				g.play(stranger, line+" => -NOAUTH ...")
 			}
-			if cmd.op == OpOther {
+			if cmd.op == opOther {
 				continue
 			}
 			if !in(reads+" "+writes+" "+both, cmd.name) {
@@ -76,6 +76,13 @@ func TestEveryCommandIsGuarded(t *testing.T) {
 			}
 		}
 		g.play(writer, "SET k v GET => -NOPERM ...\nSET k v IFEQ guess => -NOPERM ...\nEXPIRE k 100 GT => -NOPERM ...")
+	})
+}
+
+// Such a command reads the key, but shows nothing of its value.
+func TestWritesThatReadFirstNeedNoRightToRead(t *testing.T) {
+	inGuardedRig(t, func(g *guarded) {
+		g.play(g.secure(), "AUTH writer => +OK\nPERSIST k => :0")
 	})
 }
 
@@ -115,7 +122,7 @@ func TestOldConnectionsEndBetweenCommands(t *testing.T) {
 		g.tell(func(*step.Request) *step.Reply { time.Sleep(2 * time.Second); return holds("v") })
 		c := g.secure()
 		g.play(c, "AUTH writer => +OK")
-		time.Sleep(guard.SpentAfter - time.Second)
+		time.Sleep(gate.SpentAfter - time.Second)
 		g.play(c, "SET k v => +OK\nSET k v => closed")
 		if g.requests() != 1 {
 			t.Errorf("%d requests", g.requests())

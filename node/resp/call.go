@@ -6,8 +6,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/render"
-	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -23,7 +24,6 @@ const (
 // call is one command in progress.
 type call struct {
 	*conn
-	cmd      *command
 	began    time.Time
 	ctx      context.Context
 	deadline time.Time        // of its requests
@@ -32,37 +32,47 @@ type call struct {
 
 // execute answers one command. refused is the parser's verdict.
 func (c *conn) execute(args [][]byte, refused *failure) {
-	x := &call{conn: c, cmd: unknown}
 	name := ""
 	if refused == nil {
 		name = keyword(args[0])
-		x.cmd = cmp.Or(byName[name], unknown)
 	}
+	c.cmd = cmp.Or(byName[name], unknown)
 	// Earlier replies must not wait for a shard, and a command whose reply cannot be sent should not begin.
-	if x.cmd.op != OpOther && (c.out.Flush() != nil || !c.mem.work()) {
+	if c.cmd.op != opOther && (c.out.Flush() != nil || !c.mem.work()) {
 		c.quit = true
 		return
 	}
-	x.began, x.deadline = time.Now(), c.since.Add(answerWithin-answerMargin)
-	var cancel context.CancelFunc
-	x.ctx, cancel = context.WithDeadline(c.s.ctx, c.since.Add(answerWithin))
+
+	ctx, cancel := context.WithDeadline(c.s.Gate.Context(), c.since.Add(answerWithin))
 	defer cancel()
+	current := &call{
+		conn:     c,
+		began:    time.Now(),
+		ctx:      ctx,
+		deadline: c.since.Add(answerWithin - answerMargin),
+	}
 	f := refused
 	if f == nil {
-		f = x.run(name, args)
+		f = current.run(name, args)
 	}
+	c.visit.Leave()
+	current.finish(f)
+}
+
+// finish prints the command's error, if it has one, and counts the command.
+func (c *call) finish(f *failure) {
 	now := time.Now()
-	served := Served{Command: x.cmd.name, Op: x.cmd.op, Took: now.Sub(x.began)}
-	if x.bucket != nil {
-		served.Mode = x.bucket.Mode
+	served := gate.Served{Op: c.cmd.number, Took: now.Sub(c.began)}
+	if c.bucket != nil {
+		served.Mode = c.bucket.Mode
 	}
 	if f != nil {
 		served.Code = f.code
 		c.out.failure(f)
-	} else if x.bucket != nil {
+	} else if c.bucket != nil {
 		c.since = now
 	}
-	c.s.Observe(served)
+	c.s.port.Observe(served)
 }
 
 // run checks a command and carries it out.
@@ -83,7 +93,7 @@ func (c *call) run(name string, args [][]byte) *failure {
 		return unsupported("unknown command '" + name + "'")
 	case cmd.arity > 0 && len(args) != cmd.arity, len(args) < -cmd.arity, cmd.keys == keyPairs && len(args)%2 == 0:
 		return badArity(name)
-	case cmd.op == OpOther:
+	case cmd.op == opOther:
 		return cmd.run(c, args[1:])
 	}
 	return c.runInBucket(args)
@@ -108,38 +118,37 @@ func (c *conn) refuseTransaction(name string) *failure {
 // runInBucket carries out a command for the selected database. All its keys are checked before any is touched.
 func (c *call) runInBucket(args [][]byte) (f *failure) {
 	keys := c.cmd.keys.of(args)
-	if f = c.checkKeys(keys); f != nil {
+	if f := c.checkKeys(keys); f != nil {
 		return f
 	}
-	if c.bucket, f = c.database(c.db); f != nil {
+	c.bucket, f = c.database(c.db)
+	if f != nil {
 		return f
 	}
 	if c.cmd.strong && !c.strong() {
 		return c.needsStrong(c.cmd.name)
 	}
-	c.charge(max(0, len(keys)-1))
-	slots := int64(max(1, min(len(keys), c.width())))
-	defer c.s.inFlight.Add(-slots)
-	if c.s.inFlight.Add(slots) > int64(c.s.MaxInFlight) {
-		return overloaded("the limit of concurrent requests has been reached")
+	c.visit.Charge(max(0, len(keys)-1), 0)
+	if fault := c.visit.Enter(); fault != nil {
+		return notApplied(fault)
 	}
 	return c.cmd.run(c, args[1:])
 }
 
-func (c *call) checkKeys(keys [][]byte) (f *failure) {
+func (c *call) checkKeys(keys [][]byte) *failure {
 	if len(keys) > maxKeys {
 		return tooManyKeys
 	}
 	for _, key := range keys {
-		f = fromFault(render.CheckKey(key), false)
-		if f == nil && c.cmd.verbs&read != 0 {
-			f = c.permit(step.Request{Op: protocol.OpGet, Key: key})
+		if c.cmd.verbs&read != 0 {
+			if f := c.check(protocol.OpGet, key); f != nil {
+				return f
+			}
 		}
-		if f == nil && c.cmd.verbs&write != 0 {
-			f = c.permit(step.Request{Op: protocol.OpPut, Key: key})
-		}
-		if f != nil {
-			return f
+		if c.cmd.verbs&write != 0 {
+			if f := c.check(protocol.OpPut, key); f != nil {
+				return f
+			}
 		}
 	}
 	return nil
@@ -148,30 +157,38 @@ func (c *call) checkKeys(keys [][]byte) (f *failure) {
 // database returns the bucket of a database, if Redis commands can express its values.
 func (c *call) database(db int) (*hashring.Bucket, *failure) {
 	name := c.s.Databases[db]
-	if f := c.permitSome(name); f != nil {
-		return nil, f
+	if fault := c.visit.PermitBucket(read|write|access.List, name); fault != nil {
+		return nil, notApplied(fault)
 	}
-	b, retry, f := render.Bucket(c.s.Backend.Ring(), name)
+	bucket, fault := c.findBucket(name)
+	if fault != nil {
+		if fault.Code == protocol.BucketNotFound {
+			fault.Detail += "; create it with: quorate bucket create " + name + " --mode strong"
+		}
+		return nil, notApplied(fault)
+	}
+	if bucket.Mode != hashring.Strong && bucket.Conflict != hashring.LWW {
+		detail := "bucket " + name + " keeps concurrent values as siblings, which GET cannot return; " +
+			"a database must be a strong or a last-write-wins bucket"
+		return nil, notApplied(render.Refuse(protocol.NotSupported, detail))
+	}
+	return bucket, nil
+}
+
+// findBucket lets the node catch up with the ring only for as long as the command can spare.
+func (c *call) findBucket(name string) (*hashring.Bucket, *render.Fault) {
+	bucket, fault := gate.FindBucket(c.s.Gate.Ring(), name)
+	if fault == nil {
+		return bucket, nil
+	}
 	patience := c.s.RoundTrip().Stretch(refreshFor, 8) // a new connection, and the Raft leader's barrier
-	if retry && c.left() > patience {
-		_, _, _ = c.s.refresh.Do("", func() (any, error) {
-			ctx, cancel := context.WithTimeout(c.s.ctx, patience)
-			defer cancel()
-			c.s.Backend.RefreshRing(ctx)
-			return nil, nil
-		})
-		b, _, f = render.Bucket(c.s.Backend.Ring(), name)
+	if c.left() <= patience {
+		return nil, fault
 	}
-	switch {
-	case f != nil && f.Code == protocol.BucketNotFound:
-		f.Detail += "; create it with: quorate bucket create " + name + " --mode strong"
-	case f == nil && b.Mode == hashring.Eventual && b.Conflict != hashring.LWW:
-		f = render.Refuse(protocol.NotSupported, "bucket "+name+" keeps concurrent values as siblings, which GET cannot return; a database must be a strong or a last-write-wins bucket")
-	}
-	if f != nil {
-		return nil, fromFault(f, false)
-	}
-	return b, nil
+	ctx, cancel := context.WithTimeout(c.ctx, patience)
+	defer cancel()
+	bucket, _, fault = c.visit.Bucket(ctx, name, 0)
+	return bucket, fault
 }
 
 func (c *call) strong() bool { return c.bucket.Mode == hashring.Strong }
@@ -180,5 +197,5 @@ func (c *call) strong() bool { return c.bucket.Mode == hashring.Strong }
 func (c *call) left() time.Duration { return time.Until(c.deadline) }
 
 func (c *call) needsStrong(what string) *failure {
-	return fromFault(render.Refuse(protocol.ConditionalNeedsStrong, what+" needs a strong bucket, and "+c.bucket.Name+" is last-write-wins"), false)
+	return notApplied(render.Refuse(protocol.ConditionalNeedsStrong, what+" needs a strong bucket, and "+c.bucket.Name+" is last-write-wins"))
 }

@@ -4,14 +4,17 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 // command describes one command.
 type command struct {
 	name string
+	// number is its place in the table.
+	number int
 	// arity counts the arguments with the name, as Redis does; -n means at least n.
 	arity int
-	// op labels it in metrics. All but OpOther use the selected database.
+	// op labels it in metrics. All but opOther use the selected database.
 	op   string
 	keys keySpec
 	// verbs are what a token must allow on each key.
@@ -54,13 +57,18 @@ const (
 	opDelete    = "delete"
 	opIncrement = "increment"
 	opList      = "list"
-	OpOther     = "other" // commands that do not use a database
+	opOther     = "other" // commands that do not use a database
 
 	read, write = access.Read, access.Write
 )
 
-// Ops lists the values of Served.Op.
-var Ops = []string{opGet, opPut, opDelete, opIncrement, opList, OpOther}
+// metricOps lists the commands for the metrics, in the order of their numbers.
+func metricOps() (ops []gate.Op) {
+	for _, cmd := range append(slices.Clip(commands), *unknown) {
+		ops = append(ops, gate.Op{Name: cmd.op, Command: cmd.name, Data: cmd.op != opOther})
+	}
+	return ops
+}
 
 // commands holds what is served. init sets it because COMMAND refers to it.
 var (
@@ -104,24 +112,26 @@ func init() {
 		{name: "scan", arity: -2, op: opList, run: scan},
 		{name: "dbsize", arity: 1, op: opList, run: dbsize},
 
-		{name: "hello", arity: -1, op: OpOther, open: true, run: hello},
-		{name: "auth", arity: -2, op: OpOther, open: true, run: auth},
-		{name: "quit", arity: -1, op: OpOther, open: true, run: quit},
-		{name: "select", arity: 2, op: OpOther, run: selectDB},
-		{name: "ping", arity: -1, op: OpOther, run: ping},
-		{name: "echo", arity: 2, op: OpOther, run: echo},
-		{name: "client", arity: -2, op: OpOther, run: client},
-		{name: "info", arity: -1, op: OpOther, run: info},
-		{name: "config", arity: -2, op: OpOther, run: config},
-		{name: "command", arity: -1, op: OpOther, run: describe},
+		{name: "hello", arity: -1, op: opOther, open: true, run: hello},
+		{name: "auth", arity: -2, op: opOther, open: true, run: auth},
+		{name: "quit", arity: -1, op: opOther, open: true, run: quit},
+		{name: "select", arity: 2, op: opOther, run: selectDB},
+		{name: "ping", arity: -1, op: opOther, run: ping},
+		{name: "echo", arity: 2, op: opOther, run: echo},
+		{name: "client", arity: -2, op: opOther, run: client},
+		{name: "info", arity: -1, op: opOther, run: info},
+		{name: "config", arity: -2, op: opOther, run: config},
+		{name: "command", arity: -1, op: opOther, run: describe},
 	}
 	for i := range commands {
+		commands[i].number = i
 		byName[commands[i].name] = &commands[i]
 	}
+	unknown.number = len(commands)
 }
 
 // unknown stands for every command that is not in the table.
-var unknown = &command{name: "other", op: OpOther}
+var unknown = &command{name: "other", op: opOther}
 
 const (
 	noTransactions = "transactions are not supported: keys lie in different partitions"

@@ -10,8 +10,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/guard"
-	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 const (
@@ -21,6 +20,8 @@ const (
 	// A client must take each piece of its replies within writeTimeout.
 	pieceBytes   = 256 << 10
 	writeTimeout = 10 * time.Second
+	// refuseWithin is how long a client without a place has to take that news.
+	refuseWithin = 50 * time.Millisecond
 	// lingerFor is how long input is discarded before a connection is closed.
 	lingerFor = 500 * time.Millisecond
 )
@@ -31,12 +32,11 @@ var (
 	longAgo      = time.Unix(1, 0)
 )
 
-// conn is one client's connection. Other goroutines use only its atomic fields and nc.
+// conn is one client's connection, and its gate.Session. Other goroutines use only its atomic fields and stream.
 type conn struct {
 	s      *Server
-	nc     net.Conn
-	id     int64
-	client *step.Client
+	client *gate.Conn
+	stream net.Conn
 	in     parser
 	out    printer
 	mem    memory
@@ -47,71 +47,102 @@ type conn struct {
 	// that wait behind a failing one share its time, so that a pipeline does not fail 4 s at a time.
 	since time.Time
 
-	guard   *guard.Conn   // nil without --trust
-	who     *guard.Caller // nil until the guard has accepted the client
-	loginBy time.Time     // zero unless the client must still log in
+	cmd     *command   // the current or last one
+	visit   gate.Visit // of cmd; the credentials stay for the next
+	loginBy time.Time  // zero unless the client must still log in
 
 	db      int
 	name    string
 	inMulti bool // the commands of a refused transaction are arriving
 	quit    bool
 
+	born      time.Time
 	idleSince atomic.Int64 // since Server.began; 0 during a command
 	stranger  atomic.Bool  // loginBy is set
 	dismissed atomic.Bool
 	evicted   atomic.Bool // from the memory budget
 }
 
-func newConn(s *Server, nc net.Conn, id int64) *conn {
-	c := &conn{s: s, nc: nc, id: id, client: step.ClientAt(nc.RemoteAddr().String())}
-	c.mem = memory{budget: s.Memory, evict: func() {
-		c.evicted.Store(true)
-		_ = nc.SetDeadline(longAgo)
-	}}
-	c.in = parser{r: bufio.NewReaderSize(c, bufferBytes), maxValue: s.MaxValue, take: c.mem.take}
+func (s *Server) open(client *gate.Conn) gate.Session {
+	c := &conn{s: s, client: client, stream: client.Stream(), born: time.Now()}
+	c.mem = memory{budget: s.Gate.Memory(), port: s.port, evict: c.loseMemory}
+	c.in = parser{r: bufio.NewReaderSize(c, bufferBytes), maxValue: s.Gate.MaxValue(), take: c.mem.take}
 	c.out = printer{Writer: bufio.NewWriterSize(c, bufferBytes), version: 2}
-	if c.guard, _ = nc.(*guard.Conn); c.guard != nil {
-		c.setCaller(nil)
-	}
+	c.logOut()
 	return c
 }
 
-// dismiss ends the connection once the commands that have been read are answered.
-func (c *conn) dismiss() {
-	c.dismissed.Store(true)
-	_ = c.nc.SetReadDeadline(longAgo)
+// loseMemory interrupts a client whose memory has gone to a faster one.
+func (c *conn) loseMemory() {
+	c.evicted.Store(true)
+	_ = c.stream.SetDeadline(longAgo)
 }
 
-func (c *conn) serve() {
-	if c.guard != nil { // the guard ends a TLS connection at a fixed age, even during a command
-		defer time.AfterFunc(guard.SpentAfter, c.dismiss).Stop()
+// Waiting implements gate.Session.
+func (c *conn) Waiting() (gate.Wait, time.Duration) {
+	idleSince := time.Duration(c.idleSince.Load())
+	switch {
+	case c.dismissed.Load():
+		return gate.Busy, 0
+	case c.stranger.Load():
+		return gate.Stranger, time.Since(c.born)
+	case idleSince != 0:
+		return gate.Idle, time.Since(c.s.began) - idleSince
+	}
+	return gate.Busy, 0
+}
+
+// Evict implements gate.Session.
+func (c *conn) Evict() { c.Drain() }
+
+// Drain implements gate.Session.
+func (c *conn) Drain() {
+	c.dismissed.Store(true)
+	_ = c.stream.SetReadDeadline(longAgo)
+}
+
+// Serve implements gate.Session.
+func (c *conn) Serve() {
+	if c.client.Unwelcome() {
+		c.s.port.CountRefusal()
+		_ = c.stream.SetWriteDeadline(time.Now().Add(refuseWithin))
+		_, _ = io.WriteString(c.stream, "-ERR max number of clients reached\r\n") // fails before a TLS handshake
+		return
+	}
+	if c.s.Gate.Guarded() { // the gate ends a TLS connection at a fixed age, even during a command
+		defer time.AfterFunc(gate.SpentAfter, c.Drain).Stop()
 	}
 	var err error
 	for err == nil && !c.quit {
 		err = c.next()
 	}
 	c.mem.release()
-	var broken protocolError
-	if errors.As(err, &broken) {
+	c.end(err)
+}
+
+// end sends the last replies. err is why no further command is read, or nil.
+func (c *conn) end(err error) {
+	broken, isBroken := errors.AsType[protocolError](err)
+	if isBroken {
 		c.out.failure(invalid(broken.Error()))
 	}
-	if !c.dismissed.Load() && (broken != "" || c.evicted.Load() || errors.Is(err, os.ErrDeadlineExceeded)) {
+	tooSlow := c.evicted.Load() || errors.Is(err, os.ErrDeadlineExceeded)
+	if (isBroken || tooSlow) && !c.dismissed.Load() {
 		c.s.cut.Add(1)
-		c.s.log.Info("cut", "Redis client cut off", "from", c.nc.RemoteAddr().String(), "reason", err)
+		c.s.log.Info("cut", "Redis client cut off", "from", c.stream.RemoteAddr().String(), "reason", err)
 	}
-	if c.out.Flush() == nil && !c.since.IsZero() {
+	hasSent := !c.since.IsZero()
+	if c.out.Flush() == nil && hasSent {
 		c.linger()
 	}
-	_ = c.nc.Close()
-	c.s.remove(c)
 }
 
 // linger lets the client read its last replies. Closing with unread input would reset the connection, and
 // might destroy them.
 func (c *conn) linger() {
-	if half, ok := c.nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
-		_ = c.nc.SetReadDeadline(time.Now().Add(lingerFor))
-		_, _ = io.Copy(io.Discard, c.nc)
+	if half, ok := c.stream.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+		_ = c.stream.SetReadDeadline(time.Now().Add(lingerFor))
+		_, _ = io.Copy(io.Discard, c.stream)
 	}
 }
 
@@ -156,7 +187,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	if !deadline.Equal(c.deadline) {
 		c.deadline = deadline
-		_ = c.nc.SetReadDeadline(deadline)
+		_ = c.stream.SetReadDeadline(deadline)
 	}
 	switch { // only now, because the line above may have undone their deadline
 	case c.dismissed.Load():
@@ -164,7 +195,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	case c.evicted.Load():
 		return 0, errEvicted
 	}
-	n, err := c.nc.Read(p)
+	n, err := c.stream.Read(p)
 	if n > 0 {
 		c.since = time.Now()
 		if c.pace.Due() != 0 {
@@ -177,15 +208,16 @@ func (c *conn) Read(p []byte) (int, error) {
 
 // Write sends replies, and fails if the client takes them too slowly.
 func (c *conn) Write(p []byte) (written int, err error) {
+	c.visit.Leave() // a reply is printed last, so the work is done
 	c.mem.await()
 	for written < len(p) && err == nil {
 		began := time.Now()
-		_ = c.nc.SetWriteDeadline(began.Add(writeTimeout))
+		_ = c.stream.SetWriteDeadline(began.Add(writeTimeout))
 		if c.evicted.Load() {
 			return written, errEvicted
 		}
 		var n int
-		n, err = c.nc.Write(p[written:min(len(p), written+pieceBytes)])
+		n, err = c.stream.Write(p[written:min(len(p), written+pieceBytes)])
 		written += n
 		c.since = c.since.Add(time.Since(began)) // the next command does not pay for a slow reader
 		c.moved(n)
@@ -198,7 +230,5 @@ func (c *conn) moved(n int) {
 	if c.mem.account != nil {
 		c.mem.account.Moved(n)
 	}
-	if c.who != nil {
-		c.who.Charge(0, n)
-	}
+	c.visit.Charge(0, n)
 }

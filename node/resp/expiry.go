@@ -1,11 +1,13 @@
 package resp
 
 import (
-	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quoratedb/quorate/node/gate/validate"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // timeUnit says how a command gives an expiry.
@@ -35,7 +37,7 @@ func (c *call) parseTTL(arg []byte, unit timeUnit) (time.Duration, *failure) {
 		now = c.s.Backend.ClusterTime().EarliestMS // the key must not go before its time
 	}
 	switch {
-	case n >= (now+step.Forever.Milliseconds())/unit.ms:
+	case n > (now+validate.MaxTTL.Milliseconds())/unit.ms:
 		return 0, invalid("invalid expire time in '" + c.cmd.name + "' command: the limit is 100 years")
 	case n <= now/unit.ms:
 		return passed, nil
@@ -107,7 +109,7 @@ func expire(unit timeUnit) func(*call, [][]byte) *failure {
 		slices.Sort(words)
 		if holds := ttlConditions[strings.Join(words, " ")]; holds != nil {
 			// A few comparisons would tell what TTL returns.
-			if f := c.permit(step.Request{Op: protocol.OpGet, Key: args[0]}); f != nil {
+			if f := c.check(protocol.OpGet, args[0]); f != nil {
 				return f
 			}
 			return c.setTTL(args[0], ttl, holds)

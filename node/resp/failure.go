@@ -23,10 +23,7 @@ type failure struct {
 func invalid(text string) *failure     { return &failure{wordRefused, text, protocol.InvalidArgument} }
 func unsupported(text string) *failure { return &failure{wordRefused, text, protocol.NotSupported} }
 func tooLarge(text string) *failure {
-	return fromFault(render.Refuse(protocol.ValueTooLarge, text), false)
-}
-func overloaded(text string) *failure {
-	return fromFault(render.Refuse(protocol.Overloaded, text), false)
+	return notApplied(render.Refuse(protocol.ValueTooLarge, text))
 }
 
 // Clients recognize some of these by Redis' wording.
@@ -40,6 +37,9 @@ var (
 func badArity(name string) *failure {
 	return invalid("wrong number of arguments for '" + name + "' command")
 }
+
+// notApplied returns the error for a fault of a read, or of a command that has not begun. It returns nil if f is nil.
+func notApplied(f *render.Fault) *failure { return fromFault(f, false) }
 
 // fromFault returns the error for a fault of a read or a write, or nil if f is nil.
 func fromFault(f *render.Fault, write bool) *failure {

@@ -26,7 +26,7 @@ func info(c *call, args [][]byte) *failure {
 	for _, section := range [][2]string{
 		{"Server", fmt.Sprintf("redis_version:%s\nredis_mode:standalone\nserver_name:quorate\nquorate_version:%s\nquorate_node:%s\nuptime_in_seconds:%d\n",
 			redisVersion, buildinfo.Version, s.Node, time.Since(s.began)/time.Second)},
-		{"Clients", fmt.Sprintf("connected_clients:%d\nmaxclients:%d\n", s.Stats().Conns, s.MaxConns)},
+		{"Clients", fmt.Sprintf("connected_clients:%d\nmaxclients:%d\n", s.port.Stats().Conns, s.MaxConns)},
 		{"Persistence", "loading:0\n"},
 		{"Replication", "role:master\nconnected_slaves:0\n"},
 		{"Cluster", "cluster_enabled:0\n"},
@@ -47,7 +47,7 @@ func config(c *call, args [][]byte) *failure {
 	settings := slices.DeleteFunc([][2]string{
 		{"appendfsync", "always"}, {"appendonly", "yes"}, {"cluster-enabled", "no"}, {"databases", strconv.Itoa(len(c.s.Databases))},
 		{"maxclients", strconv.Itoa(c.s.MaxConns)}, {"maxmemory", "0"}, {"maxmemory-policy", "noeviction"},
-		{"proto-max-bulk-len", strconv.Itoa(c.s.MaxValue)}, {"save", ""}, {"timeout", "0"},
+		{"proto-max-bulk-len", strconv.Itoa(c.s.Gate.MaxValue())}, {"save", ""}, {"timeout", "0"},
 	}, func(s [2]string) bool {
 		return !slices.ContainsFunc(args[1:], func(pattern []byte) bool { return match([]byte(keyword(pattern)), []byte(s[0])) })
 	})
@@ -100,7 +100,7 @@ func (p *printer) command(cmd *command) {
 	p.integer(int64(cmd.arity))
 	p.array(1)
 	switch {
-	case cmd.op == OpOther:
+	case cmd.op == opOther:
 		p.status("fast")
 	case cmd.verbs&write != 0:
 		p.status("write")

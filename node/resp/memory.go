@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 const (
@@ -13,9 +14,10 @@ const (
 	maxHeld = 64 << 20
 )
 
-// memory charges a connection's current command and reply to the server's budget.
+// memory charges a connection's current command and reply to the gate's budget.
 type memory struct {
 	budget *intake.Budget
+	port   *gate.Port
 	evict  func()
 
 	mu      sync.Mutex // for take, which the keys of a command call in parallel
@@ -39,7 +41,7 @@ func (m *memory) take(n int) *failure {
 		}
 	}
 	if !m.account.TryGrow(n) {
-		return overloaded("the memory limit for commands and replies has been reached")
+		return notApplied(m.port.Shed("the memory limit for commands and replies has been reached"))
 	}
 	return nil
 }

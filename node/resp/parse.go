@@ -7,13 +7,13 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
-	// maxKeys limits the keys of one command, as in an HTTP batch.
-	maxKeys = 1000
+	// maxKeys limits the keys of one command.
+	maxKeys = validate.MaxBatch
 	maxArgs = 1 + 2*maxKeys
 	// maxCommand limits the bytes of a command's arguments, and maxLogin those of a client that has not logged in.
 	maxCommand = 16 << 20
@@ -97,7 +97,7 @@ func (p *parser) bulk(limit int, refused *failure) (arg []byte, _ *failure, err 
 		return nil, nil, err
 	case refused != nil:
 	case size > max(p.maxValue, protocol.MaxKey):
-		refused = fromFault(render.TooLarge(int64(size), p.maxValue), false)
+		refused = notApplied(validate.ValueTooLarge(int64(size), p.maxValue))
 	case size > limit:
 		refused = tooLarge("the command is larger than 16 MiB, or than 16 KiB before AUTH")
 	}

@@ -1,13 +1,14 @@
 package resp
 
 import (
-	"encoding/binary"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -35,28 +36,43 @@ type value struct {
 	context version.Context // in a last-write-wins bucket
 }
 
-// do sends a request to the selected bucket. A strong write gets a request id, so the node can repeat it after
+// do sends a request to the selected bucket.
+func (c *call) do(req *step.Request) *step.Reply { return c.send(req, c.visit.Do) }
+
+// send completes a request and passes it to the gate. A strong write gets a request id, so the node can repeat it after
 // a failover, and it still takes effect once.
-func (c *call) do(req *step.Request) *step.Reply {
+func (c *call) send(req *step.Request, pass func(context.Context, *step.Request) *step.Reply) *step.Reply {
 	left := c.left()
 	if left <= 0 {
-		return &step.Reply{Code: protocol.Overloaded, Outcome: protocol.NotApplied, Detail: "no time was left after the connection's earlier requests"}
+		return &step.Reply{
+			Code:    protocol.Overloaded,
+			Outcome: protocol.NotApplied,
+			Detail:  "no time was left after the connection's earlier requests",
+		}
 	}
 	if req.Timeout == 0 {
 		req.Timeout = left
 	}
-	req.Bucket, req.Client = c.bucket.Name, c.client
-	binary.NativeEndian.PutUint64(req.ID[:8], rand.Uint64())
-	binary.NativeEndian.PutUint64(req.ID[8:], rand.Uint64())
+	req.Bucket = c.bucket.Name
+	req.ID = gate.RandomID()
 	if c.strong() && req.IsWrite() {
 		req.StrongID = strong.RequestID{StampMS: c.s.Backend.ClusterTime().BestMS(), Nonce: req.ID}
 	}
-	return c.s.Backend.Do(c.ctx, req)
+	return pass(c.ctx, req)
+}
+
+// get reads a key, for the client or for the write that the command is about.
+func (c *call) get(key []byte) *step.Reply {
+	req := &step.Request{Op: protocol.OpGet, Key: key}
+	if c.cmd.verbs&read == 0 {
+		return c.send(req, c.visit.ReadToWrite)
+	}
+	return c.do(req)
 }
 
 // read returns what a key holds. A counter is its decimal text.
 func (c *call) read(key []byte) (v value, _ *failure) {
-	rep := c.do(&step.Request{Op: protocol.OpGet, Key: key})
+	rep := c.get(key)
 	var f *render.Fault
 	if c.strong() {
 		var r render.StrongResult
@@ -71,7 +87,7 @@ func (c *call) read(key []byte) (v value, _ *failure) {
 		}
 	}
 	if f != nil && f.Code != protocol.KeyNotFound {
-		return v, fromFault(f, false)
+		return v, notApplied(f)
 	}
 	return v, nil
 }
@@ -96,11 +112,12 @@ func (c *call) write(req *step.Request) (done bool, _ *failure) {
 
 // put returns the request that stores a value. It marks numbers, so that INCR needs no read.
 func (c *call) put(key, data []byte, ttl time.Duration) (*step.Request, *failure) {
-	req, kind := &step.Request{Op: protocol.OpPut, Key: key, TTL: ttl}, ""
-	if _, ok := integer(data); ok && c.strong() {
-		kind = strong.TypeInteger
+	req := &step.Request{Op: protocol.OpPut, Key: key, Value: data, TTL: ttl}
+	_, isNumber := integer(data)
+	if isNumber && c.strong() {
+		req.ContentType = strong.TypeInteger
 	}
-	return req, fromFault(render.PutValue(req, data, kind, "", c.s.MaxValue), false)
+	return req, notApplied(c.s.Gate.CheckValue(req))
 }
 
 func deletion(key []byte) *step.Request { return &step.Request{Op: protocol.OpDelete, Key: key} }
@@ -136,9 +153,11 @@ func (c *call) update(key []byte, change func(old *value) (*step.Request, *failu
 	}
 }
 
-// width returns how many keys of one command are served at a time.
-// At the greatest distance a command has time for only a few round trips, so it serves all its keys at once (G3).
-func (c *call) width() int { return min(c.s.RoundTrip().Widen(maxWidth, maxKeys), c.s.MaxInFlight) }
+// width returns how many of n keys are served at a time, and takes an in-flight slot for each. At the greatest distance
+// a command has time for only a few round trips, so it tries to serve all its keys at once (G3).
+func (c *call) width(n int) int {
+	return c.visit.Widen(min(n, c.s.RoundTrip().Widen(maxWidth, maxKeys)))
+}
 
 // each calls do for 0 to n-1, several at a time, and starts no more after an error. It returns how many calls
 // succeeded and an error, if possible one that leaves a write's outcome unknown.
@@ -158,7 +177,7 @@ func (c *call) each(n int, do func(i int) *failure) (succeeded int, _ *failure) 
 		}
 	}
 	var wg sync.WaitGroup
-	for range min(n, c.width()) - 1 {
+	for range c.width(n) - 1 {
 		wg.Go(work)
 	}
 	work()

@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/testing/resptest"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -33,21 +34,25 @@ type rig struct {
 	asked  []*step.Request
 }
 
-// inRig runs f with a server whose configuration change may adjust. change returns the listener to use.
-func inRig(t *testing.T, change func(*rig, *Config) net.Listener, f func(*rig)) {
+// inRig runs f with a server. change, unless nil, adjusts its configuration and that of its gate.
+func inRig(t *testing.T, change func(*rig, *Config, *gate.Config), f func(*rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &rig{t: t, queue: make(chan net.Conn)}
 		r.shut = sync.OnceFunc(func() { close(r.queue) })
 		r.setRing(&hashring.State{})
-		cfg := Config{Backend: r, Node: "n1", Databases: []string{"s", "other"}, MaxValue: 1 << 20, MaxConns: 8, MaxInFlight: 64, Memory: intake.New(4<<20, nil)}
-		var ln net.Listener = r
+		cfg := Config{Backend: r, Node: "n1", Databases: []string{"s", "other"}, MaxConns: 8}
+		limits := gate.Config{Backend: r, MaxInFlight: 64, Memory: intake.New(4<<20, nil)}
 		if change != nil {
-			ln = change(r, &cfg)
+			change(r, &cfg, &limits)
 		}
-		r.Server = Serve(ln, cfg)
+		cfg.Gate = gate.New(limits)
+		r.Server = Serve(r, cfg)
 		f(r)
-		if err := r.Shutdown(t.Context()); err != nil || cfg.Memory.Stats().Used != 0 || r.Stats().InFlight != 0 {
-			t.Errorf("at the end: %v, %+v, %+v", err, cfg.Memory.Stats(), r.Stats())
+		if err := r.Gate.Shutdown(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if used, slots := limits.Memory.Stats().Used, r.port.Stats().InFlight; used != 0 || slots != 0 {
+			t.Errorf("%d bytes and %d slots are held after the shutdown", used, slots)
 		}
 	})
 }
@@ -66,6 +71,7 @@ func (r *rig) Ring() *hashring.Ring {
 }
 
 func (r *rig) RefreshRing(context.Context) {}
+func (r *rig) Admit(*step.Request) bool    { return true }
 func (r *rig) ClusterTime() clustertime.Time {
 	return clustertime.Alone(time.Duration(time.Now().UnixNano()))
 }
@@ -130,7 +136,7 @@ func (r *rig) play(c *resptest.Client, script string) {
 // open checks the number of connections once everything has settled.
 func (r *rig) open(want int, when string) {
 	r.t.Helper()
-	if synctest.Wait(); r.Stats().Conns != want {
-		r.t.Errorf("%s: %d connections, want %d", when, r.Stats().Conns, want)
+	if synctest.Wait(); r.port.Stats().Conns != want {
+		r.t.Errorf("%s: %d connections, want %d", when, r.port.Stats().Conns, want)
 	}
 }

@@ -21,8 +21,9 @@ const (
 // page lists the keys with a prefix that follow after. next is nil at the end.
 func (c *call) page(prefix, after []byte, limit int) (keys [][]byte, next []byte, _ *failure) {
 	req := &step.Request{Op: protocol.OpList, List: step.ListRequest{Prefix: prefix, After: after, Limit: limit}}
-	if f := c.permit(*req); f != nil {
-		return nil, nil, f
+	req.Bucket = c.bucket.Name
+	if fault := c.visit.Permit(req); fault != nil {
+		return nil, nil, notApplied(fault)
 	}
 	rep := c.do(req)
 	f := render.FromReply(rep)
@@ -30,7 +31,7 @@ func (c *call) page(prefix, after []byte, limit int) (keys [][]byte, next []byte
 		f = render.Refuse(protocol.QuorumUnavailable, "a partition could not be read, so keys would be missing")
 	}
 	if f != nil {
-		return nil, nil, fromFault(f, false)
+		return nil, nil, notApplied(f)
 	}
 	for _, row := range rep.List.Rows {
 		if row.Strong.Live() || row.Object.IsLive(rep.AtMS) {
@@ -114,7 +115,7 @@ func scan(c *call, args [][]byte) *failure {
 // DBSIZE counts by listing, since no node keeps a count for each bucket.
 func dbsize(c *call, _ [][]byte) *failure {
 	var after []byte
-	for total := 0; ; c.charge(1) {
+	for total := 0; ; c.visit.Charge(1, 0) {
 		keys, next, f := c.page(nil, after, protocol.MaxListLimit)
 		if f != nil {
 			return f

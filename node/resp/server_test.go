@@ -2,7 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/testing/resptest"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -143,8 +143,8 @@ func TestSlowClientsHarmOnlyThemselves(t *testing.T) {
 		synctest.Wait()
 		_, _ = r.pipe().Write([]byte("*2\r\n$4\r\nECHO\r\n$1000000\r\nv")) // stops sending
 		_, _ = r.pipe().Write(resptest.Encode("GET a"))                    // never reads
-		if synctest.Wait(); r.Memory.Stats().Used != 1<<20 {
-			t.Errorf("%+v, want only the reply charged", r.Memory.Stats())
+		if synctest.Wait(); r.Gate.Memory().Stats().Used != 1<<20 {
+			t.Errorf("%+v, want only the reply charged", r.Gate.Memory().Stats())
 		}
 		time.Sleep(9 * time.Second)
 		r.open(3, "within their time")
@@ -160,10 +160,23 @@ func TestSlowClientsHarmOnlyThemselves(t *testing.T) {
 	})
 }
 
+// Otherwise a few such clients would take the slots of all ports.
+func TestAClientThatDoesNotReadHoldsNoSlot(t *testing.T) {
+	inRig(t, nil, func(r *rig) {
+		r.tell(func(*step.Request) *step.Reply { return holds(strings.Repeat("v", 2*bufferBytes)) })
+		_, _ = r.pipe().Write(resptest.Encode("MGET a b c d"))
+		synctest.Wait()
+		if held := r.port.Stats().InFlight; held != 0 || r.requests() != 4 {
+			t.Errorf("%d slots are held after %d requests, want none after 4", held, r.requests())
+		}
+	})
+}
+
 func TestLimitsShedCommandsAndKeepTheConnection(t *testing.T) {
-	inRig(t, func(r *rig, c *Config) net.Listener {
-		c.MaxInFlight, c.MaxConns, c.Memory = 1, 2, intake.New(100<<10, nil)
-		return r
+	inRig(t, func(_ *rig, cfg *Config, limits *gate.Config) {
+		cfg.MaxConns = 2
+		limits.MaxInFlight = 1
+		limits.Memory = intake.New(100<<10, nil)
 	}, func(r *rig) {
 		r.tell(func(*step.Request) *step.Reply { time.Sleep(time.Second); return holds("v") })
 		first, second := r.dial(), r.dial()
@@ -185,7 +198,7 @@ func TestShutdownAnswersWhatItHasRead(t *testing.T) {
 		r.tell(func(*step.Request) *step.Reply { time.Sleep(time.Second); return holds("v") })
 		c := r.dial()
 		_, _ = c.Write(resptest.Encode("SET a 1", "SET b 2"))
-		go func() { _ = r.Shutdown(r.t.Context()) }()
+		go func() { _ = r.Gate.Shutdown(r.t.Context()) }()
 		if got := c.Reply() + c.Reply() + c.Reply(); got != "+OK+OKclosed" {
 			t.Error(got)
 		}

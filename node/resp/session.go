@@ -52,7 +52,7 @@ func (c *conn) greet() {
 	}
 	out.integer(int64(out.version))
 	out.text("id")
-	out.integer(c.id)
+	out.integer(int64(c.client.ID()))
 	for _, s := range []string{"mode", "standalone", "role", "master", "modules"} {
 		out.text(s)
 	}
@@ -104,7 +104,7 @@ func ping(c *call, args [][]byte) *failure {
 		return badArity("ping")
 	}
 	if why := c.cannotServe(); why != "" {
-		return fromFault(render.Refuse(protocol.QuorumUnavailable, why), false)
+		return notApplied(render.Refuse(protocol.QuorumUnavailable, why))
 	}
 	if len(args) == 1 {
 		return echo(c, args)
@@ -116,7 +116,7 @@ func ping(c *call, args [][]byte) *failure {
 // cannotServe returns why the selected database is unusable at this node, or "". An eventual bucket may work
 // without a majority. A missing bucket is missing at every node, so it is no reason to avoid this one.
 func (c *call) cannotServe() string {
-	ring := c.s.Backend.Ring()
+	ring := c.s.Gate.Ring()
 	if ring != nil && ring.HasRing() {
 		bucket, exists := ring.Bucket(c.s.Databases[c.db])
 		if !exists || bucket.Mode != hashring.Strong {
@@ -137,7 +137,7 @@ func echo(c *call, args [][]byte) *failure {
 func client(c *call, args [][]byte) *failure {
 	switch word := keyword(args[0]); {
 	case word == "id" && len(args) == 1:
-		c.out.integer(c.id)
+		c.out.integer(int64(c.client.ID()))
 	case word == "getname" && len(args) == 1:
 		c.out.value(&value{found: c.name != "", data: []byte(c.name)})
 	case word == "setname" && len(args) == 2:

@@ -120,7 +120,7 @@ func (c *call) store(key, data []byte, o setOptions) (old value, done bool, f *f
 		done, f = c.write(req)
 		return old, done, f
 	}
-	if f = c.permit(step.Request{Op: protocol.OpGet, Key: key}); f != nil {
+	if f = c.check(protocol.OpGet, key); f != nil {
 		return old, false, f
 	}
 	old, f = c.update(key, func(old *value) (*step.Request, *failure) {

@@ -33,7 +33,7 @@ func (c *call) fetchTogether(keys [][]byte) ([]value, *failure) {
 	}
 	rep := c.do(batch(steps))
 	if rep.Code != protocol.OK {
-		return nil, fromFault(render.FromReply(rep), false)
+		return nil, notApplied(render.FromReply(rep))
 	}
 	values := make([]value, len(keys))
 	for i, key := range keys {
@@ -42,7 +42,7 @@ func (c *call) fetchTogether(keys [][]byte) ([]value, *failure) {
 		case v.Stripes != 0:
 			return nil, unsupported("a striped counter cannot be read together with other keys of its tag")
 		case !render.Intact(v):
-			return nil, fromFault(render.Refuse(protocol.Internal, "a value failed its checksum and was not returned"), false)
+			return nil, notApplied(render.Refuse(protocol.Internal, "a value failed its checksum and was not returned"))
 		default:
 			if f := c.mem.take(len(v.Data)); f != nil {
 				return nil, f
