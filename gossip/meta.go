@@ -21,7 +21,7 @@ type Meta struct {
 	Version     string // of the program
 	Boot        uint64
 	RingVersion uint64 // newest ring state this node has
-	Feature     uint16 // highest protocol version it speaks
+	Feature     uint16 // highest feature level that it supports
 	Expect      uint8  // its --bootstrap-expect
 }
 

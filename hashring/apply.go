@@ -70,8 +70,30 @@ func (s *State) apply(c Command) error {
 		return s.setStoreState(c.SetStoreState)
 	case KindSetFeature:
 		return s.setFeature(c.SetFeature.Feature)
+	case KindReplaceStore:
+		return s.replaceStore(c.ReplaceStore)
+	case KindGrow:
+		return s.grow(c.Grow)
+	case KindFilled:
+		return s.filled(c.Filled)
+	case KindPurge:
+		return s.purge(c.Purge)
+	case KindStrong:
+		return s.strong(c.Strong)
+	case KindForce:
+		return s.force(c.Force)
+	case KindPlaces:
+		return s.places(c.Places)
+	case KindSetReplicas:
+		return s.setReplicas(c.SetReplicas)
+	case KindRebalance:
+		return s.rebalance(c.Rebalance)
+	case KindRequireTrust:
+		return s.requireTrust()
+	case KindSilence:
+		return s.silence(c.Silence)
 	}
-	return s.applyBuild(c)
+	return refuse(ErrInvalid, "unknown command %q", clip(string(c.Kind)))
 }
 
 func (s *State) init(c *Init) error {
@@ -121,14 +143,9 @@ func (s *State) createBucket(b Bucket, seed Seed) error {
 	if len(s.Buckets) >= MaxBuckets {
 		return refuse(ErrTooMany, "a cluster can have at most %d buckets: delete one, or let users share a bucket and prefix each key with its user", MaxBuckets)
 	}
-	if b.Mode == Strong {
-		if s.Feature < FeatureStrong {
-			return refuse(ErrNotSupported, "mode strong needs feature level %d, the cluster is at %d", FeatureStrong, s.Feature)
-		}
-		if !s.hasStrongBucket() {
-			if err := s.beginStrong(); err != nil {
-				return err
-			}
+	if b.Mode == Strong && !s.hasStrongBucket() {
+		if err := s.beginStrong(); err != nil {
+			return err
 		}
 	}
 	b.ID = BucketID(s.Version)
@@ -178,18 +195,6 @@ func set[T any](to, from *T) {
 }
 
 func (s *State) setBucket(b Bucket) error {
-	if b.Cache != 0 && s.Feature < FeatureHot {
-		return refuse(ErrNotSupported, "a cache needs feature level %d, the cluster is at %d", FeatureHot, s.Feature)
-	}
-	if b.Tags && s.Feature < FeatureExpiry {
-		return refuse(ErrNotSupported, "tags need feature level %d, the cluster is at %d", FeatureExpiry, s.Feature)
-	}
-	if b.Mode == Strong && b.TTL != 0 && s.Feature < FeatureExpiry {
-		return refuse(ErrNotSupported, "a ttl in a strong bucket needs feature level %d, the cluster is at %d", FeatureExpiry, s.Feature)
-	}
-	if b.Restore != (Restore{}) && s.Feature < FeatureTrust {
-		return refuse(ErrNotSupported, "a restore needs feature level %d, the cluster is at %d", FeatureTrust, s.Feature)
-	}
 	if err := s.mayHave(&b, s.targetReplicas()); err != nil {
 		return err
 	}

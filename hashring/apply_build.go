@@ -6,39 +6,6 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// applyBuild executes the commands of FeatureBuilding and later levels.
-func (s *State) applyBuild(c Command) error {
-	switch c.Kind {
-	case KindStrong:
-		return s.strong(c.Strong)
-	case KindForce:
-		return s.force(c.Force)
-	case KindPlaces:
-		return s.places(c.Places)
-	case KindSetReplicas:
-		return s.setReplicas(c.SetReplicas)
-	case KindRebalance:
-		return s.rebalance(c.Rebalance)
-	case KindRequireTrust:
-		return s.requireTrust()
-	case KindSilence:
-		return s.silence(c.Silence)
-	}
-	if s.Feature < FeatureBuilding {
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", c.Kind, FeatureBuilding, s.Feature)
-	}
-	switch c.Kind {
-	case KindReplaceStore:
-		return s.replaceStore(c.ReplaceStore)
-	case KindGrow:
-		return s.grow(c.Grow)
-	case KindFilled:
-		return s.filled(c.Filled)
-	default:
-		return s.purge(c.Purge)
-	}
-}
-
 func (s *State) replaceStore(c *ReplaceStore) error {
 	i, ok := s.find(c.Old)
 	if !ok || s.Stores[i].Node != c.Store.Node {
@@ -99,7 +66,7 @@ func (s *State) takePlaces(from, to SID) {
 		}
 		part.built(from)
 		part.Replicas = slices.Clone(part.Replicas)
-		if slices.Contains(part.Replicas, to) { // a replacement from an old log that has since been added to the list
+		if slices.Contains(part.Replicas, to) { // it joined the list between the retirement and this command
 			part.Replicas = slices.Delete(part.Replicas, i, i+1)
 		} else {
 			part.Replicas[i] = to

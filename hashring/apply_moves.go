@@ -8,9 +8,6 @@ import (
 
 // places executes a batch of steps. It skips the refused ones, because partitions are independent.
 func (s *State) places(c *Places) error {
-	if s.Feature < FeatureMoves {
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindPlaces, FeatureMoves, s.Feature)
-	}
 	s.editPartitions()
 	return anyOf(c.Changes, s.placeOne)
 }

@@ -8,9 +8,6 @@ func (s *State) register(c *Register) error {
 	if err := s.checkFeature(&st); err != nil {
 		return err
 	}
-	if s.Feature < FeatureNonce && (st.Nonce != 0 || c.ExpectsNonce != 0) {
-		return refuse(ErrNotSupported, "a nonce needs feature level %d, the cluster is at %d", FeatureNonce, s.Feature)
-	}
 	i, known := s.find(st.SID)
 	if known {
 		if err := s.Stores[i].reboot(&st, c); err != nil {
@@ -18,9 +15,6 @@ func (s *State) register(c *Register) error {
 		}
 	} else if c.Expects != 0 || c.ExpectsNonce != 0 {
 		return refuse(ErrStaleEpoch, "store %s is not registered, boot %d was expected", st.SID.Short(), c.Expects)
-	}
-	if err := s.retire(&st, c.Replaces); err != nil {
-		return err
 	}
 	if known {
 		if err := s.checkNameFree(&st); err != nil {
@@ -31,17 +25,6 @@ func (s *State) register(c *Register) error {
 		return nil
 	}
 	return s.addStore(i, st)
-}
-
-// checkFeature checks that a store is compatible with the cluster's feature level.
-func (s *State) checkFeature(st *Store) error {
-	if st.FeatureMax < s.Feature {
-		return refuse(ErrInvalid, "store %s supports only feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
-	}
-	if st.Capacity != 0 && s.Feature < FeatureMoves {
-		return refuse(ErrNotSupported, "a capacity needs feature level %d, the cluster is at %d", FeatureMoves, s.Feature)
-	}
-	return nil
 }
 
 // addStore inserts a new store at index i, unless its node name is taken.
@@ -77,24 +60,6 @@ func (old *Store) reboot(st *Store, c *Register) error {
 	return nil
 }
 
-// retire retires the store that st replaces. Only logs from before FeatureBuilding use it.
-func (s *State) retire(st *Store, replaces SID) error {
-	if replaces.IsZero() {
-		return nil
-	}
-	if s.Feature >= FeatureBuilding {
-		return refuse(ErrNotSupported, "from feature level %d on a store is replaced by %s", FeatureBuilding, KindReplaceStore)
-	}
-	i, ok := s.find(replaces)
-	if !ok || replaces == st.SID || s.Stores[i].Node != st.Node {
-		return refuse(ErrUnknownStore, "cannot replace store %s: it is not registered for node %s", replaces.Short(), st.Node)
-	}
-	old := s.Stores[i]
-	old.State = StoreRetired
-	s.setStore(i, old)
-	return nil
-}
-
 // checkNameFree checks that no other unretired store has the node name of st.
 func (s *State) checkNameFree(st *Store) error {
 	for i := range s.Stores {
@@ -119,10 +84,6 @@ func (s *State) setStoreState(c *SetStoreState) error {
 	}
 	st := s.Stores[i]
 	switch {
-	case c.Boot != 0 && s.Feature < FeatureRefound:
-		return refuse(ErrNotSupported, "a boot count needs feature level %d, the cluster is at %d", FeatureRefound, s.Feature)
-	case c.Alone && s.Feature < FeatureLog:
-		return refuse(ErrNotSupported, "draining alone needs feature level %d, the cluster is at %d", FeatureLog, s.Feature)
 	case c.Boot != 0 && c.Boot != st.Boot:
 		return refuse(ErrStaleEpoch, "store %s is at boot %d, %d was expected", c.SID.Short(), st.Boot, c.Boot)
 	case st.State == c.State:
@@ -137,15 +98,11 @@ func (s *State) setStoreState(c *SetStoreState) error {
 	}
 	was := st.State
 	st.State = c.State
-	if s.Feature >= FeatureBuilding {
-		if err := s.mayChange(&st, was); err != nil {
-			return err
-		}
+	if err := s.mayChange(&st, was); err != nil {
+		return err
 	}
 	s.setStore(i, st)
-	if s.Feature >= FeatureBuilding {
-		s.serviceChange(&st, was)
-	}
+	s.serviceChange(&st, was)
 	return nil
 }
 
@@ -156,7 +113,7 @@ func (s *State) mayChange(st *Store, was StoreState) error {
 		return refuse(ErrInvalid, "store %s is suspect and can only be replaced or retired", st.SID.Short()).because(st)
 	case st.State == StoreRetired:
 		return s.LastFull(st.SID)
-	case st.State == StoreDraining && s.Feature >= FeatureMoves:
+	case st.State == StoreDraining:
 		return s.mayDrain(st.SID)
 	}
 	return nil
@@ -176,21 +133,4 @@ func (s *State) serviceChange(st *Store, was StoreState) {
 			s.newStage(p)
 		}
 	}
-}
-
-func (s *State) setFeature(level uint16) error {
-	switch {
-	case level == s.Feature:
-		return refuse(ErrSame, "feature level %d", level)
-	case level < s.Feature:
-		return refuse(ErrInvalid, "feature level %d is below %d: data in the newer form may exist", level, s.Feature)
-	}
-	for i := range s.Stores {
-		st := &s.Stores[i]
-		if st.State != StoreRetired && st.FeatureMax < level {
-			return refuse(ErrInvalid, "node %s supports only feature level %d", st.Node, st.FeatureMax).because(st)
-		}
-	}
-	s.Feature = level
-	return nil
 }

@@ -9,9 +9,6 @@ import (
 // strong executes a batch of strong configuration changes. It skips the refused ones, so that losing a
 // race to another failover controller in one partition does not leave the others without a primary.
 func (s *State) strong(c *StrongChanges) error {
-	if s.Feature < FeatureStrong {
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindStrong, FeatureStrong, s.Feature)
-	}
 	s.editPartitions()
 	return anyOf(c.Changes, s.strongOne)
 }

@@ -18,7 +18,7 @@ import (
 func ptr[T any](v T) *T { return &v }
 
 func initCommand(replicas int) Command {
-	return Command{Kind: KindInit, Init: &Init{Cluster: sidOf("c"), Replicas: replicas, Feature: 1}}
+	return Command{Kind: KindInit, Init: &Init{Cluster: sidOf("c"), Replicas: replicas, Feature: FeatureMin}}
 }
 
 func registerCommand(st Store) Command {
@@ -39,7 +39,7 @@ func TestApplyRefusals(t *testing.T) {
 		return Command{Kind: KindFirstRing, FirstRing: &FirstRing{partitions, stores}}
 	}
 	noRing := must(t, must(t, nil, initCommand(3)), registerCommand(storeOf("a", "")))
-	draining := must(t, noRing, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreDraining}})
+	draining := must(t, must(t, noRing, registerCommand(storeOf("b", ""))), Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreDraining}})
 
 	for name, c := range map[string]struct {
 		state *State
@@ -49,7 +49,7 @@ func TestApplyRefusals(t *testing.T) {
 		"nothing":                   {three, Command{}, ErrInvalid},
 		"unknown kind":              {three, Command{Kind: "split", DeleteBucket: &DeleteBucket{"default"}}, ErrInvalid},
 		"member of another kind":    {three, Command{Kind: KindInit, DeleteBucket: &DeleteBucket{"default"}}, ErrInvalid},
-		"two members":               {three, Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"default"}, SetFeature: &SetFeature{2}}, ErrInvalid},
+		"two members":               {three, Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"default"}, SetFeature: &SetFeature{FeatureMax + 1}}, ErrInvalid},
 		"before init":               {nil, registerCommand(storeOf("a", "")), ErrNoCluster},
 		"init without an id":        {nil, Command{Kind: KindInit, Init: &Init{Replicas: 3}}, ErrInvalid},
 		"init with no replicas":     {nil, initCommand(0), ErrInvalid},
@@ -62,16 +62,14 @@ func TestApplyRefusals(t *testing.T) {
 		"name taken":                {three, with("d", func(s *Store) { s.Node = "a" }), ErrNameTaken},
 		"name taken at a new boot":  {three, with("b", func(s *Store) { s.Node, s.Boot = "a", 2 }), ErrNameTaken},
 		"retired store again":       {three, with("c", func(s *Store) { s.Boot = 2 }), ErrRetired},
-		"an old binary":             {three, with("d", func(s *Store) { s.FeatureMax = 0 }), ErrInvalid},
+		"an old binary":             {three, with("d", func(s *Store) { s.FeatureMax = FeatureMin - 1 }), ErrInvalid},
 		"no sid":                    {three, with("", func(s *Store) { s.Node = "d" }), ErrInvalid},
 		"node name with a space":    {three, with("d", func(s *Store) { s.Node = "d d" }), ErrInvalid},
 		"node name too long":        {three, with("d", func(s *Store) { s.Node = strings.Repeat("d", MaxName+1) }), ErrInvalid},
 		"zone not text":             {three, with("d", func(s *Store) { s.Zone = "z\xff" }), ErrInvalid},
 		"address too long":          {three, with("d", func(s *Store) { s.Peer = strings.Repeat("p", MaxAddress+1) }), ErrInvalid},
-		"expects another boot":      {three, Command{Kind: KindRegister, Register: &Register{Store: Store{SID: sidOf("a"), Node: "a", Boot: 9, FeatureMax: 1}, Expects: 3}}, ErrStaleEpoch},
+		"expects another boot":      {three, Command{Kind: KindRegister, Register: &Register{Store: Store{SID: sidOf("a"), Node: "a", Boot: 9, FeatureMax: FeatureMax}, Expects: 3}}, ErrStaleEpoch},
 		"expects, not registered":   {three, Command{Kind: KindRegister, Register: &Register{Store: storeOf("d", ""), Expects: 3}}, ErrStaleEpoch},
-		"replaces an unknown store": {three, Command{Kind: KindRegister, Register: &Register{Store: storeOf("d", ""), Replaces: sidOf("x")}}, ErrUnknownStore},
-		"replaces another node":     {three, Command{Kind: KindRegister, Register: &Register{Store: storeOf("d", ""), Replaces: sidOf("a")}}, ErrUnknownStore},
 		"ring again":                {three, ring(20, sidOf("a")), ErrStaleEpoch},
 		"ring of nobody":            {noRing, ring(20), ErrInvalid},
 		"ring without partitions":   {noRing, ring(0, sidOf("a")), ErrInvalid},
@@ -89,7 +87,6 @@ func TestApplyRefusals(t *testing.T) {
 		"bucket ttl negative":       {three, bucket(Bucket{Name: "b", TTL: -1}), ErrInvalid},
 		"bucket mode":               {three, bucket(Bucket{Name: "b", Mode: "weak"}), ErrInvalid},
 		"bucket conflict":           {three, bucket(Bucket{Name: "b", Conflict: "first"}), ErrInvalid},
-		"strong bucket":             {three, bucket(Bucket{Name: "b", Mode: Strong}), ErrNotSupported},
 		"same bucket":               {three, bucket(Bucket{Name: "default", Sloppy: true}), ErrSame},
 		"other bucket":              {three, bucket(Bucket{Name: "default"}), ErrExists},
 		"update of nothing":         {three, update(UpdateBucket{Name: "default"}), ErrSame},
@@ -100,9 +97,9 @@ func TestApplyRefusals(t *testing.T) {
 		"state unknown":             {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: "asleep"}}, ErrInvalid},
 		"state as it is":            {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreUp}}, ErrSame},
 		"retired is final":          {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("c"), State: StoreUp}}, ErrRetired},
-		"feature as it is":          {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{1}}, ErrSame},
-		"feature back":              {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{0}}, ErrInvalid},
-		"feature nobody speaks":     {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{2}}, ErrInvalid},
+		"feature as it is":          {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMin}}, ErrSame},
+		"feature back":              {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMin - 1}}, ErrInvalid},
+		"feature nobody speaks":     {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMax + 1}}, ErrInvalid},
 	} {
 		version := uint64(1)
 		if c.state != nil {
@@ -148,6 +145,7 @@ func TestRegisterKeepsWhatTheGroupKnows(t *testing.T) {
 		StoreUp: StoreUp, StoreDown: StoreUp, StoreSuspect: StoreSuspect, StoreDraining: StoreDraining,
 	} {
 		s := must(t, must(t, nil, initCommand(3)), registerCommand(storeOf("a", "z1")))
+		s = must(t, s, registerCommand(storeOf("b", "z1"))) // the last store cannot be drained
 		if before != StoreUp {
 			s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: before}})
 		}
@@ -158,19 +156,6 @@ func TestRegisterKeepsWhatTheGroupKnows(t *testing.T) {
 		if s.Stores[0] != again {
 			t.Errorf("a store that was %s: %+v, want %+v", before, s.Stores[0], again)
 		}
-	}
-}
-
-func TestReplaceRetiresTheDeadStore(t *testing.T) {
-	s := ringOf(t, 4, 2, 0, []Store{storeOf("a", ""), storeOf("b", "")})
-	fresh := storeOf("a", "")
-	fresh.SID = sidOf("a2")
-	next := must(t, s, Command{Kind: KindRegister, Register: &Register{Store: fresh, Replaces: sidOf("a")}})
-	if next.Stores[0].State != StoreRetired || next.Stores[1].SID != fresh.SID || next.Stores[1].State != StoreUp {
-		t.Errorf("stores: %+v", next.Stores)
-	}
-	if &next.Partitions[0] != &s.Partitions[0] {
-		t.Error("a registration changed partitions")
 	}
 }
 
@@ -190,25 +175,6 @@ func TestBucketsGetNewIDs(t *testing.T) {
 	s = must(t, s, create)
 	if again := s.Buckets["b"]; again.ID <= first.ID {
 		t.Errorf("id %d was used again", again.ID)
-	}
-}
-
-func TestFeatureRisesOnceAllSpeakIt(t *testing.T) {
-	s := must(t, nil, initCommand(3))
-	for _, name := range []string{"a", "b"} {
-		st := storeOf(name, "")
-		st.FeatureMax = 4
-		s = must(t, s, registerCommand(st))
-	}
-	old := storeOf("c", "")
-	s = must(t, s, registerCommand(old))
-	raise := Command{Kind: KindSetFeature, SetFeature: &SetFeature{3}}
-	if _, err := s.Apply(99, raise); !errors.Is(err, ErrInvalid) {
-		t.Errorf("with an old binary: %v", err)
-	}
-	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: old.SID, State: StoreRetired}})
-	if s = must(t, s, raise); s.Feature != 3 {
-		t.Errorf("feature %d", s.Feature)
 	}
 }
 
@@ -355,11 +321,8 @@ func drawCommand(t *rapid.T) Command {
 	case KindRegister:
 		st := storeOf(name.Draw(t, "sid"), rapid.SampledFrom([]string{"", "z1", "z2"}).Draw(t, "zone"))
 		st.Node, st.Boot = name.Draw(t, "node"), rapid.Uint64Range(0, 5).Draw(t, "boot")
-		st.FeatureMax = rapid.Uint16Range(0, 3).Draw(t, "feature")
+		st.FeatureMax = rapid.Uint16Range(FeatureMin-1, FeatureMax+2).Draw(t, "feature")
 		r := &Register{Store: st, Expects: rapid.Uint64Range(0, 2).Draw(t, "expects")}
-		if rapid.Bool().Draw(t, "replace") {
-			r.Replaces = sidOf(name.Draw(t, "replaces"))
-		}
 		return Command{Kind: kind, Register: r}
 	case KindFirstRing:
 		c := &FirstRing{Partitions: rapid.IntRange(0, 12).Draw(t, "partitions")}
@@ -378,7 +341,7 @@ func drawCommand(t *rapid.T) Command {
 		states := []StoreState{StoreUp, StoreSuspect, StoreDown, StoreDraining, StoreRetired, "odd"}
 		return Command{Kind: kind, SetStoreState: &SetStoreState{SID: sidOf(name.Draw(t, "sid")), State: rapid.SampledFrom(states).Draw(t, "state")}}
 	default:
-		return Command{Kind: KindSetFeature, SetFeature: &SetFeature{rapid.Uint16Range(0, 3).Draw(t, "feature")}}
+		return Command{Kind: KindSetFeature, SetFeature: &SetFeature{rapid.Uint16Range(FeatureMin-1, FeatureMax+2).Draw(t, "feature")}}
 	}
 }
 
@@ -392,7 +355,7 @@ func TestCheckFindsWhatApplyNeverMakes(t *testing.T) {
 		"one name twice":    func(s *State) { s.Stores[1].Node = "a" },
 		"boot 0":            func(s *State) { s.Stores[1].Boot = 0 },
 		"store state":       func(s *State) { s.Stores[1].State = "" },
-		"feature too high":  func(s *State) { s.Feature = 2 },
+		"feature too high":  func(s *State) { s.Feature = FeatureMax + 1 },
 		"epoch 0":           func(s *State) { s.Partitions[3].Epoch = 0 },
 		"empty list":        func(s *State) { s.Partitions[3].Replicas = nil },
 		"list too long":     func(s *State) { s.Partitions[3].Replicas = []SID{sidOf("a"), sidOf("b"), sidOf("c")} },
@@ -419,25 +382,22 @@ func TestCheckFindsWhatApplyNeverMakes(t *testing.T) {
 	}
 }
 
-func TestACacheNeedsItsFeatureLevel(t *testing.T) {
-	for _, c := range []struct {
-		feature uint16
-		cache   time.Duration
-		want    error
-	}{
-		{FeatureHot, time.Second, nil}, {FeatureHot, MaxCache, nil}, {FeatureLog, time.Second, ErrNotSupported},
-		{FeatureHot, MaxCache + time.Millisecond, ErrInvalid}, {FeatureHot, -time.Second, ErrInvalid}, {FeatureHot, time.Microsecond, ErrInvalid},
+func TestLimitsOfACache(t *testing.T) {
+	s := must(t, nil, initCommand(3))
+	for cache, want := range map[time.Duration]error{
+		time.Second:                 nil,
+		MaxCache:                    nil,
+		MaxCache + time.Millisecond: ErrInvalid,
+		-time.Second:                ErrInvalid,
+		time.Microsecond:            ErrInvalid,
 	} {
-		first := initCommand(3)
-		first.Init.Feature = c.feature
-		s := must(t, nil, first)
 		for _, cmd := range []Command{
-			{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "b", Cache: c.cache}},
-			{Kind: KindUpdateBucket, UpdateBucket: &UpdateBucket{Name: DefaultBucket, Cache: &c.cache}},
+			{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "b", Cache: cache}},
+			{Kind: KindUpdateBucket, UpdateBucket: &UpdateBucket{Name: DefaultBucket, Cache: &cache}},
 		} {
 			next, err := s.Apply(s.Version+1, cmd)
-			if !errors.Is(err, c.want) || err == nil && next.Buckets["b"].Cache+next.Buckets[DefaultBucket].Cache != c.cache {
-				t.Errorf("%s with %+v: %v", cmd.Kind, c, err)
+			if !errors.Is(err, want) || err == nil && next.Buckets["b"].Cache+next.Buckets[DefaultBucket].Cache != cache {
+				t.Errorf("%s with a cache of %v: got %v, want %v", cmd.Kind, cache, err, want)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Random histories at FeatureBuilding: commands made for the state there is, some
+// Random histories: commands made for the state there is, some
 // spoilt or late. What must hold after each of them:
 //  1. the state passes Check, survives its codec, and a second replica has the same;
 //  2. a partition's owners, full owners, builders or session change only with its
@@ -36,20 +36,21 @@ func TestBuildHistories(t *testing.T) {
 }
 
 type history struct {
-	s, twin   *State
-	names     int // stores named so far
-	sessions  map[string]bool
-	published map[*State][]byte
-	late      []Command         // to be tried again
-	configs   map[string]string // what each strong epoch of each partition has fixed
+	withStrong bool
+	s, twin    *State
+	names      int // stores named so far
+	sessions   map[string]bool
+	published  map[*State][]byte
+	late       []Command         // to be tried again
+	configs    map[string]string // what each strong epoch of each partition has fixed
 }
 
-func newHistory(t *rapid.T) *history { return newHistoryAt(t, FeatureBuilding) }
+func newHistory(t *rapid.T) *history { return newHistoryWith(t, false) }
 
-func newHistoryAt(t *rapid.T, level uint16) *history {
-	h := &history{sessions: map[string]bool{}, published: map[*State][]byte{}, configs: map[string]string{}}
+// newHistoryWith begins a history that may have strong buckets.
+func newHistoryWith(t *rapid.T, strong bool) *history {
+	h := &history{withStrong: strong, sessions: map[string]bool{}, published: map[*State][]byte{}, configs: map[string]string{}}
 	c := initCommand(rapid.IntRange(1, 5).Draw(t, "replicas"))
-	c.Init.Feature = level
 	s := must(t, nil, c)
 	first := &FirstRing{Partitions: rapid.IntRange(1, 4).Draw(t, "partitions")}
 	for range rapid.IntRange(1, 5).Draw(t, "stores") {
@@ -70,8 +71,7 @@ func newHistoryAt(t *rapid.T, level uint16) *history {
 // fresh is a new store; node "" names a new node after it.
 func (h *history) fresh(t *rapid.T, node string) Store {
 	h.names++
-	st := modernStore(fmt.Sprintf("n%03d", h.names), rapid.SampledFrom([]string{"", "z1", "z2"}).Draw(t, "zone"))
-	st.FeatureMax = FeatureStrong
+	st := storeOf(fmt.Sprintf("n%03d", h.names), rapid.SampledFrom([]string{"", "z1", "z2"}).Draw(t, "zone"))
 	if node != "" {
 		st.Node = node
 	}
@@ -80,7 +80,7 @@ func (h *history) fresh(t *rapid.T, node string) Store {
 
 func (h *history) step(t *rapid.T, version uint64) {
 	c := h.draw(t)
-	if h.s.Feature >= FeatureStrong && rapid.Bool().Draw(t, "strong") {
+	if h.withStrong && rapid.Bool().Draw(t, "strong") {
 		c = h.drawStrong(t)
 	}
 	h.late = append(h.late, c)
@@ -355,7 +355,7 @@ func compareStanding(t *rapid.T, r *Ring, p uint32, n int) {
 // write reaches only W stores, and a newly full store lacks all writes from its last session.
 func TestQuorumsMeet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := modernRingOf(t, rapid.IntRange(1, 7).Draw(t, "replicas"))
+		s := namedRingOf(t, rapid.IntRange(1, 7).Draw(t, "replicas"))
 		var writes []*modelWrite
 		for i := range rapid.IntRange(1, 20).Draw(t, "steps") {
 			r := NewRing(s)
@@ -368,7 +368,7 @@ func TestQuorumsMeet(t *testing.T) {
 			case "replace":
 				victim := rapid.SampledFrom(part.Replicas).Draw(t, "victim")
 				st, _ := r.Store(victim)
-				fresh := modernStore(fmt.Sprintf("r%03d", i), "")
+				fresh := storeOf(fmt.Sprintf("r%03d", i), "")
 				fresh.Node = st.Node
 				next, err := s.Apply(s.Version+1, Command{Kind: KindReplaceStore, ReplaceStore: &ReplaceStore{Old: victim, Boot: 1, Store: fresh}})
 				if err != nil {
@@ -428,20 +428,19 @@ func checkMeets(t *rapid.T, r *Ring, writes []*modelWrite) {
 	}
 }
 
-func modernRingOf(t *rapid.T, replicas int) *State {
+func namedRingOf(t *rapid.T, replicas int) *State {
 	c := initCommand(replicas)
-	c.Init.Feature = FeatureBuilding
 	s := must(t, nil, c)
 	for i := range replicas {
-		s = must(t, s, registerCommand(modernStore(fmt.Sprintf("n%d", i), "")))
+		s = must(t, s, registerCommand(storeOf(fmt.Sprintf("n%d", i), "")))
 	}
 	return must(t, s, Command{Kind: KindFirstRing, FirstRing: &FirstRing{1, sids(s.Stores)}})
 }
 
 func TestStandingsAllocateNothing(t *testing.T) {
 	for name, s := range map[string]*State{
-		"settled":  modernRing(t, 8, 3, 0, "a", "b", "c"),
-		"building": must(t, modernRing(t, 8, 3, 0, "a", "b", "c"), replaceCommand("b", "b2", nil)),
+		"settled":  namedRing(t, 8, 3, 0, "a", "b", "c"),
+		"building": must(t, namedRing(t, 8, 3, 0, "a", "b", "c"), replaceCommand("b", "b2", nil)),
 	} {
 		r := NewRing(s)
 		if n := testing.AllocsPerRun(100, func() {
@@ -458,7 +457,7 @@ func TestStandingsAllocateNothing(t *testing.T) {
 			t.Errorf("%s: %v allocations", name, n)
 		}
 	}
-	if r := NewRing(modernRing(t, 8, 3, 0, "a", "b", "c")); &r.Full(0, 3)[0] != &r.Owners(0, 3)[0] {
+	if r := NewRing(namedRing(t, 8, 3, 0, "a", "b", "c")); &r.Full(0, 3)[0] != &r.Owners(0, 3)[0] {
 		t.Error("a settled partition has a list of its own")
 	}
 }

@@ -11,22 +11,13 @@ import (
 	"testing"
 )
 
-// modernStore speaks FeatureBuilding.
-func modernStore(name, zone string) Store {
-	st := storeOf(name, zone)
-	st.FeatureMax = FeatureBuilding
-	return st
-}
-
-// modernRing is ringOf at FeatureBuilding; idle stores are registered last.
-func modernRing(tb testing.TB, partitions, replicas, idle int, names ...string) *State {
+// namedRing is ringOf for stores without zones; idle stores are registered last.
+func namedRing(tb testing.TB, partitions, replicas, idle int, names ...string) *State {
 	tb.Helper()
-	c := initCommand(replicas)
-	c.Init.Feature = FeatureBuilding
-	s := must(tb, nil, c)
+	s := must(tb, nil, initCommand(replicas))
 	first := &FirstRing{Partitions: partitions}
 	for i, name := range names {
-		s = must(tb, s, registerCommand(modernStore(name, "")))
+		s = must(tb, s, registerCommand(storeOf(name, "")))
 		if i < len(names)-idle {
 			first.Stores = append(first.Stores, sidOf(name))
 		}
@@ -36,7 +27,7 @@ func modernRing(tb testing.TB, partitions, replicas, idle int, names ...string) 
 
 // replaceCommand: a new store under the node name, which is the old store's id too.
 func replaceCommand(old, fresh string, change func(*ReplaceStore)) Command {
-	c := &ReplaceStore{Old: sidOf(old), Boot: 1, Store: modernStore(fresh, "")}
+	c := &ReplaceStore{Old: sidOf(old), Boot: 1, Store: storeOf(fresh, "")}
 	c.Store.Node = old[:1]
 	if change != nil {
 		change(c)
@@ -55,14 +46,13 @@ func stateCommand(name string, state StoreState) Command {
 }
 
 func TestBuildRefusals(t *testing.T) {
-	whole := modernRing(t, 4, 3, 1, "a", "b", "c", "d")
-	old := ringOf(t, 4, 3, 0, []Store{storeOf("a", ""), storeOf("b", ""), storeOf("c", "")})
+	whole := namedRing(t, 4, 3, 1, "a", "b", "c", "d")
 	built := must(t, whole, replaceCommand("b", "b2", nil)) // session 7, epoch 2
-	short := modernRing(t, 4, 3, 2, "a", "b", "c", "d")     // lists of two, epoch 1
+	short := namedRing(t, 4, 3, 2, "a", "b", "c", "d")      // lists of two, epoch 1
 	growing := must(t, short, growCommand(Place{0, 1, sidOf("c"), 0}))
 	sick := must(t, must(t, short, stateCommand("c", StoreSuspect)), stateCommand("d", StoreDraining))
 	full := Place{0, 2, sidOf("b2"), built.Version}
-	renamed := must(t, must(t, whole, stateCommand("b", StoreRetired)), registerCommand(func() Store { s := modernStore("b2", ""); s.Node = "b"; return s }()))
+	renamed := must(t, must(t, whole, stateCommand("b", StoreRetired)), registerCommand(func() Store { s := storeOf("b2", ""); s.Node = "b"; return s }()))
 	spoilt := must(t, built, stateCommand("b2", StoreSuspect))
 	with := func(pl Place, change func(*Place)) Place { change(&pl); return pl }
 	boot := func(n uint64) func(*ReplaceStore) { return func(c *ReplaceStore) { c.Boot = n } }
@@ -80,12 +70,7 @@ func TestBuildRefusals(t *testing.T) {
 		do    Command
 		want  error
 	}{
-		"replace, before its level":  {old, replaceCommand("b", "b2", nil), ErrNotSupported},
-		"grow, before its level":     {old, growCommand(Place{0, 1, sidOf("c"), 0}), ErrNotSupported},
-		"filled, before its level":   {old, filledCommand(full), ErrNotSupported},
-		"purge, before its level":    {old, purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: k}), ErrNotSupported},
-		"register that replaces":     {whole, Command{Kind: KindRegister, Register: &Register{Store: replaceCommand("b", "b2", nil).ReplaceStore.Store, Replaces: sidOf("b")}}, ErrNotSupported},
-		"register with a successor":  {whole, registerCommand(func() Store { s := modernStore("e", ""); s.Successor = sidOf("a"); return s }()), ErrInvalid},
+		"register with a successor":  {whole, registerCommand(func() Store { s := storeOf("e", ""); s.Successor = sidOf("a"); return s }()), ErrInvalid},
 		"replace nobody":             {whole, replaceCommand("b", "b2", func(c *ReplaceStore) { c.Old = SID{} }), ErrInvalid},
 		"replace by itself":          {whole, replaceCommand("b", "b", nil), ErrInvalid},
 		"replace at boot 0":          {whole, replaceCommand("b", "b2", boot(0)), ErrInvalid},
@@ -96,7 +81,7 @@ func TestBuildRefusals(t *testing.T) {
 		"replace a newer start":      {whole, replaceCommand("b", "b2", boot(2)), ErrStaleEpoch},
 		"replace again":              {built, replaceCommand("b", "b2", nil), ErrSame},
 		"replace by a third":         {built, replaceCommand("b", "b3", nil), ErrStaleEpoch},
-		"replace by an old binary":   {whole, replaceCommand("b", "b2", store(func(s *Store) { s.FeatureMax = 2 })), ErrInvalid},
+		"replace by an old binary":   {whole, replaceCommand("b", "b2", store(func(s *Store) { s.FeatureMax = FeatureMin - 1 })), ErrInvalid},
 		"replace by a retired store": {built, replaceCommand("b2", "b", func(c *ReplaceStore) { c.Store.Node = "b" }), ErrInvalid},
 		"replace by another's store": {whole, replaceCommand("b", "c", store(func(s *Store) { s.Boot = 1 })), ErrStaleEpoch},
 		"replace under a taken name": {renamed, replaceCommand("b", "b3", nil), ErrNameTaken},
@@ -151,7 +136,7 @@ func TestBuildRefusals(t *testing.T) {
 
 // A list of two of four that builds its third has room for a fourth, but waits.
 func TestOneBuilderAtATime(t *testing.T) {
-	s := modernRing(t, 1, 4, 2, "a", "b", "c", "d")
+	s := namedRing(t, 1, 4, 2, "a", "b", "c", "d")
 	s = must(t, s, growCommand(Place{0, 1, sidOf("c"), 0}))
 	if _, err := s.Apply(99, growCommand(Place{0, 2, sidOf("d"), 0})); !errors.Is(err, ErrUnsettled) {
 		t.Errorf("a second builder: %v", err)
@@ -164,7 +149,7 @@ func TestOneBuilderAtATime(t *testing.T) {
 // The fourth owner is irrelevant to a bucket with n=2, so it may be replaced although neither of the first
 // two is full. The third is full for the other buckets.
 func TestAWideOwnerIsNotANarrowOne(t *testing.T) {
-	s := modernRing(t, 1, 4, 0, "a", "b", "c", "d")
+	s := namedRing(t, 1, 4, 0, "a", "b", "c", "d")
 	s = must(t, s, Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "two", N: 2}})
 	list := s.Partitions[0].Replicas
 	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: list[0], State: StoreSuspect}})
@@ -178,7 +163,7 @@ func TestAWideOwnerIsNotANarrowOne(t *testing.T) {
 }
 
 func TestAFullClockIsRefused(t *testing.T) {
-	s := modernRing(t, 4, 3, 0, "a", "b", "c")
+	s := namedRing(t, 4, 3, 0, "a", "b", "c")
 	var k Clock
 	for actor := uint64(1); k.Bytes()+9 <= MaxClockBytes; actor++ {
 		k = append(k, Dot{actor << 40, 1})
@@ -191,37 +176,22 @@ func TestAFullClockIsRefused(t *testing.T) {
 	if _, err := s.Apply(99, purgeCommand(PurgeRound{Epoch: 1, Generation: 2, Clock: one})); !errors.Is(err, ErrTooMany) {
 		t.Errorf("one actor more than %d: %v", len(k), err)
 	}
-	if err := s.Partitions[0].checkStage(&State{Version: 99, Feature: 3, Partitions: make([]Partition, MaxPartitions)}, 0); !errors.Is(err, ErrTooMany) {
+	if err := s.Partitions[0].checkStage(&State{Version: 99, Feature: FeatureMin, Partitions: make([]Partition, MaxPartitions)}, 0); !errors.Is(err, ErrTooMany) {
 		t.Errorf("over its share: %v", err)
 	}
 }
 
-// Old commands keep their meaning below the level that changed them.
-func TestOldCommandsMeanWhatTheyMeant(t *testing.T) {
-	s := ringOf(t, 4, 3, 0, []Store{storeOf("a", ""), storeOf("b", ""), storeOf("c", "")})
-	for _, state := range []StoreState{StoreSuspect, StoreUp, StoreRetired} {
-		next := must(t, s, stateCommand("b", state))
-		if !reflect.DeepEqual(next.Partitions, s.Partitions) {
-			t.Errorf("%s changed partitions", state)
-		}
-		s = next
-	}
-	for _, name := range []string{"a", "c"} { // the last full owners too
-		s = must(t, s, stateCommand(name, StoreRetired))
-	}
-}
-
-// The successor of a store from an old log may have grown into the list meanwhile:
+// The successor of a retired store may have grown into the list meanwhile:
 // then the dead store's place is given up.
 func TestASuccessorThatIsInTheList(t *testing.T) {
-	s := ringOf(t, 1, 3, 0, []Store{modernStore("a", ""), modernStore("b", "")})
+	s := ringOf(t, 1, 3, 0, []Store{storeOf("a", ""), storeOf("b", "")})
 	fresh := replaceCommand("b", "b2", nil).ReplaceStore.Store
-	s = must(t, s, Command{Kind: KindRegister, Register: &Register{Store: fresh, Replaces: sidOf("b")}})
-	s = must(t, s, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureBuilding}})
-	s = must(t, s, growCommand(Place{0, 1, sidOf("b2"), 0}))
+	s = must(t, s, stateCommand("b", StoreRetired))
+	s = must(t, s, registerCommand(fresh))
+	s = must(t, s, growCommand(Place{0, 2, sidOf("b2"), 0}))
 	s = must(t, s, replaceCommand("b", "b2", nil))
 	part := s.Partitions[0]
-	if want := []SID{sidOf("a"), sidOf("b2")}; !slices.Equal(part.Replicas, want) || !slices.Equal(part.Building, want[1:]) || part.Epoch != 3 || part.Session != s.Version {
+	if want := []SID{sidOf("a"), sidOf("b2")}; !slices.Equal(part.Replicas, want) || !slices.Equal(part.Building, want[1:]) || part.Epoch != 4 || part.Session != s.Version {
 		t.Errorf("%+v", part)
 	}
 	if err := s.Check(); err != nil {
@@ -231,7 +201,7 @@ func TestASuccessorThatIsInTheList(t *testing.T) {
 
 // The same, when the dead store was building.
 func TestASuccessorInTheListOfABuilder(t *testing.T) {
-	s := modernRing(t, 1, 3, 0, "a", "b", "c")
+	s := namedRing(t, 1, 3, 0, "a", "b", "c")
 	c := s.Partitions[0].Replicas[2]
 	s.Stores[slices.IndexFunc(s.Stores, func(st Store) bool { return st.SID == c })].Node = "b"
 	i, _ := s.find(sidOf("b"))
@@ -246,14 +216,14 @@ func TestASuccessorInTheListOfABuilder(t *testing.T) {
 
 // The state that the proposer gives the new store is ignored.
 func TestAReplacementIsUp(t *testing.T) {
-	s := must(t, modernRing(t, 1, 3, 0, "a", "b", "c"), replaceCommand("b", "b2", func(c *ReplaceStore) { c.Store.State = StoreRetired }))
+	s := must(t, namedRing(t, 1, 3, 0, "a", "b", "c"), replaceCommand("b", "b2", func(c *ReplaceStore) { c.Store.State = StoreRetired }))
 	if i, ok := s.find(sidOf("b2")); !ok || s.Stores[i].State != StoreUp {
 		t.Errorf("%+v", s.Stores)
 	}
 }
 
 func TestAReplacedPrimaryIsNoPrimary(t *testing.T) {
-	s := modernRing(t, 1, 3, 0, "a", "b", "c")
+	s := namedRing(t, 1, 3, 0, "a", "b", "c")
 	s.Partitions[0].Primary = sidOf("b")
 	s = must(t, s, replaceCommand("b", "b2", nil))
 	if !s.Partitions[0].Primary.IsZero() || s.Check() != nil {
@@ -262,9 +232,9 @@ func TestAReplacedPrimaryIsNoPrimary(t *testing.T) {
 }
 
 func TestReplacementIsBounded(t *testing.T) {
-	s := modernRing(t, 1, 3, 0, "a", "b", "c")
+	s := namedRing(t, 1, 3, 0, "a", "b", "c")
 	for i := len(s.Stores); i < MaxStores; i++ {
-		s = must(t, s, registerCommand(modernStore(fmt.Sprintf("n%04d", i), "")))
+		s = must(t, s, registerCommand(storeOf(fmt.Sprintf("n%04d", i), "")))
 	}
 	for _, name := range []string{"a", "b", "c"} {
 		if _, err := s.Apply(s.Version+1, replaceCommand(name, name+"2", nil)); !errors.Is(err, ErrTooMany) {
@@ -273,21 +243,10 @@ func TestReplacementIsBounded(t *testing.T) {
 	}
 }
 
-// unreplaced drops what the stores know of their successors.
-func unreplaced(s *State) {
-	for i := range s.Stores {
-		s.Stores[i].Successor = SID{}
-	}
-	for i := 1; i < len(s.Partitions); i++ {
-		s.Partitions[i].Building, s.Partitions[i].Session, s.Partitions[i].Purge = nil, 0, nil
-	}
-}
-
 func TestCheckFindsBrokenStages(t *testing.T) {
-	good := must(t, modernRing(t, 4, 3, 0, "a", "b", "c"), purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: Clock{{1, 5}}}))
+	good := must(t, namedRing(t, 4, 3, 0, "a", "b", "c"), purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: Clock{{1, 5}}}))
 	good = must(t, must(t, good, replaceCommand("b", "b2", nil)), replaceCommand("a", "a2", nil))
 	for name, spoil := range map[string]func(s *State, p *Partition){
-		"an older level":      func(s *State, p *Partition) { s.Feature = FeatureBuilding - 1 },
 		"builds elsewhere":    func(s *State, p *Partition) { p.Building = []SID{sidOf("x")} },
 		"builds out of order": func(s *State, p *Partition) { slices.Reverse(p.Building) },
 		"builds twice":        func(s *State, p *Partition) { p.Building = append(p.Building, p.Building[1]) },
@@ -300,22 +259,6 @@ func TestCheckFindsBrokenStages(t *testing.T) {
 		"lists the replaced":  func(s *State, p *Partition) { p.Replicas[0], p.Building = sidOf("a"), nil; p.Session = 0 },
 		"unknown successor":   func(s *State, p *Partition) { s.Stores[0].Successor = sidOf("x") },
 		"successor in use":    func(s *State, p *Partition) { s.Stores[0].State, s.Stores[1].State = StoreDown, StoreRetired },
-		"a purge too early": func(s *State, p *Partition) {
-			s.Feature = FeatureBuilding - 1
-			unreplaced(s)
-			p.Building, p.Session = nil, 0
-		},
-		"a session too early": func(s *State, p *Partition) {
-			s.Feature = FeatureBuilding - 1
-			unreplaced(s)
-			p.Purge = nil
-		},
-		"a successor too early": func(s *State, p *Partition) {
-			s.Feature = FeatureBuilding - 1
-			for i := range s.Partitions {
-				s.Partitions[i].Building, s.Partitions[i].Session, s.Partitions[i].Purge = nil, 0, nil
-			}
-		},
 		"another's successor": func(s *State, p *Partition) { s.Stores[0].Successor = sidOf("c") },
 		"circle": func(s *State, p *Partition) {
 			s.Stores[1].State, s.Stores[1].Successor = StoreRetired, s.Stores[0].SID
@@ -389,14 +332,14 @@ func TestTheLongestBatchIsEncoded(t *testing.T) {
 // Pins the encoding of these commands and of the resulting state.
 const (
 	goldenReplace = "\x01" + `{"kind":"replace_store","replace_store":{"old":"62000000000000000000000000000000","boot":1,"store":{` +
-		`"sid":"62320000000000000000000000000000","node":"b","api":"b2:7400","gossip":"b2:7401","peer":"b2:7402","boot":1,"state":"up","feature_max":3}}}`
+		`"sid":"62320000000000000000000000000000","node":"b","api":"b2:7400","gossip":"b2:7401","peer":"b2:7402","boot":1,"state":"up","feature_max":13}}}`
 	goldenFilled = "\x01" + `{"kind":"filled","filled":{"places":[{"partition":0,"epoch":2,"sid":"62320000000000000000000000000000","session":7}]}}`
 	goldenGrow   = "\x01" + `{"kind":"grow","grow":{"places":[{"partition":3,"epoch":1,"sid":"63000000000000000000000000000000"}]}}`
 	goldenPurge  = "\x01" + `{"kind":"purge","purge":{"rounds":[{"partition":1,"epoch":1,"generation":1,"clock":"AAAAAAAAAAcFAAAAAAAAAAmsAg","time_ms":1000}]}}`
 	goldenStages = `"partitions":[{"epoch":2,"primary":"00000000000000000000000000000000","replicas":["61000000000000000000000000000000",` +
 		`"62320000000000000000000000000000"],"building":["62320000000000000000000000000000"],"session":6,` +
-		`"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1000}}]`
-	goldenRetired = `"boot":1,"state":"retired","feature_max":3,"successor":"62320000000000000000000000000000"}`
+		`"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1000},"placed":2}]`
+	goldenRetired = `"boot":1,"state":"retired","feature_max":13,"successor":"62320000000000000000000000000000"}`
 )
 
 func TestGoldenBuildForms(t *testing.T) {
@@ -414,16 +357,12 @@ func TestGoldenBuildForms(t *testing.T) {
 			t.Errorf("%s: %+v, %v", want, back, err)
 		}
 	}
-	s := must(t, modernRing(t, 1, 2, 0, "a", "b"), purgeCommand(PurgeRound{0, 1, 1, Clock{{7, 5}}, 1000, 0}))
+	s := must(t, namedRing(t, 1, 2, 0, "a", "b"), purgeCommand(PurgeRound{0, 1, 1, Clock{{7, 5}}, 1000, 0}))
 	s = must(t, s, replaceCommand("b", "b2", nil))
 	text := string(encoded(t, s))
 	for _, want := range []string{goldenStages, goldenRetired} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s\nlacks\n%s", text, want)
 		}
-	}
-	// A state from an earlier release round-trips unchanged.
-	if old, err := DecodeState([]byte(goldenState)); err != nil || string(encoded(t, old)) != goldenState {
-		t.Errorf("the old form: %v", err)
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // A change is the encoded difference between two ring states; most commands touch only a few of up to
-// thousands of partitions. From FeatureMoves on, a state is sent or saved as a change if the receiver has
+// thousands of partitions. A state is sent or saved as a change if the receiver has
 // the older state, and in full otherwise.
 //
 // A change carries the result of commands, not the commands. So it does not depend on how the receiver's
@@ -182,9 +182,6 @@ type sums struct {
 // Sum returns a checksum of the whole state. It is the same on every node.
 func (r *Ring) Sum() uint64 {
 	s := r.sums
-	if s == nil {
-		s = r.sumsAfter(nil)
-	}
 	top := *r.State
 	top.Stores, top.Partitions, top.Buckets, top.Tokens = nil, nil, nil, nil
 	var partitions uint64

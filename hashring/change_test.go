@@ -13,7 +13,7 @@ import (
 // different one.
 func TestChangesLeadToTheSameState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := newHistoryAt(t, rapid.SampledFrom([]uint16{FeatureBuilding, FeatureStrong}).Draw(t, "level"))
+		h := newHistoryWith(t, rapid.Bool().Draw(t, "strong"))
 		rings := []*Ring{NewRing(h.s)} // one node's, which takes several commands at once now and then
 		all := []*State{h.s}           // every state there was
 		var changes [][]byte
@@ -88,7 +88,7 @@ func mustFollow(tb rapid.TB, s, next *State) {
 // The first strong bucket, activations and new primaries take a few bytes a partition.
 func TestChangesOfPrimariesAreShort(t *testing.T) {
 	const partitions = 256
-	s := ringAt(t, FeatureMoves, partitions, "a", "b", "c")
+	s := namedRing(t, partitions, 3, 0, "a", "b", "c")
 	forAll := func(kind StrongKind, primary SID) Command {
 		var all []StrongChange
 		for p := range s.Partitions {

@@ -93,9 +93,6 @@ func (c *Init) check() error {
 	if c.Cluster.IsZero() {
 		return refuse(ErrInvalid, "a cluster needs an id")
 	}
-	if c.TrustRequired && c.Feature < FeatureTrust {
-		return refuse(ErrInvalid, "requiring trust needs feature level %d, not %d", FeatureTrust, c.Feature)
-	}
 	return checkReplicas(c.Replicas)
 }
 
@@ -241,17 +238,14 @@ func (s *State) Check() error {
 	if err := (&Init{Cluster: s.Cluster, Replicas: s.Replicas, Feature: s.Feature}).check(); err != nil {
 		return err
 	}
-	if s.Version == 0 || s.Group > s.Version || s.Group != 0 && s.Feature < FeatureRefound {
+	if s.Version == 0 || s.Group > s.Version {
 		return refuse(ErrInvalid, "ring version %d, Raft group %d", s.Version, s.Group)
 	}
-	if s.RecoveredFrom != 0 && (s.RecoveredFrom >= s.Group || s.Feature < FeatureLog) {
-		return refuse(ErrInvalid, "Raft group %d was recovered from ring version %d at feature level %d", s.Group, s.RecoveredFrom, s.Feature)
+	if s.RecoveredFrom != 0 && s.RecoveredFrom >= s.Group {
+		return refuse(ErrInvalid, "Raft group %d was recovered from ring version %d", s.Group, s.RecoveredFrom)
 	}
-	if s.Fewer < 0 || s.Fewer >= s.Replicas || s.Fewer != 0 && s.Feature < FeatureMoves {
-		return refuse(ErrInvalid, "cannot reduce %d replicas to %d at feature level %d", s.Replicas, s.Fewer, s.Feature)
-	}
-	if (s.Paused || s.Accepted) && s.Feature < FeatureMoves {
-		return refuse(ErrInvalid, "moves are paused or accepted at feature level %d", s.Feature)
+	if s.Fewer < 0 || s.Fewer >= s.Replicas {
+		return refuse(ErrInvalid, "cannot reduce %d replicas to %d", s.Replicas, s.Fewer)
 	}
 	if err := s.checkStores(); err != nil {
 		return err
@@ -287,14 +281,14 @@ func (s *State) checkStores() error {
 		if i > 0 && s.Stores[i-1].SID.Compare(st.SID) >= 0 {
 			return refuse(ErrInvalid, "store %s out of order", st.SID.Short())
 		}
-		if (st.Capacity != 0 || st.SilentMS != 0) && s.Feature < FeatureMoves || st.SilentMS < 0 {
-			return refuse(ErrInvalid, "store %s has a capacity, or is silent since %d, at feature level %d", st.SID.Short(), st.SilentMS, s.Feature)
+		if st.SilentMS < 0 {
+			return refuse(ErrInvalid, "store %s is silent since %d", st.SID.Short(), st.SilentMS)
 		}
 		if st.State == StoreRetired {
 			continue
 		}
-		if st.FeatureMax < s.Feature {
-			return refuse(ErrInvalid, "store %s supports only feature level %d, the cluster uses %d", st.SID.Short(), st.FeatureMax, s.Feature)
+		if err := s.checkFeature(st); err != nil {
+			return err
 		}
 		if names[st.Node] {
 			return refuse(ErrInvalid, "two stores have the node name %s", st.Node)
@@ -341,15 +335,6 @@ func (s *State) checkBuckets() error {
 	for name, b := range s.Buckets {
 		if err := b.check(s.Replicas); err != nil {
 			return err
-		}
-		if b.Mode == Strong && s.Feature < FeatureStrong {
-			return refuse(ErrInvalid, "strong bucket %s at feature level %d", clip(name), s.Feature)
-		}
-		if b.Cache != 0 && s.Feature < FeatureHot {
-			return refuse(ErrInvalid, "bucket %s has a cache at feature level %d", clip(name), s.Feature)
-		}
-		if b.Tags && s.Feature < FeatureExpiry {
-			return refuse(ErrInvalid, "bucket %s has tags at feature level %d", clip(name), s.Feature)
 		}
 		if name != b.Name || b.ID == 0 || uint64(b.ID) > s.Version || ids[b.ID] {
 			return refuse(ErrInvalid, "bucket %s with id %d", clip(name), b.ID)

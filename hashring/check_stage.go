@@ -2,13 +2,13 @@ package hashring
 
 import "slices"
 
-// checkStages verifies the fields added by FeatureBuilding, which must be unset below that level.
+// checkStages verifies the stages, purge clocks and moves of the partitions, and the successors of stores.
 //  1. Building is a subsequence of the replica list. A session exists exactly while a store is building,
 //     moving or leaving, and does not exceed the ring version.
 //  2. A purge clock is sorted and within its size limit; generations begin at 1.
-//  3. Loss does not exceed the ring version and requires FeatureLoss.
+//  3. Loss does not exceed the ring version.
 //  4. A place moves from a full store in the list to a store in service outside it. Absent and Left are
-//     sorted and hold no retired or listed store. These require FeatureMoves.
+//     sorted and hold no retired or listed store.
 //  5. A successor is another registered store of the same node. Only a retired store that is in no list
 //     (checkPartitions) has one. Successors form no cycle.
 func (s *State) checkStages() error {
@@ -27,10 +27,8 @@ func (s *State) checkStages() error {
 
 func (part *Partition) checkStage(s *State, p int) error {
 	switch {
-	case part.Loss != 0 && s.Feature < FeatureLoss, part.Loss > s.Version:
-		return refuse(ErrInvalid, "partition %d records a loss at ring %d, which is invalid at ring %d and feature level %d", p, part.Loss, s.Version, s.Feature)
-	case s.Feature < FeatureBuilding && (len(part.Building) > 0 || part.Session != 0 || part.Purge != nil):
-		return refuse(ErrInvalid, "partition %d has a stage or a purge at feature level %d", p, s.Feature)
+	case part.Loss > s.Version:
+		return refuse(ErrInvalid, "partition %d records a loss at ring %d, which is invalid at ring %d", p, part.Loss, s.Version)
 	case !inOrder(part.Building, part.Replicas):
 		return refuse(ErrInvalid, "the building stores of partition %d are not a subsequence of its replicas", p)
 	case (part.Session != 0) != part.staged(), part.Session > s.Version:
@@ -66,7 +64,7 @@ func (s *State) checkSuccessor(st *Store) error {
 		return nil
 	}
 	next, ok := s.find(st.Successor)
-	if !ok || s.Feature < FeatureBuilding || st.State != StoreRetired || s.Stores[next].Node != st.Node {
+	if !ok || st.State != StoreRetired || s.Stores[next].Node != st.Node {
 		return refuse(ErrInvalid, "store %s, %s, has successor %s", st.SID.Short(), st.State, st.Successor.Short())
 	}
 	for range s.Stores {
@@ -84,8 +82,8 @@ func (part *Partition) checkMove(s *State, p int) error {
 	if part.Moving == nil && len(part.Absent)+len(part.Left) == 0 && !part.Leaving && part.Sole == 0 {
 		return nil
 	}
-	if s.Feature < FeatureMoves || part.Leaving && !s.mayLeave(part) {
-		return refuse(ErrInvalid, "partition %d has a move, a store that leaves or one that is absent, at feature level %d", p, s.Feature)
+	if part.Leaving && !s.mayLeave(part) {
+		return refuse(ErrInvalid, "partition %d cannot give up its last place", p)
 	}
 	if part.Sole > s.Version || part.Sole != 0 && len(part.Absent) == 0 {
 		return refuse(ErrInvalid, "partition %d has sole=%d, which is invalid at ring %d with %d absent stores", p, part.Sole, s.Version, len(part.Absent))

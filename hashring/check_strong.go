@@ -2,7 +2,7 @@ package hashring
 
 import "slices"
 
-// checkStrong verifies the fields added by FeatureStrong, which must be unset below that level.
+// checkStrong verifies the strong configurations of the partitions.
 //  1. All partitions have a configuration or none has. While a strong bucket exists, all have.
 //  2. The partition's epoch is the greater of its plan epoch and its strong epoch. The two differ, because
 //     each change raises only one (S1).
@@ -19,8 +19,6 @@ func (s *State) checkStrong() error {
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
 		switch {
-		case s.Feature < FeatureStrong && (part.Strong != nil || part.Placed != 0):
-			return refuse(ErrInvalid, "partition %d has strong mode fields at feature level %d", p, s.Feature)
 		case (part.Strong != nil) != begun:
 			return refuse(ErrInvalid, "some partitions have a strong configuration, partition %d differs", p)
 		case part.Strong == nil && part.Placed != 0 && part.Placed != part.Epoch:

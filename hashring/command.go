@@ -50,69 +50,20 @@ const (
 	KindDeleteBucket  CommandKind = "delete_bucket"
 	KindSetStoreState CommandKind = "set_store_state"
 	KindSetFeature    CommandKind = "set_feature"
-
-	// From FeatureBuilding on.
-	KindReplaceStore CommandKind = "replace_store"
-	KindGrow         CommandKind = "grow"
-	KindFilled       CommandKind = "filled"
-	KindPurge        CommandKind = "purge"
-
-	// From FeatureStrong on.
-	KindStrong CommandKind = "strong"
-
-	// From FeatureLoss on.
-	KindForce CommandKind = "force"
-
-	// From FeatureMoves on.
-	KindPlaces      CommandKind = "places"
-	KindSetReplicas CommandKind = "set_replicas"
-	KindRebalance   CommandKind = "rebalance"
-	KindSilence     CommandKind = "silence"
-
-	// From FeatureTrust on.
-	KindCreateToken  CommandKind = "create_token"
-	KindRevokeToken  CommandKind = "revoke_token"
-	KindRequireTrust CommandKind = "require_trust"
+	KindReplaceStore  CommandKind = "replace_store"
+	KindGrow          CommandKind = "grow"
+	KindFilled        CommandKind = "filled"
+	KindPurge         CommandKind = "purge"
+	KindStrong        CommandKind = "strong"
+	KindForce         CommandKind = "force"
+	KindPlaces        CommandKind = "places"
+	KindSetReplicas   CommandKind = "set_replicas"
+	KindRebalance     CommandKind = "rebalance"
+	KindSilence       CommandKind = "silence"
+	KindCreateToken   CommandKind = "create_token"
+	KindRevokeToken   CommandKind = "revoke_token"
+	KindRequireTrust  CommandKind = "require_trust"
 )
-
-// FeatureBuilding adds building replicas and purge clocks. Below this level their commands are refused and
-// older commands keep their original meaning, so that all nodes replay an old log identically. A binary
-// may announce it (Store.FeatureMax) only if its data path counts only full owners.
-const FeatureBuilding uint16 = 3
-
-// FeatureStrong adds strong buckets and Partition.Strong.
-const FeatureStrong uint16 = 4
-
-// FeatureLoss lets an operator give up the last full owner of a partition, which Partition.Loss records
-// permanently.
-const FeatureLoss uint16 = 5
-
-// FeatureLease lets primaries request leases and serve reads under them.
-const FeatureLease uint16 = 6
-
-// FeatureRefound adds State.Group and SetStoreState.Boot.
-const FeatureRefound uint16 = 7
-
-// FeatureMoves adds moves between stores, shrinking replica lists, and store capacities.
-const FeatureMoves uint16 = 8
-
-// FeatureLog adds the value log (D8), reads that name the version they already have (E17),
-// SetStoreState.Alone and State.RecoveredFrom.
-const FeatureLog uint16 = 9
-
-// FeatureHot adds counters in eventual buckets (E14), striped counters and the relief of hot keys.
-const FeatureHot uint16 = 10
-
-// FeatureTrust adds the trust mode, tokens, and what backups and restores need.
-const FeatureTrust uint16 = 11
-
-// FeatureExpiry adds expiry and atomic batches in strong buckets, lists in reverse, and watches.
-const FeatureExpiry uint16 = 12
-
-// FeatureNonce adds a per-boot nonce to registrations (Store.Nonce, Register.ExpectsNonce). Below this
-// level a nonce is refused, because older binaries cannot decode it and all nodes must reach the same
-// state.
-const FeatureNonce = FeatureBuilding
 
 // Command is one change to the ring state. Besides Seed, only the field that Kind names is set.
 type Command struct {
@@ -146,7 +97,7 @@ type Init struct {
 	Cluster  ClusterID `json:"cluster"`
 	Replicas int       `json:"replicas"` // 1..MaxReplicas
 	Feature  uint16    `json:"feature"`
-	// TrustRequired sets State.TrustRequired from the start. Feature must be at least FeatureTrust.
+	// TrustRequired sets State.TrustRequired from the start.
 	TrustRequired bool `json:"trust_required,omitempty"`
 }
 
@@ -160,9 +111,6 @@ type Register struct {
 	// ExpectsNonce is the registered nonce that the proposer saw and recognised from one of its own boots
 	// (D6), or 0 if there is none. A mismatch always fails with ErrStaleEpoch.
 	ExpectsNonce uint64 `json:"expects_nonce,omitempty"`
-	// Replaces names a dead store that holds the node name. The command retires it but leaves it in the
-	// replica lists. From FeatureBuilding on, use ReplaceStore instead, which also transfers its places.
-	Replaces SID `json:"replaces,omitzero"`
 }
 
 // FirstRing assigns the partitions to the given stores using Claim.
@@ -174,13 +122,13 @@ type FirstRing struct {
 // UpdateBucket changes the fields that are not nil.
 type UpdateBucket struct {
 	Name    string         `json:"name"`
-	N       *int           `json:"n,omitempty"` // from FeatureMoves on; partitions follow one by one (V15)
+	N       *int           `json:"n,omitempty"` // partitions follow one by one (V15)
 	R       *int           `json:"r,omitempty"`
 	W       *int           `json:"w,omitempty"`
 	Sloppy  *bool          `json:"sloppy,omitempty"`
 	TTL     *time.Duration `json:"ttl,omitempty"`
-	Cache   *time.Duration `json:"cache,omitempty"`   // from FeatureHot on
-	Restore *Restore       `json:"restore,omitempty"` // from FeatureTrust on
+	Cache   *time.Duration `json:"cache,omitempty"`
+	Restore *Restore       `json:"restore,omitempty"`
 }
 
 // DeleteBucket deletes a bucket. Its id is never reused.
@@ -188,22 +136,16 @@ type DeleteBucket struct {
 	Name string `json:"name"`
 }
 
-// SetStoreState changes a store's state. Retired is final. From FeatureBuilding on:
-//   - marking a store suspect or retired raises the epoch of each partition that lists it;
-//   - a suspect store can only be replaced or retired (D4);
-//   - the last full owner of a partition cannot be retired.
+// SetStoreState changes a store's state. Retired is final.
+//   - Marking a store suspect or retired raises the epoch of each partition that lists it.
+//   - A suspect store can only be replaced or retired (D4).
+//   - The last full owner of a partition cannot be retired.
 type SetStoreState struct {
 	SID   SID        `json:"sid"`
 	State StoreState `json:"state"`
 	// Boot is the registered boot count that the proposer saw. A mismatch fails with ErrStaleEpoch. 0
-	// skips the check, and is required below FeatureRefound.
+	// skips the check.
 	Boot uint64 `json:"boot,omitempty"`
-	// Alone refuses the command while another store is being drained (State.OtherDrain). From
-	// FeatureLog on.
+	// Alone refuses the command while another store is being drained (State.OtherDrain).
 	Alone bool `json:"alone,omitempty"`
-}
-
-// SetFeature raises the feature level. All unretired stores must support it.
-type SetFeature struct {
-	Feature uint16 `json:"feature"`
 }

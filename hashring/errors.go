@@ -31,7 +31,7 @@ func (r *Refusal) Is(target error) bool {
 var (
 	// ErrInvalid: the command is invalid.
 	ErrInvalid error = &Refusal{Code: "invalid"}
-	// ErrNotSupported: the feature level or the bucket's mode does not allow the command.
+	// ErrNotSupported: the bucket's mode does not allow the command.
 	ErrNotSupported error = &Refusal{Code: "not_supported"}
 	// ErrNoCluster: the first command must be init.
 	ErrNoCluster error = &Refusal{Code: "no_cluster"}

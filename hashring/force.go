@@ -45,9 +45,6 @@ func (c *Force) check() error {
 }
 
 func (s *State) force(c *Force) error {
-	if s.Feature < FeatureLoss {
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindForce, FeatureLoss, s.Feature)
-	}
 	s.editPartitions()
 	for i := range c.Places {
 		if err := s.forceOne(&c.Places[i]); err != nil {

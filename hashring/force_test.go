@@ -6,17 +6,12 @@ import (
 	"testing"
 )
 
-// lossyRing is one partition of a, b, c at the level of losses, with a purge clock; b and
+// lossyRing is one partition of a, b, c, with a purge clock; b and
 // then c were lost, and the new ones are being built.
 func lossyRing(t *testing.T) *State {
 	t.Helper()
-	s := must(t, modernRing(t, 1, 3, 0, "a", "b", "c"), purgeCommand(PurgeRound{Partition: 0, Epoch: 1, Generation: 1, Clock: Clock{{Actor: 1, Counter: 5}}, TimeMS: 1000}))
-	for i := range s.Stores {
-		s.Stores[i].FeatureMax = FeatureLoss
-	}
-	s = must(t, s, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureLoss}})
-	change := func(c *ReplaceStore) { c.Store.FeatureMax = FeatureLoss }
-	return must(t, must(t, s, replaceCommand("b", "b2", change)), replaceCommand("c", "c2", change))
+	s := must(t, namedRing(t, 1, 3, 0, "a", "b", "c"), purgeCommand(PurgeRound{Partition: 0, Epoch: 1, Generation: 1, Clock: Clock{{Actor: 1, Counter: 5}}, TimeMS: 1000}))
+	return must(t, must(t, s, replaceCommand("b", "b2", nil)), replaceCommand("c", "c2", nil))
 }
 
 func forceCommand(s *State, names ...string) Command {
@@ -75,9 +70,8 @@ func TestForceOfNothing(t *testing.T) {
 	if again := PlanForce(s, func(SID) bool { return true }); again != nil {
 		t.Fatal("it waits for new stores:", again)
 	}
-	change := func(c *ReplaceStore) { c.Store.FeatureMax = FeatureLoss }
-	s = must(t, s, replaceCommand("c2", "c3", change))
-	s = must(t, s, replaceCommand("a", "a2", change))
+	s = must(t, s, replaceCommand("c2", "c3", nil))
+	s = must(t, s, replaceCommand("a", "a2", nil))
 	p := &s.Partitions[0]
 	if full := NewRing(s).Full(0, 3); !slices.Equal(full, []SID{sidOf("c3")}) || !slices.Equal(p.Building, []SID{sidOf("a2"), sidOf("b2")}) {
 		t.Fatal(s.Picture())
@@ -90,7 +84,6 @@ func TestForceOfNothing(t *testing.T) {
 
 func TestForceRefusals(t *testing.T) {
 	s := lossyRing(t)
-	low := must(t, modernRing(t, 1, 3, 0, "a", "b", "c"), stateCommand("a", StoreSuspect))
 	stale := forceCommand(s, "a")
 	stale.Force.Places[0].Epoch--
 	for name, c := range map[string]struct {
@@ -104,7 +97,6 @@ func TestForceRefusals(t *testing.T) {
 		"twice":                {s, forceCommand(s, "a", "a"), ErrInvalid},
 		"no partition":         {s, Command{Kind: KindForce, Force: &Force{[]ForcePlace{{Partition: 1}}}}, ErrInvalid},
 		"none":                 {s, Command{Kind: KindForce, Force: &Force{}}, ErrInvalid},
-		"an old cluster":       {low, forceCommand(low, "a", "b", "c"), ErrNotSupported},
 	} {
 		if _, err := c.s.Apply(c.s.Version+1, c.c); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v", name, err)

@@ -14,7 +14,7 @@ func sidOf(name string) (s SID) {
 
 func storeOf(name, zone string) Store {
 	return Store{SID: sidOf(name), Node: name, API: name + ":7400", Gossip: name + ":7401", Peer: name + ":7402",
-		Zone: zone, Boot: 1, State: StoreUp, FeatureMax: 1}
+		Zone: zone, Boot: 1, State: StoreUp, FeatureMax: FeatureMax}
 }
 
 // drawStores draws least to most stores over up to four zones, some without one.
@@ -35,7 +35,7 @@ func drawStores(t *rapid.T, least, most int) []Store {
 // ringOf is a state in which the first len(stores)-idle stores share the ring.
 func ringOf(tb rapid.TB, partitions, replicas, idle int, stores []Store) *State {
 	tb.Helper()
-	s := must(tb, nil, Command{Kind: KindInit, Init: &Init{Cluster: sidOf("c"), Replicas: replicas, Feature: 1}})
+	s := must(tb, nil, Command{Kind: KindInit, Init: &Init{Cluster: sidOf("c"), Replicas: replicas, Feature: FeatureMin}})
 	first := &FirstRing{Partitions: partitions}
 	for i, st := range stores {
 		s = must(tb, s, Command{Kind: KindRegister, Register: &Register{Store: st}})

@@ -8,17 +8,15 @@ import (
 	"pgregory.net/rapid"
 )
 
-// movingRing has one partition with the stores a, b and c at FeatureMoves; d, e and f own
+// movingRing has one partition with the stores a, b and c; d, e and f own
 // nothing.
 func movingRing(tb rapid.TB, replicas int) *State {
 	tb.Helper()
 	c := initCommand(replicas)
-	c.Init.Feature = FeatureMoves
 	s := must(tb, nil, c)
 	first := &FirstRing{Partitions: 1}
 	for _, name := range []string{"a", "b", "c", "d", "e", "f"} {
 		st := storeOf(name, "")
-		st.FeatureMax = FeatureMoves
 		s = must(tb, s, registerCommand(st))
 		if len(first.Stores) < replicas {
 			first.Stores = append(first.Stores, st.SID)
@@ -115,8 +113,8 @@ func TestMoveEnds(t *testing.T) {
 		"from is retired":  {stateCommand("b", StoreRetired), "a full, b out, c full, "},
 		"to is suspect":    {stateCommand("d", StoreSuspect), "a full, b full, c full, "},
 		"to is retired":    {stateCommand("d", StoreRetired), "a full, b full, c full, "},
-		"from is replaced": {replaceCommand("b", "b2", modern), "a full, b building, c full, "},
-		"to is replaced":   {replaceCommand("d", "d2", modern), "a full, b full, c full, "},
+		"from is replaced": {replaceCommand("b", "b2", nil), "a full, b building, c full, "},
+		"to is replaced":   {replaceCommand("d", "d2", nil), "a full, b full, c full, "},
 		"from drains":      {stateCommand("b", StoreDraining), "a full, b full, c full, d joining, "},
 	} {
 		s := movingRing(t, 3)
@@ -150,8 +148,6 @@ func TestMoveEndsWithTheOnlyOwner(t *testing.T) {
 		}
 	}
 }
-
-func modern(c *ReplaceStore) { c.Store.FeatureMax = FeatureMoves }
 
 func TestMoveRefusals(t *testing.T) {
 	idle := movingRing(t, 3)
@@ -188,7 +184,6 @@ func TestMoveRefusals(t *testing.T) {
 		"dropped, and never had any":   {idle, stepCommand(idle, PlaceDropped, "b", ""), ErrSame},
 		"returned, and was never away": {idle, stepCommand(idle, PlaceReturned, "b", ""), ErrSame},
 		"a purge beside one":           {absent, purgeCommand(PurgeRound{Epoch: absent.Partitions[0].Epoch, Generation: 1, Clock: Clock{{1, 5}}}), ErrUnsettled},
-		"the feature level":            {modernRing(t, 1, 3, 1, "a", "b", "c", "d"), stepCommand(idle, PlaceCopy, "b", "d"), ErrNotSupported},
 	} {
 		if next, err := c.state.Apply(c.state.Version+1, c.do); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, %v", name, next != nil, err)
@@ -210,7 +205,7 @@ func TestAbsent(t *testing.T) {
 	for name, c := range map[string]Command{
 		"returned": stepCommand(s, PlaceReturned, "b", ""),
 		"retired":  stateCommand("b", StoreRetired),
-		"replaced": replaceCommand("b", "b2", modern),
+		"replaced": replaceCommand("b", "b2", nil),
 	} {
 		after := must(t, s, c)
 		if err := after.Check(); err != nil {
@@ -283,7 +278,7 @@ func TestMovesAnyOrder(t *testing.T) {
 				c = growCommand(Place{0, s.Partitions[0].PlanEpoch(), sidOf(to), 0})
 			case -1:
 				if i, _ := s.find(sidOf(from)); s.Stores[i].Successor.IsZero() {
-					c = replaceCommand(from, from+"2", modern)
+					c = replaceCommand(from, from+"2", nil)
 				}
 			case 0:
 				c = stateCommand(from, rapid.SampledFrom([]StoreState{StoreUp, StoreDown, StoreSuspect, StoreDraining, StoreRetired}).Draw(t, "state"))

@@ -8,16 +8,15 @@ import (
 
 // started is a registration of the next start of store a.
 func started(boot, nonce, expects, expectsNonce uint64) Command {
-	st := modernStore("a", "")
+	st := storeOf("a", "")
 	st.Boot, st.Nonce = boot, nonce
 	return Command{Kind: KindRegister, Register: &Register{Store: st, Expects: expects, ExpectsNonce: expectsNonce}}
 }
 
 // A restart is accepted only if the store knows the registered nonce (D6).
 func TestRegisterComparesNonces(t *testing.T) {
-	plain := modernRing(t, 4, 3, 0, "a", "b", "c") // a: boot 1, no nonce
+	plain := namedRing(t, 4, 3, 0, "a", "b", "c") // a: boot 1, no nonce
 	marked := must(t, plain, started(2, 22, 1, 0))
-	old := ringOf(t, 4, 3, 0, []Store{storeOf("a", ""), storeOf("b", "")})
 	replaced := func(nonce uint64) Command {
 		return replaceCommand("b", "b2", func(c *ReplaceStore) { c.Store.Nonce = nonce })
 	}
@@ -38,9 +37,7 @@ func TestRegisterComparesNonces(t *testing.T) {
 		"the nonce, at an older boot":      {marked, started(2, 33, 2, 22), ErrBootNotNewer},
 		"another boot expected":            {marked, started(3, 33, 1, 22), ErrStaleEpoch},
 		"no nonce any more":                {marked, started(3, 0, 2, 22), ErrInvalid},
-		"a newcomer that expects a nonce":  {plain, Command{Kind: KindRegister, Register: &Register{Store: modernStore("d", ""), ExpectsNonce: 1}}, ErrStaleEpoch},
-		"a nonce below the level":          {old, started(2, 22, 1, 0), ErrNotSupported},
-		"expected below the level":         {old, started(2, 0, 1, 22), ErrNotSupported},
+		"a newcomer that expects a nonce":  {plain, Command{Kind: KindRegister, Register: &Register{Store: storeOf("d", ""), ExpectsNonce: 1}}, ErrStaleEpoch},
 		"a replacement under a nonce":      {plain, replaced(5), nil},
 	} {
 		next, err := c.state.Apply(c.state.Version+1, c.do)
@@ -59,7 +56,7 @@ func TestRegisterComparesNonces(t *testing.T) {
 
 // Without a nonce, the encoding is the same as before nonces existed.
 func TestNoncesAreLeftOutWhileThereAreNone(t *testing.T) {
-	s := modernRing(t, 4, 3, 0, "a")
+	s := namedRing(t, 4, 3, 0, "a")
 	b := append(encoded(t, s), commandBytes(t, started(2, 0, 1, 0))...)
 	if bytes.Contains(b, []byte("nonce")) {
 		t.Errorf("%s", b)

@@ -369,7 +369,6 @@ func emptying(s *State, name string) *State {
 func TestPlanBalancePlansNothing(t *testing.T) {
 	for name, s := range map[string]*State{
 		"no ring":          must(t, nil, initCommand(3)),
-		"below its level":  ringOf(t, 8, 3, 1, mixedStores(4, 1, false)),
 		"an even ring":     roomyRing(t, 64, 3, 0, mixedStores(5, 1, false)),
 		"nobody to go to":  emptying(roomyRing(t, 8, 3, 0, mixedStores(3, 1, false)), "n01"),
 		"the last one":     emptying(roomyRing(t, 8, 3, 0, mixedStores(1, 1, false)), "n00"),
@@ -412,22 +411,16 @@ func TestPlanGivesUpAJointMoveThatStalls(t *testing.T) {
 	}
 }
 
-func TestCapacityNeedsItsLevel(t *testing.T) {
-	st := movingStore("a", "")
+func TestCapacityIsLimited(t *testing.T) {
+	st := storeOf("a", "")
 	st.Capacity = 200
-	old := must(t, nil, initCommand(3))
-	if _, err := old.Apply(old.Version+1, registerCommand(st)); err == nil {
-		t.Error("a capacity at feature level 1")
-	}
 	s := roomyRing(t, 1, 1, 0, []Store{st})
-	low := *s
-	low.Feature = FeatureMoves - 1
-	if err := low.Check(); err == nil || s.Check() != nil {
-		t.Errorf("a state with a capacity: %v at the level before, %v at its own", err, s.Check())
+	if err := s.Check(); err != nil {
+		t.Error(err)
 	}
 	st.Capacity, st.Boot = MaxCapacity+1, 2
 	if _, err := s.Apply(s.Version+1, registerCommand(st)); err == nil {
-		t.Error("a capacity above the most")
+		t.Error("a capacity above the limit was accepted")
 	}
 }
 
@@ -447,9 +440,9 @@ func BenchmarkPlanBalance(b *testing.B) {
 // A store that has yet to drop what it held of a partition can have a place there afterwards:
 // a drain that is asked for while places move is not refused.
 func TestForecastAfterPlacesWereLeft(t *testing.T) {
-	s := &State{Version: 9, Feature: FeatureMoves, Replicas: 3, Partitions: []Partition{{Replicas: []SID{{1}, {2}, {3}}, Left: []SID{{4}}}}}
+	s := &State{Version: 9, Feature: FeatureMin, Replicas: 3, Partitions: []Partition{{Replicas: []SID{{1}, {2}, {3}}, Left: []SID{{4}}}}}
 	for i := range 4 {
-		s.Stores = append(s.Stores, Store{SID: SID{byte(i + 1)}, Node: string(rune('a' + i)), State: StoreUp, FeatureMax: FeatureMoves, Boot: 1})
+		s.Stores = append(s.Stores, Store{SID: SID{byte(i + 1)}, Node: string(rune('a' + i)), State: StoreUp, FeatureMax: FeatureMax, Boot: 1})
 	}
 	s.Stores[1].State = StoreDraining
 	f := ForecastBalance(s, Aims{}, Disks{Bytes: func(uint32) int64 { return 1 }, Free: func(SID) (int64, bool) { return 0, false }})

@@ -147,17 +147,15 @@ func placesCommand(c ...PlaceChange) Command {
 // movingStore speaks FeatureMoves.
 func movingStore(name, zone string) Store {
 	st := storeOf(name, zone)
-	st.FeatureMax = FeatureMoves
 	return st
 }
 
 // roomyRing is a ring at FeatureMoves of which the last stores, idle of them, have nothing.
 func roomyRing(tb rapid.TB, partitions, replicas, idle int, stores []Store) *State {
 	tb.Helper()
-	s := must(tb, nil, Command{Kind: KindInit, Init: &Init{Cluster: sidOf("c"), Replicas: replicas, Feature: FeatureMoves}})
+	s := must(tb, nil, Command{Kind: KindInit, Init: &Init{Cluster: sidOf("c"), Replicas: replicas, Feature: FeatureMin}})
 	first := &FirstRing{Partitions: partitions}
 	for i, st := range stores {
-		st.FeatureMax = FeatureMoves
 		s = must(tb, s, registerCommand(st))
 		if i < len(stores)-idle {
 			first.Stores = append(first.Stores, st.SID)

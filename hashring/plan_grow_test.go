@@ -122,14 +122,12 @@ func TestPlanGrowIsAsEvenAsCanBe(t *testing.T) {
 
 func TestPlanGrowPlansNothing(t *testing.T) {
 	always := func(SID) bool { return true }
-	old := ringOf(t, 4, 3, 1, []Store{storeOf("a", ""), storeOf("b", "")})
 	empty := must(t, nil, initCommand(3))
 	for name, s := range map[string]*State{
-		"before its level":    old,
 		"before the ring":     empty,
-		"full lists":          modernRing(t, 4, 2, 1, "a", "b", "c"),
-		"nobody left":         modernRing(t, 4, 3, 0, "a", "b"),
-		"nobody that is well": must(t, modernRing(t, 4, 3, 1, "a", "b", "c"), stateCommand("c", StoreSuspect)),
+		"full lists":          namedRing(t, 4, 2, 1, "a", "b", "c"),
+		"nobody left":         namedRing(t, 4, 3, 0, "a", "b"),
+		"nobody that is well": must(t, namedRing(t, 4, 3, 1, "a", "b", "c"), stateCommand("c", StoreSuspect)),
 	} {
 		if places := PlanGrow(s, always); len(places) != 0 {
 			t.Errorf("%s: %v", name, places)
@@ -141,11 +139,7 @@ func TestPlanGrowPlansNothing(t *testing.T) {
 func TestPlanGrowOfALargeRing(t *testing.T) {
 	const partitions = 2 * MaxPlaces
 	stores := manyStores(20)
-	for i := range stores {
-		stores[i].FeatureMax = FeatureBuilding
-	}
 	c := initCommand(3)
-	c.Init.Feature = FeatureBuilding
 	s := must(t, nil, c)
 	for _, st := range stores {
 		s = must(t, s, registerCommand(st))
@@ -170,7 +164,7 @@ func TestPlanGrowOfALargeRing(t *testing.T) {
 // p0 may take x or y, p1 only x, whose zone it lacks: so p0 must leave x to p1, though
 // it comes first and x is the first that fits.
 func TestPlanGrowLeavesTheOnlyChoiceToOthers(t *testing.T) {
-	s := modernRing(t, 2, 3, 3, "a", "w", "x", "y")
+	s := namedRing(t, 2, 3, 3, "a", "w", "x", "y")
 	for i, zone := range []string{"z1", "z3", "z2", "z3"} {
 		s.Stores[i].Zone = zone
 	}

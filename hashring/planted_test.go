@@ -13,7 +13,7 @@ import (
 // A report from a closed session makes no store full (E7).
 func TestPlantedOldSession(t *testing.T) {
 	defer plant.Set(plant.None)
-	built := must(t, modernRing(t, 4, 3, 1, "a", "b", "c", "d"), replaceCommand("b", "b2", nil))
+	built := must(t, namedRing(t, 4, 3, 1, "a", "b", "c", "d"), replaceCommand("b", "b2", nil))
 	place := Place{0, built.Partitions[0].PlanEpoch(), sidOf("b2"), built.Partitions[0].Session - 1}
 	for _, bug := range []plant.Bug{plant.None, plant.FilledOldSession} {
 		plant.Set(bug)

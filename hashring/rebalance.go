@@ -9,9 +9,6 @@ type Rebalance struct {
 }
 
 func (s *State) rebalance(c *Rebalance) error {
-	if s.Feature < FeatureMoves {
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindRebalance, FeatureMoves, s.Feature)
-	}
 	paused, accepted := s.Paused, s.Accepted
 	set(&s.Paused, c.Paused)
 	set(&s.Accepted, c.Accepted)

@@ -23,13 +23,8 @@ func TestOperatorsPauseMoves(t *testing.T) {
 		t.Errorf("paused %v, accepted %v", s.Paused, s.Accepted)
 	}
 	newcomer := storeOf("g", "")
-	newcomer.FeatureMax = FeatureMoves
 	if s = must(t, s, registerCommand(newcomer)); s.Accepted {
 		t.Error("what was accepted did not count on the store that has joined")
-	}
-	old := ringOf(t, 1, 1, 0, []Store{storeOf("a", "")})
-	if _, err := old.Apply(old.Version+1, say(Rebalance{Paused: yes()})); !errors.Is(err, ErrNotSupported) {
-		t.Errorf("feature level 1: %v", err)
 	}
 }
 
@@ -65,10 +60,7 @@ func TestADrainAlone(t *testing.T) {
 		return Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf(name), State: StoreDraining, Alone: true}}
 	}
 	s := movingRing(t, 3)
-	if _, err := s.Apply(s.Version+1, drain("c")); !errors.Is(err, ErrNotSupported) {
-		t.Errorf("below its feature level: %v", err)
-	}
-	s = must(t, atFeatureLog(t, s), drain("c"))
+	s = must(t, s, drain("c"))
 	for name, want := range map[string]error{"c": ErrSame, "a": ErrUnsettled} {
 		if _, err := s.Apply(s.Version+1, drain(name)); !errors.Is(err, want) {
 			t.Errorf("%s: %v", name, err)
@@ -78,11 +70,4 @@ func TestADrainAlone(t *testing.T) {
 		s = step(t, s, kind, "c", "f")
 	}
 	must(t, s, drain("a"))
-}
-
-func atFeatureLog(t *testing.T, s *State) *State {
-	for i := range s.Stores {
-		s.Stores[i].FeatureMax = FeatureLog
-	}
-	return must(t, s, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureLog}})
 }

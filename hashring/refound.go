@@ -40,16 +40,10 @@ func (s *State) Refounded(version uint64, r *Refound) (*State, error) {
 	}
 	next := *s
 	next.Version, next.Group = version, version
-	if s.Group == 0 && s.Feature >= FeatureLog {
+	if s.Group == 0 {
 		next.RecoveredFrom = s.Version
 	}
 	next.Stores = slices.Clone(s.Stores)
-	// Without a Raft group the level could not be raised beforehand. Nodes of older builds are refused
-	// until they are upgraded.
-	next.Feature = max(s.Feature, FeatureRefound)
-	for i := range next.Stores {
-		next.Stores[i].FeatureMax = max(next.Stores[i].FeatureMax, next.Feature)
-	}
 	for _, c := range r.Copies {
 		i, ok := next.find(c.SID)
 		if !ok || next.Stores[i].State == StoreRetired {
@@ -85,7 +79,7 @@ func (r *Refound) lost(sid SID) bool { return r.copied(sid) || slices.Contains(r
 func (s *State) refoundLeft(p int, r *Refound) {
 	part := &s.Partitions[p]
 	for _, c := range r.Copies {
-		if s.Feature < FeatureMoves || slices.Contains(part.Replicas, c.SID) || slices.Contains(part.Absent, c.SID) {
+		if slices.Contains(part.Replicas, c.SID) || slices.Contains(part.Absent, c.SID) {
 			continue
 		}
 		if m := part.Moving; m != nil && m.To == c.SID {

@@ -10,11 +10,10 @@ import (
 // with purge clocks and a strong bucket.
 func refoundable(t *testing.T) *State {
 	t.Helper()
-	s := modernRing(t, 5, 3, 0, "a", "b", "c", "d", "e")
+	s := namedRing(t, 5, 3, 0, "a", "b", "c", "d", "e")
 	for i := range s.Stores {
-		s.Stores[i].FeatureMax, s.Stores[i].Boot = FeatureLease, 5
+		s.Stores[i].Boot = 5
 	}
-	s = must(t, s, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureLease}})
 	lists := [][]string{{"a", "b", "c"}, {"b", "c", "d"}, {"c", "d", "e"}, {"d", "e", "a"}, {"e", "a", "b"}}
 	s.editPartitions()
 	for p, names := range lists {
@@ -59,7 +58,7 @@ func refound(t *testing.T, s *State, taken, away []SID) *State {
 func TestRefoundTakesTheNewestCopies(t *testing.T) {
 	s := refoundable(t)
 	next := refound(t, s, sidsOf("d", "c", "b", "a"), nil)
-	if next.Version != 1000 || next.Group != 1000 || next.Feature != FeatureRefound {
+	if next.Version != 1000 || next.Group != 1000 || next.Feature != s.Feature {
 		t.Errorf("version %d, group %d, feature level %d", next.Version, next.Group, next.Feature)
 	}
 	r := NewRing(next)
@@ -87,9 +86,6 @@ func TestRefoundTakesTheNewestCopies(t *testing.T) {
 	}
 	suspect.SetStoreState.Boot = 8
 	must(t, next, suspect)
-	if _, err := s.Apply(999, suspect); !errors.Is(err, ErrNotSupported) {
-		t.Errorf("a command that older builds cannot read: %v", err)
-	}
 }
 
 // Whatever is left, the result is a ring in which each partition has a full owner that
@@ -140,7 +136,7 @@ func TestRefoundKeepsPlacesOfStoresThatAreAway(t *testing.T) {
 	back.Boot, back.Nonce = 6, 5
 	must(t, next, Command{Kind: KindRegister, Register: &Register{Store: back, ExpectsNonce: next.Stores[0].Nonce}})
 	fresh := storeOf("a", "")
-	fresh.SID, fresh.FeatureMax = sidOf("a2"), FeatureRefound
+	fresh.SID = sidOf("a2")
 	after := must(t, next, Command{Kind: KindReplaceStore, ReplaceStore: &ReplaceStore{Old: sidOf("a"), Boot: 5, Store: fresh}})
 	if part := after.Partitions[0]; part.Replicas[0] != fresh.SID || part.Loss != 1000 || after.Partitions[1].Loss != 0 {
 		t.Error(after.Picture())
@@ -150,7 +146,7 @@ func TestRefoundKeepsPlacesOfStoresThatAreAway(t *testing.T) {
 // D10: a bucket that is newer than the ring, or that a recovery has lost, was not deleted.
 func TestDeletedBuckets(t *testing.T) {
 	drop := Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"strong"}}
-	s := atFeatureLog(t, refoundable(t))
+	s := refoundable(t)
 	id, newer := s.Buckets["strong"].ID, BucketID(s.Version+1)
 	recovered := refound(t, s, nil, nil)
 	twice, err := recovered.Refounded(2000, &Refound{})
@@ -167,7 +163,6 @@ func TestDeletedBuckets(t *testing.T) {
 		"deleted":                     {must(t, s, drop), id, true},
 		"lost":                        {recovered, newer, false},
 		"lost by an earlier recovery": {twice, newer, false},
-		"lost by an older build":      {refound(t, refoundable(t), nil, nil), newer, false},
 		"deleted after the recovery":  {must(t, recovered, drop), id, true},
 	} {
 		if got := NewRing(c.s).Deleted(c.id); got != c.want {

@@ -19,8 +19,6 @@ type SetReplicas struct {
 
 func (s *State) setReplicas(c *SetReplicas) error {
 	switch {
-	case s.Feature < FeatureMoves:
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindSetReplicas, FeatureMoves, s.Feature)
 	case c.Replicas == s.Replicas && s.Fewer == 0, c.Replicas == s.Fewer:
 		return refuse(ErrSame, "%d replicas", c.Replicas)
 	case c.Replicas < s.Replicas:
@@ -75,7 +73,7 @@ func (s *State) targetReplicas() int {
 // widen sets the replica count and the n of buckets that use all replicas. That moves them to another hash
 // tree and invalidates running comparisons, so every partition begins a new stage.
 func (s *State) widen(replicas int) {
-	if replicas != s.Replicas && s.Feature >= FeatureLog { // older builds must compute the same state
+	if replicas != s.Replicas {
 		s.editPartitions()
 		for p := range s.Partitions {
 			s.newStage(p)

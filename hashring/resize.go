@@ -77,9 +77,6 @@ func (s *State) ResizeLeft() (partitions int) {
 
 // beginResize makes n the target of bucket b and cancels steps in the opposite direction.
 func (s *State) beginResize(b Bucket, n int) error {
-	if s.Feature < FeatureMoves {
-		return refuse(ErrNotSupported, "changing n needs feature level %d, the cluster is at %d", FeatureMoves, s.Feature)
-	}
 	if other, ok := s.ResizingBucket(); ok && other.ID != b.ID {
 		return refuse(ErrUnsettled, "n of bucket %s is still being changed in %d partitions; only one bucket changes at a time", other.Name, s.ResizeLeft())
 	}
@@ -181,8 +178,8 @@ func (s *State) yieldResize(part *Partition) {
 // checkResize verifies that partitions have a Resize exactly while an eventual bucket is being resized,
 // and that none is in a stage that yieldResize would cancel.
 func (s *State) checkResize() error {
-	if b, _ := s.ResizingBucket(); s.Resizing != 0 && (b.Mode != Eventual || s.Feature < FeatureMoves) {
-		return refuse(ErrInvalid, "n of bucket %d cannot change at feature level %d", s.Resizing, s.Feature)
+	if b, _ := s.ResizingBucket(); s.Resizing != 0 && b.Mode != Eventual {
+		return refuse(ErrInvalid, "n of bucket %d cannot change: it is no eventual bucket", s.Resizing)
 	}
 	for p := range s.Partitions {
 		if z := s.Partitions[p].Resize; !s.validResize(s.Partitions[p]) {

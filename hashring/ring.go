@@ -20,7 +20,7 @@ type Ring struct {
 	lists      [][]int          // replica lists as indices into Stores, for walks
 	joint      map[uint32][]SID // the members of each partition in a joint configuration
 	since      since
-	sums       *sums // from FeatureMoves on
+	sums       *sums
 
 	fixedWidths uint32 // bit set of the n of all buckets except State.Resizing
 }
@@ -55,9 +55,7 @@ func (r *Ring) Next(s *State) *Ring {
 		next.since.tokens = s.Version
 	}
 	next.findPartitions(r)
-	if s.Feature >= FeatureMoves {
-		next.sums = next.sumsAfter(r)
-	}
+	next.sums = next.sumsAfter(r)
 	return next
 }
 

@@ -63,9 +63,9 @@ func TestOwnersAndFallbacks(t *testing.T) {
 		s := ringOf(t, rapid.IntRange(1, 24).Draw(t, "partitions"), replicas, idle, stores)
 		for _, st := range stores {
 			state := rapid.SampledFrom([]StoreState{StoreUp, StoreUp, StoreDown, StoreSuspect, StoreDraining, StoreRetired}).Draw(t, "state")
-			if state != StoreUp {
-				s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: st.SID, State: state}})
-			}
+			// Set directly: the lookups must also hold in states that commands refuse, such as all stores retired.
+			i, _ := s.find(st.SID)
+			s.Stores[i].State = state
 		}
 		r := NewRing(s)
 		for p := range s.Partitions {
@@ -94,7 +94,7 @@ func TestRingLookups(t *testing.T) {
 	s = must(t, s, Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "two", N: 2}})
 	replaced := storeOf("d", "")
 	replaced.SID = sidOf("e")
-	s = must(t, s, Command{Kind: KindRegister, Register: &Register{Store: replaced, Replaces: sidOf("d")}})
+	s = must(t, s, Command{Kind: KindReplaceStore, ReplaceStore: &ReplaceStore{Old: sidOf("d"), Boot: 1, Store: replaced}})
 	r := NewRing(s)
 
 	if two, ok := r.Bucket("two"); !ok || r.N(two, 3) != 2 || len(r.Owners(3, r.N(two, 3))) != 2 {

@@ -12,7 +12,7 @@ import (
 // unchanged partitions correctly.
 func TestNextRing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := newHistoryAt(t, rapid.SampledFrom([]uint16{FeatureBuilding, FeatureStrong}).Draw(t, "level"))
+		h := newHistoryWith(t, rapid.Bool().Draw(t, "strong"))
 		r := NewRing(h.s)
 		for step := range rapid.IntRange(1, 40).Draw(t, "steps") {
 			h.step(t, uint64(step)*3+100)

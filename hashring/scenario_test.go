@@ -16,7 +16,7 @@ var scenarios = golden.Scenarios{Glob: "testdata/scenarios/*.txt", Min: 6, Start
 func TestScenarios(t *testing.T) { scenarios.Run(t) }
 
 func startScenario(_ *testing.T, out *strings.Builder) golden.Interpreter {
-	st := &stage{replicas: 3, level: 1, s: &State{}, down: map[SID]bool{}, gone: map[SID]bool{}}
+	st := &stage{replicas: 3, s: &State{}, down: map[SID]bool{}, gone: map[SID]bool{}}
 	return func(name string, args []string) bool {
 		c, ok := commands[name]
 		if !ok || len(args) < c.words {
@@ -30,7 +30,6 @@ func startScenario(_ *testing.T, out *strings.Builder) golden.Interpreter {
 // stage is the ring of one scenario and who is down in it.
 type stage struct {
 	replicas int
-	level    uint16 // feature level that the stores speak
 	s        *State
 	down     map[SID]bool
 	gone     map[SID]bool // permanently silent
@@ -59,27 +58,25 @@ var commands = map[string]struct {
 	"set-replicas": {1, func(st *stage, w []string) string {
 		return st.apply(Command{Kind: KindSetReplicas, SetReplicas: &SetReplicas{number(w[0])}})
 	}},
-	"begin":              {1, func(st *stage, w []string) string { return st.begin(number(w[0])) }},
-	"joint":              {1, func(st *stage, w []string) string { return st.joint(number(w[0])) }},
-	"settle":             {0, (*stage).settle},
-	"forecast":           {2, (*stage).forecast},
-	"stop-check":         {1, (*stage).stopCheck},
-	"voters":             {0, (*stage).voters},
-	"level":              {1, (*stage).raise},
-	"replace":            {2, (*stage).replace},
-	"register-replacing": {2, (*stage).registerReplacing},
-	"filled":             {3, (*stage).filled},
-	"plan-grow":          {0, (*stage).planGrow},
-	"grow":               {0, (*stage).grow},
-	"purge":              {4, (*stage).purge},
-	"quorum":             {2, (*stage).quorum},
-	"successor":          {1, (*stage).successor},
-	"strong-bucket":      {1, (*stage).strongBucket},
-	"drop-bucket":        {1, (*stage).dropBucket},
-	"strong":             {3, (*stage).strong},
-	"strong-at":          {4, (*stage).strongAt},
-	"plan-force":         {0, (*stage).planForce},
-	"force":              {1, (*stage).force},
+	"begin":         {1, func(st *stage, w []string) string { return st.begin(number(w[0])) }},
+	"joint":         {1, func(st *stage, w []string) string { return st.joint(number(w[0])) }},
+	"settle":        {0, (*stage).settle},
+	"forecast":      {2, (*stage).forecast},
+	"stop-check":    {1, (*stage).stopCheck},
+	"voters":        {0, (*stage).voters},
+	"replace":       {2, (*stage).replace},
+	"filled":        {3, (*stage).filled},
+	"plan-grow":     {0, (*stage).planGrow},
+	"grow":          {0, (*stage).grow},
+	"purge":         {4, (*stage).purge},
+	"quorum":        {2, (*stage).quorum},
+	"successor":     {1, (*stage).successor},
+	"strong-bucket": {1, (*stage).strongBucket},
+	"drop-bucket":   {1, (*stage).dropBucket},
+	"strong":        {3, (*stage).strong},
+	"strong-at":     {4, (*stage).strongAt},
+	"plan-force":    {0, (*stage).planForce},
+	"force":         {1, (*stage).force},
 }
 
 func number(word string) int {
@@ -102,37 +99,13 @@ func (st *stage) apply(c Command) string {
 // stores registers name/zone words.
 func (st *stage) stores(words []string) (out string) {
 	if st.s.Version == 0 {
-		c := initCommand(st.replicas)
-		c.Init.Feature = st.level
-		out = st.apply(c)
+		out = st.apply(initCommand(st.replicas))
 	}
 	for _, word := range words {
 		name, zone, _ := strings.Cut(word, "/")
-		out += st.apply(registerCommand(st.store(name, zone)))
+		out += st.apply(registerCommand(storeOf(name, zone)))
 	}
 	return out
-}
-
-func (st *stage) store(name, zone string) Store {
-	s := storeOf(name, zone)
-	s.FeatureMax = st.level
-	return s
-}
-
-// level N: before the first store, what the cluster begins with; later every store
-// starts again at it and the cluster follows.
-func (st *stage) raise(words []string) (out string) {
-	st.level = uint16(number(words[0]))
-	if st.s.Version == 0 {
-		return ""
-	}
-	for _, s := range st.s.Stores {
-		if s.State != StoreRetired {
-			s.FeatureMax, s.Boot = st.level, s.Boot+1
-			out += st.apply(registerCommand(s))
-		}
-	}
-	return out + st.apply(Command{Kind: KindSetFeature, SetFeature: &SetFeature{st.level}})
 }
 
 // replace OLD NEW: the node of OLD runs on NEW now.
@@ -141,19 +114,12 @@ func (st *stage) replace(words []string) string {
 	if i, ok := st.s.find(sidOf(words[0])); ok {
 		old = st.s.Stores[i]
 	}
-	fresh := st.store(words[1], old.Zone)
+	fresh := storeOf(words[1], old.Zone)
 	if i, ok := st.s.find(fresh.SID); ok {
 		fresh.Boot = st.s.Stores[i].Boot
 	}
 	fresh.Node = old.Node
 	return st.apply(Command{Kind: KindReplaceStore, ReplaceStore: &ReplaceStore{Old: sidOf(words[0]), Boot: old.Boot, Store: fresh}})
-}
-
-// register-replacing OLD NEW is how it was before feature level 3.
-func (st *stage) registerReplacing(words []string) string {
-	fresh := st.store(words[1], "")
-	fresh.Node = words[0]
-	return st.apply(Command{Kind: KindRegister, Register: &Register{Store: fresh, Replaces: sidOf(words[0])}})
 }
 
 // filled STORE SESSION PARTITION...

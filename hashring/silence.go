@@ -11,8 +11,6 @@ type Silence struct {
 func (s *State) silence(c *Silence) error {
 	i, ok := s.find(c.SID)
 	switch {
-	case s.Feature < FeatureMoves:
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindSilence, FeatureMoves, s.Feature)
 	case !ok:
 		return refuse(ErrUnknownStore, "store %s", c.SID.Short())
 	case s.Stores[i].State == StoreRetired:

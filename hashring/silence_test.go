@@ -13,7 +13,7 @@ func TestSilence(t *testing.T) {
 	}
 	silent := must(t, idle, say("a", 1, 7000))
 	again := storeOf("a", "")
-	again.Boot, again.FeatureMax = 2, FeatureMoves
+	again.Boot = 2
 	started := must(t, silent, registerCommand(again))
 	for name, c := range map[string]struct {
 		state *State
@@ -37,12 +37,11 @@ func TestSilence(t *testing.T) {
 		do    Command
 		want  error
 	}{
-		"twice":             {silent, say("a", 1, 7000), ErrSame},
-		"a former start":    {started, say("a", 1, 7000), ErrStaleEpoch},
-		"nobody":            {idle, say("x", 1, 7000), ErrUnknownStore},
-		"a retired store":   {must(t, idle, stateCommand("a", StoreRetired)), say("a", 1, 7000), ErrRetired},
-		"before 1970":       {idle, say("a", 1, -1), ErrInvalid},
-		"the feature level": {modernRing(t, 1, 3, 1, "a", "b", "c"), say("a", 1, 7000), ErrNotSupported},
+		"twice":           {silent, say("a", 1, 7000), ErrSame},
+		"a former start":  {started, say("a", 1, 7000), ErrStaleEpoch},
+		"nobody":          {idle, say("x", 1, 7000), ErrUnknownStore},
+		"a retired store": {must(t, idle, stateCommand("a", StoreRetired)), say("a", 1, 7000), ErrRetired},
+		"before 1970":     {idle, say("a", 1, -1), ErrInvalid},
 	} {
 		if next, err := c.state.Apply(c.state.Version+1, c.do); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, %v", name, next != nil, err)

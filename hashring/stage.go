@@ -26,9 +26,7 @@ func (s *State) newStage(p int) {
 	if part.Moving == nil || !plant.Is(plant.MoveKeepsEpoch) {
 		part.Epoch++
 	}
-	if s.Feature >= FeatureStrong {
-		part.Placed = part.Epoch
-	}
+	part.Placed = part.Epoch
 	part.Session = 0
 	if part.staged() {
 		part.Session = s.Version

@@ -40,9 +40,7 @@ func (s *State) beginStrong() error {
 		part.reconfigure(primary, next)
 		begun = append(begun, part)
 	}
-	if s.Feature >= FeatureMoves { // older builds must compute the same state
-		s.balancePrimaries(begun, led)
-	}
+	s.balancePrimaries(begun, led)
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Random histories at FeatureStrong: those of TestBuildHistories, with strong buckets that
+// Random histories: those of TestBuildHistories, with strong buckets that
 // come and go and changes of configurations, some late or impossible. What must hold
 // besides:
 //  1. one history of configurations per partition (S1): within a strong epoch primary,
@@ -20,7 +20,7 @@ import (
 //  5. no retirement takes the last majority of a set while there is a strong bucket.
 func TestStrongHistories(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		h := newHistoryAt(t, FeatureStrong)
+		h := newHistoryWith(t, true)
 		for step := range rapid.IntRange(1, 60).Draw(t, "steps") {
 			h.step(t, uint64(step)*3+100)
 		}

@@ -10,26 +10,10 @@ import (
 	"testing"
 )
 
-// strongRing is a ring at FeatureStrong with a strong bucket, replicas 3.
+// strongRing is a ring with a strong bucket, replicas 3.
 func strongRing(tb testing.TB, partitions int, names ...string) *State {
 	tb.Helper()
-	return must(tb, ringAt(tb, FeatureStrong, partitions, names...), strongBucketCommand("locks"))
-}
-
-// ringAt is a first ring at a feature level, replicas 3.
-func ringAt(tb testing.TB, feature uint16, partitions int, names ...string) *State {
-	tb.Helper()
-	c := initCommand(3)
-	c.Init.Feature = feature
-	s := must(tb, nil, c)
-	first := &FirstRing{Partitions: partitions}
-	for _, name := range names {
-		st := storeOf(name, "")
-		st.FeatureMax = feature
-		s = must(tb, s, registerCommand(st))
-		first.Stores = append(first.Stores, st.SID)
-	}
-	return must(tb, s, Command{Kind: KindFirstRing, FirstRing: first})
+	return must(tb, namedRing(tb, partitions, 3, 0, names...), strongBucketCommand("locks"))
 }
 
 func strongBucketCommand(name string) Command {
@@ -60,7 +44,6 @@ func TestStrongBuckets(t *testing.T) {
 		"the same in other words":   {Bucket{Name: "locks", Mode: Strong, N: 3, Sloppy: true, Conflict: Siblings}, ErrSame},
 		"eventual under that name":  {Bucket{Name: "locks"}, ErrExists},
 		"fewer owners":              {Bucket{Name: "x", Mode: Strong, N: 2}, ErrNotSupported},
-		"a time to live":            {Bucket{Name: "x", Mode: Strong, TTL: 1}, ErrNotSupported},
 		"a read quorum":             {Bucket{Name: "x", Mode: Strong, R: 1}, ErrInvalid},
 		"a write quorum":            {Bucket{Name: "x", Mode: Strong, W: 3}, ErrInvalid},
 		"last write wins":           {Bucket{Name: "x", Mode: Strong, Conflict: LWW}, ErrInvalid},
@@ -107,9 +90,7 @@ func TestPrimariesAreSpread(t *testing.T) {
 // A strong bucket that was there before the first ring.
 func TestTheFirstRingComesAfterAStrongBucket(t *testing.T) {
 	c := initCommand(3)
-	c.Init.Feature = FeatureStrong
 	st := storeOf("a", "")
-	st.FeatureMax = FeatureStrong
 	s := must(t, must(t, must(t, nil, c), registerCommand(st)), strongBucketCommand("locks"))
 	if NewRing(s).HasStrong() {
 		t.Error("configurations without partitions")
@@ -164,10 +145,6 @@ func TestStrongBatches(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
-	below := modernRing(t, 4, 3, 0, "a", "b", "c")
-	if _, err := below.Apply(below.Version+1, strongCommand(good)); !errors.Is(err, ErrNotSupported) {
-		t.Errorf("below the level: %v", err)
-	}
 }
 
 func TestStrongLookups(t *testing.T) {
@@ -188,7 +165,7 @@ func TestStrongLookups(t *testing.T) {
 	if r.Strong(2) != nil || !r.StrongPrimary(2).IsZero() || r.StrongMembers(2) != nil {
 		t.Error("a partition that is not there has something")
 	}
-	if none := NewRing(modernRing(t, 2, 3, 0, "a", "b", "c")); none.HasStrong() || none.Strong(0) != nil || !none.StrongPrimary(0).IsZero() || none.StrongMembers(0) != nil {
+	if none := NewRing(namedRing(t, 2, 3, 0, "a", "b", "c")); none.HasStrong() || none.Strong(0) != nil || !none.StrongPrimary(0).IsZero() || none.StrongMembers(0) != nil {
 		t.Error("configurations without strong mode")
 	}
 	if n := testing.AllocsPerRun(100, func() {
@@ -204,7 +181,6 @@ func TestStrongLookups(t *testing.T) {
 func TestCheckFindsWrongConfigurations(t *testing.T) {
 	good := strongRing(t, 4, "a", "b", "c", "d")
 	for name, spoil := range map[string]func(*Partition, *StrongConfig, *State){
-		"below the level":       func(_ *Partition, _ *StrongConfig, s *State) { s.Feature = FeatureStrong - 1 },
 		"some without":          func(p *Partition, _ *StrongConfig, _ *State) { p.Strong = nil },
 		"no plan epoch":         func(p *Partition, _ *StrongConfig, _ *State) { p.Placed = 0 },
 		"plan epoch ahead":      func(p *Partition, _ *StrongConfig, _ *State) { p.Placed = p.Epoch + 1 },
@@ -309,8 +285,7 @@ func TestTheLongestStrongBatchFits(t *testing.T) {
 	t.Logf("%d bytes of %d", len(b), MaxCommandBytes)
 }
 
-// The first primaries leave nothing to rebalance. Below FeatureMoves they stay as older
-// builds choose them.
+// The first primaries leave nothing to rebalance.
 func TestFirstPrimariesAreBalanced(t *testing.T) {
 	var names []string
 	for i := range 20 {
@@ -328,11 +303,8 @@ func TestFirstPrimariesAreBalanced(t *testing.T) {
 		return n
 	}
 	for _, c := range []struct{ partitions, stores int }{{64, 7}, {256, 5}, {256, 20}} {
-		if n := uneven(must(t, ringAt(t, FeatureMoves, c.partitions, names[:c.stores]...), strongBucketCommand("locks"))); n > 0 {
+		if n := uneven(must(t, namedRing(t, c.partitions, 3, 0, names[:c.stores]...), strongBucketCommand("locks"))); n > 0 {
 			t.Errorf("%+v: %d members lead at least two partitions fewer than their primary", c, n)
 		}
-	}
-	if uneven(strongRing(t, 256, names...)) == 0 {
-		t.Error("primaries were balanced below FeatureMoves")
 	}
 }

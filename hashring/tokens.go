@@ -29,8 +29,6 @@ func (s *State) findToken(name string) (int, bool) {
 func (s *State) createToken(t *access.Token) error {
 	i, exists := s.findToken(t.Name)
 	switch {
-	case s.Feature < FeatureTrust:
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindCreateToken, FeatureTrust, s.Feature)
 	case exists && s.Tokens[i].Equal(*t):
 		return refuse(ErrSame, "token %s", t.Name)
 	case exists:
@@ -68,8 +66,8 @@ func CheckToken(t *access.Token) error {
 }
 
 func (s *State) checkTokens() error {
-	if len(s.Tokens) > access.MaxTokens || len(s.Tokens) > 0 && s.Feature < FeatureTrust {
-		return refuse(ErrInvalid, "%d tokens at feature level %d", len(s.Tokens), s.Feature)
+	if len(s.Tokens) > access.MaxTokens {
+		return refuse(ErrInvalid, "%d tokens, the limit is %d", len(s.Tokens), access.MaxTokens)
 	}
 	for i := range s.Tokens {
 		if err := CheckToken(&s.Tokens[i]); err != nil {

@@ -18,15 +18,8 @@ func revokeTokenCommand(name string) Command {
 	return Command{Kind: KindRevokeToken, RevokeToken: &RevokeToken{Name: name}}
 }
 
-func stateAtFeature(t *testing.T, level uint16) *State {
-	return must(t, nil, Command{Kind: KindInit, Init: &Init{Cluster: sidOf("c"), Replicas: 1, Feature: level}})
-}
-
 func TestTokenCommands(t *testing.T) {
-	if _, err := stateAtFeature(t, FeatureTrust-1).Apply(99, createTokenCommand("a", "1")); !errors.Is(err, ErrNotSupported) {
-		t.Errorf("below the feature level: %v", err)
-	}
-	s := stateAtFeature(t, FeatureTrust)
+	s := must(t, nil, initCommand(1))
 	for i := range access.MaxTokens {
 		s = must(t, s, createTokenCommand(fmt.Sprint("t", i), "1"))
 	}
@@ -53,7 +46,7 @@ func TestTokenCommands(t *testing.T) {
 
 // A change carries the tokens only if they have changed, and the checksum covers them.
 func TestChangesCarryTokens(t *testing.T) {
-	leader := NewRing(stateAtFeature(t, FeatureTrust))
+	leader := NewRing(must(t, nil, initCommand(1)))
 	follower := leader
 	bucket := func(name string) Command { return Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: name}} }
 	for i, c := range []Command{createTokenCommand("a", "1"), bucket("x"), createTokenCommand("b", "2"), revokeTokenCommand("a"), bucket("y"), revokeTokenCommand("b"), bucket("z")} {

@@ -5,10 +5,7 @@ package hashring
 type RequireTrust struct{}
 
 func (s *State) requireTrust() error {
-	switch {
-	case s.Feature < FeatureTrust:
-		return refuse(ErrNotSupported, "%s needs feature level %d, the cluster is at %d", KindRequireTrust, FeatureTrust, s.Feature)
-	case s.TrustRequired:
+	if s.TrustRequired {
 		return refuse(ErrSame, "the cluster requires trust already")
 	}
 	s.TrustRequired = true

@@ -50,7 +50,7 @@ type Mode string
 
 const (
 	Eventual Mode = "eventual"
-	Strong   Mode = "strong" // from FeatureStrong on
+	Strong   Mode = "strong"
 )
 
 // Conflict is how an eventual bucket merges concurrent writes, fixed at creation.
@@ -84,7 +84,7 @@ type Store struct {
 	Zone   string `json:"zone,omitempty"`
 	Boot   uint64 `json:"boot"` // highest registered boot count (D6)
 	// Nonce is a random number chosen at that boot. A copy of the directory can reach the same boot count,
-	// but not the same nonce. It is 0 if the store registered below FeatureNonce.
+	// but not the same nonce. 0 means none.
 	Nonce uint64     `json:"nonce,omitempty"`
 	State StoreState `json:"state"`
 	// FeatureMax is the highest feature level that the store's binary supports. State.Feature never
@@ -94,10 +94,10 @@ type Store struct {
 	// retired store has one. Hints for this store go there.
 	Successor SID `json:"successor,omitzero"`
 	// Capacity is the store's share of the data as a percentage of the default share, at most MaxCapacity;
-	// 0 means 100. From FeatureMoves on.
+	// 0 means 100.
 	Capacity uint32 `json:"capacity,omitempty"`
 	// SilentMS is the cluster time (E8), in Unix ms, at which the store fell silent, or 0 if it has
-	// responded recently. From FeatureMoves on.
+	// responded recently.
 	SilentMS int64 `json:"silent_ms,omitempty"`
 }
 
@@ -115,15 +115,14 @@ type Partition struct {
 	// Purge is the result of purge rounds, or nil before the first one.
 	Purge *Purge `json:"purge,omitempty"`
 	// Placed is the epoch at which the replicas or their roles last changed. Requests to eventual buckets
-	// carry it. It is 0, meaning Epoch, in states from before FeatureStrong.
+	// carry it. It is 0, meaning Epoch, until the first such change.
 	Placed uint64 `json:"placed,omitempty"`
 	// Strong is the configuration for strong buckets, or nil until one is created.
 	Strong *StrongConfig `json:"strong,omitempty"`
 	// Loss is the ring version at which an operator last gave up the last full owner (Force), or 0.
 	// Acknowledged writes may be lost, and deleted keys may reappear. It is never reset.
 	Loss uint64 `json:"loss,omitempty"`
-	// Moving is the move in progress, or nil (PROTOCOLS.md, 2.2). This and the following fields require
-	// FeatureMoves.
+	// Moving is the move in progress, or nil (PROTOCOLS.md, 2.2).
 	Moving *Moving `json:"moving,omitempty"`
 	// Leaving means that the last place of the list is being removed (V12). It still counts, but a write
 	// also needs a majority of the others.
@@ -205,15 +204,15 @@ type Bucket struct {
 	Sloppy   bool          `json:"sloppy"`   // fallbacks may count
 	TTL      time.Duration `json:"ttl"`      // 0 means no expiry
 	// Cache is the age up to which R=1 reads of a hot key may be answered from memory (H3): whole milliseconds,
-	// at most MaxCache. 0 means never. From FeatureHot on.
+	// at most MaxCache. 0 means never.
 	Cache time.Duration `json:"cache,omitempty"`
 	// Tags makes the part of a key in braces select its partition (A1). Strong buckets only, and fixed at
-	// creation. From FeatureExpiry on.
+	// creation.
 	Tags bool `json:"tags,omitempty"`
 	// Incarnation is the least first number of a strong bucket's new versions (S16). Apply issues it when the bucket
 	// is created, and when a restore begins.
 	Incarnation uint64 `json:"incarnation,omitempty"`
-	// Restore is zero unless a backup was restored into the bucket. From FeatureTrust on.
+	// Restore is zero unless a backup was restored into the bucket.
 	Restore Restore `json:"restore,omitzero"`
 }
 
@@ -250,21 +249,21 @@ type State struct {
 	// original group. Votes and logs of former groups are invalid.
 	Group uint64 `json:"group,omitempty"`
 	// RecoveredFrom is the ring version from which the first such recovery started; versions between it
-	// and Group may be lost. It is 0 if there was no recovery, or only below FeatureLog.
+	// and Group may be lost. It is 0 if there was no recovery.
 	RecoveredFrom uint64 `json:"recovered_from,omitempty"`
-	// TrustRequired means that nodes refuse plain connections (X3). From FeatureTrust on.
+	// TrustRequired means that nodes refuse plain connections (X3).
 	TrustRequired bool `json:"trust_required,omitempty"`
-	// Paused means that an operator has stopped new moves from starting. From FeatureMoves on.
+	// Paused means that an operator has stopped new moves from starting.
 	Paused bool `json:"paused,omitempty"`
 	// Accepted means that an operator has approved a rebalance that would not start automatically. It is
-	// cleared when the ring is balanced or a store joins. From FeatureMoves on.
+	// cleared when the ring is balanced or a store joins.
 	Accepted bool `json:"accepted,omitempty"`
-	// Resizing is the bucket whose n is being changed (V15); 0: none. From FeatureMoves on.
+	// Resizing is the bucket whose n is being changed (V15); 0: none.
 	Resizing BucketID `json:"resizing,omitempty"`
 	// Incarnation is the newest one that an epoch or a bucket has been given (S16), or 0.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 	// FormerStarts has the nonces that later starts have replaced in Stores, oldest first, at most MaxFormerStarts.
 	FormerStarts []uint64 `json:"former_starts,omitempty"`
-	// Tokens say what clients may do. Sorted by name. From FeatureTrust on.
+	// Tokens say what clients may do. Sorted by name.
 	Tokens []access.Token `json:"tokens,omitempty"`
 }

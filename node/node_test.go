@@ -11,9 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -108,9 +106,9 @@ type fixture struct {
 	Deleted []string          `json:"deleted"` // read as 404
 }
 
-// A release opens the data directories of every release before it, kept under
-// testdata with what they hold, and rewrites them by itself.
-func TestOpensOlderDataDirectories(t *testing.T) {
+// testdata keeps a data directory of each format that this build reads, with what it holds. So a change of the
+// format cannot go unnoticed.
+func TestOpensKeptDataDirectories(t *testing.T) {
 	if *rewriteFixture != "" {
 		writeFixture(t, filepath.Join("testdata", "data-"+*rewriteFixture))
 	}
@@ -118,13 +116,9 @@ func TestOpensOlderDataDirectories(t *testing.T) {
 	if err != nil || len(dirs) == 0 {
 		t.Fatalf("no data directory is kept: %v", err)
 	}
-	var all sync.WaitGroup // at once: each waits ten seconds for its rewrite
 	for _, path := range dirs {
-		all.Go(func() {
-			t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) { openFixture(t, filepath.Dir(path)) })
-		})
+		t.Run(filepath.Base(filepath.Dir(path)), func(t *testing.T) { openFixture(t, filepath.Dir(path)) })
 	}
-	all.Wait()
 }
 
 func openFixture(t *testing.T, kept string) {
@@ -142,27 +136,10 @@ func openFixture(t *testing.T, kept string) {
 	}
 	n := startNode(t, dir)
 	want.check(t, n)
-	until(t, "its large values are in the log", func() error {
-		for name, value := range want.Live {
-			if len(value) > 1000 && !inLog(t, dir, value) {
-				return fmt.Errorf("%s is not", name)
-			}
-		}
-		return nil
-	})
 	stopNode(t, n)
 	n = startNode(t, dir)
 	defer stopNode(t, n)
 	want.check(t, n)
-}
-
-func inLog(t *testing.T, dir, value string) bool {
-	segments, err := filepath.Glob(filepath.Join(dir, "data", "segments", "*.log"))
-	must(t, err)
-	return slices.ContainsFunc(segments, func(path string) bool {
-		b, _ := os.ReadFile(path) // it may just have been reclaimed
-		return bytes.Contains(b, []byte(value))
-	})
 }
 
 func (want fixture) check(t *testing.T, n *Node) {
@@ -193,7 +170,7 @@ func writeFixture(t *testing.T, to string) {
 	must(ask(t, n, "POST", "/v1/buckets", []byte(`{"name":"newest","conflict":"lww"}`)))
 	must(ask(t, n, "POST", "/v1/buckets", []byte(`{"name":"exact","mode":"strong"}`)))
 	f := fixture{Live: map[string]string{}}
-	for i := range 40 {
+	for i := range 12 {
 		for _, bucket := range []string{"default", "newest", "exact"} {
 			name, value := fmt.Sprintf("%s/key-%d", bucket, i), strings.Repeat(fmt.Sprintf("value %d ", i), 1+i*i)
 			must(ask(t, n, "PUT", "/v1/kv/"+name, []byte("before")))

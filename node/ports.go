@@ -16,7 +16,6 @@ import (
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 )
 
 // ports holds a node's TCP listeners and advertised addresses.
@@ -114,7 +113,7 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		API: p.apiAddr, Gossip: p.gossipAt, Peer: p.peerAddr, Frames: p.framesAddr,
 		Join: len(n.cfg.Join) > 0, Expect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions, Replicas: n.cfg.Replicas,
 		RequireTrust: n.trust != nil && n.cfg.TrustMode != httpapi.TrustAccept,
-		Feature:      wire.ProtocolMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
+		Feature:      hashring.FeatureMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
 		RoundTrip:  n.roundTripForCalls,
 		RaftPaused: n.testing.RaftPaused, Rebuild: true, Holdings: local{n}.holdings, OnStrongChanges: n.strongChanges.Add,
 		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), ClusterMS: func() int64 { return n.now().Cluster.BestMS() },
@@ -135,7 +134,7 @@ func (n *Node) peerConfig() peer.Config {
 		dial = n.testing.PeerDialer()
 	}
 	return n.membership.PeerHooks(peer.Config{
-		Self:    func() peer.Hello { return n.membership.Hello(wire.ProtocolMin, wire.ProtocolMax) },
+		Self:    func() peer.Hello { return n.membership.Hello(hashring.FeatureMin, hashring.FeatureMax) },
 		Deliver: n.router.deliver,
 		Control: n.control,
 		Down: func(sid hashring.SID) {

@@ -22,7 +22,6 @@ import (
 	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -138,7 +137,7 @@ func (s *suspect) start() (err error) {
 		return errors.Join(err, ports.close())
 	}
 	pc := n.peerConfig()
-	pc.Self = func() peer.Hello { return s.membership.Hello(wire.ProtocolMin, wire.ProtocolMax) }
+	pc.Self = func() peer.Hello { return s.membership.Hello(hashring.FeatureMin, hashring.FeatureMax) }
 	pc.Control, pc.Deliver = s.control, func(*step.Message) {}
 	pc.Up, pc.Down = func(peer.Hello) {}, func(hashring.SID) {}
 	s.peers = peer.New(ports.peer, pc)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 )
 
 // authority models the Raft group. It commits ring commands while it has a quorum, and each node learns
@@ -31,9 +30,6 @@ type authority struct {
 	purges       map[uint32]purgeOf    // latest purge, by partition
 }
 
-// feature is the feature level of all nodes.
-const feature = max(wire.ProtocolMax, hashring.FeatureBuilding)
-
 const (
 	bootPoll   = 250 * time.Millisecond // how often a starting node asks to be confirmed
 	learnPoll  = 500 * time.Millisecond // how often a node retries an unreachable authority
@@ -45,7 +41,7 @@ func (a *authority) init(w *World) {
 	a.seedRand = stream(w.opt.Seed, forSeeds)
 	var id hashring.ClusterID
 	binary.BigEndian.PutUint64(id[:], w.opt.Seed|1<<63)
-	a.must(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: id, Replicas: w.draw.Replicas, Feature: feature}})
+	a.must(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: id, Replicas: w.draw.Replicas, Feature: hashring.FeatureMax}})
 	var sids []hashring.SID
 	for _, n := range w.nodes {
 		a.must(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: n.registration()}})
@@ -82,7 +78,7 @@ var buckets = []hashring.Bucket{
 
 func (n *node) registration() hashring.Store {
 	return hashring.Store{SID: n.sid, Node: n.name, API: n.name + ":1", Gossip: n.name + ":2", Peer: n.name + ":3",
-		Boot: max(1, n.eng.boots), Nonce: n.nonce, State: hashring.StoreUp, FeatureMax: feature}
+		Boot: max(1, n.eng.boots), Nonce: n.nonce, State: hashring.StoreUp, FeatureMax: hashring.FeatureMax}
 }
 
 // must applies a setup command that cannot fail.

@@ -321,9 +321,7 @@ func (a *authority) moveEpoch(p uint32) {
 	next.Partitions = append([]hashring.Partition{}, a.state.Partitions...)
 	part := &next.Partitions[p]
 	part.Epoch++
-	if next.Feature >= hashring.FeatureStrong {
-		part.Placed = part.Epoch
-	}
+	part.Placed = part.Epoch
 	if len(part.Building) > 0 || part.Moving != nil {
 		part.Session = next.Version
 	}

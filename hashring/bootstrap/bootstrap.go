@@ -1,5 +1,5 @@
 // Package bootstrap decides how a cluster is founded: which initiator a store promises to follow, when
-// there are enough promises, and which store may found the cluster (PROTOCOLS.md, 1.1, rules B1 to B8). It
+// there are enough promises, and which store may found the cluster (PROTOCOLS.md, 1.1, rules B1 to B7). It
 // is pure: the node sends the messages and persists the decisions. A model test runs the same code under
 // random reordering, delays, message loss and crashes.
 package bootstrap
@@ -121,9 +121,9 @@ func (f Founders) without(sid hashring.SID) Founders {
 	return Founders{Count: f.Count - (len(f.Known) - len(known)), Known: known}
 }
 
-// majority reports whether has accepts more than half of the founders, after subtracting missing.
-func (f Founders) majority(has func(hashring.SID) bool, missing int) bool {
-	n := -missing
+// majority reports whether has accepts more than half of the founders.
+func (f Founders) majority(has func(hashring.SID) bool) bool {
+	n := 0
 	for _, sid := range f.Known {
 		if has(sid) {
 			n++
@@ -134,8 +134,8 @@ func (f Founders) majority(has func(hashring.SID) bool, missing int) bool {
 
 // Enough reports whether the stores that have promised may found a cluster (B3). There must be at least k
 // of them, and they must include a majority of each one's founders. Stores that fail this test are removed
-// repeatedly until the rest pass. given holds each store's founders; own holds the initiator's, which also
-// serve for a store that reported none.
+// repeatedly until the rest pass. given holds each store's founders; own holds the initiator's. A promise
+// that names no founders does not count.
 func Enough(k int, self hashring.SID, own Founders, given map[hashring.SID]*Founders) bool {
 	in := make(map[hashring.SID]bool, len(given)+1)
 	in[self] = true
@@ -144,31 +144,18 @@ func Enough(k int, self hashring.SID, own Founders, given map[hashring.SID]*Foun
 	}
 	has := func(sid hashring.SID) bool { return in[sid] }
 	for left := true; left && !plant.Is(plant.BootstrapCount); {
-		if !own.majority(has, 0) {
+		if !own.majority(has) {
 			return false
 		}
 		left = false
 		for sid, f := range given {
-			if f == nil {
-				other := own.without(self)
-				f = &other
-			}
-			if in[sid] && !f.majority(has, 0) {
+			if in[sid] && (f == nil || !f.majority(has)) {
 				delete(in, sid)
 				left = true
 			}
 		}
 	}
 	return len(in) >= k
-}
-
-// AnyEnough reports whether any k of the members include a majority of self's founders, both with and
-// without self. Only then may self promise to an initiator of an older build, which merely counts promises
-// (B8).
-func (f Founders) AnyEnough(k int, self hashring.SID, members []hashring.SID) bool {
-	has := func(sid hashring.SID) bool { return slices.Contains(members, sid) }
-	missing := max(len(members)-k, 0)
-	return f.majority(has, missing) && f.without(self).majority(has, missing) || plant.Is(plant.BootstrapOld)
 }
 
 // SameFounders reports whether two nodes have the same founders, as far as they know them. It ignores the two

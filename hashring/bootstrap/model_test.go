@@ -27,7 +27,6 @@ type model struct {
 type modelNode struct {
 	store Store
 	list  []int // places of its --join addresses, itself included
-	old   bool  // of the build before: it counts promises, and tells no founders
 	up    bool
 	life  *life
 }
@@ -62,7 +61,6 @@ type wire struct {
 // shape is what a run is drawn from.
 type shape struct {
 	nodes, k, listed int
-	old              int  // nodes of the older build, outside the list first
 	free             bool // every node has a list of its own
 }
 
@@ -72,7 +70,7 @@ func newModel(seed uint64, s shape) *model {
 	m := &model{r: rand.New(rand.NewPCG(seed, 1)), k: s.k}
 	places := m.r.Perm(s.nodes) // so that the lowest store id is anywhere
 	for i := range s.nodes {
-		n := &modelNode{store: Store{SID: sid(places[i])}, old: i >= s.nodes-s.old}
+		n := &modelNode{store: Store{SID: sid(places[i])}}
 		for at := range s.nodes {
 			if at == i || !s.free && at < s.listed || s.free && m.r.IntN(3) == 0 {
 				n.list = append(n.list, at)
@@ -198,11 +196,9 @@ func (m *model) initiate(i int, p, released Promise) {
 	if n.life.set != p.Set {
 		n.life.set, n.life.given = p.Set, map[hashring.SID]*Founders{}
 	}
-	if !n.old {
-		p.Members = nil // this build's initiators ask whom they see
-	}
+	p.Members = nil // an initiator asks whom it sees
 	for at := range m.nodes {
-		if _, ok := n.life.seen[at]; ok && at != i && (!n.old || slices.Contains(p.Members, m.nodes[at].store.SID)) {
+		if _, ok := n.life.seen[at]; ok && at != i {
 			m.send(wire{kind: askPromise, from: i, to: at, life: n.life, p: p})
 		}
 	}
@@ -213,10 +209,6 @@ func (m *model) initiate(i int, p, released Promise) {
 // intervene.
 func (m *model) count(i int) {
 	n := m.nodes[i]
-	if n.old {
-		n.life.settled = len(n.life.given)+1 >= m.k
-		return
-	}
 	n.life.settled = Enough(m.k, n.store.SID, m.founders(i), n.life.given)
 }
 
@@ -242,9 +234,6 @@ func (m *model) deliver(w wire) {
 	}
 	switch w.kind {
 	case askPromise:
-		if !n.old && m.nodes[w.from].old && !m.founders(w.to).AnyEnough(m.k, n.store.SID, w.p.Members) {
-			return
-		}
 		if n.store.Cluster.IsZero() && n.store.Bound(w.p.Set, w.p.Initiator) {
 			m.hold(w.to, &w)
 		}
@@ -280,11 +269,8 @@ func (m *model) take(w wire, released Promise) {
 	if before != w.p.Set {
 		m.say("%d promises to %s of %d", w.to, w.p.Set.Short(), w.from)
 	}
-	a := wire{kind: answerPromise, from: w.to, to: w.from, life: w.life, p: w.p}
-	if f := m.founders(w.to); !n.old && !m.nodes[w.from].old {
-		a.founders = &f
-	}
-	m.send(a)
+	founders := m.founders(w.to)
+	m.send(wire{kind: answerPromise, from: w.to, to: w.from, life: w.life, p: w.p, founders: &founders})
 }
 
 // run plays one start and returns the clusters that came of it.
@@ -301,13 +287,9 @@ func drawShape(r *rand.Rand) shape {
 	s := shape{nodes: 1 + r.IntN(12)}
 	if s.free = r.IntN(4) == 0; s.free {
 		s.k = s.nodes/2 + 1 + r.IntN(s.nodes-s.nodes/2)
-		s.old = r.IntN(s.nodes + 1)
 		return s
 	}
 	s.k, s.listed = 1+r.IntN(s.nodes), 1+r.IntN(s.nodes)
-	if r.IntN(3) == 0 {
-		s.old = r.IntN(s.k) // K of them need nobody else
-	}
 	return s
 }
 
@@ -335,7 +317,6 @@ func TestOneStartMakesOneCluster(t *testing.T) {
 func TestAStartComesToAnEnd(t *testing.T) {
 	for seed := range uint64(500) {
 		s := drawShape(rand.New(rand.NewPCG(seed, 3)))
-		s.old = 0 // mixed builds are safe, and may wait for ever
 		m := newModel(seed, s)
 		m.run(300)
 		done := func() bool {

@@ -71,9 +71,7 @@ func openDisk(db *leveldb.DB, bound time.Duration, fatal func(error)) (*disk, er
 			return nil, err
 		}
 		if d.first != 0 && i != d.last+1 {
-			if err := d.dropBeforeGap(i); err != nil {
-				return nil, err
-			}
+			return nil, fmt.Errorf("%w: gap between log entries %d and %d", ErrCorrupt, d.last, i)
 		}
 		if d.first == 0 {
 			d.first = i
@@ -81,19 +79,6 @@ func openDisk(db *leveldb.DB, bound time.Duration, fatal func(error)) (*disk, er
 		d.last = i
 	}
 	return d, it.Error()
-}
-
-// dropBeforeGap drops the entries read so far when a snapshot covers everything before
-// next: earlier builds left such entries in the log. Without the snapshot, entries are lost.
-func (d *disk) dropBeforeGap(next uint64) error {
-	_, covers, err := d.snapshotConfiguration()
-	if err != nil {
-		return err
-	}
-	if covers+1 < next {
-		return fmt.Errorf("%w: gap between log entries %d and %d", ErrCorrupt, d.last, next)
-	}
-	return d.DeleteRange(d.first, d.last)
 }
 
 // write commits one synced batch. A failed or hung write is fatal. Heartbeats need no disk, so otherwise a

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/hashicorp/raft"
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
@@ -30,8 +29,7 @@ func TestAFollowerRestartsAfterASnapshotFilledAGap(t *testing.T) {
 	eventually(t, "it follows again", func() bool { return away.State().Version >= s.Version })
 }
 
-// Earlier builds left the gap in the log, and called it damage at the next start.
-func TestAGapOnDiskIsDamageOnlyWithoutItsSnapshot(t *testing.T) {
+func TestAGapOnDiskIsDamage(t *testing.T) {
 	d := testDisk(t)
 	if err := d.StoreLogs(entries(1, 7)); err != nil {
 		t.Fatal(err)
@@ -43,24 +41,7 @@ func TestAGapOnDiskIsDamageOnlyWithoutItsSnapshot(t *testing.T) {
 	if err := d.write(&b); err != nil {
 		t.Fatal(err)
 	}
-	snapshot := func(index uint64) {
-		t.Helper()
-		s, err := snapshots{d}.Create(raft.SnapshotVersionMax, index, 1, raft.Configuration{}, 1, nil)
-		if err == nil {
-			err = s.Close()
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	snapshot(198)
 	if _, err := openDisk(d.db, d.bound, d.fatal); !errors.Is(err, ErrCorrupt) {
-		t.Errorf("entry 199 is nowhere, and opening says %v", err)
+		t.Errorf("got %v, want damage", err)
 	}
-	snapshot(199)
-	again, err := openDisk(d.db, d.bound, d.fatal)
-	if err != nil {
-		t.Fatal(err)
-	}
-	again.check(t, 200, 203)
 }

@@ -2,7 +2,6 @@ package ringraft
 
 import (
 	"errors"
-	"slices"
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -12,11 +11,7 @@ import (
 func refounded(s *hashring.State) *hashring.State {
 	next := *s
 	next.Version += 1000
-	next.Group, next.Feature = next.Version, hashring.FeatureRefound
-	next.Stores = slices.Clone(s.Stores)
-	for i := range next.Stores {
-		next.Stores[i].FeatureMax = hashring.FeatureRefound
-	}
+	next.Group = next.Version
 	return &next
 }
 

@@ -6,10 +6,9 @@ const (
 	BootstrapCount Bug = "bootstrap-count" // B3: promises count regardless of which stores gave them
 	BootstrapTwice Bug = "bootstrap-twice" // B4: a store promises to a second initiator
 	BootstrapLate  Bug = "bootstrap-late"  // B5: an initiator founds a set that it has given up
-	BootstrapOld   Bug = "bootstrap-old"   // B8: a store promises to an older build without the extra check
 )
 
 // Bootstrap lists the bootstrap bugs.
 func Bootstrap() []Bug {
-	return []Bug{BootstrapCount, BootstrapTwice, BootstrapLate, BootstrapOld}
+	return []Bug{BootstrapCount, BootstrapTwice, BootstrapLate}
 }

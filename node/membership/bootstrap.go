@@ -309,10 +309,6 @@ func (l *Lifecycle) onPromise(ctx context.Context, _ *components, from peer.Hell
 		return nil, fmt.Errorf("%w: a bootstrap set must include sender and receiver", errPayload)
 	}
 	founders, tells := l.founders(), from.Max >= protocolFounders
-	if !tells && !founders.AnyEnough(l.expect(), l.self, in.Members) {
-		return nil, fmt.Errorf("node %s runs an older build that could form a second cluster with this promise: run the same build on all nodes, or "+
-			"set --bootstrap-expect to more than half of them", from.Node)
-	}
 	var released bootstrap.Promise
 	if own := l.bootstrapState(); own.Bound(in.Set, from.SID) {
 		released = l.released(ctx)

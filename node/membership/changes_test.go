@@ -11,7 +11,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
 	"github.com/quoratedb/quorate/node/peer"
-	"github.com/quoratedb/quorate/node/wire"
 )
 
 // tappedPeer records outgoing calls.
@@ -39,7 +38,7 @@ func changeLives(t *testing.T) (all []*Lifecycle, tap *tappedPeer, st *hashring.
 	for i, l := range all {
 		must(t, l.cfg.Store.SetCluster(st.Cluster))
 		m := l.meta()
-		m.Feature = wire.ProtocolMax
+		m.Feature = hashring.FeatureMax
 		if i == 2 {
 			m.Feature = protocolChanges - 1
 		}

@@ -37,7 +37,7 @@ func (l *Lifecycle) leadLoop(ctx context.Context) {
 
 // firstFeature is the feature level of a new cluster. It rises as soon as every store supports a higher
 // one.
-const firstFeature = 1
+const firstFeature = hashring.FeatureMin
 
 // term is the state kept during one term of Raft leadership.
 type term struct {

@@ -17,7 +17,6 @@ import (
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
-	"github.com/quoratedb/quorate/node/wire"
 )
 
 // changeNode is what a ring change goes through in one node: lifecycle, store and shards.
@@ -39,7 +38,7 @@ func newChangeNode(b *testing.B, name string) *changeNode {
 		n.cores = append(n.cores, core.New(step.Config{Self: sid, Shard: i, Shards: 2, Rand: rand.New(rand.NewPCG(1, uint64(i))), Starts: 1}, s))
 		n.step(step.Event{Confirmed: true})
 	}
-	n.life = New(Config{Name: name, Peer: name, Store: s, Feature: wire.ProtocolMax, Log: slog.New(slog.DiscardHandler),
+	n.life = New(Config{Name: name, Peer: name, Store: s, Feature: hashring.FeatureMax, Log: slog.New(slog.DiscardHandler),
 		OnFatal: func(err error) { b.Error(err) }, OnRing: func(r *hashring.Ring) { n.step(step.Event{Ring: r}) }})
 	return n
 }
@@ -125,11 +124,11 @@ func changeRing(b *testing.B, partitions, stores int, nodes ...*changeNode) *has
 		must(b, err)
 		st = next
 	}
-	apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.SID{0xc}, Replicas: 3, Feature: wire.ProtocolMax}})
+	apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.SID{0xc}, Replicas: 3, Feature: hashring.FeatureMax}})
 	first := &hashring.FirstRing{Partitions: partitions}
 	for i := range stores {
 		s := hashring.Store{SID: hashring.SID{byte(i + 1), 1}, Node: fmt.Sprintf("n%02d", i), API: fmt.Sprintf("10.0.0.%d:7400", i),
-			Gossip: fmt.Sprintf("10.0.0.%d:7401", i), Peer: fmt.Sprintf("10.0.0.%d:7402", i), Boot: 1, FeatureMax: wire.ProtocolMax}
+			Gossip: fmt.Sprintf("10.0.0.%d:7401", i), Peer: fmt.Sprintf("10.0.0.%d:7402", i), Boot: 1, FeatureMax: hashring.FeatureMax}
 		if i < len(nodes) {
 			s.SID, s.Node, s.Peer = nodes[i].life.self, nodes[i].life.cfg.Name, nodes[i].life.cfg.Peer
 		}

@@ -78,9 +78,9 @@ func (l *Lifecycle) checkAnswer(answer versioned, from peer.Hello) error {
 // firstCommand creates the cluster. One that requires trust starts at that feature level, so that it is
 // never open, and no older build could join it anyway.
 func (l *Lifecycle) firstCommand() hashring.Command {
-	c := &hashring.Init{Cluster: l.cluster(), Replicas: l.cfg.Replicas, Feature: firstFeature}
+	c := &hashring.Init{Cluster: l.cluster(), Replicas: l.cfg.Replicas, Feature: min(firstFeature, l.cfg.Feature)}
 	if l.cfg.RequireTrust {
-		c.Feature, c.TrustRequired = hashring.FeatureTrust, true
+		c.TrustRequired = true
 	}
 	return hashring.Command{Kind: hashring.KindInit, Init: c}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/node/peer"
-	"github.com/quoratedb/quorate/node/wire"
 )
 
 // answering answers every call with one payload, as the verified node c.
@@ -32,7 +31,7 @@ func TestACertificateSpeaksOnlyForItsNode(t *testing.T) {
 	}
 	a.publish(hashring.NewRing(st))
 	verified := func(l *Lifecycle, sid hashring.SID, boot uint64) peer.Hello {
-		h := l.Hello(1, wire.ProtocolMax)
+		h := l.Hello(1, hashring.FeatureMax)
 		h.SID, h.Boot, h.Verified = sid, boot, true
 		return h
 	}
@@ -94,7 +93,7 @@ func TestAPlainPeerCannotChangeAccess(t *testing.T) {
 		payload, err := encodePayload(proposeRequest{head: head{payloadFormat}, Command: encoded})
 		must(t, err)
 		for _, verified := range []bool{false, true} {
-			from, before, out := b.Hello(1, wire.ProtocolMax), leader.commands, proposeResponse{}
+			from, before, out := b.Hello(1, hashring.FeatureMax), leader.commands, proposeResponse{}
 			from.Verified = verified
 			answer, err := a.Control(t.Context(), from, methodPropose, payload)
 			must(t, err)

@@ -11,7 +11,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/store"
-	"github.com/quoratedb/quorate/node/wire"
 )
 
 // fakeStore is an identity in memory.
@@ -55,8 +54,8 @@ func (f *fakePeer) Ask(ctx context.Context, addr, method string, payload []byte)
 	if to == nil {
 		return nil, peer.Hello{}, errors.New("no route to " + addr)
 	}
-	b, err := to.Control(ctx, f.from.Hello(1, wire.ProtocolMax), method, payload)
-	return b, to.Hello(1, wire.ProtocolMax), err
+	b, err := to.Control(ctx, f.from.Hello(1, hashring.FeatureMax), method, payload)
+	return b, to.Hello(1, hashring.FeatureMax), err
 }
 
 // fakeRaft is never the leader.
@@ -238,33 +237,6 @@ func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// An initiator running an older build only counts promises (B8) and cannot read Founders.
-func TestPromiseToAnOlderBuild(t *testing.T) {
-	ask := func(nodes, k int) (promiseResponse, []byte, error) {
-		l := fakeLives(nodes)
-		var members []hashring.SID
-		for _, x := range l {
-			x.cfg.Expect = k
-			members = append(members, x.self)
-		}
-		in, err := encodePayload(promiseRequest{head{payloadFormat}, hashring.SID{9}, members})
-		must(t, err)
-		b, err := l[1].Control(context.Background(), l[0].Hello(2, protocolFounders-1), methodPromise, in)
-		var out promiseResponse
-		if err == nil {
-			must(t, decodePayload(b, &out))
-		}
-		return out, b, err
-	}
-	out, b, err := ask(3, 3)
-	if err != nil || out.Set != (hashring.SID{9}) || strings.Contains(string(b), "founders") {
-		t.Fatalf("%s %v", b, err)
-	}
-	if _, _, err := ask(6, 3); err == nil {
-		t.Fatal("three of six may found, and the other three as well")
 	}
 }
 

@@ -59,7 +59,7 @@ type Hello struct {
 	SID      hashring.SID
 	Node     string // at most 255 bytes
 	Boot     uint64
-	Min, Max uint16 // protocol versions spoken
+	Min, Max uint16 // the feature levels that its build supports
 	// Verified means that the certificate names Node, and that the ring gives SID to no other node. It is
 	// not sent: the receiver sets it.
 	Verified bool

@@ -11,7 +11,7 @@ type Refusal byte
 
 const (
 	Accepted       Refusal = 0
-	RefusedVersion Refusal = 1 // no common protocol version
+	RefusedVersion Refusal = 1 // no common feature level
 	RefusedCluster Refusal = 2 // another cluster, or none yet
 	RefusedTarget  Refusal = 3 // another store answers at that address
 	RefusedClone   Refusal = 4 // both sides have one store id: a copied data directory
@@ -48,7 +48,7 @@ func (t *Transport) checkHello(k kind, mine, theirs Hello) *RefusedError {
 		return refuse(RefusedKind, "connection kind %d is not known to %s", byte(k), mine.Node)
 	}
 	if mine.Min > theirs.Max || theirs.Min > mine.Max {
-		return refuse(RefusedVersion, "no common protocol version: %s speaks %d to %d, %s speaks %d to %d",
+		return refuse(RefusedVersion, "no common feature level: %s supports %d to %d, %s supports %d to %d",
 			mine.Node, mine.Min, mine.Max, theirs.Node, theirs.Min, theirs.Max)
 	}
 	if k != kindControl && mine.SID == theirs.SID {

@@ -56,7 +56,7 @@ func BenchmarkCommit(b *testing.B) {
 func BenchmarkStrongCommit(b *testing.B) {
 	for _, turn := range []int{1, 8, 24} {
 		b.Run(fmt.Sprint(turn), func(b *testing.B) {
-			s, err := openWithLog(b.TempDir(), Options{})
+			s, err := Open(b.TempDir(), Options{})
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -80,7 +80,7 @@ func BenchmarkStrongCommit(b *testing.B) {
 func benchmarkCommits(b *testing.B, batch func(i int) *step.Batch) {
 	for _, writers := range []int{1, 16, 64} {
 		b.Run(fmt.Sprint(writers), func(b *testing.B) {
-			s, err := openWithLog(b.TempDir(), Options{})
+			s, err := Open(b.TempDir(), Options{})
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -114,7 +114,7 @@ func benchmarkCommits(b *testing.B, batch func(i int) *step.Batch) {
 
 func BenchmarkRecordGet(b *testing.B) {
 	const n = 100_000
-	s, err := openWithLog(b.TempDir(), Options{WriteBuffer: 4 << 20})
+	s, err := Open(b.TempDir(), Options{WriteBuffer: 4 << 20})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -153,12 +153,4 @@ func BenchmarkRecordGet(b *testing.B) {
 			}
 		}
 	})
-}
-
-func openWithLog(dir string, o Options) (*Store, error) {
-	s, err := Open(dir, o)
-	if err != nil {
-		return nil, err
-	}
-	return s, useLog(s)
 }

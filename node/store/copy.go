@@ -117,11 +117,7 @@ func (w *Suspect) TakeBack(ring *hashring.State) error {
 	if !ok || !next.TakenBack(st) {
 		return ErrNotTakenBack
 	}
-	if err := w.database(func(s *Store) error {
-		err := s.SaveRingState(ring)
-		next.Format = s.Identity().Format // the ring may need a newer one
-		return err
-	}); err != nil {
+	if err := w.database(func(s *Store) error { return s.SaveRingState(ring) }); err != nil {
 		return err
 	}
 	w.mu.Lock()

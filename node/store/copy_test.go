@@ -59,7 +59,7 @@ func TestTakeBack(t *testing.T) {
 	})
 	s = openAt(t, dir)
 	now := s.Identity()
-	if now.SID != id.SID || now.Boot != 42 || now.Format != FormatMoves || now.Foreign(back.Boot, back.Nonce) {
+	if now.SID != id.SID || now.Boot != 42 || now.Foreign(back.Boot, back.Nonce) {
 		t.Errorf("%+v", now)
 	}
 	if ring, err := s.RingState(); err != nil || ring.Version != 7 {

@@ -41,7 +41,13 @@ func (m memDisk) SyncDir() error                          { return m.root().Sync
 func (m memDisk) Database(bool) (tree, log leveldisk.Base, err error) {
 	return m.db(), m.fs.Dir(logdb.SegmentsDir), nil
 }
-func (m memDisk) DropDatabase() error        { m.db().Clear(); return nil }
+
+func (m memDisk) DropDatabase() error {
+	m.db().Clear()
+	m.fs.Dir(logdb.SegmentsDir).Clear()
+	return nil
+}
+
 func (m memDisk) Spare() *leveldisk.Spare    { return nil }
 func (m memDisk) FreeBytes() (uint64, error) { return 1 << 40, nil }
 func (m memDisk) Close() error               { return nil }
@@ -144,18 +150,17 @@ func (m *shardModel) rows(k int) map[string]string {
 
 // world is one machine over many power cuts.
 type world struct {
-	fs      *crashfs.FS
-	shards  [crashShards]*shardModel
-	rng     *rand.Rand
-	boot    uint64 // last one seen
-	ring    struct{ acked, sent uint64 }
-	cuts    int
-	logFrom int          // cuts after which the store is upgraded to the log
-	skip    crashfs.Sync // left out; rare windows in which it alone would help are aimed at
+	fs     *crashfs.FS
+	shards [crashShards]*shardModel
+	rng    *rand.Rand
+	boot   uint64 // last one seen
+	ring   struct{ acked, sent uint64 }
+	cuts   int
+	skip   crashfs.Sync // left out; rare windows in which it alone would help are aimed at
 }
 
 func newWorld(seed uint64, skip crashfs.Sync) *world {
-	w := &world{fs: crashfs.New(seed), rng: rand.New(rand.NewPCG(seed, 1)), skip: skip, logFrom: int(seed % 3)}
+	w := &world{fs: crashfs.New(seed), rng: rand.New(rand.NewPCG(seed, 1)), skip: skip}
 	w.fs.Skip(skip)
 	for i := range w.shards {
 		w.shards[i] = &shardModel{id: i, rng: rand.New(rand.NewPCG(seed, uint64(10+i)))}
@@ -206,10 +211,6 @@ func (w *world) life() error {
 // work commits from all shards at once until the power goes.
 func (w *world) work(s *Store) {
 	var wg sync.WaitGroup
-	feature := hashring.FeatureMoves
-	if w.cuts >= w.logFrom {
-		feature = hashring.FeatureLog
-	}
 	for _, m := range w.shards {
 		wg.Go(func() {
 			for {
@@ -230,14 +231,14 @@ func (w *world) work(s *Store) {
 		ring := hashring.NewRing(st)
 		for v := max(w.ring.sent, 100) + 1; err == nil; v++ {
 			w.ring.sent = v
-			next := ring.Next(ringAt(v, feature))
+			next := ring.Next(ringAt(v))
 			change, _ := next.Change(ring) // none at first
 			if s.SaveRingChange(next.State, ring.Version, change) != nil {
 				return
 			}
 			ring = next
 			w.ring.acked = v
-			if v%32 == 0 && feature == hashring.FeatureLog {
+			if v%32 == 0 {
 				err = s.db.Reclaim()
 			}
 		}
@@ -246,7 +247,7 @@ func (w *world) work(s *Store) {
 }
 
 func ringState(v uint64) *hashring.State {
-	return &hashring.State{Version: v, Cluster: hashring.ClusterID{1}, Feature: 1, Replicas: 3, Buckets: map[string]hashring.Bucket{}}
+	return &hashring.State{Version: v, Cluster: hashring.ClusterID{1}, Feature: hashring.FeatureMin, Replicas: 3, Buckets: map[string]hashring.Bucket{}}
 }
 
 // wrongError is a violated guarantee, as opposed to a failed read.

@@ -105,7 +105,7 @@ func (d *dirDisk) Database(create bool) (tree, log leveldisk.Base, err error) {
 	if tree, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName), create); err != nil {
 		return nil, nil, err
 	}
-	// Always create it, because earlier formats have no log. The database detects missing segments.
+	// A missing log is created empty, so that the database reports its lost segments as damage.
 	if err = d.spare.Try(func() (err error) {
 		log, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName, logdb.SegmentsDir), true)
 		return err
@@ -161,7 +161,7 @@ func loadIdentity(d Disk) (Identity, error) {
 	case err != nil:
 		return Identity{}, unwritable(d.Path(), err)
 	case empty:
-		id := Identity{SID: newSID(), Format: Format, formatting: true}
+		id := Identity{SID: newSID(), formatting: true}
 		return id, saveIdentity(d, id)
 	case slices.Contains([]string{databaseName, raftName}, what):
 		return Identity{}, fmt.Errorf("%w: %s has %q but no %q; restore the missing file, or move the directory away to start as a new store that the peers refill",

@@ -8,6 +8,7 @@ import (
 // Reasons for refusing a data directory. They are wrapped with the directory's name and advice.
 var (
 	ErrInUse       = errors.New("the data directory is in use")
+	ErrOlderFormat = errors.New("this data directory was written by an older quorate")
 	ErrNewerFormat = errors.New("this data directory was written by a newer quorate")
 	ErrNoDatabase  = errors.New("the database is missing")
 	ErrNoIdentity  = errors.New("the identity file is missing")

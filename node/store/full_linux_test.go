@@ -27,7 +27,7 @@ func BenchmarkLargeValue(b *testing.B) {
 func fillAndRead(b *testing.B, size, large int) {
 	const keys, reads = 512_000, 50_000
 	for b.Loop() {
-		s, err := openWithLog(b.TempDir(), Options{LargeValue: large, CacheBytes: 1 << 20})
+		s, err := Open(b.TempDir(), Options{LargeValue: large, CacheBytes: 1 << 20})
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -14,22 +14,9 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// Formats of a data directory. Open upgrades an older directory to Format, which locks out programs that
-// cannot read packs. Later formats are written only once the ring reaches their feature level, so a
-// downgrade stays possible until then.
-//   - 1: each strong log entry is a row.
-//   - 2: entries may be in packs.
-//   - 3: the ring is also saved incrementally (hashring.FeatureMoves).
-//   - 4: writes go to the log (D8, hashring.FeatureLog).
-//   - 5: records may hold counters (E14, hashring.FeatureHot).
-//   - 6: strong values and log entries may hold an expiry or a batch (hashring.FeatureExpiry).
-const (
-	Format       = 2
-	FormatMoves  = 3
-	FormatLog    = 4
-	FormatHot    = 5
-	FormatExpiry = 6
-)
+// Format is the version of everything in a data directory, and the only one that this build reads. It is the first
+// line of the identity file. The numbers below it were used by development builds.
+const Format = 7
 
 // maxPromised bounds a bootstrap set; the bootstrap-expect flag fits in a byte.
 const maxPromised = 255
@@ -41,7 +28,6 @@ const maxIdentity = 64 << 10
 type Identity struct {
 	SID     hashring.SID       `json:"sid"`
 	Cluster hashring.ClusterID `json:"cluster"` // zero until the store joins a cluster
-	Format  uint16             `json:"-"`       // stored in the file's first line
 	Boot    uint64             `json:"boot"`    // counts the store's starts, from 1 (D6)
 	Promise *Promise           `json:"promise,omitempty"`
 	// Starts lists up to MaxStarts starts of this directory that may be registered, ending with the
@@ -82,11 +68,11 @@ func EncodeIdentity(id Identity) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b := fmt.Appendf(nil, "%s%d\n%s\n", identityHead, max(id.Format, Format), body)
+	b := fmt.Appendf(nil, "%s%d\n%s\n", identityHead, Format, body)
 	return fmt.Appendf(b, "%s%08x\n", identityTail, crc32.Checksum(b, castagnoli)), nil
 }
 
-// DecodeIdentity reads an identity file. Errors: ErrNewerFormat, *DamagedError.
+// DecodeIdentity reads an identity file. Errors: ErrOlderFormat, ErrNewerFormat, *DamagedError.
 func DecodeIdentity(b []byte) (Identity, error) {
 	damaged := func(offset int, reason string) (Identity, error) {
 		return Identity{}, &DamagedError{File: identityName, Offset: int64(offset), Reason: reason}
@@ -100,14 +86,19 @@ func DecodeIdentity(b []byte) (Identity, error) {
 	if !ok || !is || err != nil {
 		return damaged(0, "the first line names no format")
 	}
-	if format > FormatExpiry {
-		return Identity{}, fmt.Errorf("%w: its format is %d and this program reads up to %d; upgrade quorate, or choose another directory",
-			ErrNewerFormat, format, FormatExpiry)
+	if format > Format {
+		return Identity{}, fmt.Errorf("%w: its format is %d and this program reads %d; upgrade quorate, or choose another directory",
+			ErrNewerFormat, format, Format)
 	}
 	body, sum, ok := strings.Cut(rest, "\n")
 	at := len(b) - len(rest) + len(body) + 1
 	if !ok || sum != fmt.Sprintf("%s%08x\n", identityTail, crc32.Checksum(b[:at], castagnoli)) {
 		return damaged(len(head)+1, "the checksum is wrong")
+	}
+	if format < Format { // only after the checksum: a flipped bit in the number is damage
+		return Identity{}, fmt.Errorf("%w: its format is %d and this program reads only %d; nothing was changed. "+
+			"To keep the data, start the cluster with the build that wrote it and run `quorate backup create`. "+
+			"Then start this build with empty directories and run `quorate backup restore`", ErrOlderFormat, format, Format)
 	}
 	var f identityFile
 	d := json.NewDecoder(bytes.NewReader([]byte(body)))
@@ -126,7 +117,6 @@ func DecodeIdentity(b []byte) (Identity, error) {
 	if reason := f.checkStarts(); reason != "" {
 		return damaged(len(head)+1, reason)
 	}
-	f.Identity.Format = uint16(format)
 	f.formatting = f.Formatting
 	return f.Identity, nil
 }

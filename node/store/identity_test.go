@@ -3,23 +3,22 @@ package store
 import (
 	"errors"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
 )
 
 func TestGoldenIdentity(t *testing.T) {
-	id := Identity{SID: hashring.SID{1}, Cluster: hashring.ClusterID{2}, Format: Format, Boot: 3,
+	id := Identity{SID: hashring.SID{1}, Cluster: hashring.ClusterID{2}, Boot: 3,
 		Promise: &Promise{Set: hashring.SID{4}, Initiator: hashring.SID{5}, Members: []hashring.SID{{5}}}}
 	b, err := EncodeIdentity(id)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = "quorate store, format 2\n" +
+	const want = "quorate store, format 7\n" +
 		`{"sid":"01000000000000000000000000000000","cluster":"02000000000000000000000000000000","boot":3,` +
 		`"promise":{"set":"04000000000000000000000000000000","initiator":"05000000000000000000000000000000",` +
-		`"members":["05000000000000000000000000000000"]}}` + "\ncrc32c 4714eeab\n"
+		`"members":["05000000000000000000000000000000"]}}` + "\ncrc32c 9d38b5a3\n"
 	if string(b) != want {
 		t.Fatalf("got\n%swant\n%s", b, want)
 	}
@@ -36,11 +35,6 @@ func TestGoldenIdentity(t *testing.T) {
 	if got, err := DecodeIdentity(b); err != nil || !reflect.DeepEqual(got, id) {
 		t.Fatal(got, err)
 	}
-	older := strings.Replace(strings.Replace(want, "format 2", "format 1", 1), "4714eeab", "0ef0d853", 1)
-	id.Format = 1
-	if got, err := DecodeIdentity([]byte(older)); err != nil || !reflect.DeepEqual(got, id) {
-		t.Fatal(got, err)
-	}
 }
 
 func FuzzDecodeIdentity(f *testing.F) {
@@ -55,7 +49,7 @@ func FuzzDecodeIdentity(f *testing.F) {
 		id, err := DecodeIdentity(b)
 		var damaged *DamagedError
 		if err != nil {
-			if !errors.As(err, &damaged) && !errors.Is(err, ErrNewerFormat) {
+			if !errors.As(err, &damaged) && !errors.Is(err, ErrNewerFormat) && !errors.Is(err, ErrOlderFormat) {
 				t.Fatal(err)
 			}
 			return

@@ -9,7 +9,6 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb/storage"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
@@ -50,22 +49,6 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	}
 }
 
-// Until every node is upgraded, the previous build must be able to open the directory.
-func TestLogWaitsForTheFeatureLevel(t *testing.T) {
-	fs := crashfs.New(1)
-	s, err := OpenOn(memDisk{fs}, Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer shut(t, s)
-	for segments, c := range []struct{ feature, format uint16 }{{hashring.FeatureMoves, FormatMoves}, {hashring.FeatureLog, FormatLog}} {
-		err := s.SaveRingState(ringAt(100+uint64(c.feature), c.feature))
-		if names := fs.Dir(logdb.SegmentsDir).Names(); err != nil || s.Identity().Format != c.format || len(names) != segments {
-			t.Errorf("level %d: format %d, segments %v, %v", c.feature, s.Identity().Format, names, err)
-		}
-	}
-}
-
 func TestShippedRowsAreNotCached(t *testing.T) {
 	s := fresh(t)
 	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, "v"))}})
@@ -101,8 +84,8 @@ func (d unreadableDir) Open(storage.FileDesc) (storage.Reader, error) { return n
 func TestScrubTellsFailedReadsFromDamage(t *testing.T) {
 	for cause, damaged := range map[error]int{syscall.EIO: 1, syscall.EMFILE: 0} {
 		s, err := OpenOn(unreadableLog{memDisk{crashfs.New(1)}, cause}, Options{})
-		if err != nil || useLog(s) != nil {
-			t.Fatal("no store with a log:", err)
+		if err != nil {
+			t.Fatal(err)
 		}
 		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, strings.Repeat("large", 100)))}})
 		for _, l := range []step.Load{{Kind: step.LoadScrubRecords, Partition: 1}, {Kind: step.LoadScrubLeaves, Partition: 1}} {

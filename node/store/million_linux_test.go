@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 // millionChild fills or opens a store, says how that went, and waits to be killed.
 func millionChild(role, dir string) error {
 	start := time.Now()
-	s, err := openWithLog(dir, Options{})
+	s, err := Open(dir, Options{})
 	if err != nil {
 		return err
 	}

@@ -16,13 +16,13 @@ import (
 // compaction still answers on: goleveldb catches the panic, but the race detector
 // rightly complains. So what makes compactions fail under a writer is tested
 // without it, and the power cuts run with it on a store that does not rotate.
-const powerCutsDefault = 560 // at least 500 of them after the upgrade to the log
+const powerCutsDefault = 560
 
 var crashOptions = tiny
 
 // Damage found by a compaction stops writes, with an error that names the file and the remedy.
 func TestCompactionMeetsDamage(t *testing.T) {
-	o := Options{WriteBuffer: 64 << 10}
+	o := Options{WriteBuffer: 64 << 10, LargeValue: 1 << 20}
 	s, err := OpenOn(memDisk{damagedTables(t, 150, o)}, o)
 	for i := 0; err == nil && i < 10_000; i++ {
 		err = s.Commit(0, []*step.Batch{{Records: []step.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(1, string(make([]byte, 1000))))}}})

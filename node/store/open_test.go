@@ -5,7 +5,6 @@ package store
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,13 +15,18 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 )
 
-// filled is a data directory with records in its journal, closed.
+// filled is a data directory with records in its log and its journal, closed.
 func filled(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "deep", "data")
 	s := openAt(t, dir)
 	for i := range 50 {
 		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 1, string(rune('a'+i)), object(uint64(i+1), "value"))}})
+		if i%10 == 0 {
+			if err := s.db.Checkpoint(); err != nil {
+				t.Fatal(err)
+			}
+		}
 	}
 	shut(t, s)
 	return dir
@@ -32,7 +36,7 @@ func TestOpenCounts(t *testing.T) {
 	dir := filled(t)
 	s := openAt(t, dir)
 	id := s.Identity()
-	if id.SID.IsZero() || id.Boot != 2 || id.Format != Format || !id.Cluster.IsZero() || id.Promise != nil {
+	if id.SID.IsZero() || id.Boot != 2 || !id.Cluster.IsZero() || id.Promise != nil {
 		t.Fatalf("%+v", id)
 	}
 	p := Promise{Set: hashring.SID{3}, Initiator: id.SID, Members: []hashring.SID{id.SID, {4}}}
@@ -62,6 +66,13 @@ func TestOpenCounts(t *testing.T) {
 		shut(t, b)
 	}
 }
+
+// olderIdentity was written by a build with format 6.
+const olderIdentity = "quorate store, format 6\n" +
+	`{"sid":"9e14755447b29d0708122b81ee2524ff","cluster":"5a7da141862fee70fda28230c0006d26","boot":1,"pro` +
+	`mise":{"set":"5a7da141862fee70fda28230c0006d26","initiator":"9e14755447b29d0708122b81ee2524ff","memb` +
+	`ers":["9e14755447b29d0708122b81ee2524ff"]},"starts":[{"boot":1,"nonce":5390632228791095085}]}` +
+	"\ncrc32c 01dd7984\n"
 
 // TestRefused: every directory that must not be opened is refused with its error,
 // and nothing in it is changed.
@@ -104,9 +115,12 @@ func TestRefused(t *testing.T) {
 		{"no identity", func(d string) { remove(filepath.Join(d, identityName)) }, ErrNoIdentity, "restore the missing file"},
 		{"newer format", func(d string) {
 			edit(filepath.Join(d, identityName), func([]byte) []byte {
-				return fmt.Appendf(nil, "quorate store, format %d\nanything at all\n", FormatExpiry+1)
+				return fmt.Appendf(nil, "quorate store, format %d\nanything at all\n", Format+1)
 			})
 		}, ErrNewerFormat, "this data directory was written by a newer quorate"},
+		{"older format", func(d string) {
+			edit(filepath.Join(d, identityName), func([]byte) []byte { return []byte(olderIdentity) })
+		}, ErrOlderFormat, "quorate backup restore"},
 		{"broken identity", func(d string) {
 			edit(filepath.Join(d, identityName), func(b []byte) []byte { b[30] ^= 1; return b })
 		}, &damaged, "identity at offset 24"},
@@ -171,32 +185,6 @@ func listing(t *testing.T, dir string) string {
 		t.Fatal(err)
 	}
 	return b.String()
-}
-
-// An older directory is upgraded at its first start, after which the older program refuses it.
-func TestOlderFormat(t *testing.T) {
-	dir := filled(t)
-	path := filepath.Join(dir, identityName)
-	b, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	head := fmt.Sprintf("%s%d\n", identityHead, Format-1)
-	_, body, _ := strings.Cut(string(b), "\n")
-	body, _, _ = strings.Cut(body, "\n")
-	older := head + body + "\n"
-	older = fmt.Sprintf("%s%s%08x\n", older, identityTail, crc32.Checksum([]byte(older), castagnoli))
-	if err := os.WriteFile(path, []byte(older), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s := openAt(t, dir)
-	if id := s.Identity(); id.Format != Format || id.Boot != 2 {
-		t.Errorf("%+v", id)
-	}
-	shut(t, s)
-	if b, err = os.ReadFile(path); err != nil || !strings.HasPrefix(string(b), fmt.Sprintf("%s%d\n", identityHead, Format)) {
-		t.Errorf("%s, %v", b, err)
-	}
 }
 
 func TestOpenedTwice(t *testing.T) {

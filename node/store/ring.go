@@ -11,8 +11,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// The ring state is saved as one row. It can reach a megabyte, so from hashring.FeatureMoves on each later
-// change gets a small row, in version order. The full state is rewritten before the changes outgrow it.
+// The ring state is saved as one row. It can reach a megabyte, so each later change
+// gets a small row, in version order. The full state is rewritten before the changes outgrow it.
 
 // maxRingChanges bounds the changes that a start has to replay.
 const maxRingChanges = 256
@@ -100,9 +100,6 @@ func (s *Store) SaveRingChange(st *hashring.State, from uint64, change []byte) e
 		return ErrClosed
 	}
 	defer s.inUse.leave()
-	if err := s.formatFor(st); err != nil {
-		return err
-	}
 	s.ring.mu.Lock()
 	defer s.ring.mu.Unlock()
 	b, saved, err := s.ringBatch(st, from, change)
@@ -142,41 +139,4 @@ func (s *Store) ringBatch(st *hashring.State, from uint64, change []byte) (*leve
 
 func sealed(body []byte) []byte {
 	return endSeal(append(beginSeal(make([]byte, 0, len(body)+sealOverhead)), body...), 0)
-}
-
-// formatFor raises the directory's format to match st, so that older programs refuse the directory before
-// it holds anything they cannot read.
-func (s *Store) formatFor(st *hashring.State) error {
-	format := uint16(Format)
-	switch {
-	case st.Feature >= hashring.FeatureExpiry:
-		format = FormatExpiry
-	case st.Feature >= hashring.FeatureHot:
-		format = FormatHot
-	case st.Feature >= hashring.FeatureLog:
-		format = FormatLog
-	case st.Feature >= hashring.FeatureMoves:
-		format = FormatMoves
-	}
-	if s.Identity().Format >= format {
-		return nil
-	}
-	if err := s.changeIdentity(func(i *Identity) error {
-		i.Format = max(i.Format, format)
-		return nil
-	}); err != nil {
-		return err
-	}
-	return s.startLog()
-}
-
-// startLog makes writes go to the log if the directory's format allows it.
-func (s *Store) startLog() error {
-	if s.Identity().Format < FormatLog {
-		return nil
-	}
-	if err := s.db.StartLog(); err != nil {
-		return s.explain("start the log", err)
-	}
-	return nil
 }

@@ -2,10 +2,7 @@ package store
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -13,14 +10,14 @@ import (
 
 // ringWith has the store registered under a start.
 func ringWith(sid hashring.SID, version uint64, at Start) *hashring.State {
-	return &hashring.State{Version: version, Cluster: hashring.ClusterID{9}, Feature: hashring.FeatureMoves, Replicas: 1, Stores: []hashring.Store{{
-		SID: sid, Node: "n1", Boot: at.Boot, Nonce: at.Nonce, State: hashring.StoreUp, FeatureMax: hashring.FeatureMoves}}}
+	return &hashring.State{Version: version, Cluster: hashring.ClusterID{9}, Feature: hashring.FeatureMin, Replicas: 1, Stores: []hashring.Store{{
+		SID: sid, Node: "n1", Boot: at.Boot, Nonce: at.Nonce, State: hashring.StoreUp, FeatureMax: hashring.FeatureMax}}}
 }
 
 // ringAt returns a large ring in which one store changes with each version.
-func ringAt(v uint64, level uint16) *hashring.State {
+func ringAt(v uint64) *hashring.State {
 	st := ringWith(hashring.SID{1}, v, Start{Boot: v, Nonce: 1})
-	st.Feature, st.Stores[0].FeatureMax, st.Buckets = level, level, map[string]hashring.Bucket{}
+	st.Buckets = map[string]hashring.Bucket{}
 	for id := range hashring.BucketID(20) {
 		name := fmt.Sprint("b", id)
 		st.Buckets[name] = hashring.Bucket{ID: id + 1, Name: name, Mode: hashring.Eventual, Conflict: hashring.LWW, N: 1}
@@ -28,26 +25,17 @@ func ringAt(v uint64, level uint16) *hashring.State {
 	return st
 }
 
-// From FeatureMoves on, the ring is saved incrementally and rewritten before the changes outgrow it. Only
-// then do older programs refuse the directory.
+// The ring is saved incrementally and rewritten before the changes outgrow it.
 func TestRingIsSavedByChanges(t *testing.T) {
 	dir := t.TempDir()
 	s := openAt(t, dir)
-	format := func() string {
-		b, err := os.ReadFile(filepath.Join(dir, identityName))
-		if err != nil {
-			t.Fatal(err)
-		}
-		head, _, _ := strings.Cut(string(b), "\n")
-		return head
-	}
-	ring := hashring.NewRing(ringAt(100, hashring.FeatureRefound))
-	if err := s.SaveRingState(ring.State); err != nil || format() != fmt.Sprint(identityHead, Format) {
-		t.Fatalf("%q, %v", format(), err)
+	ring := hashring.NewRing(ringAt(100))
+	if err := s.SaveRingState(ring.State); err != nil {
+		t.Fatal(err)
 	}
 	most := 0
 	for v := uint64(101); v < 150; v++ {
-		next := ring.Next(ringAt(v, hashring.FeatureMoves))
+		next := ring.Next(ringAt(v))
 		change, err := next.Change(ring)
 		if err == nil {
 			err = s.SaveRingChange(next.State, ring.Version, change)
@@ -67,11 +55,11 @@ func TestRingIsSavedByChanges(t *testing.T) {
 			t.Fatalf("%d bytes of changes beside %d", s.ring.changed, s.ring.whole)
 		}
 	}
-	if most == 0 || format() != fmt.Sprint(identityHead, FormatMoves) {
-		t.Fatalf("at most %d changes, %q", most, format())
+	if most == 0 {
+		t.Fatal("no ring was saved as a change")
 	}
 	// If a change does not follow the saved version, the full state is saved.
-	if err := s.SaveRingChange(ringAt(160, hashring.FeatureMoves), 155, []byte("a change")); err != nil || s.ring.changes != 0 {
+	if err := s.SaveRingChange(ringAt(160), 155, []byte("a change")); err != nil || s.ring.changes != 0 {
 		t.Fatal(err, s.ring.changes)
 	}
 	if st, err := s.RingState(); err != nil || st.Version != 160 {

@@ -62,7 +62,7 @@ func (id *Identity) Drew() bool {
 
 // Foreign reports whether the start registered in the ring came from another copy of the directory. The
 // ring must be at least as new as the saved one, because earlier starts are forgotten. For a registration
-// that predates nonces, only the boot count is compared.
+// without a nonce, only the boot count is compared.
 func (id *Identity) Foreign(boot, nonce uint64) bool {
 	if boot > id.Boot {
 		return true

@@ -15,9 +15,9 @@ import (
 
 // registeredAs is a ring state in which id is registered.
 func registeredAs(id Identity, version, boot, nonce uint64) *hashring.State {
-	return &hashring.State{Version: version, Cluster: hashring.ClusterID{2}, Feature: hashring.FeatureNonce, Replicas: 3,
+	return &hashring.State{Version: version, Cluster: hashring.ClusterID{2}, Feature: hashring.FeatureMin, Replicas: 3,
 		Stores: []hashring.Store{{SID: id.SID, Node: "a", API: "a:1", Gossip: "a:2", Peer: "a:3", Boot: boot, Nonce: nonce,
-			State: hashring.StoreUp, FeatureMax: hashring.FeatureNonce}}}
+			State: hashring.StoreUp, FeatureMax: hashring.FeatureMax}}}
 }
 
 func TestEveryStartDrawsItsNonce(t *testing.T) {
@@ -143,7 +143,7 @@ func TestQuarantineIsForEver(t *testing.T) {
 	refusesForGood(t, dir, 2, 7)
 }
 
-// An older build may have saved a ring with a foreign start without recording the quarantine.
+// A process may save a ring with a foreign start, and end before it records the quarantine.
 func TestAStoreThatEndedBeforeItsMarkIsMarked(t *testing.T) {
 	for name, reg := range map[string]hashring.Store{"a nonce": {Boot: 1, Nonce: 99}, "a boot count": {Boot: 3}} {
 		t.Run(name, func(t *testing.T) {

@@ -51,8 +51,8 @@ var (
 )
 
 // Open opens the data directory dir and durably increments its boot count. It formats a missing or empty
-// directory with a new random store id. Errors: ErrInUse, ErrNewerFormat, ErrNoDatabase, ErrNoIdentity,
-// ErrMismatch, ErrForeign, ErrUnwritable, ErrTooFewFiles, *DamagedError, *QuarantinedError.
+// directory with a new random store id. Errors: ErrInUse, ErrOlderFormat, ErrNewerFormat, ErrNoDatabase,
+// ErrNoIdentity, ErrMismatch, ErrForeign, ErrUnwritable, ErrTooFewFiles, *DamagedError, *QuarantinedError.
 func Open(dir string, o Options) (*Store, error) {
 	if _, err := o.FilesLeft(); err != nil {
 		return nil, err
@@ -127,9 +127,6 @@ func (s *Store) boot(id Identity) error {
 	if err != nil {
 		return err
 	}
-	if err := s.upgradeCounters(); err != nil {
-		return err
-	}
 	s.hlcBound = bound
 	if err := s.loadLogs(); err != nil {
 		return err
@@ -137,7 +134,7 @@ func (s *Store) boot(id Identity) error {
 	if err := s.nextStart(&id); err != nil {
 		return err
 	}
-	id.formatting, id.Format = false, max(id.Format, Format)
+	id.formatting = false
 	// A formatted identity without an owner row would be refused, so the first boot writes the row first.
 	// Later boots write it last, and a crash may leave it one behind.
 	if id.Boot == 1 {
@@ -153,7 +150,7 @@ func (s *Store) boot(id Identity) error {
 		return s.explain("record this start", err)
 	}
 	s.identity.Store(&id)
-	return s.startLog()
+	return nil
 }
 
 // Fatal delivers the first failed write or sync; the process must end (D2).

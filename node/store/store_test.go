@@ -49,17 +49,11 @@ func object(counter uint64, value string) *version.Object {
 func openMem(t testing.TB, fs *crashfs.FS, o Options) *Store {
 	t.Helper()
 	s, err := OpenOn(memDisk{fs}, o)
-	if err == nil {
-		err = useLog(s)
-	}
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
-
-// useLog upgrades the store as the first ring of a new cluster does.
-func useLog(s *Store) error { return s.formatFor(&hashring.State{Feature: hashring.FeatureLog}) }
 
 func deleteRow(s *Store, key []byte) error {
 	var b leveldb.Batch
@@ -239,14 +233,15 @@ func TestLargeRowsAreNotCopied(t *testing.T) {
 func damagedTables(t *testing.T, n int, o Options) *crashfs.FS {
 	t.Helper()
 	fs := crashfs.New(1)
-	s, err := OpenOn(memDisk{fs}, o) // without the log, so that the values are in tables
+	o.LargeValue = 1 << 20 // so that the values are in tables
+	s, err := OpenOn(memDisk{fs}, o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i := range n {
 		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), string(bytes.Repeat([]byte{byte(i)}, 1000))))}})
 	}
-	if err := s.Close(); err != nil {
+	if err := errors.Join(s.db.Checkpoint(), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	tables, err := fs.Dir(databaseName).List(storage.TypeTable)
@@ -254,7 +249,14 @@ func damagedTables(t *testing.T, n int, o Options) *crashfs.FS {
 		t.Fatal(tables, err)
 	}
 	for _, fd := range tables {
-		fs.Dir(databaseName).Flip(fd.String(), 2600, 3) // in a block of records alone: opening reads the first one and the last
+		const offset = 2600 // in a block of records alone: opening reads the first one and the last
+		table, err := fs.Dir(databaseName).ReadFile(fd.String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if len(table) > offset { // the table with only the state of the log is shorter
+			fs.Dir(databaseName).Flip(fd.String(), offset, 3)
+		}
 	}
 	return fs
 }

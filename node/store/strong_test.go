@@ -443,23 +443,3 @@ func TestSweepIsSynced(t *testing.T) {
 		}
 	}
 }
-
-// The counters' upgrade walks over the partitions, and strong rows do not end it.
-func TestUpgradeBesideStrongRows(t *testing.T) {
-	fs := crashfs.New(1)
-	s := openMem(t, fs, Options{})
-	strongFixture(t, s)
-	for _, p := range []uint32{0, 1, 2} {
-		if err := s.put(appendCountersKey(nil, p), counters1()); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s = openMem(t, fs.Reboot(), Options{})
-	for p := range uint32(3) {
-		row, err := s.row(appendCountersKey(nil, p))
-		if err != nil || len(row) == 0 || row[0] != 2 {
-			t.Errorf("partition %d: %x, %v", p, row, err)
-		}
-	}
-	_ = s.Close()
-}

@@ -28,23 +28,18 @@ func endSeal(dst []byte, from int) []byte {
 
 // unseal checks and strips the seal. Errors: step.ErrCorrupt.
 func unseal(b []byte) ([]byte, error) {
-	body, format, err := unsealOf(b)
-	if err == nil && format != sealFormat {
-		return nil, fmt.Errorf("%w: format %d, expected %d", step.ErrCorrupt, format, sealFormat)
-	}
-	return body, err
-}
-
-// unsealOf is like unseal, but lets the caller check the format.
-func unsealOf(b []byte) (body []byte, format byte, err error) {
 	if len(b) < sealOverhead {
-		return nil, 0, fmt.Errorf("%w: %d bytes", step.ErrCorrupt, len(b))
+		return nil, fmt.Errorf("%w: %d bytes", step.ErrCorrupt, len(b))
 	}
-	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
-	if got := crc32.Checksum(body, castagnoli); got != sum {
-		return nil, 0, fmt.Errorf("%w: CRC-32C %08x, stored %08x", step.ErrCorrupt, got, sum)
+	body := b[:len(b)-4]
+	stored := binary.BigEndian.Uint32(b[len(b)-4:])
+	if got := crc32.Checksum(body, castagnoli); got != stored {
+		return nil, fmt.Errorf("%w: CRC-32C %08x, stored %08x", step.ErrCorrupt, got, stored)
 	}
-	return body[1:], body[0], nil
+	if body[0] != sealFormat {
+		return nil, fmt.Errorf("%w: format %d, expected %d", step.ErrCorrupt, body[0], sealFormat)
+	}
+	return body[1:], nil
 }
 
 // appendHint encodes the generation and then the object.
@@ -74,7 +69,6 @@ func decodeHint(b []byte) (*version.Object, uint64, error) {
 func appendCounters(dst []byte, c *step.Counters) []byte {
 	from := len(dst)
 	dst = beginSeal(dst)
-	dst[from] = countersFormat
 	for _, v := range [...]uint64{c.Keys, c.Tombstones, c.Bytes, c.Expiring, uint64(len(c.Hints))} {
 		dst = binary.AppendUvarint(dst, v)
 	}
@@ -88,35 +82,16 @@ func appendCounters(dst []byte, c *step.Counters) []byte {
 	return endSeal(dst, from)
 }
 
-// Formats of the counters row. The first had neither Expiring nor the age and mark of
-// a hint line.
-const (
-	countersFormat1 = sealFormat
-	countersFormat  = 2
-)
-
 // minHintLine is the minimum encoded size of a hint line, used to validate the line count.
-const minHintLine = len(hashring.SID{}) + 2
+const minHintLine = len(hashring.SID{}) + 4
 
 func decodeCounters(b []byte) (step.Counters, error) {
-	c, _, err := decodeCountersOf(b)
-	return c, err
-}
-
-// decodeCountersOf also returns the row's format. Fields that an older format lacks are 0.
-func decodeCountersOf(b []byte) (c step.Counters, format byte, err error) {
-	body, format, err := unsealOf(b)
+	body, err := unseal(b)
 	if err != nil {
-		return c, 0, err
-	}
-	if format != countersFormat1 && format != countersFormat {
-		return c, 0, fmt.Errorf("%w: counters of format %d, expected %d or %d", step.ErrCorrupt, format, countersFormat1, countersFormat)
+		return step.Counters{}, err
 	}
 	d := fields{b: body}
-	c.Keys, c.Tombstones, c.Bytes = d.uvarint(), d.uvarint(), d.uvarint()
-	if format > countersFormat1 {
-		c.Expiring = d.uvarint()
-	}
+	c := step.Counters{Keys: d.uvarint(), Tombstones: d.uvarint(), Bytes: d.uvarint(), Expiring: d.uvarint()}
 	n := d.uvarint()
 	if n > uint64(len(d.b)/minHintLine) {
 		d.bad = true
@@ -124,22 +99,23 @@ func decodeCountersOf(b []byte) (c step.Counters, format byte, err error) {
 	if !d.bad && n > 0 {
 		c.Hints = make([]antientropy.HintLine, n)
 		for i := range c.Hints {
-			c.Hints[i] = d.hintLine(format)
+			c.Hints[i] = d.hintLine()
 		}
 	}
 	if d.bad || len(d.b) != 0 {
-		return step.Counters{}, 0, fmt.Errorf("%w: counters do not decode", step.ErrCorrupt)
+		return step.Counters{}, fmt.Errorf("%w: counters do not decode", step.ErrCorrupt)
 	}
-	return c, format, nil
+	return c, nil
 }
 
-func (d *fields) hintLine(format byte) antientropy.HintLine {
+func (d *fields) hintLine() antientropy.HintLine {
 	l := antientropy.HintLine{Target: d.sid(), Hints: d.uvarint(), Bytes: d.uvarint()}
-	if format > countersFormat1 {
-		oldest := d.uvarint()
-		d.bad = d.bad || oldest > math.MaxInt64
-		l.OldestMS, l.Dirty = int64(oldest), d.uvarint()
+	oldest := d.uvarint()
+	if oldest > math.MaxInt64 {
+		d.bad = true
 	}
+	l.OldestMS = int64(oldest)
+	l.Dirty = d.uvarint()
 	return l
 }
 

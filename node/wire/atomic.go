@@ -9,7 +9,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// The parts of requests, replies and log entries that atomic batches add, since protocolExpiry.
+// The parts of requests, replies and log entries that atomic batches add.
 
 // appendSteps appends the steps of a batch, each as a request.
 func (sp *splitter) appendSteps(dst []byte, steps []step.Request) []byte {
@@ -29,7 +29,7 @@ func (d *decoder) steps() []step.Request {
 			d.fail()
 			return nil
 		}
-		step := d.request(true)
+		step := d.request()
 		if d.bad {
 			return nil
 		}

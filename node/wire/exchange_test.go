@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
@@ -116,40 +115,5 @@ func TestExchangeSize(t *testing.T) {
 	got, counted := len(unsplit.appendExchange(nil, 3, &m)), int(m.Size())
 	if got > counted*11/10 || got < counted*3/4 {
 		t.Errorf("%d bytes, counted as %d", got, counted)
-	}
-}
-
-// Each kind is sent with the version that introduced it, and is rejected under any other.
-func TestProtocolOfKinds(t *testing.T) {
-	for _, k := range kinds() {
-		want := uint16(2)
-		if k >= step.MsgExchange {
-			want = 3
-		}
-		if k >= step.MsgStrong {
-			want = 4
-		}
-		if k >= step.MsgBeats {
-			want = 8
-		}
-		if k >= step.MsgSlice {
-			want = 11
-		}
-		if k >= step.MsgPoll {
-			want = 12
-		}
-		var b []byte
-		for _, m := range goldenMessages() {
-			if m.Kind == k && b == nil {
-				b = AppendMessage(nil, &m)
-			}
-		}
-		if uint16(b[0]) != want {
-			t.Errorf("%s is sent as version %d", k, b[0])
-		}
-		b[0] = byte(want%3) + 2
-		if _, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s of version %d: %v", k, b[0], err)
-		}
 	}
 }

@@ -22,7 +22,7 @@ import (
 var rewrite = flag.Bool("rewrite", false, "write testdata anew: the format has changed on purpose, and so has its version")
 
 // The bytes of record format 1 and of all messages. A change here breaks stores and peers of released
-// versions: raise RecordFormat or ProtocolMax, and keep reading the old ones.
+// versions: see "Keep upgrades working" in CONTRIBUTING.md.
 func TestGoldenBytes(t *testing.T) {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "record %s\n", hex.EncodeToString(AppendRecord(nil, sample(5))))

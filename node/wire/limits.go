@@ -18,29 +18,9 @@ import (
 )
 
 const (
-	// ProtocolMin and ProtocolMax are the message versions this binary supports. Peers exchange them in
-	// the handshake.
-	ProtocolMin, ProtocolMax uint16 = 2, 12
-	// protocolConvergence added exchanges, purge rounds and marks. Older messages are unchanged, so a
-	// cluster can be upgraded node by node.
-	protocolConvergence uint16 = 3
-	// protocolStrong added the messages of strong partitions and the strong fields of requests and
-	// replies.
-	protocolStrong uint16 = 4
-	// 5 added no messages, only losses in the ring state (hashring.FeatureLoss).
-	// 6 added leases: a few bits that are set only at hashring.FeatureLease.
-	// 7 added information on founders and copies to control calls.
-	// 8 added moves to the ring state (hashring.FeatureMoves) and ring changes to control calls.
-	// protocolBeats added heartbeats for many strong partitions in one message.
-	protocolBeats uint16 = 8
-	// protocolUnless added reads that carry the version the requester already has (E17).
-	protocolUnless uint16 = 9
-	// protocolHot added what relieves hot keys (hashring.FeatureHot).
-	protocolHot uint16 = 10
-	// protocolBackup added slices and restoring writes (hashring.FeatureTrust).
-	protocolBackup uint16 = 11
-	// protocolExpiry added what hashring.FeatureExpiry needs.
-	protocolExpiry uint16 = 12
+	// MessageFormat is the first byte of every message. Peers agree on a feature level when they connect, so this
+	// byte is only a second line of defence.
+	MessageFormat = 13
 	// RecordFormat is the first byte of every stored record.
 	RecordFormat = 1
 )
@@ -77,13 +57,12 @@ var (
 
 // VersionError reports a message or record version that this binary does not support.
 type VersionError struct {
-	What     string // "message" or "record"
-	Got      uint16
-	Min, Max uint16
+	What      string // "message", "record", or the kind of a strong row
+	Got, Want byte
 }
 
 func (e *VersionError) Error() string {
-	return fmt.Sprintf("%s version %d is not supported (supported: %d to %d)", e.What, e.Got, e.Min, e.Max)
+	return fmt.Sprintf("%s version %d is not supported (supported: %d)", e.What, e.Got, e.Want)
 }
 
 // SizeHint estimates the encoded size of m in bytes; the result is never less than its payload. It lets a

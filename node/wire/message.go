@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
@@ -37,69 +36,12 @@ var messageFlags = [step.KindCount]byte{
 	step.MsgPollReply: msgMore,
 }
 
-// protocolOf returns the version that introduced a kind; its encoding has not changed since. Messages are
-// sent with that version so that older nodes understand them. The core sends kinds from
-// protocolConvergence onwards only once all stores in the ring support them.
-func protocolOf(k step.Kind) uint16 {
-	switch {
-	case k >= step.MsgPoll:
-		return protocolExpiry
-	case k >= step.MsgSlice:
-		return protocolBackup
-	case k >= step.MsgBeats:
-		return protocolBeats
-	case k >= step.MsgStrong:
-		return protocolStrong
-	case k >= step.MsgExchange:
-		return protocolConvergence
-	}
-	return ProtocolMin
-}
-
-// protocolFor returns the version to send m with: that of its kind, or of the newest field it uses. Such
-// fields are set only once all stores support them.
-func protocolFor(m *step.Message) uint16 {
-	strong := false
-	switch m.Kind {
-	case step.MsgRead, step.MsgReadReply:
-		if m.Unless != 0 || m.Same {
-			return protocolUnless
-		}
-	case step.MsgForward:
-		if m.Request.Op >= protocol.OpExpire {
-			return protocolExpiry
-		}
-		if m.Request.Restore != nil {
-			return protocolBackup
-		}
-		strong = strongRequest(m.Request)
-	case step.MsgForwarded:
-		if m.Reply != nil && m.Reply.Strong != nil && (m.Reply.Strong.TTL != 0 || len(m.Reply.Strong.Values) > 0) {
-			return protocolExpiry
-		}
-		if m.Reply != nil && m.Reply.Shared {
-			return protocolHot
-		}
-		strong = m.Reply != nil && strongReply(m.Reply)
-	case step.MsgScan:
-		if len(m.End) > 0 || m.Reverse {
-			return protocolExpiry
-		}
-	case step.MsgScanReply:
-		strong = slices.ContainsFunc(m.Rows, func(r step.Row) bool { return r.Strong != nil })
-	}
-	if strong {
-		return protocolStrong
-	}
-	return protocolOf(m.Kind)
-}
-
 // AppendMessage appends m as a frame payload: version, kind, the common header, then the fields of its
 // kind. From, To and Request.Waiter are not encoded. m must be valid and of a known kind.
 func AppendMessage(dst []byte, m *step.Message) []byte { return unsplit.appendMessage(dst, m) }
 
 func (sp *splitter) appendMessage(dst []byte, m *step.Message) []byte {
-	dst = append(dst, byte(protocolFor(m)), byte(m.Kind))
+	dst = append(dst, MessageFormat, byte(m.Kind))
 	dst = binary.AppendUvarint(dst, m.RingVersion)
 	dst = binary.AppendUvarint(dst, m.Epoch)
 	dst = binary.AppendUvarint(dst, uint64(m.Partition))
@@ -198,21 +140,17 @@ func DecodeMessage(b []byte) (step.Message, error) {
 	if len(b) < 2 || len(b) > MaxMessage {
 		return step.Message{}, fmt.Errorf("%w: message of %d bytes", ErrMalformed, len(b))
 	}
-	if v := uint16(b[0]); v < ProtocolMin || v > ProtocolMax {
-		return step.Message{}, &VersionError{What: "message", Got: v, Min: ProtocolMin, Max: ProtocolMax}
+	if b[0] != MessageFormat {
+		return step.Message{}, &VersionError{What: "message", Got: b[0], Want: MessageFormat}
 	}
 	d := decoder{b: b[2:]}
 	m := step.Message{Kind: step.Kind(b[1])}
 	if m.Kind == 0 || m.Kind >= step.KindCount {
 		return step.Message{}, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
 	}
-	v := uint16(b[0])
-	if v != protocolOf(m.Kind) && v != protocolStrong && v < protocolUnless {
-		return step.Message{}, fmt.Errorf("%w: %s message of version %d", ErrMalformed, m.Kind, v)
-	}
 	d.head(&m)
-	d.body(&m, v == protocolStrong || v >= protocolHot)
-	if !d.done() || v != protocolFor(&m) {
+	d.body(&m)
+	if !d.done() {
 		return step.Message{}, fmt.Errorf("%w: %s message of %d bytes", ErrMalformed, m.Kind, len(b))
 	}
 	return m, nil
@@ -240,8 +178,8 @@ func (d *decoder) reason() quorum.Reason {
 
 var unknownReason = quorum.Reason(255).String()
 
-// body reads the fields of m's kind. Fields of strong buckets are allowed only if strong is set.
-func (d *decoder) body(m *step.Message, strong bool) {
+// body reads the fields of m's kind.
+func (d *decoder) body(m *step.Message) {
 	var f byte
 	if known := messageFlags[m.Kind]; known != 0 {
 		f = d.flags(known)
@@ -276,11 +214,11 @@ func (d *decoder) body(m *step.Message, strong bool) {
 		m.Same = f&msgSame != 0
 		m.Timeout = d.duration()
 		m.Echo = d.echo()
-		m.Request = d.request(strong)
+		m.Request = d.request()
 	case step.MsgForwarded:
 		m.Echo = d.echo()
 		if d.flags(1) != 0 {
-			m.Reply = d.reply(strong)
+			m.Reply = d.reply()
 		}
 	case step.MsgScan:
 		m.Bucket = hashring.BucketID(d.uvarint())
@@ -303,7 +241,7 @@ func (d *decoder) body(m *step.Message, strong bool) {
 			m.Gen = d.uvarint()
 		}
 		m.Cursor = d.bytes(MaxCursor)
-		m.Rows = d.rows(true, strong)
+		m.Rows = d.rows(true, true)
 	case step.MsgHintPage:
 		m.Rows = d.rows(true, false)
 	case step.MsgHintDone:

@@ -15,7 +15,7 @@ const (
 	sibExpiry
 	sibRequest
 	sibContentType
-	sibCounter // since hashring.FeatureHot
+	sibCounter
 	sibRetryUntil
 	sibKnown = sibTombstone | sibExpiry | sibRequest | sibContentType | sibCounter | sibRetryUntil
 )

@@ -32,7 +32,7 @@ func DecodeRecord(b []byte) (*version.Object, error) {
 		return nil, fmt.Errorf("%w: %d bytes, CRC-32C %08x, stored %08x", ErrCorrupt, len(b), got, sum)
 	}
 	if body[0] != RecordFormat {
-		return nil, &VersionError{What: "record", Got: uint16(body[0]), Min: RecordFormat, Max: RecordFormat}
+		return nil, &VersionError{What: "record", Got: body[0], Want: RecordFormat}
 	}
 	o, err := DecodeObject(body[1:])
 	if err != nil {

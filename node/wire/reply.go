@@ -2,7 +2,6 @@ package wire
 
 import (
 	"encoding/binary"
-	"slices"
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -20,9 +19,9 @@ const (
 	repServedBy
 	repList
 	repComplete // the list is complete
-	repStrong   // since protocolStrong, like lisStrong and insVersion
-	repShared   // since protocolHot
-	repKnown    = repObject | repContext | repNothingWritten | repServedBy | repList | repComplete
+	repStrong
+	repShared
+	repKnown = repObject | repContext | repNothingWritten | repServedBy | repList | repComplete | repStrong | repShared
 )
 
 // Flags of an inspection row.
@@ -30,7 +29,7 @@ const (
 	insFallback byte = 1 << iota
 	insInSync
 	insVersion // strong buckets only
-	insKnown   = insFallback | insInSync
+	insKnown   = insFallback | insInSync | insVersion
 )
 
 // Flags of a list row.
@@ -46,17 +45,10 @@ const (
 	rpsCount
 	rpsApplied
 	rpsAgain
-	rpsTTL    // since protocolExpiry
-	rpsValues // likewise
-	rpsKnown  = rpsVersion | rpsValue | rpsCount | rpsApplied | rpsAgain | rpsTTL | rpsValues
+	rpsTTL
+	rpsValues
+	rpsKnown = rpsVersion | rpsValue | rpsCount | rpsApplied | rpsAgain | rpsTTL | rpsValues
 )
-
-// strongReply reports whether a reply uses any field or code of strong buckets.
-func strongReply(r *step.Reply) bool {
-	return r.Code > protocol.ClockSkew || r.Strong != nil ||
-		slices.ContainsFunc(r.Inspect, func(x step.InspectRow) bool { return !x.Version.IsZero() }) ||
-		r.List != nil && slices.ContainsFunc(r.List.Rows, func(x step.ListRow) bool { return x.Strong != nil })
-}
 
 func (sp *splitter) appendStrongReply(dst []byte, s *step.StrongReply) []byte {
 	f := bitIf(!s.Version.IsZero(), rpsVersion) | bitIf(s.Value != nil, rpsValue) | bitIf(s.Count != 0, rpsCount) |
@@ -197,14 +189,10 @@ func (sp *splitter) appendList(dst []byte, l *step.ListPage) []byte {
 	return dst
 }
 
-// reply reads a reply. Fields of strong buckets are allowed only if strong is set.
-func (d *decoder) reply(strong bool) *step.Reply {
-	codes, known := protocol.ClockSkew, repKnown
-	if strong {
-		codes, known = protocol.CodeCount-1, repKnown|repStrong|repShared
-	}
-	r := &step.Reply{Code: protocol.Code(d.upTo(byte(codes))), Outcome: protocol.Outcome(d.upTo(byte(protocol.Unknown)))}
-	f := d.flags(known)
+// reply reads a reply.
+func (d *decoder) reply() *step.Reply {
+	r := &step.Reply{Code: protocol.Code(d.upTo(byte(protocol.CodeCount - 1))), Outcome: protocol.Outcome(d.upTo(byte(protocol.Unknown)))}
+	f := d.flags(repKnown)
 	if f&repComplete != 0 && f&repList == 0 {
 		d.fail()
 	}
@@ -228,9 +216,9 @@ func (d *decoder) reply(strong bool) *step.Reply {
 	}
 	r.Failed = d.failures()
 	r.Owners = d.sids()
-	r.Inspect = d.inspect(insKnown | bitIf(strong, insVersion))
+	r.Inspect = d.inspect()
 	if f&repList != 0 {
-		r.List = d.list(lisObject | bitIf(strong, lisStrong))
+		r.List = d.list()
 		r.List.Complete = f&repComplete != 0
 	}
 	if f&repObject != 0 {
@@ -266,7 +254,7 @@ func (d *decoder) sids() []hashring.SID {
 	return out
 }
 
-func (d *decoder) inspect(known byte) []step.InspectRow {
+func (d *decoder) inspect() []step.InspectRow {
 	n := d.count(MaxStores, minInspect)
 	if n == 0 {
 		return nil
@@ -275,7 +263,7 @@ func (d *decoder) inspect(known byte) []step.InspectRow {
 	for i := range out {
 		r := &out[i]
 		r.Store = d.sid()
-		f := d.flags(known)
+		f := d.flags(insKnown)
 		r.Fallback, r.InSync = f&insFallback != 0, f&insInSync != 0
 		r.State = step.ReplicaState(d.upTo(byte(step.ReplicaStates - 1)))
 		r.Hash = d.u64()
@@ -304,7 +292,7 @@ func (d *decoder) dots() []version.Dot {
 	return out
 }
 
-func (d *decoder) list(known byte) *step.ListPage {
+func (d *decoder) list() *step.ListPage {
 	l := &step.ListPage{Next: d.bytes(protocol.MaxKey)}
 	n := d.count(protocol.MaxListLimit, minListRow)
 	if n == 0 {
@@ -314,7 +302,7 @@ func (d *decoder) list(known byte) *step.ListPage {
 	for i := 0; i < n && !d.bad; i++ {
 		r := &l.Rows[i]
 		r.Key = d.nonEmpty(protocol.MaxKey)
-		f := d.flags(known)
+		f := d.flags(lisObject | lisStrong)
 		if f&lisObject != 0 {
 			r.Object = d.object()
 		}

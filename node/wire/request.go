@@ -19,8 +19,8 @@ const (
 	reqList
 	reqValues // the list includes values
 	reqReadFirst
-	reqStrong // level, condition, id or delta; since protocolStrong
-	reqKnown  = reqID | reqContext | reqAfter | reqOwnerOnly | reqList | reqValues | reqReadFirst
+	reqStrong // level, condition, id or delta
+	reqKnown  = reqID | reqContext | reqAfter | reqOwnerOnly | reqList | reqValues | reqReadFirst | reqStrong
 )
 
 // Flags in a request's second byte of flags.
@@ -38,14 +38,12 @@ const (
 	rqsNone
 	rqsID
 	rqsDelta
-	rqsStripes // since hashring.FeatureHot
-	rqsRestore // since protocolBackup
-	rqsKnown   = rqsMatch | rqsOr | rqsPresent | rqsNone | rqsID | rqsDelta | rqsStripes | rqsRestore
+	rqsStripes
+	rqsRestore
+	rqsKnown = rqsMatch | rqsOr | rqsPresent | rqsNone | rqsID | rqsDelta | rqsStripes | rqsRestore
 )
 
-// strongRequest reports whether a request uses any field or operation of strong buckets.
-func strongRequest(r *step.Request) bool { return r.Op == protocol.OpIncrement || hasStrong(r) }
-
+// hasStrong reports whether a request uses any field of strong buckets.
 func hasStrong(r *step.Request) bool {
 	c := &r.If
 	return r.Level != protocol.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch || !r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0 ||
@@ -162,14 +160,10 @@ func (sp *splitter) appendRequest(dst []byte, r *step.Request) []byte {
 	return sp.appendValue(dst, r.Value)
 }
 
-// request reads a request. Fields of strong buckets are allowed only if strong is set.
-func (d *decoder) request(strong bool) *step.Request {
-	ops, known := protocol.OpList, reqKnown
-	if strong {
-		ops, known = protocol.OpCheck, reqKnown|reqStrong
-	}
-	r := &step.Request{Op: protocol.Op(d.upTo(byte(ops)))}
-	f := d.flags(known)
+// request reads a request.
+func (d *decoder) request() *step.Request {
+	r := &step.Request{Op: protocol.Op(d.upTo(byte(protocol.OpCheck)))}
+	f := d.flags(reqKnown)
 	more := d.flags(reqMoreKnown)
 	r.Idempotent = more&reqIdempotent != 0
 	isList := f&reqList != 0
@@ -225,7 +219,7 @@ func (d *decoder) replicaCount() protocol.Count {
 	return c
 }
 
-// contextCounter precedes the counter with which a context may begin, since hashring.FeatureHot. It is 0
+// contextCounter precedes the counter with which a context may begin. It is 0
 // in a form that is not the shortest, so no bucket id begins with it.
 const contextCounter = "\x80\x00"
 

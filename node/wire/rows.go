@@ -13,7 +13,7 @@ const (
 	rowObject byte = 1 << iota
 	rowTarget
 	rowCursor
-	rowStrong // a value of a strong bucket; since protocolStrong
+	rowStrong // a value of a strong bucket
 )
 
 const minRow = 1 + 1 + 2 + 1 // flags, bucket, key of one byte, generation

@@ -6,7 +6,7 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// The slices that backups read and the writes that restore them, since protocolBackup.
+// The slices that backups read and the writes that restore them.
 
 func appendScan(dst []byte, q *step.ScanRequest) []byte {
 	dst = appendCut(binary.AppendUvarint(appendBytes(dst, q.After), uint64(q.Limit)), q.Since)

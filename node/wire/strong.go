@@ -53,7 +53,7 @@ const (
 	smHasValue
 	smDiffers
 	smHasSum
-	smHasAsked = smHasValue // reuses the bit in kinds that have no value; since FeatureLease
+	smHasAsked = smHasValue // reuses the bit in kinds that have no value
 )
 
 // strongKinds lists the fields of each kind; see strong/message.go. A kind without flags has no flags
@@ -84,7 +84,7 @@ var strongKinds = [strong.MessageKindCount]struct {
 const minStrongMessage = 2 // kind, epoch
 
 // clockInPrev reports whether the Prev.Index field carries the sender's clock instead. Only a rejecting
-// ack needs Prev. In other acks, older binaries write 0 there and ignore it.
+// ack needs Prev.
 func clockInPrev(m *strong.Message) bool { return m.Kind == strong.MsgAppendAck && !m.Reject }
 
 // appendStrong appends the messages of one partition or, if several is set, the heartbeats of many.

@@ -17,7 +17,7 @@ const (
 	entryKind      byte = 3
 	entryDone      byte = 4
 	entryOld       byte = 8  // effects only
-	entryOldExpiry byte = 16 // likewise; since hashring.FeatureExpiry
+	entryOldExpiry byte = 16 // likewise
 	entryMore      byte = 32 // likewise
 )
 
@@ -26,9 +26,9 @@ const (
 	valTombstone byte = 1 << iota // excludes all other flags
 	valCounter
 	valContentType
-	valStripes // since hashring.FeatureHot
-	valExpiry  // since hashring.FeatureExpiry
-	valKnown   = valTombstone | valCounter | valContentType | valStripes | valExpiry
+	valStripes
+	valExpiry
+	valKnown = valTombstone | valCounter | valContentType | valStripes | valExpiry
 )
 
 // appendEntry appends e without its index. The version of an effect and of its completion record is the
@@ -209,7 +209,7 @@ func openRow(what string, b []byte) (decoder, error) {
 		return decoder{}, fmt.Errorf("%w: %s of %d bytes, CRC-32C %08x, stored %08x", ErrCorrupt, what, len(b), got, sum)
 	}
 	if body[0] != StrongFormat {
-		return decoder{}, &VersionError{What: what, Got: uint16(body[0]), Min: StrongFormat, Max: StrongFormat}
+		return decoder{}, &VersionError{What: what, Got: body[0], Want: StrongFormat}
 	}
 	return decoder{b: body[1:]}, nil
 }
@@ -277,8 +277,8 @@ func DecodeCompletion(b []byte) (*strong.Completion, error) {
 const (
 	hardDiverged byte = 1 << iota
 	hardLease         // an upper bound on granted leases follows, in nanoseconds
-	hardExpires       // since hashring.FeatureExpiry
-	hardKeys          // the number of live keys follows
+	hardExpires
+	hardKeys // the number of live keys follows
 )
 
 // AppendHard appends the stored form of a partition's hard row.

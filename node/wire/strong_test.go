@@ -194,47 +194,6 @@ func genStrongReply(t *rapid.T, r *step.Reply) {
 	}
 }
 
-// Messages without strong fields keep their old version, so that older nodes understand them. The others
-// use protocolStrong. A mismatch is rejected.
-func TestProtocolOfStrongBuckets(t *testing.T) {
-	value := goldenEntry(1).Value
-	request := func(r step.Request) step.Message {
-		r.Bucket, r.Key = "b", []byte("k")
-		return step.Message{Kind: step.MsgForward, Request: &r}
-	}
-	reply := func(r step.Reply) step.Message { return step.Message{Kind: step.MsgForwarded, Reply: &r} }
-	for name, c := range map[string]struct {
-		m    step.Message
-		want uint16
-	}{
-		"get":           {request(step.Request{Op: protocol.OpGet}), 2},
-		"level":         {request(step.Request{Op: protocol.OpGet, Level: protocol.LevelLeader}), 4},
-		"if match":      {request(step.Request{Op: protocol.OpPut, If: strong.Condition{IfMatch: value.Version}}), 4},
-		"if present":    {request(step.Request{Op: protocol.OpPut, If: strong.Condition{IfPresent: true}}), 4},
-		"if none match": {request(step.Request{Op: protocol.OpPut, If: strong.Condition{IfNoneMatch: true}}), 4},
-		"id":            {request(step.Request{Op: protocol.OpPut, StrongID: strong.RequestID{StampMS: 1}}), 4},
-		"increment":     {request(step.Request{Op: protocol.OpIncrement}), 4},
-		"ok":            {reply(step.Reply{}), 2},
-		"clock skew":    {reply(step.Reply{Code: protocol.ClockSkew}), 2},
-		"precondition":  {reply(step.Reply{Code: protocol.PreconditionFailed}), 4},
-		"strong":        {reply(step.Reply{Strong: &step.StrongReply{}}), 4},
-		"inspected":     {reply(step.Reply{Inspect: []step.InspectRow{{Version: value.Version}}}), 4},
-		"listed":        {reply(step.Reply{List: &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Strong: value}}}}), 4},
-		"scanned":       {step.Message{Kind: step.MsgScanReply, Rows: []step.Row{{Key: []byte("k"), Strong: value}}}, 4},
-		"object":        {step.Message{Kind: step.MsgScanReply, Rows: []step.Row{{Key: []byte("k"), Object: tombstone()}}}, 2},
-	} {
-		b := AppendMessage(nil, &c.m)
-		got, err := DecodeMessage(b)
-		if uint16(b[0]) != c.want || err != nil || !bytes.Equal(AppendMessage(nil, &got), b) {
-			t.Errorf("%s: version %d, %v", name, b[0], err)
-		}
-		b[0] ^= 2 ^ 4
-		if _, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s as version %d: %v", name, b[0], err)
-		}
-	}
-}
-
 // Every kind of strong message survives a round trip.
 func TestStrongRoundTrip(t *testing.T) {
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {

@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// The polls of watches, since protocolExpiry, and the positions in their cursors.
+// The polls of watches and the positions in their cursors.
 
 // Flags of a position. The lowest two bits are its step.ScanSet.
 const (

@@ -114,14 +114,14 @@ func TestDecodedSlicesHaveNoSpareRoom(t *testing.T) {
 func TestVersions(t *testing.T) {
 	m := step.Message{Kind: step.MsgHintNotice, ID: 1}
 	b := AppendMessage(nil, &m)
-	b[0] = byte(ProtocolMax) + 1
+	b[0] = MessageFormat + 1
 	var v *VersionError
-	if _, err := DecodeMessage(b); !errors.As(err, &v) || v.Got != ProtocolMax+1 || v.Max != ProtocolMax {
+	if _, err := DecodeMessage(b); !errors.As(err, &v) || v.Got != MessageFormat+1 || v.Want != MessageFormat {
 		t.Fatalf("newer message: %v", err)
 	}
-	b[0] = 0
+	b[0] = MessageFormat - 1
 	if _, err := DecodeMessage(b); !errors.As(err, &v) {
-		t.Fatalf("version 0: %v", err)
+		t.Fatalf("older message: %v", err)
 	}
 	newer := AppendRecord(nil, sample(4))
 	newer[0]++
@@ -155,10 +155,10 @@ func TestRefused(t *testing.T) {
 		return AppendMessage(nil, &m)
 	}
 	for name, b := range map[string][]byte{
-		"kind 0":              {byte(ProtocolMax), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"unknown kind":        {byte(ProtocolMax), byte(step.KindCount), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"uvarint not minimal": {byte(ProtocolMax), byte(step.MsgHintNotice), 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"partition too large": {byte(ProtocolMax), byte(step.MsgHintNotice), 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0},
+		"kind 0":              {MessageFormat, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"unknown kind":        {MessageFormat, byte(step.KindCount), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"uvarint not minimal": {MessageFormat, byte(step.MsgHintNotice), 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"partition too large": {MessageFormat, byte(step.MsgHintNotice), 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0},
 		"no key":              write(func(m *step.Message) { m.Key = nil }),
 		"key too long":        write(func(m *step.Message) { m.Key = make([]byte, protocol.MaxKey+1) }),
 		"dots out of order":   object(func(o *version.Object) { o.Context[0], o.Context[1] = o.Context[1], o.Context[0] }),

@@ -40,7 +40,7 @@ func namesOf(sids []hashring.SID) string {
 func newFixture(tb rapid.TB, partitions, replicas int, stores string) *fixture {
 	tb.Helper()
 	b := &fixture{tb: tb, ctl: New(Options{}), dead: map[string]bool{}, now: time.Hour}
-	b.apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: sidOf("cluster"), Replicas: replicas, Feature: hashring.FeatureStrong}})
+	b.apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: sidOf("cluster"), Replicas: replicas, Feature: hashring.FeatureMin}})
 	first := &hashring.FirstRing{Partitions: partitions}
 	for _, name := range strings.Split(stores, "") {
 		b.register(name)
@@ -66,7 +66,7 @@ func (b *fixture) apply(c hashring.Command) {
 }
 
 func storeOf(name string) hashring.Store {
-	return hashring.Store{SID: sidOf(name), Node: name, Boot: 1, State: hashring.StoreUp, FeatureMax: hashring.FeatureStrong}
+	return hashring.Store{SID: sidOf(name), Node: name, Boot: 1, State: hashring.StoreUp, FeatureMax: hashring.FeatureMax}
 }
 
 func (b *fixture) register(name string) {

@@ -111,7 +111,7 @@ func (o *Op) digest() uint64 {
 	for _, v := range o.If.Or {
 		version(v)
 	}
-	if o.TTL != 0 && o.TTL != Forever { // before hashring.FeatureExpiry both were 0
+	if o.TTL != 0 && o.TTL != Forever { // neither names a duration
 		word(uint64(o.TTL))
 	}
 	for i := range o.Steps {

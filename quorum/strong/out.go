@@ -89,7 +89,7 @@ const (
 	// whole log.
 	Spare
 	// Hot: the primary of Epoch serves Rate requests a second for hot keys. Prefer, if set, keeps up with the
-	// log. From hashring.FeatureHot on.
+	// log.
 	Hot
 )
 

@@ -162,7 +162,7 @@ func (a *answer) classify(r *request, status int) {
 	}
 	a.code, a.retryable, a.outcome = p.Code, p.Retryable, check.Failed
 	switch {
-	case read && (p.Code == "siblings" || status == http.StatusMultipleChoices): // older builds return 300
+	case read && p.Code == "siblings":
 		a.siblings()
 	case read && p.Code == "key_not_found":
 		a.outcome = check.OK

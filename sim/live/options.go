@@ -41,7 +41,6 @@ type Options struct {
 	Command, Env []string
 	Talk         io.Writer // progress and faults as they happen
 
-	unnamed bool // Workloads was left at its default
 }
 
 // Default returns options that suit a laptop.
@@ -85,7 +84,6 @@ func (o *Options) Check() error {
 		}
 	}
 	if o.Workloads == nil {
-		o.unnamed = true
 		o.Workloads = Workloads()
 	}
 	if err := known("--workload", o.Workloads, Workloads()); err != nil {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand/v2"
 	"net/http"
 	"os"
@@ -34,8 +35,6 @@ type run struct {
 	logMu   sync.Mutex
 	stuck   []string // failures to settle
 	lists   lists
-
-	noStrong bool // the cluster has no strong buckets
 }
 
 // active is a running workload.
@@ -157,13 +156,10 @@ func (r *run) setUp(ctx context.Context) error {
 		for _, name := range r.o.Workloads {
 			if w.name == name {
 				a := &active{workload: w, bucket: "check-" + r.id + "-" + w.name, pool: &pool{}}
-				made, err := r.makeBucket(ctx, a)
-				if err != nil {
+				if err := r.makeBucket(ctx, a); err != nil {
 					return err
 				}
-				if made {
-					r.active = append(r.active, a)
-				}
+				r.active = append(r.active, a)
 			}
 		}
 	}
@@ -202,15 +198,11 @@ func (r *run) ready(ctx context.Context) error {
 // control sends a request to each node in turn until one accepts it.
 func (r *run) control(ctx context.Context, method, path string, body []byte) error {
 	var last answer
-	began := time.Now()
-	for deadline := began.Add(readyTimeout); ; {
+	for deadline := time.Now().Add(readyTimeout); ; {
 		for _, s := range r.servers {
 			if last = send(ctx, r.http, s, &request{method: method, path: path, body: body, timeout: 5 * time.Second}); last.outcome == check.OK {
 				return nil
 			}
-		}
-		if last.code == "not_supported" && time.Since(began) > featureTimeout {
-			return fmt.Errorf("%s %s: %w: %s", method, path, errNotSupported, bytes.TrimSpace(last.body))
 		}
 		if time.Now().After(deadline) || !sleep(ctx, poll) {
 			return fmt.Errorf("%s %s: %s: %s", method, path, last.code, bytes.TrimSpace(last.body))
@@ -218,34 +210,16 @@ func (r *run) control(ctx context.Context, method, path string, body []byte) err
 	}
 }
 
-// makeBucket creates a workload's bucket. It returns false, to skip the workload, if the cluster lacks
-// strong buckets and the user did not name the workload.
-func (r *run) makeBucket(ctx context.Context, a *active) (bool, error) {
+// makeBucket creates a workload's bucket.
+func (r *run) makeBucket(ctx context.Context, a *active) error {
 	body := map[string]any{"name": a.bucket}
-	for k, v := range a.workload.bucket {
-		body[k] = v
-	}
+	maps.Copy(body, a.workload.bucket)
 	text, err := json.Marshal(body)
 	if err != nil {
-		return false, err
+		return err
 	}
-	if a.strong && r.noStrong {
-		return false, nil
-	}
-	err = r.control(ctx, http.MethodPost, "/v1/buckets", text)
-	if errors.Is(err, errNotSupported) && a.strong && r.o.unnamed {
-		r.logf("skipping the workloads on strong buckets: %v", err)
-		r.noStrong = true
-		return false, nil
-	}
-	return err == nil, err
+	return r.control(ctx, http.MethodPost, "/v1/buckets", text)
 }
-
-// errNotSupported means that the cluster lacks a feature.
-var errNotSupported = errors.New("not supported")
-
-// featureTimeout is how long a new cluster may take to agree on its feature level.
-const featureTimeout = 15 * time.Second
 
 // dropBuckets deletes the run's buckets from an external cluster.
 func (r *run) dropBuckets(ctx context.Context) {

@@ -63,7 +63,6 @@ func TestEveryReadMayFail(t *testing.T) {
 func TestUnreadableSegmentIsSkipped(t *testing.T) {
 	fs := crashfs.New(1)
 	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		for i := 1; i <= 2; i++ { // the first segment is the emptier one
 			must(t, errors.Join(m.write(db, model{key(i): value(i, 200*i), "0000a": value(3, 2000)}), db.Checkpoint()))
 		}

@@ -5,8 +5,6 @@
 // to goleveldb (the tree) when its segment of the log is full. Keys and values are separated
 // as in WiscKey (Lu et al., FAST 2016). Rules D8 and D9; the crash argument is in
 // docs/design/2026-12-25-value-log.md.
-//
-// Until StartLog is called, a database is a plain goleveldb that older builds can open.
 package logdb
 
 import (
@@ -76,7 +74,7 @@ type DB struct {
 	inserted    atomic.Int64           // how many of those bytes are values of new keys
 	replaced    atomic.Int64           // separable keys that were probably overwritten or deleted since then
 	stale       atomic.Int64           // estimated bytes of deleted rows in the tree
-	logging     atomic.Bool            // recovery is over, and writes go to the log
+	recovered   atomic.Bool            // the log has been replayed, and takes writes
 	waiters     atomic.Int32           // goroutines that wait for a checkpoint
 	clientsSlow atomic.Bool            // see Yield
 	reclaimer   reclaimer
@@ -112,7 +110,7 @@ func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 func (db *DB) Close() error {
 	var err error
 	db.writing.Lock()
-	if db.log.file != nil && db.err() == nil {
+	if db.err() == nil {
 		err = db.log.end()
 	}
 	db.stop(ErrClosed)

@@ -58,7 +58,6 @@ func started(t failer, fs *crashfs.FS, o Options) *DB {
 	t.Helper()
 	db, err := open(fs, o)
 	must(t, err)
-	must(t, db.StartLog())
 	return db
 }
 
@@ -181,8 +180,6 @@ func TestBehavesLikeAMap(t *testing.T) {
 				must(t, m.write(db, randomBatch(rng)))
 			}
 		}
-		write(t) // in the earlier format
-		must(t, db.StartLog())
 		t.Repeat(map[string]func(*rapid.T){
 			"write":   write,
 			"compact": func(t *rapid.T) { must(t, db.Compact()) },

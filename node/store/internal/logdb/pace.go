@@ -44,7 +44,7 @@ func (db *DB) level0Room() float64 {
 // urgent reports whether a caller is waiting for the tree or writes may soon stall. The reclaimer frees
 // no segment while it compacts, so compaction must finish before the disk fills.
 func (db *DB) urgent() bool {
-	if !db.logging.Load() || db.waiters.Load() > 0 || db.reclaimer.busy.Load() && db.written.Load() > db.available()/4 {
+	if !db.recovered.Load() || db.waiters.Load() > 0 || db.reclaimer.busy.Load() && db.written.Load() > db.available()/4 {
 		return true
 	}
 	db.mu.RLock()

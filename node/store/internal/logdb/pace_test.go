@@ -22,7 +22,6 @@ func timed(f func()) time.Duration {
 
 func TestReclaimingYieldsToSlowClients(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
-		must(t, db.StartLog())
 		for _, c := range []struct {
 			slow, reclaiming bool
 			tree, log        time.Duration // factors
@@ -49,11 +48,13 @@ func TestYieldingEndsAsLevel0Fills(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
 		var s leveldb.DBStats
 		for i := 0; len(s.LevelTablesCounts) == 0 || s.LevelTablesCounts[0] < 5; i++ {
-			must(t, m.write(db, model{"0000a": value(i, 300<<10)}))
+			var b leveldb.Batch
+			m["0000a"] = value(i, 300<<10)
+			b.Put([]byte("0000a"), []byte(m["0000a"]))
+			must(t, db.writeTree(&b))
 			synctest.Wait() // for the flush
 			must(t, db.tree.Stats(&s))
 		}
-		must(t, db.StartLog())
 		db.Yield(true)
 		db.reclaimer.busy.Store(true)
 		for _, c := range []struct{ due, slowdown, factor int }{{6, 12, 3}, {5, 12, 3}, {1, 11, 2}, {1, 6, 0}} {
@@ -69,7 +70,6 @@ func TestYieldingEndsAsLevel0Fills(t *testing.T) {
 
 func TestYieldingCompactionPausesEveryMillisecond(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
-		must(t, db.StartLog())
 		db.reclaimer.busy.Store(true)
 		table, err := db.treeFiles.Create(storage.FileDesc{Type: storage.TypeTable, Num: 1000})
 		must(t, err)
@@ -99,7 +99,7 @@ func (r *slowReader) Read(p []byte) (int, error) {
 
 func TestMovesDoNotPauseForTheTimeTheyWaited(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		must(t, errors.Join(db.StartLog(), m.write(db, model{key(1): value(1, sliceBytes)}), db.Checkpoint()))
+		must(t, errors.Join(m.write(db, model{key(1): value(1, sliceBytes)}), db.Checkpoint()))
 		db.written.Store(0)
 		db.Yield(true)
 		mover := db.newMover()

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/syndtr/goleveldb/leveldb"
+
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 )
 
@@ -47,13 +49,23 @@ func fill(t *testing.T, db *DB, m model, step int, v string) {
 	}
 }
 
+// fillTree puts 400 keys into the tree, as recovery does with the last frame of the log.
+func fillTree(t *testing.T, db *DB, m model, v string) {
+	t.Helper()
+	for i := range 400 {
+		var b leveldb.Batch
+		b.Put([]byte(key(i)), []byte(v))
+		must(t, db.writeTree(&b))
+		m[key(i)] = v
+	}
+}
+
 // D9, without any further write or call.
 func TestSpaceIsGivenBack(t *testing.T) {
 	for name, v := range map[string]string{"deleted": gone, "overwritten": "small"} {
 		t.Run(name, func(t *testing.T) {
 			fs := crashfs.New(1)
 			bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-				must(t, db.StartLog())
 				fill(t, db, m, 1, value(1, 1000))
 				time.Sleep(betweenTicks)
 				before := logBytes(fs)
@@ -83,7 +95,6 @@ func TestReclaimingOnANearlyFullDisk(t *testing.T) {
 		return free
 	}
 	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		fill(t, db, m, 1, value(1, 1000))
 		fill(t, db, m, 4, gone) // too few for a disk with room
 		time.Sleep(time.Minute)
@@ -95,7 +106,6 @@ func TestReclaimingOnANearlyFullDisk(t *testing.T) {
 
 func TestDeletedRowsLeaveTheTree(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		fill(t, db, m, 1, value(1, 90))
 		must(t, db.Compact())
 		before := db.treeSize()
@@ -107,13 +117,13 @@ func TestDeletedRowsLeaveTheTree(t *testing.T) {
 	})
 }
 
-func TestEarlierFormatIsRewritten(t *testing.T) {
+func TestLargeValuesLeaveTheTree(t *testing.T) {
 	for _, free := range []int64{1 << 40, 50_000} {
 		fs, o := crashfs.New(1), small()
 		o.Free = func() int64 { return free }
 		bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
-			fill(t, db, m, 1, value(1, 1000))
-			must(t, errors.Join(db.Compact(), db.StartLog()))
+			fillTree(t, db, m, value(1, 1000))
+			must(t, db.Compact())
 			before := db.treeSize()
 			time.Sleep(time.Minute)
 			log, tree := logBytes(fs), db.treeSize()
@@ -128,7 +138,6 @@ func TestEarlierFormatIsRewritten(t *testing.T) {
 func TestMoveLosesToAWrite(t *testing.T) {
 	for _, checkpoint := range []bool{false, true} {
 		bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-			must(t, db.StartLog())
 			must(t, errors.Join(m.write(db, model{key(1): value(1, 200), key(2): value(2, 200), key(3): value(3, 200)}), db.Checkpoint()))
 			w := walker{mover: db.newMover(), offsets: map[uint64][]uint32{1: nil}}
 			defer w.close()
@@ -147,7 +156,6 @@ func TestMoveLosesToAWrite(t *testing.T) {
 func TestSegmentsOutliveTheirReaders(t *testing.T) {
 	fs := crashfs.New(1)
 	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		fill(t, db, m, 1, value(1, 1000))
 		s, err := db.Snapshot()
 		must(t, err)
@@ -165,7 +173,6 @@ func TestSegmentsOutliveTheirReaders(t *testing.T) {
 func TestDamagedValueIsNotMoved(t *testing.T) {
 	fs := crashfs.New(1)
 	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		must(t, errors.Join(m.write(db, model{key(0): value(1, 200), key(1): value(2, 200), "0000a": value(3, 2000)}), db.Checkpoint()))
 		fs.Dir("log").Flip(firstSegment, headerSize, 0)
 		time.Sleep(time.Minute)
@@ -181,7 +188,6 @@ func TestDamagedValueIsNotMoved(t *testing.T) {
 
 func TestLongKeysAreNotDeadBytes(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		for i := range 20 {
 			must(t, m.write(db, model{key(i) + strings.Repeat("k", 500): value(i, 100)}))
 		}
@@ -210,7 +216,6 @@ func TestChooseVictims(t *testing.T) {
 // that is written while a walk fills it.
 func TestFilter(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		const keys = 3000
 		for i := range keys {
 			must(t, m.write(db, model{key(i): "v"}))
@@ -242,7 +247,6 @@ func TestReclaimingBelowTheReserve(t *testing.T) {
 	o.Reserve = 1 << 30
 	o.Free = func() int64 { return o.Reserve + 400_000 - logBytes(fs) }
 	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		fill(t, db, m, 1, value(1, 1000))
 		fill(t, db, m, 4, gone)
 		time.Sleep(time.Minute)
@@ -253,13 +257,12 @@ func TestReclaimingBelowTheReserve(t *testing.T) {
 }
 
 // Values that the tree has compressed grow when they move to the log.
-func TestEarlierFormatLeavesTheReserve(t *testing.T) {
+func TestMovingOutOfTheTreeLeavesTheReserve(t *testing.T) {
 	fs, o := crashfs.New(1), small()
 	o.Reserve = 1 << 30
 	o.Free = func() int64 { return o.Reserve + 200_000 - logBytes(fs) }
 	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
-		fill(t, db, m, 1, value(1, 1000))
-		must(t, db.StartLog())
+		fillTree(t, db, m, value(1, 1000))
 		time.Sleep(time.Minute)
 	})
 	if available := o.Free() - o.Reserve; available <= 0 {
@@ -267,13 +270,13 @@ func TestEarlierFormatLeavesTheReserve(t *testing.T) {
 	}
 }
 
-// A store that was upgraded on a nearly full disk still has its large values in the tree.
+// On a nearly full disk, large values stay in the tree.
 func TestDeadLargeValuesLeaveTheTree(t *testing.T) {
 	o := small()
 	o.Reserve = o.Free()
 	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
-		fill(t, db, m, 1, value(1, 5000))
-		must(t, errors.Join(db.Compact(), db.StartLog()))
+		fillTree(t, db, m, value(1, 5000))
+		must(t, db.Compact())
 		before := db.treeSize()
 		time.Sleep(betweenTicks)
 		fill(t, db, m, 1, "tombstone")
@@ -288,7 +291,6 @@ func TestDeadLargeValuesLeaveTheTree(t *testing.T) {
 func TestReclaimingKeepsUp(t *testing.T) {
 	fs := crashfs.New(1)
 	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		time.Sleep(betweenTicks)
 		for round := range 8 {
 			fill(t, db, m, 10, value(round, 1000))
@@ -303,7 +305,7 @@ func TestNewestSegmentIsReclaimedWhenSpaceIsShort(t *testing.T) {
 	fs, o := crashfs.New(1), small()
 	o.Free = func() int64 { return 20_000 }
 	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
-		must(t, errors.Join(db.StartLog(), m.write(db, model{key(1): value(1, 5000)}), m.write(db, model{key(1): gone})))
+		must(t, errors.Join(m.write(db, model{key(1): value(1, 5000)}), m.write(db, model{key(1): gone})))
 		if time.Sleep(time.Minute); logBytes(fs) > 0 {
 			t.Errorf("%d bytes are left", logBytes(fs))
 		}
@@ -314,7 +316,7 @@ func TestNewestSegmentIsReclaimedWhenSpaceIsShort(t *testing.T) {
 func TestSegmentCoveredAfterTheLastWalk(t *testing.T) {
 	fs := crashfs.New(1)
 	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-		must(t, errors.Join(db.StartLog(), m.write(db, model{key(0): value(0, 200), key(1): value(1, 5000)})))
+		must(t, errors.Join(m.write(db, model{key(0): value(0, 200), key(1): value(1, 5000)})))
 		for i := 1; i < 10; i++ { // enough for a compaction
 			must(t, m.write(db, model{key(i): gone}))
 		}
@@ -343,7 +345,6 @@ func TestDamagedFrameIsNotMoved(t *testing.T) {
 	for _, offset := range []int{5, headerSize + 200 + 4} { // in the header, in the first key
 		fs := crashfs.New(1)
 		bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-			must(t, db.StartLog())
 			must(t, errors.Join(m.write(db, model{key(0): value(1, 200), "0001a": value(3, 2000)}), db.Checkpoint()))
 			fs.Dir("log").Flip(firstSegment, offset, 0)
 			time.Sleep(time.Minute)
@@ -353,7 +354,6 @@ func TestDamagedFrameIsNotMoved(t *testing.T) {
 
 func TestCheckpointsRestUnlessSomebodyWaits(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
-		must(t, db.StartLog())
 		for waiters, want := range []time.Duration{treeRest * time.Millisecond, 0} {
 			db.waiters.Store(int32(waiters))
 			began := time.Now()
@@ -367,7 +367,7 @@ func TestCheckpointsRestUnlessSomebodyWaits(t *testing.T) {
 // A removed file keeps its space for as long as it is open.
 func TestRemovedSegmentsAreClosed(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		must(t, errors.Join(db.StartLog(), m.write(db, model{key(1): value(1, 500)}), db.Checkpoint(), m.check(db)))
+		must(t, errors.Join(m.write(db, model{key(1): value(1, 500)}), db.Checkpoint(), m.check(db)))
 		before := db.values.open.Size()
 		must(t, errors.Join(m.write(db, model{key(1): gone}), db.Reclaim()))
 		if synctest.Wait(); before != 1 || db.values.open.Size() != 0 {
@@ -379,7 +379,6 @@ func TestRemovedSegmentsAreClosed(t *testing.T) {
 // A walk over millions of keys takes seconds of CPU, and finds little after few writes.
 func TestFewReplacedKeysWaitLongerForAWalk(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		fill(t, db, m, 1, value(1, 1000))
 		time.Sleep(betweenTicks)
 		must(t, m.write(db, model{key(0): value(2, 1000)}))
@@ -410,7 +409,6 @@ func TestOneWalkCountsAndMoves(t *testing.T) {
 		return separable(prefix)
 	}
 	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
-		must(t, db.StartLog())
 		fill(t, db, m, 1, value(1, 1000))
 		must(t, errors.Join(m.write(db, model{"9999z": "end"}), db.Checkpoint()))
 		visits.Store(0)

@@ -2,6 +2,8 @@ package logdb
 
 import (
 	"bufio"
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +32,7 @@ func (db *DB) recover() error {
 		return err
 	}
 	if !started {
-		return db.checkUnused(files)
+		return db.startLog(files)
 	}
 	if err := db.checkCovered(); err != nil {
 		return err
@@ -61,8 +63,8 @@ func (db *DB) recover() error {
 	return db.resume(newest, r.segments, b)
 }
 
-// checkUnused allows only the empty segment that an interrupted StartLog leaves.
-func (db *DB) checkUnused(files []storage.FileDesc) error {
+// startLog begins the log of a new database. It allows only the empty segment that an interrupted attempt leaves.
+func (db *DB) startLog(files []storage.FileDesc) error {
 	for _, fd := range files {
 		if err := db.withSegment(uint64(fd.Num), func(_ io.ReaderAt, size int64) error {
 			if size > 0 {
@@ -73,7 +75,9 @@ func (db *DB) checkUnused(files []storage.FileDesc) error {
 			return err
 		}
 	}
-	return nil
+	var salt [4]byte
+	_, _ = rand.Read(salt[:]) // never fails
+	return db.resume(segmentID{salt: binary.BigEndian.Uint32(salt[:])}, nil, new(leveldb.Batch))
 }
 
 // checkCovered finds covered segments that are missing or too short.

@@ -30,7 +30,7 @@ func count(segments map[uint64]usage, key []byte, p pointer) {
 	}
 }
 
-// loadState reads the reserved rows. started is false if the log was never started.
+// loadState reads the reserved rows. started is false in a new database.
 func (db *DB) loadState() (covered segmentID, started bool, err error) {
 	it := db.tree.NewIterator(&util.Range{Start: []byte(reserved)}, nil)
 	defer it.Release()

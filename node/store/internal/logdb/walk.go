@@ -18,6 +18,7 @@ const (
 	moveWork   = 2 * time.Millisecond
 )
 
+// Recovery puts the values of the last frame into the tree, and a walk moves the large ones back to the log.
 // migrateFrom is the free space, in segments, below which large values stay in the tree: moving them takes
 // extra space until the tree is compacted.
 const migrateFrom = 16

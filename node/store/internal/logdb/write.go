@@ -1,8 +1,6 @@
 package logdb
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -16,7 +14,7 @@ const maxBatch = 1 << 30
 // logWriter appends to the newest segment.
 type logWriter struct {
 	id           segmentID
-	file         storage.Writer // nil before StartLog
+	file         storage.Writer // nil until recovery is over
 	size         int64
 	builder      frameBuilder
 	row          []byte        // scratch space for pointers
@@ -42,19 +40,6 @@ func (w *logWriter) end() error {
 	return err
 }
 
-// StartLog makes all further writes go to the log, also after restarts. From then on
-// goleveldb alone cannot read the database. A second call does nothing.
-func (db *DB) StartLog() error {
-	db.writing.Lock()
-	defer db.writing.Unlock()
-	if db.log.file != nil {
-		return nil
-	}
-	var salt [4]byte
-	_, _ = rand.Read(salt[:]) // never fails
-	return db.resume(segmentID{salt: binary.BigEndian.Uint32(salt[:])}, nil, new(leveldb.Batch))
-}
-
 // resume begins the segment after last, marks all before it as covered, and starts reclaiming.
 func (db *DB) resume(last segmentID, segments map[uint64]usage, b *leveldb.Batch) error {
 	next := segmentID{last.number + 1, last.salt}
@@ -66,7 +51,7 @@ func (db *DB) resume(last segmentID, segments map[uint64]usage, b *leveldb.Batch
 	if err := db.cover(last, segments, b); err != nil {
 		return err
 	}
-	db.logging.Store(true)
+	db.recovered.Store(true)
 	db.background.Go(db.reclaimLoop)
 	return nil
 }
@@ -76,9 +61,6 @@ func (db *DB) resume(last segmentID, segments map[uint64]usage, b *leveldb.Batch
 func (db *DB) Write(b *leveldb.Batch) error {
 	db.writing.Lock()
 	defer db.writing.Unlock()
-	if db.log.file == nil {
-		return db.writeTree(b)
-	}
 	err := db.append(b)
 	db.written.Add(int64(len(b.Dump())))
 	return err
