@@ -29,7 +29,7 @@ func beyondLoopback(addr string) bool {
 }
 
 // CheckExposure refuses to open a new data directory to the network unless the operator has chosen between
-// trust and none (X1). A directory that is already in a cluster passes, so that an upgrade stops no cluster.
+// trust and none (X1). A directory that is already in a cluster passes, so that a lost flag stops no cluster.
 func (c *Config) CheckExposure() error {
 	exposed := c.exposed()
 	if len(exposed) == 0 || c.Trust != "" || c.Insecure || store.InCluster(c.Data) {
