@@ -58,9 +58,6 @@ type Config struct {
 	// Token is the secret that "quorate token create" printed. It needs TLS, and takes precedence over a
 	// certificate. SetToken replaces it.
 	Token string
-	// FramesToken is for clusters without TLS: the shared secret in the nodes' frames-token-file, if they have
-	// one. A client with it rejects nodes that cannot prove they know it.
-	FramesToken []byte
 
 	Timeout     time.Duration // for calls whose context has no deadline
 	MaxAttempts int           // per call, at most 8; 1 disables retries

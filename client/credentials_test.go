@@ -17,8 +17,6 @@ import (
 	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	"github.com/quoratedb/quorate/internal/trust"
 	quorate "github.com/quoratedb/quorate/node"
-	"github.com/quoratedb/quorate/node/frames"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -83,12 +81,12 @@ func (s *secured) token(name, more string) string {
 
 func (s *secured) revoke(name string) { s.call(http.MethodDelete, "/v1/tokens/"+name, "") }
 
-func (s *secured) dial(dir, secret string) (*frames.Conn, error) {
-	cfg := frames.DialConfig{Bearer: secret}
+func (s *secured) dial(dir, secret string) (*FramesConn, error) {
+	cfg := FramesConfig{Bearer: secret}
 	if dir != "" {
 		cfg.TLS = orFatal(trust.Open(dir)).ClientConfig()
 	}
-	c, err := frames.Dial(s.t.Context(), s.Nodes[1].FramesAddr(), cfg)
+	c, err := DialFrames(s.t.Context(), s.Nodes[1].FramesAddr(), cfg)
 	if err == nil {
 		s.t.Cleanup(func() { _ = c.Close() })
 	}
@@ -173,7 +171,7 @@ func (s *secured) strangersOnFrames(t *testing.T) {
 		"a node's certificate": {s.ca.Dir("n1")}, "a certificate without a token": {s.issue(trust.Client, "nobody")},
 	} {
 		_, err := s.dial(c[0], c[1])
-		if no, ok := errors.AsType[*frames.RefusedError](err); !ok || no.Code != frames.RefusedToken || no.Node != "" {
+		if no, ok := errors.AsType[*protocol.RefusedError](err); !ok || no.Code != protocol.RefusedToken || no.Node != "" {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -186,15 +184,15 @@ func (s *secured) expired() string {
 }
 
 // framesVerbs holds every operation of frames and its verb.
-var framesVerbs = map[wire.ClientOp]string{wire.ClientGet: "read", wire.ClientHead: "read", wire.ClientPut: "write", wire.ClientDelete: "write",
-	wire.ClientIncrement: "read,write", wire.ClientExpire: "write", wire.ClientRing: ""}
+var framesVerbs = map[protocol.Op]string{protocol.OpGet: "read", protocol.OpHead: "read", protocol.OpPut: "write", protocol.OpDelete: "write",
+	protocol.OpIncrement: "read,write", protocol.OpExpire: "write", protocol.OpRing: ""}
 
-func framesStatus(t *testing.T, c *frames.Conn, op wire.ClientOp, bucket, key string) int {
-	q := wire.ClientRequest{Op: op}
-	if op != wire.ClientRing {
+func framesStatus(t *testing.T, c *FramesConn, op protocol.Op, bucket, key string) int {
+	q := protocol.Request{Op: op}
+	if op != protocol.OpRing {
 		q.Bucket, q.Key = bucket, []byte(key)
 	}
-	var r wire.ClientReply
+	var r protocol.Reply
 	if err := c.Do(t.Context(), &q, &r); err != nil {
 		t.Fatalf("%v: %v", op, err)
 	}
@@ -202,9 +200,9 @@ func framesStatus(t *testing.T, c *frames.Conn, op wire.ClientOp, bucket, key st
 }
 
 func (s *secured) rulesOnFrames(t *testing.T) {
-	for op := range wire.ClientOp(64) {
-		var decoded wire.ClientRequest
-		valid := wire.DecodeClientRequest(wire.AppendClientRequest(nil, &wire.ClientRequest{Op: op}), &decoded, new(wire.TextCache)) == nil
+	for op := range protocol.Op(64) {
+		var decoded protocol.Request
+		valid := protocol.DecodeRequest(protocol.AppendRequest(nil, &protocol.Request{Op: op}), &decoded, new(protocol.TextCache)) == nil
 		if _, listed := framesVerbs[op]; valid != listed {
 			t.Errorf("operation %d: decoded %v, in framesVerbs %v", op, valid, listed)
 		}
@@ -248,7 +246,7 @@ func (s *secured) limitsOnFrames(t *testing.T) {
 	if _, err := s.dial(s.only, secret); err == nil || !strings.Contains(err.Error(), "limit of connections") {
 		t.Errorf("a second connection: %v", err)
 	}
-	if first, second := framesStatus(t, c, wire.ClientGet, "default", "none"), framesStatus(t, c, wire.ClientGet, "default", "none"); first != 404 || second != 429 {
+	if first, second := framesStatus(t, c, protocol.OpGet, "default", "none"), framesStatus(t, c, protocol.OpGet, "default", "none"); first != 404 || second != 429 {
 		t.Errorf("statuses %d and %d", first, second)
 	}
 }

@@ -8,16 +8,10 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
-	"github.com/quoratedb/quorate/node/frames"
-	"github.com/quoratedb/quorate/node/render"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum/strong"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const (
@@ -25,17 +19,13 @@ const (
 	// again. Until then, requests fail with the last dial error.
 	minFramesBackoff = 20 * time.Millisecond
 	maxFramesBackoff = time.Second
-	// framesStrong is the first protocol version that supports strong buckets.
-	framesStrong = 2
-	// framesExpire is the first that can change a key's ttl.
-	framesExpire = 3
 )
 
 // framesTransport multiplexes requests over one frames connection per node. It uses HTTP for nodes without
 // a frames port, and for the endpoints until the ring is known.
 type framesTransport struct {
 	cfg  *Config
-	dial frames.DialConfig
+	dial FramesConfig
 	http *httpTransport
 
 	ctx  context.Context // canceled by close
@@ -49,7 +39,7 @@ type framesTransport struct {
 
 // framesLink is the connection state for one node.
 type framesLink struct {
-	conn     *frames.Conn  // nil if not connected
+	conn     *FramesConn   // nil if not connected
 	bearer   string        // the token that conn was opened with
 	dialing  chan struct{} // closed when the current dial ends; nil if not dialing
 	err      error         // from the last dial
@@ -59,7 +49,7 @@ type framesLink struct {
 
 func newFramesTransport(cfg *Config) *framesTransport {
 	t := &framesTransport{cfg: cfg, http: newHTTPTransport(cfg), links: map[*target]*framesLink{}}
-	t.dial = frames.DialConfig{Token: cfg.FramesToken, Name: "go client", Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+	t.dial = FramesConfig{Name: "go client", Dial: func(ctx context.Context, addr string) (net.Conn, error) {
 		return cfg.Dial(ctx, "tcp", addr)
 	}}
 	t.ctx, t.stop = context.WithCancel(context.Background())
@@ -71,37 +61,30 @@ func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request,
 		return t.http.roundTrip(ctx, to, q, p)
 	}
 	c, err := t.connect(ctx, to, false)
-	if no, ok := errors.AsType[*frames.RefusedError](err); ok && no.Code == frames.RefusedToken && to.tls {
+	if no, ok := errors.AsType[*protocol.RefusedError](err); ok && no.Code == protocol.RefusedToken && to.tls {
 		p.status, p.fault = 401, &Error{Status: 401, Code: protocol.Unauthenticated.String(), Outcome: NotApplied, Detail: no.Reason}
 		return nil
 	}
 	if err != nil {
 		return &netError{err: cause(ctx, err)}
 	}
-	old := c.Info().Version < framesStrong
-	if old && q.op.counter() || q.op == opExpire && c.Info().Version < framesExpire {
-		return t.http.roundTrip(ctx, to, q, p)
-	}
 	m := framesRequest(q)
 	if p.fault = tooLarge(&m); p.fault != nil {
 		p.status = p.fault.Status
 		return nil
 	}
-	var r wire.ClientReply
+	var r protocol.Reply
 	if err := c.Do(ctx, &m, &r); err != nil {
-		notSent := errors.Is(err, frames.ErrNotSent)
-		return &netError{sent: !notSent, stale: errors.Is(err, frames.ErrGoAway), err: cause(ctx, err)}
-	}
-	if old && r.Status == 422 && r.Code == protocol.NotSupported.String() { // possibly a strong bucket
-		return t.http.roundTrip(ctx, to, q, p)
+		notSent := errors.Is(err, ErrNotSent)
+		return &netError{sent: !notSent, stale: errors.Is(err, ErrGoAway), err: cause(ctx, err)}
 	}
 	p.fill(q, &r)
 	return nil
 }
 
 // tooLarge returns the error a node would give for a request that is too large to decode.
-func tooLarge(m *wire.ClientRequest) *Error {
-	err := m.Check()
+func tooLarge(m *protocol.Request) *Error {
+	err := protocol.CheckEncodable(m)
 	switch {
 	case err == nil:
 		return nil
@@ -115,7 +98,7 @@ func tooLarge(m *wire.ClientRequest) *Error {
 
 // connect returns the connection to a node. Concurrent callers share one dial, which continues if they are
 // canceled. force ignores the backoff.
-func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (*frames.Conn, error) {
+func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (*FramesConn, error) {
 	for {
 		t.mu.Lock()
 		if t.closed {
@@ -172,7 +155,7 @@ func (t *framesTransport) redial(to *target, l *framesLink) {
 		dial.TLS = tlsConfig(t.cfg.TLS, to.frames)
 		dial.TLS.NextProtos = nil
 	}
-	c, err := frames.Dial(ctx, to.frames, dial)
+	c, err := DialFrames(ctx, to.frames, dial)
 	cancel()
 	t.mu.Lock()
 	closed := t.closed || t.links[to] != l
@@ -208,8 +191,8 @@ func (t *framesTransport) probe(ctx context.Context, to *target) error {
 	if err != nil {
 		return err
 	}
-	var r wire.ClientReply
-	if err := c.Do(ctx, &wire.ClientRequest{Op: wire.ClientRing, IfNoneMatch: "*"}, &r); err != nil {
+	var r protocol.Reply
+	if err := c.Do(ctx, &protocol.Request{Op: protocol.OpRing, IfNoneMatch: "*"}, &r); err != nil {
 		return err
 	}
 	if r.Status >= 400 {
@@ -223,7 +206,7 @@ func (t *framesTransport) forget(to *target) {
 	t.mu.Lock()
 	l := t.links[to]
 	delete(t.links, to)
-	var c *frames.Conn
+	var c *FramesConn
 	if l != nil {
 		c = l.conn
 	}
@@ -239,7 +222,7 @@ func (t *framesTransport) reap(now time.Time) { t.http.reap(now) }
 func (t *framesTransport) close() {
 	t.mu.Lock()
 	t.closed = true
-	var open []*frames.Conn
+	var open []*FramesConn
 	for _, l := range t.links {
 		if l.conn != nil {
 			open = append(open, l.conn)
@@ -255,40 +238,40 @@ func (t *framesTransport) close() {
 }
 
 // framesRequest converts q to its wire form.
-func framesRequest(q *request) wire.ClientRequest {
-	m := wire.ClientRequest{IfMatch: string(q.match), IfNoneMatch: string(q.noneMatch), Bucket: q.bucket, Key: []byte(q.key), Consistency: levelNames[q.level], R: uint32(q.r), W: uint32(q.w), PW: uint32(q.pw),
+func framesRequest(q *request) protocol.Request {
+	m := protocol.Request{IfMatch: string(q.match), IfNoneMatch: string(q.noneMatch), Bucket: q.bucket, Key: []byte(q.key), Consistency: levelNames[q.level], R: protocol.Count(q.r), W: protocol.Count(q.w), PW: protocol.Count(q.pw),
 		Sloppy: protocol.Tri(q.sloppy), TTL: q.ttl, Timeout: q.timeout, OwnerOnly: q.ownerOnly, Newest: q.newest, RingVersion: q.ring}
 	switch q.op {
 	case opPut:
-		m.Op, m.Value, m.ContentType, m.Context, m.IdempotencyKey = wire.ClientPut, q.value, q.contentType, string(q.context), q.idempotency
+		m.Op, m.Value, m.ContentType, m.ContextToken, m.IdempotencyKey = protocol.OpPut, q.value, q.contentType, string(q.context), q.idempotency
 	case opIncrement:
-		m.Op, m.Delta, m.Stripes, m.IdempotencyKey = wire.ClientIncrement, q.delta, q.stripes, q.idempotency
+		m.Op, m.Delta, m.Stripes, m.IdempotencyKey = protocol.OpIncrement, q.delta, q.stripes, q.idempotency
 	case opExpire:
-		m.Op, m.IdempotencyKey = wire.ClientExpire, q.idempotency
+		m.Op, m.IdempotencyKey = protocol.OpExpire, q.idempotency
 	case opDelete:
-		m.Op, m.Context, m.IdempotencyKey = wire.ClientDelete, string(q.context), q.idempotency
+		m.Op, m.ContextToken, m.IdempotencyKey = protocol.OpDelete, string(q.context), q.idempotency
 	case opCount: // a value that was written concurrently does not hide the counter
-		m.Op, m.ReadAfter, m.Newest = wire.ClientGet, string(q.after), true
+		m.Op, m.AfterToken, m.Newest = protocol.OpGet, string(q.after), true
 	case opHead:
-		m.Op, m.ReadAfter = wire.ClientHead, string(q.after)
+		m.Op, m.AfterToken = protocol.OpHead, string(q.after)
 	default:
-		m.Op, m.ReadAfter = wire.ClientGet, string(q.after)
+		m.Op, m.AfterToken = protocol.OpGet, string(q.after)
 	}
 	return m
 }
 
 // fill populates p from a reply.
-func (p *response) fill(q *request, r *wire.ClientReply) {
+func (p *response) fill(q *request, r *protocol.Reply) {
 	p.status, p.context, p.contentType, p.servedBy = int(r.Status), Context(r.Context), r.ContentType, r.ServedBy
 	p.ring, p.epoch, p.partition, p.hasPartition = r.RingVersion, r.Epoch, r.Partition, r.HasPlace
 	p.receipt = framesReceipt(&r.Receipt)
-	p.receipt.Age, p.hot = msDuration(int64(r.AgeMS)), r.Strong.Hot
+	p.receipt.Age, p.hot = msDuration(int64(r.Receipt.AgeMS)), r.Strong.Hot
 	p.count, p.size = int(r.Siblings), int64(r.Size)
 	if r.HasETag {
 		p.etag = ETag(protocol.ETag(r.ETag))
 	}
 	if s := &r.Strong; !s.Version.IsZero() {
-		p.etag = strongETag(s.Version)
+		p.etag = ETag(s.Version.ETag())
 	}
 	p.stale, p.applied, p.ttl = r.Strong.Stale, r.Strong.Applied, r.Strong.TTL
 	if q.op.counter() {
@@ -310,24 +293,11 @@ func (p *response) fill(q *request, r *wire.ClientReply) {
 	}
 }
 
-// strongETag formats a version as an HTTP ETag.
-func strongETag(v strong.Version) ETag {
-	var buf [64]byte
-	b := append(buf[:0], '"')
-	for i, n := range [...]uint64{v.Incarnation, v.Epoch, v.Index} {
-		if i > 0 {
-			b = append(b, '.')
-		}
-		b = strconv.AppendUint(b, n, 10)
-	}
-	return ETag(append(b, '"'))
+func framesReceipt(r *protocol.Receipt) Receipt {
+	return Receipt{N: r.N, Need: r.Need, Acks: r.Acks, Owners: r.Owners, Fallbacks: r.Fallbacks, Synced: r.Synced}
 }
 
-func framesReceipt(r *wire.ClientReceipt) Receipt {
-	return Receipt{N: int(r.N), Need: int(r.Need), Acks: int(r.Acks), Owners: int(r.Owners), Fallbacks: int(r.Fallbacks), Synced: int(r.Synced)}
-}
-
-func framesFault(r *wire.ClientReply, p *response) *Error {
+func framesFault(r *protocol.Reply, p *response) *Error {
 	f := &Error{Status: int(r.Status), Code: r.Code, Outcome: Outcome(r.Outcome), Retryable: r.Retryable, RetryAfter: r.RetryAfter, Detail: r.Detail,
 		Ring: r.RingVersion, Epoch: r.Epoch, Partition: r.Partition, Owners: r.Owners, ETag: p.etag, RequestID: p.requestID}
 	if len(f.Detail) > detailMax {
@@ -342,11 +312,11 @@ func framesFault(r *wire.ClientReply, p *response) *Error {
 	return f
 }
 
-func framesSiblings(from []wire.ClientSibling) []Sibling {
+func framesSiblings(from []protocol.Sibling) []Sibling {
 	out := make([]Sibling, len(from))
 	for i := range from {
 		s := &from[i]
-		out[i] = Sibling{Data: s.Value, ContentType: s.ContentType, ETag: ETag(render.SiblingETag(version.Dot{Actor: version.Actor(s.Actor), Counter: s.Counter})), Stamp: s.HLC}
+		out[i] = Sibling{Data: s.Value, ContentType: s.ContentType, ETag: ETag(protocol.SiblingETag(s.Actor, s.Counter)), Stamp: s.HLC}
 		if out[i].Data == nil {
 			out[i].Data = []byte{}
 		}

@@ -11,17 +11,18 @@ import (
 
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/testswitch"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // readStrong parses the strong-mode fields of an HTTP response.
-func readStrong(t *testing.T, q wire.ClientRequest, r *wire.ClientReply, h http.Header, body []byte) {
+func readStrong(t *testing.T, q protocol.Request, r *protocol.Reply, h http.Header, body []byte) {
 	t.Helper()
 	s := &r.Strong
 	if tag := h.Get("ETag"); strings.Contains(tag, ".") {
 		var ok bool
-		if s.Version, ok = render.ParseVersionETag(tag); !ok {
+		parsed, ok := render.ParseVersionETag(tag)
+		s.Version = protocol.Version(parsed)
+		if !ok {
 			t.Fatalf("ETag %s", tag)
 		}
 	}
@@ -37,7 +38,7 @@ func readStrong(t *testing.T, q wire.ClientRequest, r *wire.ClientReply, h http.
 			t.Fatalf("%s: %v", label, err)
 		}
 	}
-	if q.Op == wire.ClientIncrement && r.Status == 200 {
+	if q.Op == protocol.OpIncrement && r.Status == 200 {
 		var c struct{ Value int64 }
 		if err := json.Unmarshal(body, &c); err != nil {
 			t.Fatalf("%s: %v", body, err)
@@ -48,13 +49,13 @@ func readStrong(t *testing.T, q wire.ClientRequest, r *wire.ClientReply, h http.
 
 // The suite for strong buckets, on full nodes, over both front ends.
 func TestBubbleBothWaysStrong(t *testing.T) {
-	const put, get, head, del, add = wire.ClientPut, wire.ClientGet, wire.ClientHead, wire.ClientDelete, wire.ClientIncrement
-	type Q = wire.ClientRequest
+	const put, get, head, del, add = protocol.OpPut, protocol.OpGet, protocol.OpHead, protocol.OpDelete, protocol.OpIncrement
+	type Q = protocol.Request
 	inTwoWays(t, 3, func(w *twoWays) {
 		w.startAll()
 		w.strongBucket("s")
 		n := w.nodes[0]
-		etag := func(r wire.ClientReply) string { return render.VersionETag(r.Strong.Version) }
+		etag := func(r protocol.Reply) string { return r.Strong.Version.ETag() }
 		wrote := func(do way, key []byte) string {
 			return etag(do(n, Q{Op: put, Bucket: "s", Key: key, Value: []byte("v"), ContentType: "text/plain"}))
 		}
@@ -104,8 +105,8 @@ func TestBubbleBothWaysStrong(t *testing.T) {
 			{name: "pw", q: Q{Op: put, PW: 1}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "sloppy", q: Q{Op: put, Sloppy: protocol.Yes}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "ttl", q: Q{Op: put, TTL: time.Microsecond}, status: 400, code: "invalid_argument", sameKey: true},
-			{name: "context", q: Q{Op: put, Context: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
-			{name: "session", q: Q{Op: get, ReadAfter: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
+			{name: "context", q: Q{Op: put, ContextToken: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
+			{name: "session", q: Q{Op: get, AfterToken: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
 			{name: "word of a write", q: Q{Op: put, Consistency: "quorum"}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "word of eventual buckets", q: Q{Op: get, Consistency: "one"}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "both conditions", q: Q{Op: put, IfMatch: "*", IfNoneMatch: "*"}, status: 400, code: "invalid_argument", sameKey: true},
@@ -164,18 +165,18 @@ func (w *twoWays) strongEverywhere() {
 	key := []byte("everywhere")
 	refused := 0
 	for _, n := range w.nodes {
-		c := oneCase{name: "at " + n.name, asIs: true, q: wire.ClientRequest{Op: wire.ClientPut, Bucket: "s", Key: key, Value: []byte(n.name)}, status: 204}
+		c := oneCase{name: "at " + n.name, asIs: true, q: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: key, Value: []byte(n.name)}, status: 204}
 		c.run(w, n)
 		for _, word := range []string{"leader", "quorum", "replica"} {
-			c = oneCase{name: word + " at " + n.name, asIs: true, q: wire.ClientRequest{Op: wire.ClientGet, Bucket: "s", Key: key, Consistency: word}, status: 200, sameKey: true}
+			c = oneCase{name: word + " at " + n.name, asIs: true, q: protocol.Request{Op: protocol.OpGet, Bucket: "s", Key: key, Consistency: word}, status: 200, sameKey: true}
 			c.run(w, n)
 		}
-		rep := w.byFrames(n, wire.ClientRequest{Op: wire.ClientPut, Bucket: "s", Key: key, OwnerOnly: true})
+		rep := w.byFrames(n, protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: key, OwnerOnly: true})
 		if rep.Status == 204 {
 			continue
 		}
 		refused++
-		c = oneCase{name: "not the primary", asIs: true, q: wire.ClientRequest{Op: wire.ClientPut, Bucket: "s", Key: key, OwnerOnly: true}, status: 421, code: "not_owner", sameKey: true}
+		c = oneCase{name: "not the primary", asIs: true, q: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: key, OwnerOnly: true}, status: 421, code: "not_owner", sameKey: true}
 		c.run(w, n)
 		if primary := w.nodes[0].node.ring.Load().Partitions[rep.Partition].Primary; len(rep.Owners) == 0 || rep.Owners[0] != w.nameOf(primary) {
 			w.t.Errorf("%v are named, the primary is %s", rep.Owners, w.nameOf(primary))
@@ -194,7 +195,7 @@ func (w *twoWays) nameOf(sid [16]byte) string {
 // strongOnce checks that an idempotency key identifies one write across front ends and nodes.
 func (w *twoWays) strongOnce(n *bubbleNode, stamp string) {
 	w.t.Helper()
-	q := wire.ClientRequest{Op: wire.ClientIncrement, Bucket: "s", Key: []byte("once"), Delta: 3, IdempotencyKey: stamp + "-once"}
+	q := protocol.Request{Op: protocol.OpIncrement, Bucket: "s", Key: []byte("once"), Delta: 3, IdempotencyKey: stamp + "-once"}
 	first := w.byHTTP(n, q)
 	for _, n := range w.nodes {
 		again := w.byFrames(n, q)
@@ -211,8 +212,8 @@ func (w *twoWays) strongOnce(n *bubbleNode, stamp string) {
 // When the primary dies, a write with an idempotency key continues at the next one. Without a majority,
 // requests are refused as not applied, and stale reads are labelled.
 func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
-	const put, get, add = wire.ClientPut, wire.ClientGet, wire.ClientIncrement
-	type Q = wire.ClientRequest
+	const put, get, add = protocol.OpPut, protocol.OpGet, protocol.OpIncrement
+	type Q = protocol.Request
 	inTwoWays(t, 3, func(w *twoWays) {
 		w.startAll()
 		w.strongBucket("s")
@@ -234,7 +235,7 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 		for _, c := range []oneCase{
 			{name: "full disk", q: Q{Op: put, Value: []byte("v")}, status: 507, code: "insufficient_storage", pick: n.led},
 			{name: "through a full disk", q: Q{Op: put, Value: []byte("v")}, status: 204, pick: second.led},
-			{name: "delete at a full disk", q: Q{Op: wire.ClientDelete}, status: 204, pick: n.led},
+			{name: "delete at a full disk", q: Q{Op: protocol.OpDelete}, status: 204, pick: n.led},
 			{name: "read at a full disk", q: Q{Op: get}, status: 404, code: "key_not_found", sameKey: true, pick: n.led},
 		} {
 			c.q.Bucket = "s"

@@ -8,8 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strconv"
@@ -18,13 +16,11 @@ import (
 	_ "testing/synctest" // sleeps are virtual
 	"time"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/testswitch"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -34,27 +30,21 @@ import (
 // twoWays is a cluster that is queried over both front ends.
 type twoWays struct {
 	*bubble
-	token frames.Token
-	conns map[string]*frames.Conn
+	conns map[string]*client.FramesConn
 }
 
 // way is one front end.
-type way func(n *bubbleNode, q wire.ClientRequest) wire.ClientReply
+type way func(n *bubbleNode, q protocol.Request) protocol.Reply
 
 func inTwoWays(t *testing.T, nodes int, f func(w *twoWays)) {
 	t.Helper()
-	token := frames.Token("a secret of some length")
-	path := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(path, token, 0o600); err != nil {
-		t.Fatal(err)
-	}
 	inBubble(t, nodes, func(b *bubble) {
 		for _, n := range b.nodes {
 			n.conf = func(c *Config) {
-				c.Frames, c.FramesTokenFile, c.MaxValueBytes, c.DiskReserve = n.addr(7403), path, 100<<10, 1
+				c.Frames, c.MaxValueBytes, c.DiskReserve = n.addr(7403), 100<<10, 1
 			}
 		}
-		w := &twoWays{bubble: b, token: token, conns: map[string]*frames.Conn{}}
+		w := &twoWays{bubble: b, conns: map[string]*client.FramesConn{}}
 		defer w.hangUp()
 		f(w)
 	})
@@ -67,14 +57,14 @@ func (w *twoWays) hangUp() {
 }
 
 // byFrames asks through the node's frames port.
-func (w *twoWays) byFrames(n *bubbleNode, q wire.ClientRequest) (rep wire.ClientReply) {
+func (w *twoWays) byFrames(n *bubbleNode, q protocol.Request) (rep protocol.Reply) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	c := w.conns[n.name]
 	if c == nil || !c.Usable() {
 		var err error
-		if c, err = frames.Dial(ctx, n.addr(7403), frames.DialConfig{Token: w.token, Dial: w.net.hosts[clientIP].dial}); err != nil {
+		if c, err = client.DialFrames(ctx, n.addr(7403), client.FramesConfig{Dial: w.net.hosts[clientIP].dial}); err != nil {
 			w.t.Fatal(err)
 		}
 		w.conns[n.name] = c
@@ -86,7 +76,7 @@ func (w *twoWays) byFrames(n *bubbleNode, q wire.ClientRequest) (rep wire.Client
 }
 
 // byHTTP sends the request over HTTP and converts the response to a frames reply.
-func (w *twoWays) byHTTP(n *bubbleNode, q wire.ClientRequest) wire.ClientReply {
+func (w *twoWays) byHTTP(n *bubbleNode, q protocol.Request) protocol.Reply {
 	w.t.Helper()
 	res, body, err := w.send(n, httpRequest(w.t, n, q))
 	if err != nil {
@@ -105,10 +95,10 @@ func (w *twoWays) send(_ *bubbleNode, req *http.Request) (*http.Response, []byte
 	return res, body, err
 }
 
-func httpRequest(t *testing.T, n *bubbleNode, q wire.ClientRequest) *http.Request {
+func httpRequest(t *testing.T, n *bubbleNode, q protocol.Request) *http.Request {
 	t.Helper()
-	method := map[wire.ClientOp]string{wire.ClientGet: "GET", wire.ClientHead: "HEAD", wire.ClientPut: "PUT", wire.ClientDelete: "DELETE",
-		wire.ClientRing: "GET", wire.ClientIncrement: "POST"}[q.Op]
+	method := map[protocol.Op]string{protocol.OpGet: "GET", protocol.OpHead: "HEAD", protocol.OpPut: "PUT", protocol.OpDelete: "DELETE",
+		protocol.OpRing: "GET", protocol.OpIncrement: "POST"}[q.Op]
 	query := url.Values{}
 	set := func(name, v string) {
 		if v != "" && v != "0" {
@@ -127,20 +117,20 @@ func httpRequest(t *testing.T, n *bubbleNode, q wire.ClientRequest) *http.Reques
 		set("resolve", "newest")
 	}
 	target := "http://" + n.addr(7400) + "/v1/kv/" + url.PathEscape(q.Bucket) + "/" + strings.ReplaceAll(url.PathEscape(string(q.Key)), ".", "%2E")
-	if q.Op == wire.ClientRing {
+	if q.Op == protocol.OpRing {
 		target = "http://" + n.addr(7400) + "/v1/cluster/ring"
 	}
-	if q.Op == wire.ClientIncrement {
+	if q.Op == protocol.OpIncrement {
 		target = strings.Replace(target, "/v1/kv/", "/v1/counter/", 1)
 	}
 	if len(query) > 0 {
 		target += "?" + query.Encode()
 	}
 	var body io.Reader
-	if q.Op == wire.ClientPut || len(q.Value) > 0 {
+	if q.Op == protocol.OpPut || len(q.Value) > 0 {
 		body = bytes.NewReader(q.Value)
 	}
-	if q.Op == wire.ClientIncrement {
+	if q.Op == protocol.OpIncrement {
 		body = strings.NewReader(fmt.Sprintf(`{"delta":%d}`, q.Delta))
 	}
 	req, err := http.NewRequest(method, target, body)
@@ -153,8 +143,8 @@ func httpRequest(t *testing.T, n *bubbleNode, q wire.ClientRequest) *http.Reques
 		}
 	}
 	header("Content-Type", q.ContentType)
-	header("Quorate-Context", q.Context)
-	header("Quorate-Read-After", q.ReadAfter)
+	header("Quorate-Context", q.ContextToken)
+	header("Quorate-Read-After", q.AfterToken)
 	header("If-Match", q.IfMatch)
 	header("If-None-Match", q.IfNoneMatch)
 	header("Idempotency-Key", q.IdempotencyKey)
@@ -171,7 +161,7 @@ func httpRequest(t *testing.T, n *bubbleNode, q wire.ClientRequest) *http.Reques
 }
 
 // readHTTP parses an HTTP response's headers and body.
-func readHTTP(t *testing.T, q wire.ClientRequest, res *http.Response, body []byte) (r wire.ClientReply) {
+func readHTTP(t *testing.T, q protocol.Request, res *http.Response, body []byte) (r protocol.Reply) {
 	t.Helper()
 	h := res.Header
 	number := func(name string) uint64 {
@@ -182,7 +172,7 @@ func readHTTP(t *testing.T, q wire.ClientRequest, res *http.Response, body []byt
 	r.RingVersion, r.Epoch, r.Partition, r.HasPlace = number("Quorate-Ring"), number("Quorate-Epoch"), uint32(number("Quorate-Partition")), h.Get("Quorate-Epoch") != ""
 	r.Siblings = uint32(number("Quorate-Siblings"))
 	readStrong(t, q, &r, h, body)
-	if tag := strings.Trim(h.Get("ETag"), `"`); tag != "" && q.Op != wire.ClientRing && !strings.Contains(tag, ".") {
+	if tag := strings.Trim(h.Get("ETag"), `"`); tag != "" && q.Op != protocol.OpRing && !strings.Contains(tag, ".") {
 		v, err := strconv.ParseUint(tag, 16, 64)
 		if err != nil {
 			t.Fatal(err)
@@ -195,31 +185,31 @@ func readHTTP(t *testing.T, q wire.ClientRequest, res *http.Response, body []byt
 		r.RequestID[0] = 1
 	}
 	switch {
-	case r.Status == 200 && q.Op == wire.ClientIncrement:
+	case r.Status == 200 && q.Op == protocol.OpIncrement:
 		r.Outcome = protocol.Applied
 	case r.Status == 200:
 		r.ContentType, r.Size = h.Get("Content-Type"), number("Content-Length")
-		if q.Op == wire.ClientRing { // a document ends with a line's end
+		if q.Op == protocol.OpRing { // a document ends with a line's end
 			body = bytes.TrimSuffix(body, []byte("\n"))
 			r.Size--
 		}
-		if q.Op != wire.ClientHead {
+		if q.Op != protocol.OpHead {
 			r.Value = body
 		}
 	case r.Status == 204, r.Status == 201:
 		r.Outcome = protocol.Applied
 	case r.Status == 409 && r.Siblings > 1: // frames say 300, as they did before HTTP said 409
 		r.Status = 300
-		if q.Op != wire.ClientHead {
+		if q.Op != protocol.OpHead {
 			readSiblings(t, &r, body)
 		}
-	case r.Status >= 400 && q.Op != wire.ClientHead:
+	case r.Status >= 400 && q.Op != protocol.OpHead:
 		readProblem(t, &r, body)
 	}
 	return r
 }
 
-func readSiblings(t *testing.T, r *wire.ClientReply, body []byte) {
+func readSiblings(t *testing.T, r *protocol.Reply, body []byte) {
 	t.Helper()
 	var all struct {
 		Siblings []struct {
@@ -234,7 +224,7 @@ func readSiblings(t *testing.T, r *wire.ClientReply, body []byte) {
 		t.Fatalf("%v: %s", err, body)
 	}
 	for _, s := range all.Siblings {
-		v := wire.ClientSibling{ContentType: s.ContentType, Value: s.Value}
+		v := protocol.Sibling{ContentType: s.ContentType, Value: s.Value}
 		if _, err := fmt.Sscanf(s.ETag, `"%x-%x"`, &v.Actor, &v.Counter); err != nil {
 			t.Fatal(s.ETag, err)
 		}
@@ -243,15 +233,15 @@ func readSiblings(t *testing.T, r *wire.ClientReply, body []byte) {
 	}
 }
 
-func readProblem(t *testing.T, r *wire.ClientReply, body []byte) {
+func readProblem(t *testing.T, r *protocol.Reply, body []byte) {
 	t.Helper()
 	var p struct {
 		Code, Detail, Outcome string
 		Retryable             bool
 		RetryAfterMS          int64 `json:"retry_after_ms"`
 		Quorum                *struct {
-			N, Need, Acks, Owners, Fallbacks uint32
-			Failed                           []wire.ClientFailure
+			N, Need, Acks, Owners, Fallbacks int
+			Failed                           []protocol.Failure
 		}
 		Owners []string
 	}
@@ -273,11 +263,11 @@ func readProblem(t *testing.T, r *wire.ClientReply, body []byte) {
 
 // blur clears the fields that differ between equivalent requests: ids and, for writes to different keys,
 // versions and placement.
-func blur(r wire.ClientReply, twoKeys bool) wire.ClientReply {
+func blur(r protocol.Reply, twoKeys bool) protocol.Reply {
 	if r.RequestID != [16]byte{} {
 		r.RequestID = [16]byte{1}
 	}
-	if c := &r.Receipt; r.Strong != (wire.ClientStrong{}) && c.Acks > c.Need { // who is not needed may be early
+	if c := &r.Receipt; r.Strong != (protocol.StrongReply{}) && c.Acks > c.Need { // who is not needed may be early
 		c.Acks, c.Owners, c.Synced = c.Need, c.Need, min(c.Synced, c.Need)
 	}
 	if twoKeys {
@@ -285,7 +275,7 @@ func blur(r wire.ClientReply, twoKeys bool) wire.ClientReply {
 			r.Context = "one"
 		}
 		r.ETag, r.Epoch, r.Partition = 0, 0, 0
-		r.Strong.Version, r.Strong.Applied = strong.Version{}, 0
+		r.Strong.Version, r.Strong.Applied = protocol.Version{}, 0
 		r.Values = slices.Clone(r.Values)
 		for i := range r.Values {
 			r.Values[i].Actor, r.Values[i].Counter, r.Values[i].HLC = 0, 0, 0
@@ -294,7 +284,7 @@ func blur(r wire.ClientReply, twoKeys bool) wire.ClientReply {
 	if len(r.Value) == 0 {
 		r.Value = nil
 	}
-	slices.SortFunc(r.Failed, func(a, b wire.ClientFailure) int { return strings.Compare(a.Node, b.Node) })
+	slices.SortFunc(r.Failed, func(a, b protocol.Failure) int { return strings.Compare(a.Node, b.Node) })
 	return r
 }
 
@@ -303,7 +293,7 @@ type oneCase struct {
 	name   string
 	before func(do way, key []byte) (context string) // prepares the key; its result goes where use says
 	use    string                                    // "context", "after"
-	q      wire.ClientRequest
+	q      protocol.Request
 	status uint16
 	code   string
 	// sameKey marks a read-only request: both front ends use one key, and all fields must match.
@@ -318,7 +308,7 @@ type oneCase struct {
 // run sends the request over both front ends.
 func (c *oneCase) run(w *twoWays, n *bubbleNode) {
 	w.t.Helper()
-	ask := func(do way, end string) wire.ClientReply {
+	ask := func(do way, end string) protocol.Reply {
 		q := c.q
 		if q.Bucket == "" {
 			q.Bucket = hashring.DefaultBucket
@@ -330,9 +320,9 @@ func (c *oneCase) run(w *twoWays, n *bubbleNode) {
 			token := c.before(do, q.Key)
 			switch c.use {
 			case "context":
-				q.Context = token
+				q.ContextToken = token
 			case "after":
-				q.ReadAfter = token
+				q.AfterToken = token
 			case "none match":
 				q.IfNoneMatch = token
 			case "match":
@@ -341,7 +331,7 @@ func (c *oneCase) run(w *twoWays, n *bubbleNode) {
 		}
 		return do(n, q)
 	}
-	var h, f wire.ClientReply
+	var h, f protocol.Reply
 	if c.sameKey {
 		var kept string
 		before := c.before
@@ -360,14 +350,14 @@ func (c *oneCase) run(w *twoWays, n *bubbleNode) {
 	if c.noDetail && h.Detail != "" && f.Detail != "" {
 		h.Detail, f.Detail = "", ""
 	}
-	if c.q.Op == wire.ClientHead && h.Status >= 400 { // a HEAD has no body for the problem
-		f = wire.ClientReply{Status: f.Status, Context: f.Context, Receipt: f.Receipt, RingVersion: f.RingVersion, HasPlace: f.HasPlace,
+	if c.q.Op == protocol.OpHead && h.Status >= 400 { // a HEAD has no body for the problem
+		f = protocol.Reply{Status: f.Status, Context: f.Context, Receipt: f.Receipt, RingVersion: f.RingVersion, HasPlace: f.HasPlace,
 			Epoch: f.Epoch, Partition: f.Partition, ServedBy: f.ServedBy, RequestID: f.RequestID}
 	}
 	if h, f := blur(h, !c.sameKey), blur(f, !c.sameKey); !reflect.DeepEqual(h, f) {
 		w.t.Errorf("%s:\n  HTTP   %+v\n  frames %+v", c.name, h, f)
 	}
-	if h.Status != c.status || h.Code != c.code && c.q.Op != wire.ClientHead {
+	if h.Status != c.status || h.Code != c.code && c.q.Op != protocol.OpHead {
 		w.t.Errorf("%s: %d %q instead of %d %q: %+v", c.name, h.Status, h.Code, c.status, c.code, h)
 	}
 }
@@ -392,9 +382,9 @@ func (n *bubbleNode) owned(prefix string) []byte {
 // wrote is a setup step that writes a value and returns its context.
 func wrote(n *bubbleNode, values ...string) func(way, []byte) string {
 	return func(do way, key []byte) string {
-		var last wire.ClientReply
+		var last protocol.Reply
 		for _, v := range values {
-			last = do(n, wire.ClientRequest{Op: wire.ClientPut, Bucket: hashring.DefaultBucket, Key: key, Value: []byte(v), ContentType: "text/plain"})
+			last = do(n, protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: key, Value: []byte(v), ContentType: "text/plain"})
 		}
 		return last.Context
 	}
@@ -405,15 +395,15 @@ func forked(n *bubbleNode, count int) func(way, []byte) string {
 	return func(do way, key []byte) string {
 		first := wrote(n, "first")(do, key)
 		for i := range count {
-			do(n, wire.ClientRequest{Op: wire.ClientPut, Bucket: hashring.DefaultBucket, Key: key, Value: fmt.Appendf(nil, "v%d", i), Context: first, ContentType: "text/plain"})
+			do(n, protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: key, Value: fmt.Appendf(nil, "v%d", i), ContextToken: first, ContentType: "text/plain"})
 		}
 		return first
 	}
 }
 
 func TestBubbleBothWays(t *testing.T) {
-	const put, get, head, del = wire.ClientPut, wire.ClientGet, wire.ClientHead, wire.ClientDelete
-	type Q = wire.ClientRequest
+	const put, get, head, del = protocol.OpPut, protocol.OpGet, protocol.OpHead, protocol.OpDelete
+	type Q = protocol.Request
 	inTwoWays(t, 4, func(w *twoWays) {
 		w.startAll()
 		n := w.nodes[0]
@@ -473,9 +463,9 @@ func TestBubbleBothWays(t *testing.T) {
 			{name: "no key", q: Q{Op: get}, asIs: true, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "value too large", q: Q{Op: put, Value: append(slices.Clone(big), 1)}, status: 413, code: "value_too_large", sameKey: true},
 			{name: "type too long", q: Q{Op: put, ContentType: strings.Repeat("t", 257)}, status: 400, code: "invalid_argument", sameKey: true},
-			{name: "damaged context", q: Q{Op: put, Context: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
-			{name: "damaged session", q: Q{Op: get, ReadAfter: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
-			{name: "other key's context", q: Q{Op: put, Context: wrote(n, "v")(w.byHTTP, []byte("other"))}, status: 400, code: "context_invalid", sameKey: true},
+			{name: "damaged context", q: Q{Op: put, ContextToken: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
+			{name: "damaged session", q: Q{Op: get, AfterToken: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
+			{name: "other key's context", q: Q{Op: put, ContextToken: wrote(n, "v")(w.byHTTP, []byte("other"))}, status: 400, code: "context_invalid", sameKey: true},
 			{name: "condition", q: Q{Op: put, IfNoneMatch: "*"}, status: 422, code: "conditional_needs_strong", sameKey: true},
 			{name: "condition on a read", q: Q{Op: get, IfMatch: `"0"`}, status: 422, code: "conditional_needs_strong", sameKey: true},
 			{name: "too many", q: Q{Op: put, W: 4}, status: 422, code: "quorum_impossible", sameKey: true},
@@ -492,8 +482,8 @@ func TestBubbleBothWays(t *testing.T) {
 			{name: "timeout too long", q: Q{Op: get, Timeout: time.Hour}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "bad idempotency key", q: Q{Op: put, IdempotencyKey: "soon"}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "body of a delete", q: Q{Op: del, Value: []byte("v")}, status: 400, code: "invalid_argument", sameKey: true},
-			{name: "ring", q: Q{Op: wire.ClientRing}, asIs: true, status: 200, sameKey: true},
-			{name: "ring that is known", q: Q{Op: wire.ClientRing, IfNoneMatch: fmt.Sprintf(`"%d"`, n.node.ring.Load().Version)}, asIs: true, status: 304, sameKey: true},
+			{name: "ring", q: Q{Op: protocol.OpRing}, asIs: true, status: 200, sameKey: true},
+			{name: "ring that is known", q: Q{Op: protocol.OpRing, IfNoneMatch: fmt.Sprintf(`"%d"`, n.node.ring.Load().Version)}, asIs: true, status: 304, sameKey: true},
 		} {
 			c.run(w, n)
 		}
@@ -506,9 +496,9 @@ func TestBubbleBothWays(t *testing.T) {
 // expiry checks that an expired key is gone on both front ends.
 func (w *twoWays) expiry(n *bubbleNode) {
 	w.t.Helper()
-	gone := oneCase{name: "expired", q: wire.ClientRequest{Op: wire.ClientGet, R: 3}, status: 404, code: "key_not_found", sameKey: true,
+	gone := oneCase{name: "expired", q: protocol.Request{Op: protocol.OpGet, R: 3}, status: 404, code: "key_not_found", sameKey: true,
 		before: func(do way, key []byte) string {
-			do(n, wire.ClientRequest{Op: wire.ClientPut, Bucket: hashring.DefaultBucket, Key: key, Value: []byte("v"), TTL: time.Second})
+			do(n, protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: key, Value: []byte("v"), TTL: time.Second})
 			time.Sleep(2 * time.Second)
 			return ""
 		}}
@@ -523,9 +513,9 @@ func (w *twoWays) notOwner() {
 		if n.owns(string(key)) {
 			continue
 		}
-		c := oneCase{name: "not owner", asIs: true, q: wire.ClientRequest{Op: wire.ClientPut, Key: key, OwnerOnly: true}, status: 421, code: "not_owner", sameKey: true}
+		c := oneCase{name: "not owner", asIs: true, q: protocol.Request{Op: protocol.OpPut, Key: key, OwnerOnly: true}, status: 421, code: "not_owner", sameKey: true}
 		c.run(w, n)
-		c = oneCase{name: "forwarded", asIs: true, q: wire.ClientRequest{Op: wire.ClientPut, Key: key, Value: []byte("v")}, status: 204}
+		c = oneCase{name: "forwarded", asIs: true, q: protocol.Request{Op: protocol.OpPut, Key: key, Value: []byte("v")}, status: 204}
 		c.run(w, n)
 		return
 	}
@@ -535,7 +525,7 @@ func (w *twoWays) notOwner() {
 // idempotent checks that an idempotency key identifies one write across front ends.
 func (w *twoWays) idempotent(n *bubbleNode) {
 	w.t.Helper()
-	q := wire.ClientRequest{Op: wire.ClientPut, Bucket: hashring.DefaultBucket, Key: []byte("again"), Value: []byte("v"), IdempotencyKey: "1760000000000-again"}
+	q := protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("again"), Value: []byte("v"), IdempotencyKey: "1760000000000-again"}
 	res, _, err := w.send(n, httpRequest(w.t, n, q))
 	if err != nil {
 		w.t.Fatal(err)
@@ -547,8 +537,8 @@ func (w *twoWays) idempotent(n *bubbleNode) {
 
 // Failures around a request: isolated nodes, a full disk, a node without a ring, a stopping node.
 func TestBubbleBothWaysInTrouble(t *testing.T) {
-	const put, get = wire.ClientPut, wire.ClientGet
-	type Q = wire.ClientRequest
+	const put, get = protocol.OpPut, protocol.OpGet
+	type Q = protocol.Request
 	inTwoWays(t, 3, func(w *twoWays) {
 		alone := w.nodes[0]
 		alone.start()
@@ -556,7 +546,7 @@ func TestBubbleBothWaysInTrouble(t *testing.T) {
 		for _, c := range []oneCase{
 			{name: "no ring", q: Q{Op: get}, status: 503, code: "starting", sameKey: true},
 			{name: "no ring to write", q: Q{Op: put}, status: 503, code: "starting", sameKey: true},
-			{name: "no ring to show", q: Q{Op: wire.ClientRing}, asIs: true, status: 503, code: "starting", sameKey: true},
+			{name: "no ring to show", q: Q{Op: protocol.OpRing}, asIs: true, status: 503, code: "starting", sameKey: true},
 		} {
 			c.run(w, alone)
 		}

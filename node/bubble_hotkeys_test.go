@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // hotKeysView is the part of /v1/hotkeys that the test reads.
@@ -56,7 +56,7 @@ func TestBubbleHotKeyIsSeen(t *testing.T) {
 			for range 5 {
 				a.put("celebrity", "v", "")
 				b.ask("POST", "/v1/kv/default:get", `{"keys":["celebrity"]}`)
-				w.byFrames(c, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("celebrity")})
+				w.byFrames(c, protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("celebrity")})
 			}
 			v := look()
 			return len(v.Keys) == 1 && len(v.Keys[0].HotAt) == 3 && fmt.Sprint(v.Buckets) == "[{default 1}]"

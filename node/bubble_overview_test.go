@@ -7,16 +7,16 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/node/httpapi"
-	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestOverviewCountsBothFrontEndsOfOtherNodes(t *testing.T) {
 	inTwoWays(t, 3, func(w *twoWays) {
 		w.startAll()
 		for _, do := range []way{w.byHTTP, w.byFrames} {
-			do(w.nodes[1], wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("k")})
-			do(w.nodes[1], wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("absent")})
-			do(w.nodes[1], wire.ClientRequest{Op: wire.ClientRing})
+			do(w.nodes[1], protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("k")})
+			do(w.nodes[1], protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("absent")})
+			do(w.nodes[1], protocol.Request{Op: protocol.OpRing})
 		}
 		req, _ := http.NewRequest("GET", "http://"+w.nodes[0].addr(7400)+"/v1/overview", nil)
 		_, body, err := w.send(w.nodes[0], req)

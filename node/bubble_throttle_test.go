@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -20,13 +19,13 @@ func TestBubbleOneKeyIsThrottled(t *testing.T) {
 		n.conf = func(c *Config) { conf(c); c.MaxInFlight = 4 * minKeyWrites }
 		w.startAll()
 		w.strongBucket("s")
-		add := wire.ClientRequest{Op: wire.ClientIncrement, Bucket: "s", Key: n.led("hot"), Delta: 1, Timeout: 10 * time.Second}
+		add := protocol.Request{Op: protocol.OpIncrement, Bucket: "s", Key: n.led("hot"), Delta: 1, Timeout: 10 * time.Second}
 		other := add
 		other.Key = n.led("other")
 		w.byFrames(n, other) // opens the connection
 		w.split(n)
 		var writers sync.WaitGroup
-		for _, q := range append(slices.Repeat([]wire.ClientRequest{add}, minKeyWrites), other) {
+		for _, q := range append(slices.Repeat([]protocol.Request{add}, minKeyWrites), other) {
 			writers.Go(func() {
 				if r := w.byFrames(n, q); r.Outcome != protocol.Applied {
 					t.Errorf("a write within the limit: %+v", r)

@@ -15,8 +15,7 @@ type Config struct {
 	API             string        `koanf:"api" doc:"Listen address for the HTTP API and metrics." default:"127.0.0.1:7400"`
 	Gossip          string        `koanf:"gossip" doc:"Listen address for gossip (TCP and UDP)." default:"127.0.0.1:7401"`
 	Peer            string        `koanf:"peer" doc:"Listen address for peer RPC and Raft." default:"127.0.0.1:7402"`
-	Frames          string        `koanf:"frames" doc:"Listen address for the binary client protocol (frames), the Go client's faster transport; empty disables it. Must be a loopback address unless trust or frames-token-file is set."`
-	FramesTokenFile string        `koanf:"frames-token-file" doc:"File containing the shared secret for frames clients that have no token or certificate, 16 to 4096 bytes. Not needed with trust."`
+	Frames          string        `koanf:"frames" doc:"Listen address for the binary client protocol (frames), the Go client's faster transport; empty disables it. Must be a loopback address unless trust is set."`
 	Redis           string        `koanf:"redis" doc:"Listen address for Redis clients; empty disables it. Must be a loopback address unless trust or insecure is set."`
 	RedisDatabases  []string      `koanf:"redis-databases" doc:"Strong or last-write-wins buckets that Redis clients see as databases 0, 1 and so on. Use the same list on all nodes. If unset, database 0 is the bucket redis."`
 	Trust           string        `koanf:"trust" doc:"Directory with this node's ca.crt, node.crt, node.key and gossip.keys, made by quorate trust create. It is read again every 30 s and on SIGHUP."`

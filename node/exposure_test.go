@@ -13,7 +13,7 @@ func TestBeyondLoopback(t *testing.T) {
 
 func TestANewDirectoryIsNotExposedByAccident(t *testing.T) {
 	const far = "10.0.0.1:7400"
-	for _, c := range []Config{{API: far}, {Gossip: far}, {Peer: far}, {Frames: far, FramesTokenFile: "token"}, {Redis: far}} {
+	for _, c := range []Config{{API: far}, {Gossip: far}, {Peer: far}, {Frames: far}, {Redis: far}} {
 		c.Data = t.TempDir()
 		trusting, insecure := c, c
 		trusting.Trust, insecure.Insecure = "dir", true

@@ -16,31 +16,23 @@ import (
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/stripes"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // framesPort opens the frames port, if one is configured. It refuses a port that other machines could
-// reach without TLS or a shared secret.
-func framesPort(cfg Config, s seams) (net.Listener, frames.Token, error) {
+// reach without TLS.
+func framesPort(cfg Config, s seams) (net.Listener, error) {
 	if cfg.Frames == "" {
-		return nil, nil, nil
-	}
-	var token frames.Token
-	if cfg.FramesTokenFile != "" {
-		var err error
-		if token, err = frames.LoadToken(cfg.FramesTokenFile); err != nil {
-			return nil, nil, fmt.Errorf("--frames-token-file: %w", err)
-		}
+		return nil, nil
 	}
 	l, err := listen(s, "--frames", cfg.Frames)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if err := frames.CheckListen(l.Addr(), token); err != nil && cfg.Trust == "" {
-		return nil, nil, errors.Join(fmt.Errorf("--frames %s: %w", cfg.Frames, err), l.Close())
+	if err := frames.CheckListen(l.Addr()); err != nil && cfg.Trust == "" {
+		return nil, errors.Join(fmt.Errorf("--frames %s: %w", cfg.Frames, err), l.Close())
 	}
-	return l, token, nil
+	return l, nil
 }
 
 // serveFrames starts the frames server if its port is open.
@@ -58,7 +50,7 @@ func (n *Node) serveFrames(p *ports) error {
 			id := n.store.Identity()
 			return render.Self{SID: id.SID, Node: n.cfg.Name, Cluster: id.Cluster}
 		},
-		Guarded: p.guard != nil, Token: p.token, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, MaxConns: n.maxConns.frames, Log: n.log,
+		Guarded: p.guard != nil, Observe: m.observe, MaxValue: n.cfg.MaxValueBytes, MaxTotal: n.cfg.MaxInFlight, MaxConns: n.maxConns.frames, Log: n.log,
 	})
 	if err == nil {
 		m.follow(n.registry, n.frames)
@@ -157,7 +149,7 @@ type framesMetrics struct {
 }
 
 const (
-	framesOps   = wire.ClientExpire + 1 // 0 is an unknown operation
+	framesOps   = protocol.OpEnd // 0 is an unknown operation
 	framesModes = 3
 )
 
@@ -175,13 +167,15 @@ func newFramesMetrics(reg prometheus.Registerer) *framesMetrics {
 			Help: "Sizes of values read over frames.", Buckets: framesSizes}),
 	}
 	for op := range framesOps {
-		m.latencies[op] = m.latency.WithLabelValues(opLabel(op))
+		if op == 0 || op.InFrames() {
+			m.latencies[op] = m.latency.WithLabelValues(opLabel(op))
+		}
 	}
 	reg.MustRegister(m.requests, m.latency, m.bytesIn, m.bytesOut)
 	return m
 }
 
-func opLabel(op wire.ClientOp) string {
+func opLabel(op protocol.Op) string {
 	if op == 0 {
 		return "other"
 	}
@@ -223,7 +217,7 @@ func (m *framesMetrics) follow(reg prometheus.Registerer, s *frames.Server) {
 
 // observe counts one answered request.
 func (m *framesMetrics) observe(s *frames.Served) {
-	op := min(s.Op, framesOps-1)
+	op := s.Op
 	mode := 0
 	switch s.Mode {
 	case hashring.Eventual:
@@ -240,16 +234,16 @@ func (m *framesMetrics) observe(s *frames.Served) {
 	}
 	(*c).Inc()
 	m.latencies[op].Observe(s.Took.Seconds())
-	if op != wire.ClientRing {
+	if op != protocol.OpRing {
 		m.meter.Observe(s.Code, s.Took)
 	}
 	if s.Code != protocol.OK {
 		return
 	}
 	switch op {
-	case wire.ClientPut:
+	case protocol.OpPut:
 		m.bytesIn.Observe(float64(s.In))
-	case wire.ClientGet:
+	case protocol.OpGet:
 		m.bytesOut.Observe(float64(s.Out))
 	}
 }

@@ -2,8 +2,6 @@ package node
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -14,22 +12,20 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// A non-loopback port without a token is refused with an explanation.
+// A port beyond loopback is refused with an explanation, unless the node has a trust directory.
 func TestFramesPort(t *testing.T) {
-	token := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(token, []byte("0123456789abcdef\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
-		frames, token string
+		frames, trust string
 		want          error
 	}{
-		{"", "", nil}, {"127.0.0.1:0", "", nil}, {"127.0.0.1:0", token, nil}, {"0.0.0.0:0", token, nil},
-		{"0.0.0.0:0", "", frames.ErrNeedsToken}, {"127.0.0.1:0", token + "-none", os.ErrNotExist},
+		{"", "", nil},
+		{"127.0.0.1:0", "", nil},
+		{"0.0.0.0:0", "dir", nil},
+		{"0.0.0.0:0", "", frames.ErrNeedsTrust},
 	} {
-		l, _, err := framesPort(Config{Frames: c.frames, FramesTokenFile: c.token}, seams{})
-		if !errors.Is(err, c.want) || (err == nil) != (c.want == nil) || (l != nil) != (err == nil && c.frames != "") {
-			t.Errorf("%s with token %q: %v", c.frames, c.token, err)
+		l, err := framesPort(Config{Frames: c.frames, Trust: c.trust}, seams{})
+		if !errors.Is(err, c.want) || (l != nil) != (err == nil && c.frames != "") {
+			t.Errorf("%s with trust %q: got %v, want %v", c.frames, c.trust, err, c.want)
 		}
 		if err != nil && !strings.Contains(err.Error(), "--frames") {
 			t.Errorf("the flag is not named: %v", err)

@@ -10,7 +10,6 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/membership"
@@ -22,7 +21,6 @@ import (
 type ports struct {
 	api, peer                   net.Listener
 	frames, redis               net.Listener // nil if disabled
-	token                       frames.Token
 	guard                       *guard.Guard // nil without --trust
 	apiAddr, gossipAt, peerAddr string
 	framesAddr                  string // empty if disabled
@@ -36,7 +34,7 @@ func openPorts(cfg Config, s seams, log *slog.Logger) (p ports, err error) {
 	if p.peer, err = listen(s, "--peer", cfg.Peer); err != nil {
 		return p, errors.Join(err, p.api.Close())
 	}
-	if p.frames, p.token, err = framesPort(cfg, s); err != nil {
+	if p.frames, err = framesPort(cfg, s); err != nil {
 		return p, errors.Join(err, p.close())
 	}
 	if p.redis, err = redisPort(cfg, s); err != nil {

@@ -8,7 +8,6 @@ import (
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -20,9 +19,9 @@ import (
 // the original. The ground truth checks use the original, which includes details that clients never see,
 // such as tombstones.
 type framesClient struct {
-	texts   wire.TextCache
-	request wire.ClientRequest
-	reply   wire.ClientReply
+	texts   protocol.TextCache
+	request protocol.Request
+	reply   protocol.Reply
 	printer frames.Printer
 	self    render.Self
 	buf     []byte
@@ -31,7 +30,7 @@ type framesClient struct {
 // byFrames reports whether c uses frames. Requests that frames cannot express and the simulator's own
 // reads do not.
 func (l *load) byFrames(c *call) bool {
-	return frameOp(c.req.Op) != 0 && c.req.PW >= 0 && c.client.id < max(1, len(l.clients))
+	return c.req.Op.InFrames() && c.req.PW >= 0 && c.client.id < max(1, len(l.clients))
 }
 
 // carry returns the request as the node would decode it.
@@ -41,8 +40,8 @@ func (l *load) carry(w *World, c *call) *step.Request {
 		return req
 	}
 	q := l.asFrame(c)
-	b := wire.AppendClientRequest(make([]byte, 0, wire.ClientRequestSize(&q)), &q) // the node keeps it
-	if err := wire.DecodeClientRequest(b, &f.request, &f.texts); err != nil {
+	b := protocol.AppendRequest(make([]byte, 0, protocol.RequestSize(&q)), &q) // the node keeps it
+	if err := protocol.DecodeRequest(b, &f.request, &f.texts); err != nil {
 		w.violate(Violation{Check: "frames", Kind: "CODEC", Detail: fmt.Sprintf("a request does not decode: %v", err)})
 		return req
 	}
@@ -64,23 +63,6 @@ func (l *load) carry(w *World, c *call) *step.Request {
 	return out
 }
 
-// frameOp returns the frames opcode for op, or 0 if there is none.
-func frameOp(op protocol.Op) wire.ClientOp {
-	switch op {
-	case protocol.OpGet:
-		return wire.ClientGet
-	case protocol.OpPut:
-		return wire.ClientPut
-	case protocol.OpDelete:
-		return wire.ClientDelete
-	case protocol.OpIncrement:
-		return wire.ClientIncrement
-	case protocol.OpExpire:
-		return wire.ClientExpire
-	}
-	return 0
-}
-
 func (c *call) mode() hashring.Mode {
 	if c.strong != nil {
 		return hashring.Strong
@@ -89,10 +71,10 @@ func (c *call) mode() hashring.Mode {
 }
 
 // asFrame returns the request as a client would encode it.
-func (l *load) asFrame(c *call) wire.ClientRequest {
+func (l *load) asFrame(c *call) protocol.Request {
 	req := c.req
-	q := wire.ClientRequest{Op: frameOp(req.Op), Bucket: req.Bucket, Key: req.Key, Value: req.Value, ContentType: req.ContentType,
-		PW: uint32(req.PW), Sloppy: req.Sloppy, TTL: req.TTL, Timeout: req.Timeout, OwnerOnly: req.OwnerOnly}
+	q := protocol.Request{Op: req.Op, Bucket: req.Bucket, Key: req.Key, Value: req.Value, ContentType: req.ContentType,
+		PW: req.PW, Sloppy: req.Sloppy, TTL: req.TTL, Timeout: req.Timeout, OwnerOnly: req.OwnerOnly}
 	if c.strong != nil {
 		l.strongFrame(&q, req)
 		return q
@@ -104,20 +86,20 @@ func (l *load) asFrame(c *call) wire.ClientRequest {
 	if count == protocol.All {
 		q.Consistency = "all"
 	} else {
-		*n = uint32(count)
+		*n = count
 	}
 	q.Delta, q.IdempotencyKey = req.Delta, l.keyTexts[req.StrongID]
 	if req.HasContext {
-		q.Context = req.Context.Token()
+		q.ContextToken = req.Context.Token()
 	}
 	if req.HasAfter {
-		q.ReadAfter = req.After.Token()
+		q.AfterToken = req.After.Token()
 	}
 	return q
 }
 
 // strongFrame fills in the fields for a strong bucket.
-func (l *load) strongFrame(q *wire.ClientRequest, req *step.Request) {
+func (l *load) strongFrame(q *protocol.Request, req *step.Request) {
 	if req.Level != protocol.LevelDefault {
 		q.Consistency = req.Level.String()
 	}
@@ -132,10 +114,10 @@ func (l *load) carryBack(w *World, n *node, c *call, r *step.Reply) {
 	if !l.byFrames(c) {
 		return
 	}
-	f, op := &l.frames, frameOp(c.req.Op)
+	f, op := &l.frames, c.req.Op
 	f.self = render.Self{SID: n.sid, Node: n.name}
-	f.buf = wire.AppendClientReply(f.buf[:0], f.printer.Print(op, c.mode(), r, &f.self, n.ring))
-	err := wire.DecodeClientReply(f.buf, &f.reply)
+	f.buf = protocol.AppendReply(f.buf[:0], f.printer.Print(op, c.mode(), r, &f.self, n.ring))
+	err := protocol.DecodeReply(f.buf, &f.reply)
 	if err == nil {
 		err = sameReply(&f.reply, r, r.AtMS)
 	}
@@ -145,7 +127,7 @@ func (l *load) carryBack(w *World, n *node, c *call, r *step.Reply) {
 }
 
 // sameReply compares a decoded reply with the node's original.
-func sameReply(got *wire.ClientReply, r *step.Reply, wall int64) error {
+func sameReply(got *protocol.Reply, r *step.Reply, wall int64) error {
 	code := r.Code.String()
 	switch {
 	case r.Code == protocol.OK && got.Code == "", got.Code == code:
@@ -156,8 +138,8 @@ func sameReply(got *wire.ClientReply, r *step.Reply, wall int64) error {
 	if r.Outcome != protocol.OutcomeNone && got.Outcome != r.Outcome { // refused reads get an outcome only in the frame
 		return fmt.Errorf("outcome %v decodes as %v", r.Outcome, got.Outcome)
 	}
-	if receiptOf(got) != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
-		return fmt.Errorf("receipt %v of ring %d decodes as %v of ring %d", r.Receipt, r.RingVersion, receiptOf(got), got.RingVersion)
+	if quorum.Receipt(got.Receipt) != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
+		return fmt.Errorf("receipt %v of ring %d decodes as %v of ring %d", r.Receipt, r.RingVersion, quorum.Receipt(got.Receipt), got.RingVersion)
 	}
 	if r.Strong != nil {
 		return sameStrong(got, r)
@@ -196,7 +178,7 @@ func sameReply(got *wire.ClientReply, r *step.Reply, wall int64) error {
 }
 
 // sameStrong is sameReply for a strong bucket.
-func sameStrong(got *wire.ClientReply, r *step.Reply) error {
+func sameStrong(got *protocol.Reply, r *step.Reply) error {
 	want, value := *r.Strong, []byte(nil)
 	if r.Outcome == protocol.OutcomeNone { // a read returns the version of the live value
 		if want.Version = (strong.Version{}); want.Value.Live() {
@@ -213,7 +195,7 @@ func sameStrong(got *wire.ClientReply, r *step.Reply) error {
 	}
 	s := &got.Strong
 	switch {
-	case s.Version != want.Version:
+	case strong.Version(s.Version) != want.Version:
 		return fmt.Errorf("version %v decodes as %v", want.Version, s.Version)
 	case !bytes.Equal(got.Value, value):
 		return fmt.Errorf("a value of %d bytes decodes as a different one of %d", len(value), len(got.Value))
@@ -223,9 +205,4 @@ func sameStrong(got *wire.ClientReply, r *step.Reply) error {
 		return fmt.Errorf("count %d (again: %v) decodes as %d (%v)", want.Count, want.Again, s.Count, s.Again)
 	}
 	return nil
-}
-
-func receiptOf(r *wire.ClientReply) quorum.Receipt {
-	c := &r.Receipt
-	return quorum.Receipt{N: int(c.N), Need: int(c.Need), Acks: int(c.Acks), Owners: int(c.Owners), Fallbacks: int(c.Fallbacks), Synced: int(c.Synced), AgeMS: int(r.AgeMS)}
 }

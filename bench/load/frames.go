@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/quoratedb/quorate/node/frames"
-	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // framesDriver uses quorate's binary protocol. The workers pipeline their requests over a few shared
@@ -47,7 +47,7 @@ func (d *framesDriver) Close() {
 }
 
 func (d *framesDriver) Worker(ctx context.Context, id int) (Worker, error) {
-	w := &framesWorker{ctx: ctx, strong: d.strong, slot: d.slots[id%len(d.slots)], req: wire.ClientRequest{Bucket: d.bucket}}
+	w := &framesWorker{ctx: ctx, strong: d.strong, slot: d.slots[id%len(d.slots)], req: protocol.Request{Bucket: d.bucket}}
 	_, err := w.slot.conn(ctx)
 	return w, err
 }
@@ -56,16 +56,16 @@ func (d *framesDriver) Worker(ctx context.Context, id int) (Worker, error) {
 type framesSlot struct {
 	addr string
 	mu   sync.Mutex
-	c    *frames.Conn
+	c    *client.FramesConn
 }
 
-func (s *framesSlot) conn(ctx context.Context) (*frames.Conn, error) {
+func (s *framesSlot) conn(ctx context.Context) (*client.FramesConn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.c == nil {
 		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
-		c, err := frames.Dial(ctx, s.addr, frames.DialConfig{Name: "bench"})
+		c, err := client.DialFrames(ctx, s.addr, client.FramesConfig{Name: "bench"})
 		if err != nil {
 			return nil, err
 		}
@@ -75,7 +75,7 @@ func (s *framesSlot) conn(ctx context.Context) (*frames.Conn, error) {
 }
 
 // drop closes c unless it has already been replaced.
-func (s *framesSlot) drop(c *frames.Conn) {
+func (s *framesSlot) drop(c *client.FramesConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c != nil && s.c == c {
@@ -88,14 +88,14 @@ type framesWorker struct {
 	ctx    context.Context
 	strong bool
 	slot   *framesSlot
-	req    wire.ClientRequest
-	reply  wire.ClientReply
+	req    protocol.Request
+	reply  protocol.Reply
 }
 
 func (w *framesWorker) Close() {}
 
 func (w *framesWorker) Put(key, val []byte) error {
-	w.req.Op = wire.ClientPut
+	w.req.Op = protocol.OpPut
 	w.req.Key = key
 	w.req.Value = val
 	w.req.W = 2
@@ -104,7 +104,7 @@ func (w *framesWorker) Put(key, val []byte) error {
 }
 
 func (w *framesWorker) Delete(key []byte) error {
-	w.req.Op = wire.ClientDelete
+	w.req.Op = protocol.OpDelete
 	w.req.Key = key
 	w.req.Value = nil
 	w.req.W = 2
@@ -114,7 +114,7 @@ func (w *framesWorker) Delete(key []byte) error {
 
 // Increment sends an idempotency key, as the Go client does.
 func (w *framesWorker) Increment(key []byte) error {
-	w.req = wire.ClientRequest{Op: wire.ClientIncrement, Bucket: w.req.Bucket, Key: key, Delta: 1, IdempotencyKey: idempotencyKey()}
+	w.req = protocol.Request{Op: protocol.OpIncrement, Bucket: w.req.Bucket, Key: key, Delta: 1, IdempotencyKey: idempotencyKey()}
 	return w.do()
 }
 
@@ -123,7 +123,7 @@ func idempotencyKey() string {
 }
 
 func (w *framesWorker) Get(key []byte, stale bool) ([]byte, error) {
-	w.req.Op = wire.ClientGet
+	w.req.Op = protocol.OpGet
 	w.req.Key = key
 	w.req.Value = nil
 	w.req.W = 0
@@ -140,12 +140,12 @@ func (w *framesWorker) Get(key []byte, stale bool) ([]byte, error) {
 
 // do sends w.req and stores the result in w.reply.
 func (w *framesWorker) do() error {
-	w.reply = wire.ClientReply{}
+	w.reply = protocol.Reply{}
 	if w.strong { // as the Go client does
 		w.req.R = 0
 		w.req.W = 0
 		w.req.IdempotencyKey = ""
-		if w.req.Op.Write() {
+		if w.req.Op.Writes() {
 			w.req.IdempotencyKey = idempotencyKey()
 		}
 	}

@@ -1,12 +1,13 @@
 // Package framing is the frame codec of both the peer protocol (node/peer) and the client protocol
-// (node/frames). A frame is
+// (node/frames, client). A frame is
 //
 //	CRC-32C(4) kind(1) length(3) [id(4)] payload(length)
 //
 // Numbers are big-endian, and the CRC covers everything after it. Only client frames have an id. A message
 // above MaxPayload is sent in chunks, the first of which starts with the total length.
 //
-// Each protocol has its own handshake, frame kinds and scheduling of chunks.
+// Each protocol has its own handshake, frame kinds and scheduling of chunks. Those of clients are here too, because
+// both ends of a connection need them.
 package framing
 
 import (

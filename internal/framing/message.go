@@ -3,15 +3,26 @@ package framing
 import (
 	"encoding/binary"
 	"fmt"
-
-	"github.com/quoratedb/quorate/internal/intake"
 )
+
+// Account is one message's share of a node's memory budget; internal/intake implements it. A client has no budget.
+type Account interface {
+	// Extend returns a copy of buf with more capacity, up to most bytes, or fails if the budget is used up.
+	Extend(buf []byte, most int) ([]byte, error)
+	// Moved records that n bytes have arrived.
+	Moved(n int)
+	// Complete protects the account from eviction. It returns false if that comes too late.
+	Complete() bool
+	// Ended reports whether the account was evicted or closed.
+	Ended() bool
+	Close()
+}
 
 // Message reassembles a message from its chunks. The zero value is ready for Start.
 type Message struct {
 	// Account, if set, is charged for Buf, which then grows only as data arrives. Without an account
 	// Buf is allocated at once, so the sender must be trusted.
-	Account *intake.Account
+	Account Account
 	Buf     []byte
 	Total   int  // announced length; 0 before Start
 	Dropped bool // chunks are checked and counted, but discarded

@@ -53,7 +53,7 @@ var table = []unit{
 	{dir: "internal/testing/golden", level: 0, class: forTest},
 	{dir: "internal/pictures", level: 0, class: forTest},
 	{dir: "internal/testing/trusttest", level: 20, class: forTest},
-	{dir: "internal/framing", level: 10, class: adapter, only: []string{"node/peer", "node/frames"}},
+	{dir: "internal/framing", level: 10, class: adapter, only: []string{"node/peer", "node/frames", "client"}},
 	{dir: "protocol", level: 5, class: pure},
 	{dir: "hashring", level: 10, class: pure},
 	{dir: "quorum/version", level: 10, class: pure},

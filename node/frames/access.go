@@ -8,7 +8,6 @@ import (
 	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -19,36 +18,33 @@ type visitor struct {
 }
 
 // identify asks the guard about a new connection.
-func (s *Server) identify(nc net.Conn, h *hello) (visitor, *RefusedError) {
+func (s *Server) identify(nc net.Conn, h *protocol.Hello) (visitor, *protocol.RefusedError) {
 	if !s.Guarded {
 		return visitor{}, nil
 	}
 	conn, ok := nc.(*guard.Conn)
 	if !ok {
-		return visitor{}, &RefusedError{Code: RefusedToken, Reason: "the connection did not pass the node's guard"}
+		return visitor{}, &protocol.RefusedError{Code: protocol.RefusedToken, Reason: "the connection did not pass the node's guard"}
 	}
-	who, no := conn.Identify(s.ctx, h.bearer, time.Now())
+	who, no := conn.Identify(s.ctx, h.Bearer, time.Now())
 	if no == nil {
 		return visitor{conn, who}, nil
 	}
 	conn.Refused(who, guard.Action{What: "frames hello"}, no)
 	if no.Reason == access.Unauthenticated {
-		return visitor{}, &RefusedError{Code: RefusedToken, Reason: no.Detail}
+		return visitor{}, &protocol.RefusedError{Code: protocol.RefusedToken, Reason: no.Detail}
 	}
-	return visitor{}, &RefusedError{Code: RefusedBusy, Reason: no.Detail}
+	return visitor{}, &protocol.RefusedError{Code: protocol.RefusedBusy, Reason: no.Detail}
 }
 
-// known reports whether the client has shown credentials, which replace the shared secret.
-func (v visitor) known() bool { return v.who != nil && !v.who.Anonymous() }
-
 // authorize checks a request before anything is looked up for it. size is its length in bytes.
-func (c *conn) authorize(q *wire.ClientRequest, size int, now time.Time) *render.Fault {
+func (c *conn) authorize(q *protocol.Request, size int, now time.Time) *render.Fault {
 	v := c.visitor
 	no := v.conn.Valid(v.who, now)
 	if no != nil {
 		c.goAway() // credentials belong to the connection, so new ones need a new connection
 	}
-	if no == nil && q.Op != wire.ClientRing {
+	if no == nil && q.Op != protocol.OpRing {
 		no = render.Permit(v.who.Rules(), &step.Request{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key})
 	}
 	if no == nil {

@@ -6,17 +6,18 @@ import (
 	"context"
 	"testing"
 
-	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Allocations per request on both sides: the pending request, its slab, the client's text and value, and
 // the fake backend's reply.
 func TestRoundTripAllocations(t *testing.T) {
 	r := newRig(t, nil)
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	do(t, c, put("user:0000012345", make([]byte, 80)))
 	q := get("user:0000012345")
-	var rep wire.ClientReply
+	var rep protocol.Reply
 	ctx := context.Background()
 	if got := testing.AllocsPerRun(500, func() {
 		if err := c.Do(ctx, &q, &rep); err != nil || rep.Status != 200 {

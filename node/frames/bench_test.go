@@ -5,7 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Measures client and server together, without a node. It reports CPU time, since wall time depends on
@@ -17,7 +18,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 	}{{"1", 1}, {"64", 64}, {"256", 256}} {
 		b.Run(c.name, func(b *testing.B) {
 			r := newRig(b, nil)
-			conn := r.dial(DialConfig{})
+			conn := r.dial(client.FramesConfig{})
 			do(b, conn, put("user:0000012345", make([]byte, 80)))
 			b.ReportAllocs()
 			before := processCPU()
@@ -30,7 +31,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 				}
 				all.Go(func() {
 					q := get("user:0000012345")
-					var rep wire.ClientReply
+					var rep protocol.Reply
 					for range n {
 						if err := conn.Do(context.Background(), &q, &rep); err != nil || rep.Status != 200 {
 							b.Error(err, rep.Status)

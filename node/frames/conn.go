@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -42,8 +42,6 @@ type conn struct {
 	name    string
 	client  *step.Client
 	visitor visitor
-	// version is the message version negotiated in the handshake.
-	version uint16
 	self    render.Self
 	once    sync.Once
 	dead    chan struct{} // closed by fail
@@ -86,7 +84,7 @@ type pending struct {
 	req   step.Request
 	c     *conn
 	id    uint32
-	op    wire.ClientOp
+	op    protocol.Op
 	began time.Time
 	held  *intake.Account // memory of a large request
 	in    int
@@ -109,8 +107,8 @@ func (p *pending) Reply(r *step.Reply) {
 	p.c.complete(answer{p: p, reply: r, size: int64(size) + 256})
 }
 
-func newConn(s *Server, nc net.Conn, h *hello) *conn {
-	return &conn{s: s, nc: nc, name: h.name, client: step.ClientAt(nc.RemoteAddr().String()), version: min(h.max, wire.ClientMax), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1), born: time.Now()}
+func newConn(s *Server, nc net.Conn, h *protocol.Hello) *conn {
+	return &conn{s: s, nc: nc, name: h.Name, client: step.ClientAt(nc.RemoteAddr().String()), self: s.Self(), dead: make(chan struct{}), signal: make(chan struct{}, 1), drained: make(chan struct{}, 1), born: time.Now()}
 }
 
 // complete hands an answer to the writer. The request stops counting against the server-wide limit now,
@@ -122,7 +120,7 @@ func (c *conn) complete(a answer) {
 		a.p.held = nil
 	}
 	unsent := c.unsent.Add(a.size)
-	if unsent > freeUnsent && !c.chargeUnsent(unsent) && a.fault == nil && !a.p.op.Write() {
+	if unsent > freeUnsent && !c.chargeUnsent(unsent) && a.fault == nil && !a.p.op.Writes() {
 		c.s.count.shed.Add(1)
 		unsent = c.unsent.Add(faultSize - a.size)
 		a = answer{p: a.p, fault: render.Refuse(protocol.Overloaded, "the memory limit for unsent replies has been reached"), size: faultSize}
@@ -158,7 +156,7 @@ const faultSize = 256
 func (c *conn) sendControl(kind byte, id uint32, text string) {
 	c.mu.Lock()
 	if len(c.control) < maxControl {
-		c.control = codec.Append(c.control, kind, id, []byte(text))
+		c.control = framing.Client.Append(c.control, kind, id, []byte(text))
 	}
 	c.mu.Unlock()
 	wake(c.signal)
@@ -171,7 +169,7 @@ func (c *conn) goAway() {
 	c.away = true
 	c.mu.Unlock()
 	if first {
-		c.sendControl(frameGoAway, 0, "this connection is being closed; use another one, or another node")
+		c.sendControl(framing.KindGoAway, 0, "this connection is being closed; use another one, or another node")
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package frames is a node's binary front end: pipelined frames on a separate port, authenticated by a
-// shared secret. Requests, receipts, errors and fates are the same as over HTTP; node/api holds the shared
+// Package frames is a node's binary front end: pipelined frames on a separate port.
+// Requests, receipts, errors and fates are the same as over HTTP; node/api holds the shared
 // rules. docs/FRAMES.md specifies the protocol.
 //
 // The server runs one reader and one writer goroutine per connection. The reader submits all requests from
@@ -8,6 +8,4 @@
 // connection therefore run in parallel and are answered in order of completion. Three more goroutines run
 // until Close: the accept loop, a janitor that closes idle and stuck connections, and a fetcher that
 // refreshes the ring.
-//
-// Conn is the client side.
 package frames

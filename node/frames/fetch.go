@@ -5,7 +5,6 @@ import (
 
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -21,7 +20,7 @@ type fetcher struct {
 
 type waitingForRing struct {
 	p *pending
-	q wire.ClientRequest
+	q protocol.Request
 }
 
 // maxFetching bounds the requests that wait for a fetch, which takes milliseconds.
@@ -29,7 +28,7 @@ const maxFetching = 4096
 
 func newFetcher(s *Server) *fetcher { return &fetcher{s: s, signal: make(chan struct{}, 1)} }
 
-func (f *fetcher) add(p *pending, q *wire.ClientRequest) {
+func (f *fetcher) add(p *pending, q *protocol.Request) {
 	f.mu.Lock()
 	full := len(f.queue) >= maxFetching
 	if !full {

@@ -12,7 +12,6 @@ import (
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/render"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -79,43 +78,40 @@ func (b *bubble) dial() *peer {
 	near, far := net.Pipe()
 	b.ln.conns <- far
 	b.t.Cleanup(func() { _ = near.Close() })
-	if _, _, err := (&DialConfig{}).handshake(b.t.Context(), near); err != nil {
-		b.t.Fatal(err)
-	}
-	return &peer{Conn: near, t: b.t}
+	return newPeer(b.t, near)
 }
 
 func (p *peer) send(kind byte, id uint32, payload []byte) {
 	p.t.Helper()
-	if _, err := p.Write(codec.Append(nil, kind, id, payload)); err != nil {
+	if _, err := p.Write(framing.Client.Append(nil, kind, id, payload)); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p *peer) request(id uint32, q wire.ClientRequest) {
+func (p *peer) request(id uint32, q protocol.Request) {
 	p.t.Helper()
-	p.send(frameMessage, id, wire.AppendClientRequest(nil, &q))
+	p.send(framing.KindMessage, id, protocol.AppendRequest(nil, &q))
 }
 
 // announce begins a large request and sends its first bytes.
 func (p *peer) announce(id uint32, total int, first []byte) {
 	p.t.Helper()
-	p.send(frameFirst, id, append(binary.BigEndian.AppendUint32(nil, uint32(total)), first...))
+	p.send(framing.KindFirst, id, append(binary.BigEndian.AppendUint32(nil, uint32(total)), first...))
 }
 
 // reply reads the next reply that fits into one frame.
-func (p *peer) reply() (id uint32, rep wire.ClientReply) {
+func (p *peer) reply() (id uint32, rep protocol.Reply) {
 	p.t.Helper()
 	for {
-		f, size, err := codec.Parse(p.buf)
+		f, size, err := framing.Client.Parse(p.buf)
 		if err != nil {
 			p.t.Fatal(err)
 		}
 		if size <= len(p.buf) {
-			if p.buf = p.buf[size:]; f.Kind != frameMessage {
+			if p.buf = p.buf[size:]; f.Kind != framing.KindMessage {
 				continue
 			}
-			if err := wire.DecodeClientReply(f.Payload, &rep); err != nil {
+			if err := protocol.DecodeReply(f.Payload, &rep); err != nil {
 				p.t.Fatal(err)
 			}
 			return f.ID, rep
@@ -130,12 +126,12 @@ func (p *peer) reply() (id uint32, rep wire.ClientReply) {
 }
 
 // large sends a whole request in chunks.
-func (p *peer) large(id uint32, q wire.ClientRequest) {
+func (p *peer) large(id uint32, q protocol.Request) {
 	p.t.Helper()
-	var out chunker
-	out.add(id, wire.AppendClientRequest(nil, &q))
-	for len(out.queue) > 0 {
-		if _, err := p.Write(out.appendRound(nil)); err != nil {
+	var out framing.Chunker
+	out.Add(id, protocol.AppendRequest(nil, &q))
+	for out.Len() > 0 {
+		if _, err := p.Write(out.AppendRound(nil)); err != nil {
 			p.t.Fatal(err)
 		}
 	}
@@ -147,12 +143,12 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 	inBubble(t, Config{MaxValue: protocol.MaxValue}, func(t *testing.T, b *bubble) {
 		for range 6 {
 			p := b.dial()
-			for id := range uint32(maxParts) {
+			for id := range uint32(framing.MaxPartial) {
 				p.announce(id, 4<<20, []byte{1})
 			}
 		}
-		if held := b.s.Requests.Stats(); held.Used > 6*maxParts*framing.MaxPayload {
-			t.Errorf("%+v are held for %d bytes", held, 6*maxParts)
+		if held := b.s.Requests.Stats(); held.Used > 6*framing.MaxPartial*framing.MaxPayload {
+			t.Errorf("%+v are held for %d bytes", held, 6*framing.MaxPartial)
 		}
 		c := b.dial()
 		for id := range uint32(20) {
@@ -174,12 +170,12 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 	inBubble(t, Config{MaxValue: protocol.MaxValue, Requests: intake.New(8<<20, nil)}, func(t *testing.T, b *bubble) {
 		slow := b.dial()
 		q := put("slow", make([]byte, 1<<20))
-		whole := wire.AppendClientRequest(nil, &q)
+		whole := protocol.AppendRequest(nil, &q)
 		const half = 512 << 10
 		for id := range uint32(8) {
 			slow.announce(id, len(whole), whole[:framing.MaxPayload-framing.TotalSize])
 			for at := framing.MaxPayload - framing.TotalSize; at < half; at += framing.MaxPayload {
-				slow.send(frameNext, id, whole[at:at+framing.MaxPayload])
+				slow.send(framing.KindNext, id, whole[at:at+framing.MaxPayload])
 			}
 		}
 		if used := b.s.Requests.Stats().Used; used < 7<<20 {
@@ -198,7 +194,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 		refused := 0
 		for id := range uint32(8) {
 			for at := half + framing.MaxPayload - framing.TotalSize; at < len(whole); at += framing.MaxPayload {
-				slow.send(frameNext, id, whole[at:min(at+framing.MaxPayload, len(whole))])
+				slow.send(framing.KindNext, id, whole[at:min(at+framing.MaxPayload, len(whole))])
 			}
 			got, rep := slow.reply()
 			switch {
@@ -290,8 +286,8 @@ func TestIdleClientsMakeRoom(t *testing.T) {
 		for range 3 {
 			time.Sleep(time.Second)
 			for _, p := range idle {
-				p.send(framePing, 1, nil)
-				if _, err := io.ReadFull(p, make([]byte, codec.HeaderSize())); err != nil {
+				p.send(framing.KindPing, 1, nil)
+				if _, err := io.ReadFull(p, make([]byte, framing.Client.HeaderSize())); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -303,7 +299,7 @@ func TestIdleClientsMakeRoom(t *testing.T) {
 		}
 		for range 3 {
 			c := b.dial()
-			c.request(1, wire.ClientRequest{Op: wire.ClientGet, Bucket: hashring.DefaultBucket, Key: []byte("k")})
+			c.request(1, protocol.Request{Op: protocol.OpGet, Bucket: hashring.DefaultBucket, Key: []byte("k")})
 			c.reply()
 			time.Sleep(time.Second)
 		}

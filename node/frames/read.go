@@ -13,7 +13,6 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -23,9 +22,9 @@ type modeName = hashring.Mode
 // reader decodes a connection's input into requests. Only the reader goroutine uses it.
 type reader struct {
 	c     *conn
-	large assembly
-	texts wire.TextCache
-	in    wire.ClientRequest
+	large framing.Assembly
+	texts protocol.TextCache
+	in    protocol.Request
 	batch []*step.Request
 	ring  *hashring.Ring
 	now   time.Time
@@ -34,9 +33,9 @@ type reader struct {
 // read is the reader goroutine. It ends when the connection does.
 func (c *conn) read() {
 	r := reader{c: c}
-	r.large = assembly{limit: wire.MaxClientRequest, open: r.openLarge}
-	defer r.large.close()
-	in := framing.NewReader(codec)
+	r.large = framing.Assembly{Limit: protocol.MaxEncodedRequest, Open: r.openLarge}
+	defer r.large.Close()
+	in := framing.NewReader(framing.Client)
 	for c.awaitBacklog() {
 		n, err := in.Fill(c.nc)
 		c.reads.Add(1)
@@ -48,7 +47,7 @@ func (c *conn) read() {
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) { // see openLarge
 			_ = c.nc.SetReadDeadline(time.Time{})
-			r.large.dropEnded()
+			r.large.DropEnded()
 			err = nil
 		}
 		if err != nil {
@@ -77,7 +76,7 @@ func (c *conn) awaitBacklog() bool {
 
 // openLarge opens the memory account of a large request. If the budget evicts it, a read deadline wakes
 // the reader, which discards the partial request. Only that request is refused.
-func (r *reader) openLarge() *intake.Account {
+func (r *reader) openLarge() framing.Account {
 	return r.c.s.Requests.Open(func() { _ = r.c.nc.SetReadDeadline(longAgo) })
 }
 
@@ -93,14 +92,14 @@ func (r *reader) frames(in *framing.Reader) error {
 			return err
 		}
 		switch f.Kind {
-		case frameMessage:
+		case framing.KindMessage:
 			r.request(f.ID, in.Keep(f.Payload), nil)
-		case frameFirst, frameNext:
+		case framing.KindFirst, framing.KindNext:
 			if err := r.chunk(&f); err != nil {
 				return err
 			}
-		case framePing:
-			r.c.sendControl(framePong, f.ID, "")
+		case framing.KindPing:
+			r.c.sendControl(framing.KindPong, f.ID, "")
 		default:
 			return fmt.Errorf("%w: type %d from a client", framing.ErrBroken, f.Kind)
 		}
@@ -109,26 +108,26 @@ func (r *reader) frames(in *framing.Reader) error {
 
 func (r *reader) chunk(f *framing.Frame) error {
 	c := r.c
-	if len(r.large.parts) == 0 {
+	if r.large.Len() == 0 {
 		c.pace.Begin(time.Since(c.born))
 	}
-	m, err := r.large.add(f)
+	m, err := r.large.Add(f)
 	if err != nil {
 		return err
 	}
 	c.pace.Moved(len(f.Payload))
-	if len(r.large.parts) == 0 {
+	if r.large.Len() == 0 {
 		c.pace.End()
 	}
 	switch {
 	case m == nil:
-	case m.Total > r.large.limit:
+	case m.Total > r.large.Limit:
 		r.refuse(f.ID, render.TooLarge(-1, c.s.MaxValue))
 	case m.Dropped:
 		c.s.count.shed.Add(1)
 		r.refuse(f.ID, render.Refuse(protocol.Overloaded, "the memory limit for requests has been reached"))
 	default:
-		r.request(f.ID, m.Buf, m.Account)
+		r.request(f.ID, m.Buf, m.Account.(*intake.Account))
 	}
 	return nil
 }
@@ -166,7 +165,7 @@ func (r *reader) request(id uint32, b []byte, held *intake.Account) {
 		c.refuse(p, render.Refuse(protocol.Overloaded, "the limit of concurrent requests has been reached"))
 		return
 	}
-	if err := wire.DecodeClientRequest(b, &r.in, &r.texts); err != nil {
+	if err := protocol.DecodeRequest(b, &r.in, &r.texts); err != nil {
 		c.s.count.malformed.Add(1)
 		c.refuse(p, render.Refuse(protocol.InvalidArgument, "the request cannot be decoded"))
 		return
@@ -196,18 +195,12 @@ func (r *reader) behind(seen uint64) bool {
 	return seen != 0 && (r.ring == nil || r.ring.Version < seen)
 }
 
-// strongSince is the first message version that supports strong buckets.
-const strongSince = 2
-
-// hotSince is the first message version whose replies tell of hot keys, cached reads and ttls.
-const hotSince = 3
-
 // served is a sentinel: the request has already been answered.
 var served = &render.Fault{}
 
 // prepare builds the core request from the client's. retry is set if a newer ring might help.
-func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring) (retry bool, f *render.Fault) {
-	if q.Op == wire.ClientRing {
+func (s *Server) prepare(p *pending, q *protocol.Request, ring *hashring.Ring) (retry bool, f *render.Fault) {
+	if q.Op == protocol.OpRing {
 		return false, s.showRing(p, q, ring)
 	}
 	params := Params(q)
@@ -220,9 +213,6 @@ func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring)
 	}
 	if f != nil {
 		return retry, f
-	}
-	if b.Mode == hashring.Strong && p.c.version < strongSince {
-		return false, render.Refuse(protocol.NotSupported, "strong buckets need version 2 of frames; this connection has version 1")
 	}
 	if f = params.For(&p.req, b, ring); f != nil {
 		return false, f
@@ -239,7 +229,7 @@ func (s *Server) prepare(p *pending, q *wire.ClientRequest, ring *hashring.Ring)
 }
 
 // showRing answers with the ring.
-func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring) *render.Fault {
+func (s *Server) showRing(p *pending, q *protocol.Request, ring *hashring.Ring) *render.Fault {
 	status, body, f := p.c.self.PresentRing(ring, q.IfNoneMatch)
 	if f != nil {
 		return f
@@ -253,27 +243,18 @@ func (s *Server) showRing(p *pending, q *wire.ClientRequest, ring *hashring.Ring
 }
 
 // Params converts a client request to the form that node/api validates.
-func Params(q *wire.ClientRequest) render.Params {
-	return render.Params{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.Context, ReadAfter: q.ReadAfter,
-		Consistency: q.Consistency, R: q.R, W: q.W, PW: q.PW, Sloppy: q.Sloppy, TTL: q.TTL, Timeout: q.Timeout, OwnerOnly: q.OwnerOnly,
+func Params(q *protocol.Request) render.Params {
+	return render.Params{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.ContextToken, ReadAfter: q.AfterToken,
+		Consistency: q.Consistency, R: uint32(q.R), W: uint32(q.W), PW: uint32(q.PW), Sloppy: q.Sloppy, TTL: q.TTL, Timeout: q.Timeout, OwnerOnly: q.OwnerOnly,
 		Newest: q.Newest, Delta: q.Delta, Stripes: q.Stripes, IfMatch: q.IfMatch, IfNoneMatch: q.IfNoneMatch, IdempotencyKey: q.IdempotencyKey, RingVersion: q.RingVersion}
 }
 
-// coreOp returns the core's operation for a client's, or 0 if there is none.
-func coreOp(op wire.ClientOp) protocol.Op {
-	switch op {
-	case wire.ClientGet, wire.ClientHead:
+// coreOp returns the shard's operation for a client's.
+func coreOp(op protocol.Op) protocol.Op {
+	if op == protocol.OpHead {
 		return protocol.OpGet
-	case wire.ClientPut:
-		return protocol.OpPut
-	case wire.ClientDelete:
-		return protocol.OpDelete
-	case wire.ClientIncrement:
-		return protocol.OpIncrement
-	case wire.ClientExpire:
-		return protocol.OpExpire
 	}
-	return 0
+	return op
 }
 
 // randomID returns a request id. It must be unique but need not be secret.

@@ -9,19 +9,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const patience = 20 * time.Second
-
-var secret = Token("0123456789abcdef")
 
 func testSID(n byte) (s hashring.SID) {
 	s[0], s[15] = n, n
@@ -182,7 +180,7 @@ func newRig(t testing.TB, change func(*Config)) *rig {
 	return r
 }
 
-func (r *rig) dial(cfg DialConfig) *Conn {
+func (r *rig) dial(cfg client.FramesConfig) *client.FramesConn {
 	r.t.Helper()
 	c, err := r.tryDial(cfg)
 	if err != nil {
@@ -191,17 +189,17 @@ func (r *rig) dial(cfg DialConfig) *Conn {
 	return c
 }
 
-func (r *rig) tryDial(cfg DialConfig) (*Conn, error) {
+func (r *rig) tryDial(cfg client.FramesConfig) (*client.FramesConn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	c, err := Dial(ctx, r.s.Addr().String(), cfg)
+	c, err := client.DialFrames(ctx, r.s.Addr().String(), cfg)
 	if err == nil {
 		r.t.Cleanup(func() { _ = c.Close() })
 	}
 	return c, err
 }
 
-func do(t testing.TB, c *Conn, q wire.ClientRequest) wire.ClientReply {
+func do(t testing.TB, c *client.FramesConn, q protocol.Request) protocol.Reply {
 	t.Helper()
 	rep, err := try(c, q)
 	if err != nil {
@@ -210,19 +208,19 @@ func do(t testing.TB, c *Conn, q wire.ClientRequest) wire.ClientReply {
 	return rep
 }
 
-func try(c *Conn, q wire.ClientRequest) (rep wire.ClientReply, err error) {
+func try(c *client.FramesConn, q protocol.Request) (rep protocol.Reply, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	err = c.Do(ctx, &q, &rep)
 	return rep, err
 }
 
-func put(key string, value []byte) wire.ClientRequest {
-	return wire.ClientRequest{Op: wire.ClientPut, Bucket: hashring.DefaultBucket, Key: []byte(key), Value: value}
+func put(key string, value []byte) protocol.Request {
+	return protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte(key), Value: value}
 }
 
-func get(key string) wire.ClientRequest {
-	return wire.ClientRequest{Op: wire.ClientGet, Bucket: hashring.DefaultBucket, Key: []byte(key)}
+func get(key string) protocol.Request {
+	return protocol.Request{Op: protocol.OpGet, Bucket: hashring.DefaultBucket, Key: []byte(key)}
 }
 
 // eventually polls until ok, for what has no event to wait for.
@@ -238,4 +236,27 @@ func eventually(t testing.TB, what string, ok func() bool) {
 			t.Fatalf("%s: not in %v", what, patience)
 		}
 	}
+}
+
+// greet sends a hello and returns the answer.
+func greet(t testing.TB, nc net.Conn, hello protocol.Hello) protocol.Welcome {
+	t.Helper()
+	if _, err := nc.Write(hello.Encode()); err != nil {
+		t.Fatal(err)
+	}
+	welcome, err := protocol.ReadWelcome(nc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return welcome
+}
+
+// newPeer makes the handshake on nc.
+func newPeer(t *testing.T, nc net.Conn) *peer {
+	t.Helper()
+	welcome := greet(t, nc, protocol.Hello{MinVersion: protocol.FramesVersion, MaxVersion: protocol.FramesVersion})
+	if welcome.Refusal != protocol.NotRefused {
+		t.Fatalf("the connection was refused: %s", welcome.Reason)
+	}
+	return &peer{Conn: nc, t: t}
 }

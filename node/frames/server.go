@@ -2,7 +2,6 @@ package frames
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,13 +16,10 @@ import (
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
-	// helloTimeout limits the time from connecting to the end of the handshake.
-	helloTimeout = 3 * time.Second
 	// maxPending limits the connections still in their handshake. One more closes the oldest, which is
 	// unlikely to be a real client: those finish in milliseconds.
 	maxPending = 64
@@ -62,7 +58,7 @@ type Waiter interface {
 
 // Served is one answered request, for metrics.
 type Served struct {
-	Op   wire.ClientOp
+	Op   protocol.Op
 	Code protocol.Code
 	Mode hashring.Mode // empty if the request failed before its bucket was found
 	Took time.Duration // from its last byte to its encoded reply
@@ -75,11 +71,9 @@ type Config struct {
 	Backend Backend
 	// Self identifies this node. The cluster id may become known after the server starts.
 	Self func() render.Self
-	// Guarded means that the listener is a guard's, which then checks every connection and request.
+	// Guarded means that the listener is a guard's, which then checks every connection and request. Without
+	// one, the address must be on loopback.
 	Guarded bool
-	// Token is the shared secret that clients must know, unless a guard has identified them. Without it or a
-	// guard, the address must be on loopback.
-	Token Token
 	// Observe is called for every answered request, from many goroutines.
 	Observe func(*Served)
 
@@ -147,9 +141,9 @@ type Server struct {
 	empty   chan struct{} // closed when the last connection ends during a drain
 }
 
-// Serve starts a server on ln and closes ln when the server stops. It fails only with ErrNeedsToken.
+// Serve starts a server on ln and closes ln when the server stops. It fails only with ErrNeedsTrust.
 func Serve(ln net.Listener, cfg Config) (*Server, error) {
-	if err := CheckListen(ln.Addr(), cfg.Token); err != nil && !cfg.Guarded {
+	if err := CheckListen(ln.Addr()); err != nil && !cfg.Guarded {
 		return nil, err
 	}
 	cfg.fill()
@@ -217,7 +211,7 @@ func (s *Server) removePending(nc net.Conn) bool {
 
 // serveConn performs the handshake and serves the connection.
 func (s *Server) serveConn(nc net.Conn) {
-	_ = nc.SetDeadline(time.Now().Add(helloTimeout))
+	_ = nc.SetDeadline(time.Now().Add(protocol.HelloTimeout))
 	h, v, err := s.handshake(nc)
 	if !s.removePending(nc) {
 		_ = nc.Close()
@@ -235,13 +229,13 @@ func (s *Server) serveConn(nc net.Conn) {
 		_ = nc.Close()
 		return
 	}
-	s.Log.Debug("frames client connected", "from", nc.RemoteAddr().String(), "client", h.name)
+	s.Log.Debug("frames client connected", "from", nc.RemoteAddr().String(), "client", h.Name)
 	s.wg.Go(c.write)
 	c.read()
 }
 
 func (s *Server) refused(raw net.Conn, err error) {
-	var no *RefusedError
+	var no *protocol.RefusedError
 	if errors.As(err, &no) {
 		s.count.refused.Add(1)
 		s.log.Info(fmt.Sprint("refused ", no.Code), "frames client refused", "from", raw.RemoteAddr().String(), "reason", no.Reason)
@@ -304,77 +298,52 @@ func (s *Server) closeEmpty() {
 }
 
 // handshake is the server side of the handshake.
-func (s *Server) handshake(nc net.Conn) (h hello, v visitor, err error) {
-	code, body, sent, err := readPreface(nc)
+func (s *Server) handshake(nc net.Conn) (h protocol.Hello, v visitor, err error) {
+	h, err = protocol.ReadHello(nc)
 	if err != nil {
 		return h, v, err
 	}
-	if h, err = parseHello(code, body); err != nil {
-		return h, v, err
-	}
-	var mine challenge
-	v, no := s.identify(nc, &h)
-	if no != nil {
-		mine = challenge{code: no.Code, reason: no.Reason} // a stranger learns nothing about the node
+	var welcome protocol.Welcome
+	v, refusal := s.identify(nc, &h)
+	if refusal != nil {
+		welcome = protocol.Welcome{Refusal: refusal.Code, Reason: refusal.Reason} // a stranger learns nothing about the node
 	} else {
-		mine, no = s.checkHello(&h)
-		mine.needsProof = mine.needsProof && !v.known()
+		welcome = s.welcome(&h)
 	}
-	if _, err := rand.Read(mine.nonce[:]); err != nil {
-		return h, v, err
-	}
-	answer := mine.append(nil)
-	switch _, err = nc.Write(answer); {
-	case no != nil:
-		return h, v, no
-	case err == nil && mine.needsProof:
-		err = s.authenticate(nc, sent, answer)
+	_, err = nc.Write(welcome.Encode())
+	if welcome.Refusal != protocol.NotRefused {
+		err = &protocol.RefusedError{Code: welcome.Refusal, Reason: welcome.Reason, Node: welcome.Node}
 	}
 	return h, v, err
 }
 
-// checkHello validates a hello and returns the challenge to send. The token is checked later.
-func (s *Server) checkHello(h *hello) (challenge, *RefusedError) {
+// welcome returns the answer to a hello.
+func (s *Server) welcome(h *protocol.Hello) protocol.Welcome {
 	self := s.Self()
-	c := challenge{needsProof: len(s.Token) > 0, cluster: self.Cluster, sid: self.SID, node: self.Node,
-		maxInFlight: uint32(s.MaxInFlight), maxValue: uint32(s.MaxValue), version: min(h.max, wire.ClientMax)}
-	no := func(code Refusal, format string, args ...any) (challenge, *RefusedError) {
-		c.code, c.reason = code, fmt.Sprintf(format, args...)
-		return c, &RefusedError{Code: code, Reason: c.reason, Node: self.Node}
+	w := protocol.Welcome{
+		Version:     protocol.FramesVersion,
+		Cluster:     self.Cluster,
+		Store:       self.SID,
+		Node:        self.Node,
+		MaxInFlight: uint32(s.MaxInFlight),
+		MaxValue:    uint32(s.MaxValue),
 	}
+	expected := hashring.ClusterID(h.Cluster)
 	switch {
-	case h.min > wire.ClientMax || h.max < wire.ClientMin || h.min > h.max:
-		return no(RefusedVersion, "no common version: %s speaks %d to %d, the client %d to %d", self.Node, wire.ClientMin, wire.ClientMax, h.min, h.max)
-	case !h.cluster.IsZero() && h.cluster != self.Cluster:
-		return no(RefusedCluster, "%s is in cluster %s, the client expects %s", self.Node, self.Cluster, h.cluster)
+	case h.MinVersion > w.Version || h.MaxVersion < w.Version:
+		w.Refusal = protocol.RefusedVersion
+		w.Reason = fmt.Sprintf("no common version: %s speaks %d, the client %d to %d", self.Node, w.Version, h.MinVersion, h.MaxVersion)
+	case !expected.IsZero() && expected != self.Cluster:
+		w.Refusal = protocol.RefusedCluster
+		w.Reason = fmt.Sprintf("%s is in cluster %s, the client expects %s", self.Node, self.Cluster, expected)
 	case !s.admitConn():
-		return no(RefusedBusy, "%s has reached its limit of %d client connections", self.Node, s.MaxConns)
+		w.Refusal = protocol.RefusedBusy
+		w.Reason = fmt.Sprintf("%s has reached its limit of %d client connections", self.Node, s.MaxConns)
 	case s.draining.Load():
-		return no(RefusedDrain, "%s is shutting down", self.Node)
+		w.Refusal = protocol.RefusedDrain
+		w.Reason = self.Node + " is shutting down"
 	}
-	return c, nil
-}
-
-// authenticate verifies the client's proof before sending the server's, so that an unauthenticated client learns
-// nothing from which to guess the token.
-func (s *Server) authenticate(nc net.Conn, sent, answer []byte) error {
-	code, body, whole, err := readPreface(nc)
-	if err != nil {
-		return err
-	}
-	p, err := parseProof(code, body)
-	if err != nil {
-		return err
-	}
-	if p.code != codeProof || !s.Token.verify(p.mac, "client", sent, answer) {
-		no := &RefusedError{Code: RefusedToken, Reason: "the token does not match that of " + s.Self().Node}
-		verdict := proof{code: byte(RefusedToken), reason: no.Reason}
-		_, _ = nc.Write(verdict.append(nil))
-		return no
-	}
-	verdict := proof{mac: s.Token.prove("server", sent, answer, whole)}
-	_, err = nc.Write(verdict.append(nil))
-	return err
+	return w
 }
 
 // drainLinger is how long an idle client has to close its connection after a go-away frame.

@@ -13,31 +13,32 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 func TestPutGetDelete(t *testing.T) {
 	r := newRig(t, nil)
-	c := r.dial(DialConfig{})
-	if i := c.Info(); i.Node != "n1" || i.Cluster != testSID(99) || i.SID != testSID(1) || i.Version != wire.ClientMax || i.MaxValue != 1<<20 || i.MaxInFlight != DefaultMaxInFlight {
+	c := r.dial(client.FramesConfig{})
+	if i := c.Welcome(); i.Node != "n1" || i.Cluster != testSID(99) || i.Store != testSID(1) || i.Version != protocol.FramesVersion || i.MaxValue != 1<<20 || i.MaxInFlight != DefaultMaxInFlight {
 		t.Errorf("%+v", i)
 	}
 	w := do(t, c, put("k", []byte("value")))
 	if w.Status != 204 || w.Outcome != protocol.Applied || !w.HasETag || w.Context == "" || w.ServedBy != "n1" || w.RingVersion == 0 ||
-		!w.HasPlace || w.Partition != 2 || w.Receipt != (wire.ClientReceipt{N: 1, Need: 1, Acks: 1, Owners: 1, Synced: 1}) || w.RequestID == [16]byte{} {
+		!w.HasPlace || w.Partition != 2 || w.Receipt != (protocol.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1, Synced: 1}) || w.RequestID == [16]byte{} {
 		t.Errorf("%+v", w)
 	}
 	if g := do(t, c, get("k")); g.Status != 200 || string(g.Value) != "value" || g.Size != 5 || g.ContentType != "application/octet-stream" || g.ETag != w.ETag {
 		t.Errorf("%+v", g)
 	}
 	head := get("k")
-	head.Op = wire.ClientHead
+	head.Op = protocol.OpHead
 	if g := do(t, c, head); g.Status != 200 || g.Value != nil || g.Size != 5 {
 		t.Errorf("%+v", g)
 	}
@@ -47,7 +48,7 @@ func TestPutGetDelete(t *testing.T) {
 		t.Errorf("%+v", g)
 	}
 	del := get("k")
-	del.Op = wire.ClientDelete
+	del.Op = protocol.OpDelete
 	if d := do(t, c, del); d.Status != 204 {
 		t.Errorf("%+v", d)
 	}
@@ -58,13 +59,13 @@ func TestPutGetDelete(t *testing.T) {
 
 func TestRing(t *testing.T) {
 	r := newRig(t, nil)
-	c := r.dial(DialConfig{})
-	rep := do(t, c, wire.ClientRequest{Op: wire.ClientRing})
+	c := r.dial(client.FramesConfig{})
+	rep := do(t, c, protocol.Request{Op: protocol.OpRing})
 	var ring render.RingView
 	if err := json.Unmarshal(rep.Value, &ring); err != nil || ring.RingVersion != rep.RingVersion || len(ring.Nodes) != 1 || ring.Nodes[0].Frames != "127.0.0.1:7403" {
 		t.Errorf("%+v: %s", rep, rep.Value)
 	}
-	if rep = do(t, c, wire.ClientRequest{Op: wire.ClientRing, IfNoneMatch: protocol.RingETag(rep.RingVersion)}); rep.Status != 304 || rep.Value != nil {
+	if rep = do(t, c, protocol.Request{Op: protocol.OpRing, IfNoneMatch: protocol.RingETag(rep.RingVersion)}); rep.Status != 304 || rep.Value != nil {
 		t.Errorf("%+v", rep)
 	}
 }
@@ -72,7 +73,7 @@ func TestRing(t *testing.T) {
 // Replies are sent in order of completion.
 func TestPipelining(t *testing.T) {
 	r := newRig(t, nil)
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	do(t, c, put("k", []byte("v")))
 	r.f.mu.Lock()
 	r.f.hold = true
@@ -97,7 +98,7 @@ func TestPipelining(t *testing.T) {
 // Many goroutines on one connection, values of all sizes, each read back.
 func TestManyAtOnce(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxValue = protocol.MaxValue })
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	var all sync.WaitGroup
 	for g := range 32 {
 		all.Go(func() {
@@ -128,26 +129,26 @@ func TestManyAtOnce(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	r := newRig(t, nil)
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	long := strings.Repeat("k", protocol.MaxKey+1)
 	for _, x := range []struct {
 		code    string
 		status  uint16
 		outcome protocol.Outcome
-		q       wire.ClientRequest
+		q       protocol.Request
 	}{
-		{"invalid_argument", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "UPPER", Key: []byte("k")}},
-		{"invalid_argument", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default"}},
+		{"invalid_argument", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpGet, Bucket: "UPPER", Key: []byte("k")}},
+		{"invalid_argument", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpGet, Bucket: "default"}},
 		{"key_too_long", 414, protocol.NotApplied, get(long)},
-		{"bucket_not_found", 404, protocol.OutcomeNone, wire.ClientRequest{Op: wire.ClientGet, Bucket: "none", Key: []byte("k")}},
-		{"bucket_not_found", 404, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "none", Key: []byte("k")}},
+		{"bucket_not_found", 404, protocol.OutcomeNone, protocol.Request{Op: protocol.OpGet, Bucket: "none", Key: []byte("k")}},
+		{"bucket_not_found", 404, protocol.NotApplied, protocol.Request{Op: protocol.OpPut, Bucket: "none", Key: []byte("k")}},
 		{"value_too_large", 413, protocol.NotApplied, put("k", make([]byte, 1<<20+1))},
 		{"value_too_large", 413, protocol.NotApplied, put("k", make([]byte, protocol.MaxValue+100<<10))},
-		{"context_invalid", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("k"), Context: "junk"}},
-		{"conditional_needs_strong", 422, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientPut, Bucket: "default", Key: []byte("k"), IfNoneMatch: "*"}},
-		{"unknown_parameter", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("k"), W: 2}},
-		{"invalid_argument", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientDelete, Bucket: "default", Key: []byte("k"), Value: []byte("v")}},
-		{"invalid_argument", 400, protocol.NotApplied, wire.ClientRequest{Op: wire.ClientGet, Bucket: "default", Key: []byte("k"), Consistency: "one", R: 2}},
+		{"context_invalid", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("k"), ContextToken: "junk"}},
+		{"conditional_needs_strong", 422, protocol.NotApplied, protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("k"), IfNoneMatch: "*"}},
+		{"unknown_parameter", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("k"), W: 2}},
+		{"invalid_argument", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpDelete, Bucket: "default", Key: []byte("k"), Value: []byte("v")}},
+		{"invalid_argument", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("k"), Consistency: "one", R: 2}},
 	} {
 		if rep := do(t, c, x.q); rep.Code != x.code || rep.Status != x.status || rep.Outcome != x.outcome || rep.Detail == "" || rep.ServedBy != "n1" || rep.RequestID == [16]byte{} {
 			t.Errorf("want %s, got %+v", x.code, rep)
@@ -156,7 +157,7 @@ func TestRefusals(t *testing.T) {
 	if r.f.refreshed != 2 {
 		t.Errorf("%d ring fetches, want one for each unknown bucket", r.f.refreshed)
 	}
-	if _, err := try(c, put("k", make([]byte, wire.MaxClientValue+1))); !errors.Is(err, wire.ErrTooLarge) || !errors.Is(err, ErrNotSent) {
+	if _, err := try(c, put("k", make([]byte, protocol.MaxEncodedRequest+1))); !errors.Is(err, protocol.ErrTooLarge) || !errors.Is(err, client.ErrNotSent) {
 		t.Error(err)
 	}
 	if rep := do(t, c, put("k", []byte("still served"))); rep.Status != 204 {
@@ -167,7 +168,7 @@ func TestRefusals(t *testing.T) {
 // A bucket just made elsewhere, and a ring the client has seen, are fetched once.
 func TestNewerRing(t *testing.T) {
 	r := newRig(t, nil)
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	next, err := r.f.ring.State.Apply(r.f.ring.Version+1, hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "fresh"}})
 	if err != nil {
 		t.Fatal(err)
@@ -190,31 +191,26 @@ func TestNewerRing(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxInFlight, c.Requests = 4, intake.New(200<<10, nil) })
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	r.f.mu.Lock()
 	r.f.hold = true
 	r.f.mu.Unlock()
-	c.slots, c.free = make([]slot, 8), []uint32{7, 6, 5, 4, 3, 2, 1, 0} // a client that does not heed the limit
-	var all sync.WaitGroup
-	var mu sync.Mutex
-	codes := map[string]int{}
-	for range 6 {
-		all.Go(func() {
-			rep, err := try(c, put("k", nil))
-			if err != nil {
-				t.Error(err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			codes[rep.Code]++
-			if rep.Code == "overloaded" && (rep.Outcome != protocol.NotApplied || !rep.Retryable || rep.RetryAfter != 100*time.Millisecond || rep.Status != 503) {
-				t.Errorf("%+v", rep)
-			}
-		})
+	heedless := rawDial(t, r) // it does not heed the limit
+	defer heedless.Close()
+	for id := range uint32(6) {
+		heedless.request(id, put("k", nil))
 	}
 	eventually(t, "four are served, two shed", func() bool { return r.f.holding() == 4 && r.s.Stats().Shed == 2 })
 	r.f.release()
-	all.Wait()
+	codes := map[string]int{}
+	for range 6 {
+		_, rep := heedless.reply()
+		codes[rep.Code]++
+		mayRetry := rep.Outcome == protocol.NotApplied && rep.Retryable && rep.RetryAfter == 100*time.Millisecond
+		if rep.Code == "overloaded" && (!mayRetry || rep.Status != 503) {
+			t.Errorf("a shed request got %+v", rep)
+		}
+	}
 	if codes["overloaded"] != 2 || codes[""] != 4 {
 		t.Errorf("%v", codes)
 	}
@@ -228,8 +224,8 @@ func TestLimits(t *testing.T) {
 
 func TestDrain(t *testing.T) {
 	r := newRig(t, nil)
-	c := r.dial(DialConfig{})
-	idle := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
+	idle := r.dial(client.FramesConfig{})
 	r.f.mu.Lock()
 	r.f.hold = true
 	r.f.mu.Unlock()
@@ -250,7 +246,7 @@ func TestDrain(t *testing.T) {
 	}()
 	<-idle.Done() // it had nothing under way
 	eventually(t, "told to go", func() bool { return !c.Usable() })
-	if _, err := try(c, get("k")); !errors.Is(err, ErrGoAway) || !errors.Is(err, ErrNotSent) {
+	if _, err := try(c, get("k")); !errors.Is(err, client.ErrGoAway) || !errors.Is(err, client.ErrNotSent) {
 		t.Error(err)
 	}
 	r.f.release()
@@ -260,7 +256,7 @@ func TestDrain(t *testing.T) {
 	if err := <-ended; err != nil {
 		t.Error(err)
 	}
-	if _, err := r.tryDial(DialConfig{}); err == nil {
+	if _, err := r.tryDial(client.FramesConfig{}); err == nil {
 		t.Error("somebody was let in after the drain")
 	}
 }
@@ -268,7 +264,7 @@ func TestDrain(t *testing.T) {
 // A drain that takes too long ends.
 func TestDrainEnds(t *testing.T) {
 	r := newRig(t, nil)
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	r.f.mu.Lock()
 	r.f.hold = true
 	r.f.mu.Unlock()
@@ -283,7 +279,7 @@ func TestDrainEnds(t *testing.T) {
 	if err := r.s.Shutdown(ctx); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if err := <-got; err == nil || errors.Is(err, ErrNotSent) {
+	if err := <-got; err == nil || errors.Is(err, client.ErrNotSent) {
 		t.Errorf("it may have been applied: %v", err)
 	}
 	r.f.release() // a late reply finds nobody
@@ -291,13 +287,13 @@ func TestDrainEnds(t *testing.T) {
 
 func TestIdleConnectionIsClosed(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.Idle = tick })
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	select {
 	case <-c.Done():
 	case <-time.After(patience):
 		t.Fatal("still open")
 	}
-	if !errors.Is(c.Err(), ErrGoAway) {
+	if !errors.Is(c.Err(), client.ErrGoAway) {
 		t.Error(c.Err())
 	}
 }
@@ -305,15 +301,15 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 // A client that does not read its replies is first paused and then disconnected.
 func TestSlowReader(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxValue, c.Stall = protocol.MaxValue, tick })
-	c := r.dial(DialConfig{})
+	c := r.dial(client.FramesConfig{})
 	do(t, c, put("big", make([]byte, protocol.MaxValue)))
 	nc := rawDial(t, r)
 	defer nc.Close()
 	q := get("big")
-	message := codec.Append(nil, frameMessage, 0, wire.AppendClientRequest(nil, &q))
+	message := framing.Client.Append(nil, framing.KindMessage, 0, protocol.AppendRequest(nil, &q))
 	for id := range uint32(100) {
 		copy(message[8:], []byte{0, 0, 0, byte(id)})
-		codec.Seal(message, frameMessage, nil)
+		framing.Client.Seal(message, framing.KindMessage, nil)
 		if _, err := nc.Write(message); err != nil {
 			break
 		}
@@ -323,19 +319,13 @@ func TestSlowReader(t *testing.T) {
 }
 
 // rawDial is a client that has said hello and does nothing by itself.
-func rawDial(t *testing.T, r *rig) net.Conn {
+func rawDial(t *testing.T, r *rig) *peer {
 	t.Helper()
 	nc, err := net.Dial("tcp", r.s.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := DialConfig{}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	if _, _, err := cfg.handshake(ctx, nc); err != nil {
-		t.Fatal(err)
-	}
-	return nc
+	return newPeer(t, nc)
 }
 
 // A broken frame closes the connection; a malformed request in a valid frame does not.
@@ -343,14 +333,14 @@ func TestGarbage(t *testing.T) {
 	r := newRig(t, nil)
 	good := get("k")
 	for name, bad := range map[string][]byte{
-		"checksum":   append(codec.Append(nil, frameMessage, 0, []byte("x"))[:codec.HeaderSize()], 'y'),
-		"type":       codec.Append(nil, 9, 0, nil),
-		"pong":       codec.Append(nil, framePong, 0, nil),
-		"length":     {0, 0, 0, 0, frameMessage, 0xff, 0xff, 0xff, 0, 0, 0, 0},
-		"no first":   codec.Append(nil, frameNext, 0, []byte("x")),
-		"no chunk":   codec.Append(nil, frameFirst, 0, []byte{0, 0, 0, 9}),
-		"absurd":     codec.Append(nil, frameFirst, 0, []byte{0xff, 0xff, 0xff, 0xff, 1}),
-		"more":       codec.Append(nil, frameFirst, 0, []byte{0, 0, 0, 1, 1, 2}),
+		"checksum":   append(framing.Client.Append(nil, framing.KindMessage, 0, []byte("x"))[:framing.Client.HeaderSize()], 'y'),
+		"type":       framing.Client.Append(nil, 9, 0, nil),
+		"pong":       framing.Client.Append(nil, framing.KindPong, 0, nil),
+		"length":     {0, 0, 0, 0, framing.KindMessage, 0xff, 0xff, 0xff, 0, 0, 0, 0},
+		"no first":   framing.Client.Append(nil, framing.KindNext, 0, []byte("x")),
+		"no chunk":   framing.Client.Append(nil, framing.KindFirst, 0, []byte{0, 0, 0, 9}),
+		"absurd":     framing.Client.Append(nil, framing.KindFirst, 0, []byte{0xff, 0xff, 0xff, 0xff, 1}),
+		"more":       framing.Client.Append(nil, framing.KindFirst, 0, []byte{0, 0, 0, 1, 1, 2}),
 		"not a text": []byte("GET / HTTP/1.1\r\n\r\n"),
 	} {
 		nc := rawDial(t, r)
@@ -361,22 +351,15 @@ func TestGarbage(t *testing.T) {
 		eventually(t, name, func() bool { return r.s.Stats().Cut == before+1 })
 		_ = nc.Close()
 	}
-	c := r.dial(DialConfig{})
-	c.mu.Lock() // a payload that does not decode
-	id := c.free[len(c.free)-1]
-	c.free = c.free[:len(c.free)-1]
-	s := &c.slots[id]
-	s.ch, s.state = make(chan struct{}, 1), slotWaiting
-	c.buf = codec.Append(c.buf, frameMessage, id, []byte{99})
-	c.bytes += codec.HeaderSize() + 1
-	c.mu.Unlock()
-	wake(c.wake)
-	<-s.ch
-	if s.reply.Code != "invalid_argument" || s.reply.Status != 400 {
-		t.Errorf("%+v", s.reply)
+	p := rawDial(t, r)
+	defer p.Close()
+	p.send(framing.KindMessage, 1, []byte{99})
+	if _, rep := p.reply(); rep.Code != "invalid_argument" || rep.Status != 400 {
+		t.Errorf("a payload that does not decode got %+v", rep)
 	}
-	if rep := do(t, c, good); rep.Status != 404 {
-		t.Errorf("%+v", rep)
+	p.request(2, good)
+	if _, rep := p.reply(); rep.Status != 404 {
+		t.Errorf("the next request got %+v", rep)
 	}
 }
 
@@ -384,15 +367,15 @@ func TestPing(t *testing.T) {
 	r := newRig(t, nil)
 	nc := rawDial(t, r)
 	defer nc.Close()
-	if _, err := nc.Write(codec.Append(nil, framePing, 7, nil)); err != nil {
+	if _, err := nc.Write(framing.Client.Append(nil, framing.KindPing, 7, nil)); err != nil {
 		t.Fatal(err)
 	}
-	b := make([]byte, codec.HeaderSize())
+	b := make([]byte, framing.Client.HeaderSize())
 	_ = nc.SetReadDeadline(time.Now().Add(patience))
 	if _, err := nc.Read(b); err != nil {
 		t.Fatal(err)
 	}
-	if f, _, err := codec.Parse(b); err != nil || f.Kind != framePong || f.ID != 7 {
+	if f, _, err := framing.Client.Parse(b); err != nil || f.Kind != framing.KindPong || f.ID != 7 {
 		t.Errorf("%+v, %v", f, err)
 	}
 }
@@ -403,7 +386,7 @@ func TestExpiryByTheClustersTime(t *testing.T) {
 	o := &version.Object{Siblings: []version.Sibling{{Dot: version.Dot{Actor: 1, Counter: 1}, ExpiryMS: 5000}}}
 	for at, status := range map[int64]uint16{4999: 200, 5000: 404} {
 		var p Printer
-		if rep := p.Print(wire.ClientGet, hashring.Eventual, &step.Reply{Code: protocol.OK, Object: o, AtMS: at}, &self, ring); rep.Status != status {
+		if rep := p.Print(protocol.OpGet, hashring.Eventual, &step.Reply{Code: protocol.OK, Object: o, AtMS: at}, &self, ring); rep.Status != status {
 			t.Errorf("at %d: %+v", at, rep)
 		}
 	}

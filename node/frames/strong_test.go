@@ -6,10 +6,10 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -58,9 +58,9 @@ func (s *scripted) last() step.Request {
 func TestStrongBuckets(t *testing.T) {
 	s := newScripted(t)
 	r := newRig(t, func(c *Config) { c.Backend = s })
-	c := r.dial(DialConfig{})
-	ask := func(op wire.ClientOp, change func(*wire.ClientRequest)) wire.ClientReply {
-		q := wire.ClientRequest{Op: op, Bucket: "s", Key: []byte("k")}
+	c := r.dial(client.FramesConfig{})
+	ask := func(op protocol.Op, change func(*protocol.Request)) protocol.Reply {
+		q := protocol.Request{Op: op, Bucket: "s", Key: []byte("k")}
 		if change != nil {
 			change(&q)
 		}
@@ -69,83 +69,59 @@ func TestStrongBuckets(t *testing.T) {
 	v := strong.Version{Incarnation: 1, Epoch: 7, Index: 9}
 	s.answer(protocol.OK, &step.StrongReply{Version: v, Again: true, Count: -2})
 	for name, c := range map[string]struct {
-		got  wire.ClientReply
-		want wire.ClientStrong
+		got  protocol.Reply
+		want protocol.StrongReply
 		code uint16
 	}{
-		"put":       {ask(wire.ClientPut, nil), wire.ClientStrong{Version: v, Again: true}, 204},
-		"create":    {ask(wire.ClientPut, func(q *wire.ClientRequest) { q.IfNoneMatch = "*" }), wire.ClientStrong{Version: v, Again: true}, 201},
-		"delete":    {ask(wire.ClientDelete, func(q *wire.ClientRequest) { q.IfMatch = `"1.7.9"` }), wire.ClientStrong{Version: v, Again: true}, 204},
-		"increment": {ask(wire.ClientIncrement, func(q *wire.ClientRequest) { q.Delta = -5 }), wire.ClientStrong{Version: v, Again: true, Counted: true, Count: -2}, 200},
+		"put":       {ask(protocol.OpPut, nil), protocol.StrongReply{Version: protocol.Version(v), Again: true}, 204},
+		"create":    {ask(protocol.OpPut, func(q *protocol.Request) { q.IfNoneMatch = "*" }), protocol.StrongReply{Version: protocol.Version(v), Again: true}, 201},
+		"delete":    {ask(protocol.OpDelete, func(q *protocol.Request) { q.IfMatch = `"1.7.9"` }), protocol.StrongReply{Version: protocol.Version(v), Again: true}, 204},
+		"increment": {ask(protocol.OpIncrement, func(q *protocol.Request) { q.Delta = -5 }), protocol.StrongReply{Version: protocol.Version(v), Again: true, Counted: true, Count: -2}, 200},
 	} {
 		if c.got.Status != c.code || c.got.Strong != c.want || c.got.HasETag || c.got.Context != "" || c.got.Epoch != 7 {
 			t.Errorf("%s: %+v", name, c.got)
 		}
 	}
-	ask(wire.ClientIncrement, func(q *wire.ClientRequest) { q.Delta, q.IdempotencyKey, q.IfMatch = -5, "7-a", "*" })
+	ask(protocol.OpIncrement, func(q *protocol.Request) { q.Delta, q.IdempotencyKey, q.IfMatch = -5, "7-a", "*" })
 	if got := s.last(); got.Op != protocol.OpIncrement || got.Delta != -5 || got.StrongID != render.StrongID("7-a") || !got.If.IfPresent {
 		t.Errorf("%+v", got)
 	}
 
 	value := &strong.Value{Version: v, Data: []byte("x"), ContentType: "text/plain", Sum: protocol.Checksum([]byte("x"))}
 	s.answer(protocol.OK, &step.StrongReply{Version: v, Value: value, Level: protocol.LevelStale, Applied: 12})
-	label := wire.ClientStrong{Version: v, Level: protocol.LevelStale, Stale: true, Applied: 12}
-	g := ask(wire.ClientGet, func(q *wire.ClientRequest) { q.Consistency = "stale" })
+	label := protocol.StrongReply{Version: protocol.Version(v), Level: protocol.LevelStale, Stale: true, Applied: 12}
+	g := ask(protocol.OpGet, func(q *protocol.Request) { q.Consistency = "stale" })
 	if g.Status != 200 || string(g.Value) != "x" || g.ContentType != "text/plain" || g.Strong != label || s.last().Level != protocol.LevelStale {
 		t.Errorf("%+v", g)
 	}
-	if g = ask(wire.ClientHead, nil); g.Status != 200 || g.Value != nil || g.Size != 1 || g.Strong != label {
+	if g = ask(protocol.OpHead, nil); g.Status != 200 || g.Value != nil || g.Size != 1 || g.Strong != label {
 		t.Errorf("%+v", g)
 	}
-	if g = ask(wire.ClientGet, func(q *wire.ClientRequest) { q.IfNoneMatch = `"1.7.9"` }); g.Status != 304 || g.Value != nil || g.Strong != label {
+	if g = ask(protocol.OpGet, func(q *protocol.Request) { q.IfNoneMatch = `"1.7.9"` }); g.Status != 304 || g.Value != nil || g.Strong != label {
 		t.Errorf("%+v", g)
 	}
-	if g = ask(wire.ClientGet, func(q *wire.ClientRequest) { q.IfMatch = `"1.7.8"` }); g.Status != 412 || g.Code != "precondition_failed" || g.Strong != label {
+	if g = ask(protocol.OpGet, func(q *protocol.Request) { q.IfMatch = `"1.7.8"` }); g.Status != 412 || g.Code != "precondition_failed" || g.Strong != label {
 		t.Errorf("%+v", g)
 	}
 	s.answer(protocol.OK, &step.StrongReply{Level: protocol.LevelStale, Applied: 12})
-	if g = ask(wire.ClientGet, nil); g.Status != 404 || g.Code != "key_not_found" || g.Strong != (wire.ClientStrong{Level: protocol.LevelStale, Stale: true, Applied: 12}) {
+	if g = ask(protocol.OpGet, nil); g.Status != 404 || g.Code != "key_not_found" || g.Strong != (protocol.StrongReply{Level: protocol.LevelStale, Stale: true, Applied: 12}) {
 		t.Errorf("%+v", g)
 	}
 	s.answer(protocol.OK, &step.StrongReply{Version: v, Value: &strong.Value{Version: v, Counter: true, Data: []byte("-2")}})
-	if g = ask(wire.ClientGet, nil); string(g.Value) != "-2" || !g.Strong.Counted || g.Strong.Count != -2 || g.Strong.Level != protocol.LevelLeader {
+	if g = ask(protocol.OpGet, nil); string(g.Value) != "-2" || !g.Strong.Counted || g.Strong.Count != -2 || g.Strong.Level != protocol.LevelLeader {
 		t.Errorf("%+v", g)
 	}
 	s.answer(protocol.PreconditionFailed, &step.StrongReply{Version: v})
-	if g = ask(wire.ClientPut, func(q *wire.ClientRequest) { q.IfNoneMatch = "*" }); g.Status != 412 || g.Code != "precondition_failed" || g.Strong.Version != v {
+	if g = ask(protocol.OpPut, func(q *protocol.Request) { q.IfNoneMatch = "*" }); g.Status != 412 || g.Code != "precondition_failed" || g.Strong.Version != protocol.Version(v) {
 		t.Errorf("%+v", g)
 	}
-	for code, change := range map[string]func(*wire.ClientRequest){
-		"400 invalid_argument": func(q *wire.ClientRequest) { q.W = 1 },
-		"400 context_invalid":  func(q *wire.ClientRequest) { q.Context = "AA" },
+	for code, change := range map[string]func(*protocol.Request){
+		"400 invalid_argument": func(q *protocol.Request) { q.W = 1 },
+		"400 context_invalid":  func(q *protocol.Request) { q.ContextToken = "AA" },
 	} {
-		g = ask(wire.ClientPut, change)
+		g = ask(protocol.OpPut, change)
 		if got := fmt.Sprint(g.Status, " ", g.Code); got != code {
 			t.Errorf("%s, want %s", got, code)
-		}
-	}
-}
-
-// Version 1 cannot carry strong versions, so requests to strong buckets are refused.
-func TestStrongBucketsNeedVersion2(t *testing.T) {
-	s := newScripted(t)
-	p := &pending{c: &conn{version: 1}}
-	_, f := (&Server{}).prepare(p, &wire.ClientRequest{Op: wire.ClientGet, Bucket: "s", Key: []byte("k")}, s.ring)
-	if f == nil || f.Code != protocol.NotSupported {
-		t.Error(f)
-	}
-	p.c.version = 2
-	if _, f = (&Server{}).prepare(p, &wire.ClientRequest{Op: wire.ClientGet, Bucket: "s", Key: []byte("k")}, s.ring); f != nil {
-		t.Error(f)
-	}
-}
-
-// A client of version 2 rejects a reply with either flag.
-func TestHotKeysNeedVersion3(t *testing.T) {
-	for version, told := range map[uint16]bool{2: false, 3: true} {
-		rep := wire.ClientReply{AgeMS: 5, Strong: wire.ClientStrong{Level: protocol.LevelLeader, Hot: true}}
-		if downgrade(&rep, version); (rep.AgeMS != 0) != told || rep.Strong.Hot != told || rep.Strong.Level != protocol.LevelLeader {
-			t.Errorf("version %d: %+v", version, rep)
 		}
 	}
 }

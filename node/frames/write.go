@@ -12,9 +12,7 @@ import (
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -29,7 +27,7 @@ const (
 type writer struct {
 	c     *conn
 	out   []byte
-	large chunker
+	large framing.Chunker
 	ring  *hashring.Ring
 	now   time.Time
 	p     printer
@@ -40,7 +38,7 @@ func (c *conn) write() {
 	w := writer{c: c, p: printer{self: &c.self}}
 	var todo []answer
 	for {
-		if len(w.large.queue) == 0 {
+		if w.large.Len() == 0 {
 			select {
 			case <-c.signal:
 			case <-c.dead:
@@ -66,7 +64,7 @@ func (w *writer) round(todo []answer, control []byte) bool {
 	c := w.c
 	w.ring, w.now = c.s.Backend.Ring(), time.Now()
 	w.out = append(w.out[:0], control...)
-	before := w.large.left()
+	before := w.large.Left()
 	taken := int64(0)
 	for i := range todo {
 		a := &todo[i]
@@ -78,9 +76,9 @@ func (w *writer) round(todo []answer, control []byte) bool {
 			return false
 		}
 	}
-	w.out = w.large.appendRound(w.out)
+	w.out = w.large.AppendRound(w.out)
 	ok := w.flush()
-	if unsent := c.unsent.Add(w.large.left() - before - taken); unsent <= pauseUnsent {
+	if unsent := c.unsent.Add(w.large.Left() - before - taken); unsent <= pauseUnsent {
 		wake(c.drained)
 	}
 	c.wrote(0)
@@ -114,16 +112,6 @@ func (w *writer) flush() bool {
 	return true
 }
 
-// downgrade removes the fields that a client of an earlier message version would reject.
-func downgrade(rep *wire.ClientReply, to uint16) {
-	if to < strongSince {
-		rep.Strong = wire.ClientStrong{}
-	}
-	if to < hotSince {
-		rep.AgeMS, rep.Strong.Hot, rep.Strong.TTL = 0, false, 0
-	}
-}
-
 // add encodes one answer.
 func (w *writer) add(a *answer) {
 	p := a.p
@@ -131,22 +119,21 @@ func (w *writer) add(a *answer) {
 		a.reply = render.Withhold(who.Rules(), &p.req, a.reply)
 	}
 	rep, code := w.p.print(a, w.ring)
-	downgrade(rep, w.c.version)
 	if code == protocol.Internal && a.fault == nil && a.reply.Code == protocol.OK {
 		w.c.s.Log.Error("value failed its checksum while being served", "request", p.req.ID, "partition", a.reply.Partition)
 	}
-	switch size := wire.ClientReplySize(rep); {
+	switch size := protocol.ReplySize(rep); {
 	case size > framing.MaxPayload && a.size <= int64(size+framing.MaxPayload):
-		w.large.add(p.id, wire.ClientReplyParts(rep)...)
+		w.large.Add(p.id, protocol.ReplyParts(rep)...)
 	case size > framing.MaxPayload: // one sibling of several: sharing it would keep the others in memory, uncounted
-		w.large.add(p.id, wire.AppendClientReply(make([]byte, 0, size), rep))
+		w.large.Add(p.id, protocol.AppendReply(make([]byte, 0, size), rep))
 	default:
 		at := len(w.out)
-		w.out = wire.AppendClientReply(codec.Begin(w.out, p.id), rep)
-		codec.Seal(w.out[at:], frameMessage, nil)
+		w.out = protocol.AppendReply(framing.Client.Begin(w.out, p.id), rep)
+		framing.Client.Seal(w.out[at:], framing.KindMessage, nil)
 	}
 	if who := w.c.visitor.who; who != nil && code != protocol.RateLimited {
-		who.Charge(0, wire.ClientReplySize(rep))
+		who.Charge(0, protocol.ReplySize(rep))
 	}
 	w.c.s.Observe(&Served{Op: p.op, Code: code, Mode: p.mode, Took: w.now.Sub(p.began), In: p.in, Out: len(rep.Value)})
 }
@@ -154,30 +141,30 @@ func (w *writer) add(a *answer) {
 // printer converts core replies to client replies. Each result is valid until the next call.
 type printer struct {
 	self    *render.Self
-	rep     wire.ClientReply
+	rep     protocol.Reply
 	token   []byte
 	scratch render.Scratch
-	values  []wire.ClientSibling
-	failed  []wire.ClientFailure
+	values  []protocol.Sibling
+	failed  []protocol.Failure
 }
 
-func (x *printer) print(a *answer, ring *hashring.Ring) (*wire.ClientReply, protocol.Code) {
+func (x *printer) print(a *answer, ring *hashring.Ring) (*protocol.Reply, protocol.Code) {
 	p := a.p
-	x.rep = wire.ClientReply{RequestID: p.req.ID}
+	x.rep = protocol.Reply{RequestID: p.req.ID}
 	fault := a.fault
 	switch {
 	case fault != nil:
 	case a.reply == nil:
 		x.ring(a, ring)
 		return &x.rep, protocol.OK
-	case p.op.Write():
+	case p.op.Writes():
 		if fault = render.FromReply(a.reply); fault == nil {
 			x.rep.Status, x.rep.Outcome = 204, a.reply.Outcome
 			if isStrong(a) {
 				x.strongWrite(a)
 			} else {
 				x.rep.HasETag, x.rep.ETag = true, a.reply.Object.Hash()
-				if p.op == wire.ClientIncrement {
+				if p.op == protocol.OpIncrement {
 					x.rep.Status = 200
 					x.count(a.reply)
 				}
@@ -210,8 +197,7 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *render.Fault {
 		r.Siblings = uint32(v.Siblings)
 	}
 	if fault != nil {
-		// Message version 1, which all clients understand, reports siblings as status 300 without an error
-		// code, not as HTTP's 409.
+		// Frames report siblings as status 300 without an error code, not as HTTP's 409.
 		r.Status = 300
 		x.siblings(fault.Siblings)
 	} else if s := v.Value; s != nil {
@@ -220,7 +206,7 @@ func (x *printer) read(a *answer, ring *hashring.Ring) *render.Fault {
 	if a.reply.Object.Counter().Exists() {
 		x.count(a.reply)
 	}
-	if p.op == wire.ClientHead {
+	if p.op == protocol.OpHead {
 		r.Value, r.Values = nil, nil
 	}
 	x.common(a.reply, ring)
@@ -236,7 +222,7 @@ func (x *printer) count(rep *step.Reply) {
 func (x *printer) siblings(seen []*version.Sibling) {
 	x.values = x.values[:0]
 	for _, s := range seen {
-		x.values = append(x.values, wire.ClientSibling{Actor: uint64(s.Dot.Actor), Counter: s.Dot.Counter, HLC: uint64(s.HLC),
+		x.values = append(x.values, protocol.Sibling{Actor: uint64(s.Dot.Actor), Counter: s.Dot.Counter, HLC: uint64(s.HLC),
 			ContentType: s.ContentType, Value: s.Value})
 	}
 	x.rep.Values = x.values
@@ -255,7 +241,7 @@ func (x *printer) ring(a *answer, ring *hashring.Ring) {
 func (x *printer) fault(f *render.Fault, p *pending, ring *hashring.Ring) {
 	row := f.Code.Info()
 	r := &x.rep
-	*r = wire.ClientReply{RequestID: p.req.ID, Status: uint16(row.Status), Outcome: f.Outcome(p.op.Write()), Retryable: row.Retryable,
+	*r = protocol.Reply{RequestID: p.req.ID, Status: uint16(row.Status), Outcome: f.Outcome(p.op.Writes()), Retryable: row.Retryable,
 		Code: row.Name, Detail: f.Detail, RetryAfter: f.RetryAfter(), Quorum: f.HasQuorum()}
 	if f.Code == protocol.PreconditionFailed { // the client may have read its ETag through a proxy
 		r.Detail = cmp.Or(render.RewrittenETag(p.match), r.Detail)
@@ -266,13 +252,14 @@ func (x *printer) fault(f *render.Fault, p *pending, ring *hashring.Ring) {
 	}
 	x.failed = x.failed[:0]
 	for _, fail := range f.Reply.Failed {
-		x.failed = append(x.failed, wire.ClientFailure{Node: x.self.NodeName(ring, fail.Store), Reason: fail.Reason.String()})
+		x.failed = append(x.failed, protocol.Failure{Node: x.self.NodeName(ring, fail.Store), Reason: fail.Reason.String()})
 	}
 	r.Failed = x.failed
 	if f.ETag != "" {
-		r.Strong.Version, _ = render.ParseVersionETag(f.ETag)
+		current, _ := render.ParseVersionETag(f.ETag)
+		r.Strong.Version = protocol.Version(current)
 	}
-	if !p.op.Write() {
+	if !p.op.Writes() {
 		x.label(f.Reply)
 	}
 	if len(f.Reply.Owners) > 0 {
@@ -286,20 +273,15 @@ func (x *printer) common(rep *step.Reply, ring *hashring.Ring) {
 	r := &x.rep
 	if !rep.Context.IsZero() {
 		x.token = rep.Context.AppendToken(x.token[:0])
-		r.Token = x.token
+		r.ContextBuffer = x.token
 	}
-	r.Receipt, r.AgeMS = receipt(&rep.Receipt), uint32(rep.Receipt.AgeMS)
+	r.Receipt = protocol.Receipt(rep.Receipt)
 	if rep.RingVersion == 0 {
 		x.local(ring)
 		return
 	}
 	r.RingVersion, r.HasPlace, r.Epoch, r.Partition = rep.RingVersion, true, rep.Epoch, rep.Partition
 	r.ServedBy = x.self.NodeName(ring, rep.ServedBy)
-}
-
-func receipt(c *quorum.Receipt) wire.ClientReceipt {
-	return wire.ClientReceipt{N: uint32(c.N), Need: uint32(c.Need), Acks: uint32(c.Acks), Owners: uint32(c.Owners),
-		Fallbacks: uint32(c.Fallbacks), Synced: uint32(c.Synced)}
 }
 
 // local sets the fields of a reply that this node produced by itself.
@@ -318,7 +300,7 @@ type Printer struct {
 
 // Print returns the reply that a client of self would get for op on a bucket of the given mode. It is
 // valid until the next call.
-func (p *Printer) Print(op wire.ClientOp, mode hashring.Mode, rep *step.Reply, self *render.Self, ring *hashring.Ring) *wire.ClientReply {
+func (p *Printer) Print(op protocol.Op, mode hashring.Mode, rep *step.Reply, self *render.Self, ring *hashring.Ring) *protocol.Reply {
 	p.x.self, p.p.op, p.p.mode = self, op, mode
 	out, _ := p.x.print(&answer{p: &p.p, reply: rep}, ring)
 	return out

@@ -4,7 +4,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -17,13 +16,13 @@ func (x *printer) strongWrite(a *answer) {
 	if render.Created(&a.p.req) {
 		r.Status = 201
 	}
-	if a.p.op == wire.ClientIncrement {
+	if a.p.op == protocol.OpIncrement {
 		r.Status = 200
 	}
 	if s != nil {
-		r.Strong.Version, r.Strong.Again = s.Version, s.Again
+		r.Strong.Version, r.Strong.Again = protocol.Version(s.Version), s.Again
 	}
-	if s != nil && a.p.op == wire.ClientIncrement { // no other write may show the count of a remembered outcome
+	if s != nil && a.p.op == protocol.OpIncrement { // no other write may show the count of a remembered outcome
 		r.Strong.Counted, r.Strong.Count = true, s.Count
 	}
 }
@@ -35,12 +34,12 @@ func (x *printer) strongRead(a *answer, ring *hashring.Ring) *render.Fault {
 		return fault
 	}
 	r := &x.rep
-	r.Status, r.Strong.Version = uint16(v.Status), v.Version
+	r.Status, r.Strong.Version = uint16(v.Status), protocol.Version(v.Version)
 	x.label(a.reply)
 	if v.Value != nil {
 		r.ContentType, r.Size = render.StrongContentType(v.Value), uint64(len(v.Value.Data))
 		r.Strong.Count, r.Strong.Counted = render.Counter(v.Value)
-		if a.p.op != wire.ClientHead {
+		if a.p.op != protocol.OpHead {
 			r.Value = v.Value.Data
 		}
 	}

@@ -16,12 +16,6 @@ func MessageParts(m *step.Message) [][]byte {
 	return sp.finish(sp.appendMessage(nil, m))
 }
 
-// ClientReplyParts does the same for AppendClientReply.
-func ClientReplyParts(r *ClientReply) [][]byte {
-	var sp splitter
-	return sp.finish(sp.appendClientReply(nil, r))
-}
-
 // PartsSize returns the number of bytes in parts.
 func PartsSize(parts [][]byte) (n int) {
 	for _, p := range parts {

@@ -31,7 +31,4 @@ func TestPartsShareLargeValues(t *testing.T) {
 	} {
 		check(m.Kind.String(), MessageParts(m), AppendMessage(nil, m))
 	}
-	for _, r := range []*ClientReply{{Value: value}, {Values: []ClientSibling{{Value: value}, {}}}} {
-		check("client reply", ClientReplyParts(r), AppendClientReply(nil, r))
-	}
 }

@@ -1,4 +1,4 @@
-package frames
+package client
 
 import (
 	"bytes"
@@ -12,15 +12,19 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/framing"
-	"github.com/quoratedb/quorate/node/wire"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
 	// silentAfter detects connections that died without a reset: a request that times out closes the
 	// connection if the server has sent nothing for this long.
 	silentAfter = 3 * time.Second
-	// clientOutbox limits the bytes queued for writing. Callers block above it.
-	clientOutbox = 16 << 20
+	// maxOutbox limits the bytes queued for writing. Callers block above it.
+	maxOutbox = 16 << 20
+	// pieceBytes is the maximum size of one write.
+	pieceBytes = 256 << 10
+	// keepBytes is the largest buffer that the writer keeps for its next round.
+	keepBytes = 512 << 10
 )
 
 var (
@@ -28,27 +32,25 @@ var (
 	ErrNotSent = errors.New("the request was not sent")
 	// ErrGoAway means that the server asked the client to close the connection.
 	ErrGoAway = errors.New("the server asked for the connection to be closed")
-	// ErrConnClosed means that the connection was closed locally.
-	ErrConnClosed = errors.New("the connection is closed")
 
-	errSilent = errors.New("the server is not responding")
+	errNodeSilent = errors.New("the server is not responding")
 )
 
-// Conn is a client's connection to a node. It is safe for concurrent use: requests are pipelined and their
+// FramesConn is a client's connection to a node. It is safe for concurrent use: requests are pipelined and their
 // writes coalesced.
-type Conn struct {
-	info  Info
-	nc    net.Conn
-	wg    sync.WaitGroup
-	once  sync.Once
-	dead  chan struct{} // closed when err is set
-	wake  chan struct{} // capacity 1: there is something to write
-	freed chan struct{} // capacity 1: a slot or outbox space may be free
+type FramesConn struct {
+	welcome protocol.Welcome
+	nc      net.Conn
+	wg      sync.WaitGroup
+	once    sync.Once
+	dead    chan struct{} // closed when err is set
+	wake    chan struct{} // capacity 1: there is something to write
+	freed   chan struct{} // capacity 1: a slot or outbox space may be free
 
-	mu    sync.Mutex // never held during I/O
-	buf   []byte     // sealed frames
-	large []large    // messages to be sent in chunks
-	bytes int        // unwritten bytes in buf and large
+	mu    sync.Mutex     // never held during I/O
+	buf   []byte         // sealed frames
+	large []largeRequest // messages to be sent in chunks
+	bytes int            // unwritten bytes in buf and large
 	slots []slot
 	free  []uint32
 	taken uint64 // messages the writer has taken
@@ -60,7 +62,7 @@ type Conn struct {
 	lastRead atomic.Int64 // unix nanoseconds
 }
 
-type large struct {
+type largeRequest struct {
 	id uint32
 	b  []byte
 }
@@ -70,7 +72,7 @@ type slot struct {
 	ch    chan struct{} // capacity 1: the reply arrived or the connection ended
 	state slotState
 	seq   uint64 // sequence number of the request
-	reply wire.ClientReply
+	reply protocol.Reply
 }
 
 type slotState byte
@@ -82,13 +84,16 @@ const (
 	slotDone
 )
 
-func newClientConn(nc net.Conn, info Info, most int) *Conn {
-	if most > 0 {
-		info.MaxInFlight = min(info.MaxInFlight, most)
+func newFramesConn(nc net.Conn, welcome protocol.Welcome, slots int) *FramesConn {
+	c := &FramesConn{
+		welcome: welcome,
+		nc:      nc,
+		dead:    make(chan struct{}),
+		wake:    make(chan struct{}, 1),
+		freed:   make(chan struct{}, 1),
+		slots:   make([]slot, slots),
+		free:    make([]uint32, slots),
 	}
-	c := &Conn{info: info, nc: nc, dead: make(chan struct{}), wake: make(chan struct{}, 1), freed: make(chan struct{}, 1)}
-	c.slots = make([]slot, info.MaxInFlight)
-	c.free = make([]uint32, info.MaxInFlight)
 	for i := range c.free {
 		c.free[i] = uint32(len(c.free) - 1 - i) // use low ids first, for cache locality
 	}
@@ -98,48 +103,48 @@ func newClientConn(nc net.Conn, info Info, most int) *Conn {
 	return c
 }
 
-// Info returns what the server reported in the handshake.
-func (c *Conn) Info() Info { return c.info }
+// Welcome returns what the node has told in the handshake.
+func (c *FramesConn) Welcome() protocol.Welcome { return c.welcome }
 
 // Done returns a channel that is closed when the connection ends. Err gives the reason.
-func (c *Conn) Done() <-chan struct{} { return c.dead }
+func (c *FramesConn) Done() <-chan struct{} { return c.dead }
 
 // Err returns why the connection ended, or nil while it is open.
-func (c *Conn) Err() error {
+func (c *FramesConn) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
 }
 
 // Usable reports whether the connection accepts new requests.
-func (c *Conn) Usable() bool {
+func (c *FramesConn) Usable() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err == nil && !c.away
 }
 
 // InFlight returns the number of requests in flight.
-func (c *Conn) InFlight() int {
+func (c *FramesConn) InFlight() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.slots) - len(c.free)
 }
 
 // Retire stops accepting requests and closes the connection once those in flight are answered.
-func (c *Conn) Retire() { c.onGoAway() }
+func (c *FramesConn) Retire() { c.onGoAway() }
 
 // Close closes the connection. Requests in flight fail; only those that were never sent wrap ErrNotSent.
-func (c *Conn) Close() error {
-	c.fail(ErrConnClosed)
+func (c *FramesConn) Close() error {
+	c.fail(ErrClosed)
 	c.wg.Wait()
 	return nil
 }
 
 // Do sends q and stores the reply in rep. API errors are replies, not Go errors. Do keeps no reference to
-// q after it returns, and the caller owns rep's bytes. It returns wire.ErrTooLarge, ctx's error, or the
+// q after it returns, and the caller owns rep's bytes. It returns protocol.ErrTooLarge, ctx's error, or the
 // reason the connection ended. If the error wraps ErrNotSent, the server has not acted on q.
-func (c *Conn) Do(ctx context.Context, q *wire.ClientRequest, rep *wire.ClientReply) error {
-	if err := q.Check(); err != nil {
+func (c *FramesConn) Do(ctx context.Context, q *protocol.Request, rep *protocol.Reply) error {
+	if err := protocol.CheckEncodable(q); err != nil {
 		return fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
 	id, err := c.begin(ctx, q)
@@ -170,7 +175,7 @@ func (c *Conn) Do(ctx context.Context, q *wire.ClientRequest, rep *wire.ClientRe
 }
 
 // begin takes a slot and puts the request into the outbox.
-func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error) {
+func (c *FramesConn) begin(ctx context.Context, q *protocol.Request) (uint32, error) {
 	for {
 		c.mu.Lock()
 		if c.err != nil || c.away {
@@ -182,7 +187,7 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 			wake(c.freed) // pass the wake-up on to the next waiter
 			return 0, err
 		}
-		if len(c.free) > 0 && c.bytes < clientOutbox {
+		if len(c.free) > 0 && c.bytes < maxOutbox {
 			break
 		}
 		c.mu.Unlock()
@@ -202,15 +207,15 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 	}
 	c.put++
 	s.state, s.seq = slotWaiting, c.put
-	size := wire.ClientRequestSize(q)
+	size := protocol.RequestSize(q)
 	if size > framing.MaxPayload {
-		b := wire.AppendClientRequest(make([]byte, 0, size), q)
-		c.large = append(c.large, large{id, b})
+		b := protocol.AppendRequest(make([]byte, 0, size), q)
+		c.large = append(c.large, largeRequest{id, b})
 		c.bytes += len(b)
 	} else {
 		at := len(c.buf)
-		c.buf = wire.AppendClientRequest(codec.Begin(c.buf, id), q)
-		codec.Seal(c.buf[at:], frameMessage, nil)
+		c.buf = protocol.AppendRequest(framing.Client.Begin(c.buf, id), q)
+		framing.Client.Seal(c.buf[at:], framing.KindMessage, nil)
 		c.bytes += len(c.buf) - at
 	}
 	first := c.idle
@@ -226,7 +231,7 @@ func (c *Conn) begin(ctx context.Context, q *wire.ClientRequest) (uint32, error)
 }
 
 // abandon abandons a request. It returns false if the request has already completed.
-func (c *Conn) abandon(id uint32) bool {
+func (c *FramesConn) abandon(id uint32) bool {
 	c.mu.Lock()
 	s := &c.slots[id]
 	left := s.state == slotWaiting && c.err == nil
@@ -235,13 +240,13 @@ func (c *Conn) abandon(id uint32) bool {
 	}
 	c.mu.Unlock()
 	if left && time.Now().UnixNano()-c.lastRead.Load() > int64(silentAfter) {
-		c.fail(errSilent)
+		c.fail(errNodeSilent)
 	}
 	return left
 }
 
 // fail ends the connection; only the first reason counts.
-func (c *Conn) fail(err error) {
+func (c *FramesConn) fail(err error) {
 	c.once.Do(func() {
 		_ = c.nc.Close()
 		c.mu.Lock()
@@ -257,17 +262,17 @@ func (c *Conn) fail(err error) {
 }
 
 // write is the writer goroutine.
-func (c *Conn) write() {
+func (c *FramesConn) write() {
 	var spare []byte
-	var chunks chunker
+	var chunks framing.Chunker
 	for {
 		c.mu.Lock()
 		for _, m := range c.large {
-			chunks.add(m.id, m.b)
+			chunks.Add(m.id, m.b)
 		}
 		clear(c.large)
 		c.large = c.large[:0]
-		if len(c.buf) == 0 && len(chunks.queue) == 0 {
+		if len(c.buf) == 0 && chunks.Len() == 0 {
 			c.idle = true
 			c.mu.Unlock()
 			select {
@@ -284,9 +289,9 @@ func (c *Conn) write() {
 		c.taken = c.put
 		c.mu.Unlock()
 		written := len(out)
-		before := chunks.left()
-		out = chunks.appendRound(out)
-		written += int(before - chunks.left())
+		before := chunks.Left()
+		out = chunks.AppendRound(out)
+		written += int(before - chunks.Left())
 		for rest := out; len(rest) > 0; {
 			piece := rest[:min(len(rest), pieceBytes)]
 			if _, err := c.nc.Write(piece); err != nil {
@@ -299,7 +304,7 @@ func (c *Conn) write() {
 			spare = nil
 		}
 		c.mu.Lock()
-		wasFull := c.bytes >= clientOutbox
+		wasFull := c.bytes >= maxOutbox
 		c.bytes -= written
 		c.mu.Unlock()
 		if wasFull {
@@ -309,9 +314,9 @@ func (c *Conn) write() {
 }
 
 // read is the reader goroutine.
-func (c *Conn) read() {
-	large := assembly{limit: wire.MaxClientReply}
-	in := framing.NewReader(codec)
+func (c *FramesConn) read() {
+	large := framing.Assembly{Limit: protocol.MaxEncodedReply}
+	in := framing.NewReader(framing.Client)
 	for {
 		_, err := in.Fill(c.nc)
 		c.lastRead.Store(time.Now().UnixNano())
@@ -329,40 +334,40 @@ func (c *Conn) read() {
 	}
 }
 
-func (c *Conn) isAway() bool {
+func (c *FramesConn) isAway() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.away
 }
 
 // frames handles all buffered frames.
-func (c *Conn) frames(in *framing.Reader, chunks *assembly) error {
+func (c *FramesConn) frames(in *framing.Reader, chunks *framing.Assembly) error {
 	for {
 		f, ok, err := in.Next()
 		if !ok {
 			return err
 		}
 		switch f.Kind {
-		case frameMessage:
+		case framing.KindMessage:
 			err = c.deliver(f.ID, f.Payload, true)
-		case frameFirst, frameNext:
-			m, bad := chunks.add(&f)
+		case framing.KindFirst, framing.KindNext:
+			m, bad := chunks.Add(&f)
 			switch {
 			case bad != nil:
 				err = bad
 			case m != nil && m.Dropped:
-				err = fmt.Errorf("%w: a reply above %d bytes", framing.ErrBroken, wire.MaxClientReply)
+				err = fmt.Errorf("%w: a reply above %d bytes", framing.ErrBroken, protocol.MaxEncodedReply)
 			case m != nil:
 				err = c.deliver(f.ID, m.Buf, false)
 			}
-		case framePing:
+		case framing.KindPing:
 			c.mu.Lock()
-			c.buf = codec.Append(c.buf, framePong, f.ID, nil)
-			c.bytes += codec.HeaderSize()
+			c.buf = framing.Client.Append(c.buf, framing.KindPong, f.ID, nil)
+			c.bytes += framing.Client.HeaderSize()
 			c.mu.Unlock()
 			wake(c.wake)
-		case framePong:
-		case frameGoAway:
+		case framing.KindPong:
+		case framing.KindGoAway:
 			c.onGoAway()
 		}
 		if err != nil {
@@ -372,7 +377,7 @@ func (c *Conn) frames(in *framing.Reader, chunks *assembly) error {
 }
 
 // onGoAway stops accepting requests and closes the connection once none are in flight.
-func (c *Conn) onGoAway() {
+func (c *FramesConn) onGoAway() {
 	c.mu.Lock()
 	c.away = true
 	isIdle := len(c.free) == len(c.slots)
@@ -385,13 +390,13 @@ func (c *Conn) onGoAway() {
 
 // deliver decodes one reply and wakes its caller. If shared is set, b is the read buffer and values must
 // be copied; otherwise the reply owns b.
-func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
-	var rep wire.ClientReply
-	if err := wire.DecodeClientReply(b, &rep); err != nil {
+func (c *FramesConn) deliver(id uint32, b []byte, shared bool) error {
+	var rep protocol.Reply
+	if err := protocol.DecodeReply(b, &rep); err != nil {
 		return err
 	}
 	if shared {
-		own(&rep)
+		copyValues(&rep)
 	}
 	c.mu.Lock()
 	if int(id) >= len(c.slots) {
@@ -413,9 +418,9 @@ func (c *Conn) deliver(id uint32, b []byte, shared bool) error {
 }
 
 // release frees a slot. It is called with c.mu held and unlocks it.
-func (c *Conn) release(id uint32) {
+func (c *FramesConn) release(id uint32) {
 	s := &c.slots[id]
-	s.reply, s.state = wire.ClientReply{}, slotFree
+	s.reply, s.state = protocol.Reply{}, slotFree
 	c.free = append(c.free, id)
 	isLast := c.away && len(c.free) == len(c.slots)
 	c.mu.Unlock()
@@ -425,10 +430,18 @@ func (c *Conn) release(id uint32) {
 	}
 }
 
-// own copies the fields of rep that alias the read buffer.
-func own(rep *wire.ClientReply) {
+// copyValues copies the fields of rep that alias the read buffer.
+func copyValues(rep *protocol.Reply) {
 	rep.Value = bytes.Clone(rep.Value)
 	for i := range rep.Values {
 		rep.Values[i].Value = bytes.Clone(rep.Values[i].Value)
+	}
+}
+
+// wake signals a channel of capacity 1, unless a signal is already waiting.
+func wake(ch chan struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
 	}
 }
