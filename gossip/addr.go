@@ -69,7 +69,8 @@ func sourceOf(to []netip.AddrPort, route func(netip.AddrPort) (netip.Addr, error
 		if err != nil || ip.IsLoopback() || ip.IsUnspecified() || ip.IsLinkLocalUnicast() {
 			continue
 		}
-		if count[ip]++; !ok || count[ip] > count[best] {
+		count[ip]++
+		if !ok || count[ip] > count[best] {
 			best, ok = ip, true
 		}
 	}

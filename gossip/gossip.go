@@ -1,8 +1,3 @@
-// Package gossip tracks which nodes are alive. It wraps memberlist and publishes an immutable View. It
-// carries liveness and each node's ring version, never ownership.
-//
-// Members are identified by store id, not node name. Two nodes with the same name are both visible, and
-// the caller resolves the conflict.
 package gossip
 
 import (
@@ -99,7 +94,9 @@ func (g *Gossip) config() *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.table.self.String()
 	c.Label = label
-	c.Delegate, c.Events, c.Conflict = g.table, g.table, g.table
+	c.Delegate = g.table
+	c.Events = g.table
+	c.Conflict = g.table
 	c.Merge, c.Alive = g.table, g.table
 	c.Logger = newLogger(g.log)
 	c.ProbeInterval = 500 * time.Millisecond
@@ -137,11 +134,23 @@ func Start(cfg Config) (*Gossip, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	changed := make(chan struct{}, 1)
 	g := &Gossip{
-		cfg: cfg, log: cfg.Log, ctx: ctx, cancel: cancel, changed: changed, refresh: make(chan struct{}, 1),
-		tried: make(chan struct{}), seeds: newSeeds(cfg.Join),
+		cfg:       cfg,
+		log:       cfg.Log,
+		ctx:       ctx,
+		cancel:    cancel,
+		changed:   changed,
+		refresh:   make(chan struct{}, 1),
+		tried:     make(chan struct{}),
+		seeds:     newSeeds(cfg.Join),
 		intervals: intervals{200 * time.Millisecond, 250 * time.Millisecond, 5 * time.Second, 10 * time.Second},
-		table: &table{self: meta.SID, log: limitlog.New(cfg.Log), changed: changed, members: map[hashring.SID]Member{},
-			foreign: cfg.Foreign, copies: map[string]time.Time{}},
+		table: &table{
+			self:    meta.SID,
+			log:     limitlog.New(cfg.Log),
+			changed: changed,
+			members: map[hashring.SID]Member{},
+			foreign: cfg.Foreign,
+			copies:  map[string]time.Time{},
+		},
 	}
 	if cfg.Fast {
 		g.intervals = intervals{20 * time.Millisecond, 50 * time.Millisecond, 500 * time.Millisecond, 500 * time.Millisecond}
@@ -171,7 +180,9 @@ func (g *Gossip) open() error {
 		if err != nil {
 			return err
 		}
-		c.Transport, g.bound, own = t, bound, true
+		c.Transport = t
+		g.bound = bound
+		own = true
 		if err := g.setAdvertise(c); err != nil {
 			return errors.Join(err, t.Shutdown())
 		}

@@ -301,7 +301,13 @@ func TestAdvertiseAddr(t *testing.T) {
 // The source address of the route to the other nodes wins over the first private address, which may be a
 // container bridge's.
 func TestSourceOf(t *testing.T) {
-	ways := map[string]string{"10.1.0.1": "10.1.0.7", "10.1.0.2": "10.1.0.7", "172.17.0.2": "172.17.0.1", "127.0.1.1": "127.0.0.1", "fe80::1": "fe80::2"}
+	ways := map[string]string{
+		"10.1.0.1":   "10.1.0.7",
+		"10.1.0.2":   "10.1.0.7",
+		"172.17.0.2": "172.17.0.1",
+		"127.0.1.1":  "127.0.0.1",
+		"fe80::1":    "fe80::2",
+	}
 	way := func(a netip.AddrPort) (netip.Addr, error) {
 		if from, ok := ways[a.Addr().String()]; ok {
 			return netip.MustParseAddr(from), nil

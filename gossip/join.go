@@ -35,7 +35,8 @@ func (g *Gossip) join() {
 		if !g.wait(jitter(wait)) {
 			return
 		}
-		if wait = min(2*wait, g.intervals.joinMax); tried == 0 {
+		wait = min(2*wait, g.intervals.joinMax)
+		if tried == 0 {
 			wait = g.intervals.joinMax
 		}
 	}
@@ -47,14 +48,16 @@ func (g *Gossip) joinRound() (tried int, failed []string) {
 	var mu sync.Mutex
 	v := g.View()
 	for _, s := range g.seeds {
-		if s.reached && v.Others() > 0 && (g.table.hasCluster() || len(g.members(v, s)) > 0) {
+		reached := s.reached && v.Others() > 0
+		if reached && (g.table.hasCluster() || len(g.members(v, s)) > 0) {
 			continue
 		}
 		wg.Go(func() {
 			done, err := g.joinSeed(s)
 			mu.Lock()
 			defer mu.Unlock()
-			if s.reached = done; !done {
+			s.reached = done
+			if !done {
 				tried++
 			}
 			if err != nil {

@@ -31,7 +31,8 @@ func newLogger(l *slog.Logger) *log.Logger {
 var (
 	logPrefix = []byte("memberlist: ")
 	// quiet lists messages that are demoted to debug level, because this package logs better ones.
-	quiet = [][]byte{[]byte("ignoring alive message"), []byte(ErrForeign.Error()), []byte("Conflicting address"), []byte("Refuting"), []byte("ping for unexpected node")}
+	quiet = [][]byte{[]byte("ignoring alive message"), []byte(ErrForeign.Error()), []byte("Conflicting address"),
+		[]byte("Refuting"), []byte("ping for unexpected node")}
 )
 
 func (w *logWriter) Write(line []byte) (int, error) {

@@ -18,7 +18,9 @@ func fullMeta() Meta {
 func TestMetaRoundTripAtItsBounds(t *testing.T) {
 	m := fullMeta()
 	m.Node, m.API = strings.Repeat("n", MaxNode), strings.Repeat("a", MaxAddr)
-	m.Peer, m.Zone, m.Version = strings.Repeat("p", MaxAddr), strings.Repeat("z", MaxZone), strings.Repeat("v", MaxVersion)
+	m.Peer = strings.Repeat("p", MaxAddr)
+	m.Zone = strings.Repeat("z", MaxZone)
+	m.Version = strings.Repeat("v", MaxVersion)
 	for _, leaving := range []bool{false, true} {
 		b, err := m.encode(leaving)
 		if err != nil {

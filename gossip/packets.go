@@ -45,7 +45,8 @@ func newPackets(in <-chan *memberlist.Packet, gate trust.Gate, l *log.Logger) *p
 
 func (ps *packets) pass(p *memberlist.Packet) {
 	var err error
-	if p.Buf, err = ps.gate.Open(p.Buf); err != nil {
+	p.Buf, err = ps.gate.Open(p.Buf)
+	if err != nil {
 		ps.log.Printf("[WARN] %v from=%s", err, p.From)
 		return
 	}

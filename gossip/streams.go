@@ -61,7 +61,8 @@ func (g *guarded) Read(p []byte) (int, error) {
 		return 0, g.refused
 	}
 	n, err := g.r.Read(p)
-	if g.read += n; g.read > streamMax {
+	g.read += n
+	if g.read > streamMax {
 		g.refused = fmt.Errorf("%w: longer than %d bytes", errStream, streamMax)
 	}
 	return n, err
@@ -106,7 +107,8 @@ func (g *guarded) check() error {
 	b, err := g.r.Peek(1)
 	at := 0
 	if err == nil && b[0] == streamLabel {
-		if b, err = g.r.Peek(2); err == nil {
+		b, err = g.r.Peek(2)
+		if err == nil {
 			at = 2 + int(b[1])
 			b, err = g.r.Peek(at + 1)
 		}
@@ -140,7 +142,8 @@ func (g *guarded) checkHeader(at int) error {
 		if codec.NewDecoder(bytes.NewReader(b[at:]), &codec.MsgpackHandle{}).Decode(&header) == nil {
 			break
 		}
-		if n = len(b); n >= at+headerMax {
+		n = len(b)
+		if n >= at+headerMax {
 			return fmt.Errorf("%w: its header does not decode", errStream)
 		}
 	}

@@ -154,7 +154,8 @@ func (t *table) refuse(m Meta, addr string) error {
 	if t.foreign != nil {
 		t.foreign(m, addr)
 	}
-	t.log.Warn("cluster "+m.Cluster.String(), "gossip refused a node of another cluster: check --join", "own_cluster", t.own.Cluster.String(),
+	t.log.Warn("cluster "+m.Cluster.String(), "gossip refused a node of another cluster: check --join",
+		"own_cluster", t.own.Cluster.String(),
 		"other_cluster", m.Cluster.String(), "other_node", m.Node, "other_gossip", addr)
 	return fmt.Errorf("%w: own %s, theirs %s", ErrForeign, t.own.Cluster, m.Cluster)
 }

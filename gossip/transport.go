@@ -67,8 +67,14 @@ func listen(ctx context.Context, bind string, via func(string) string, gate trus
 		})
 		if err == nil {
 			bound := netip.AddrPortFrom(ip, uint16(nt.GetAutoBindPort()))
-			return &transport{NetTransport: nt, ctx: ctx, via: via, gate: gate,
-				accepted: newStreams(nt.StreamCh(), gate), received: newPackets(nt.PacketCh(), gate, l)}, bound, nil
+			return &transport{
+				NetTransport: nt,
+				ctx:          ctx,
+				via:          via,
+				gate:         gate,
+				accepted:     newStreams(nt.StreamCh(), gate),
+				received:     newPackets(nt.PacketCh(), gate, l),
+			}, bound, nil
 		}
 		if i+1 >= tries {
 			return nil, netip.AddrPort{}, fmt.Errorf("gossip address %s: %w", bind, err)

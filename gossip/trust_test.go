@@ -72,7 +72,8 @@ func TestANodeWithoutTrustIsToldWhyItCannotJoin(t *testing.T) {
 	plain := start(t, 2, 0, joining(secure.Addr()))
 	other := start(t, 3, 0, through(trust.Gate{Dir: trusttest.New(t).Node("n3")}, plain.Addr()))
 	eventually(t, "both reasons", func() bool {
-		return strings.Contains(plain.logs.String(), trust.ErrPlain.Error()) && strings.Contains(other.logs.String(), trust.ErrNoTLS.Error())
+		return strings.Contains(plain.logs.String(), trust.ErrPlain.Error()) &&
+			strings.Contains(other.logs.String(), trust.ErrNoTLS.Error())
 	})
 	if n := secure.View().Others() + plain.View().Others() + other.View().Others(); n > 0 {
 		t.Errorf("%d members have joined", n)

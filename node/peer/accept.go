@@ -121,12 +121,17 @@ func (t *Transport) serveConn(raw net.Conn) {
 	}
 	// A replacement store that dials its predecessor reaches itself. That is not a cloned store.
 	_, self := t.dialling.Load(raw.RemoteAddr().String())
-	if (refusal == nil || self) && !p.target.IsZero() && p.target != here {
+	expectsAnother := !p.target.IsZero() && p.target != here
+	if expectsAnother && (refusal == nil || self) {
 		has := " has " + here.String()
 		if here.IsZero() && k == kindRaft {
 			has = " has not started Raft yet"
 		}
-		refusal = &RefusedError{Code: RefusedTarget, Remote: p.hello, Reason: "store " + p.target.String() + " was expected, " + mine.Node + has}
+		refusal = &RefusedError{
+			Code:   RefusedTarget,
+			Remote: p.hello,
+			Reason: "store " + p.target.String() + " was expected, " + mine.Node + has,
+		}
 	}
 	if refusal != nil {
 		t.refuse(c, mine, refusal)

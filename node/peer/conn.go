@@ -48,7 +48,8 @@ func (c *conn) fail(err error) {
 		_ = c.Close()
 		c.link.p.lost(c)
 		if t := c.link.p.t; t.ctx.Err() == nil && !c.drains.Load() {
-			t.log.Info("lost "+c.hello.SID.String(), "peer connection ended", "store", c.hello.SID.Short(), "other", c.hello.Node, "kind", c.link.kind.String(), "error", err)
+			t.log.Info("lost "+c.hello.SID.String(), "peer connection ended", "store", c.hello.SID.Short(), "other",
+				c.hello.Node, "kind", c.link.kind.String(), "error", err)
 		}
 	})
 }
@@ -155,7 +156,8 @@ func (c *conn) deliver(b []byte) {
 	t := c.link.p.t
 	m := new(step.Message)
 	var err error
-	if *m, err = wire.DecodeMessage(b); err != nil {
+	*m, err = wire.DecodeMessage(b)
+	if err != nil {
 		t.count.malformed.Add(1)
 		t.log.Warn("codec "+c.hello.SID.String(), "peer message dropped", "store", c.hello.SID.Short(), "other", c.hello.Node, "error", err)
 		return
@@ -204,7 +206,8 @@ func (l *link) flushBulk(c *conn) {
 		var bufs net.Buffers
 		for size := 0; len(m) > 0 && size < pieceBytes; kind, total = frameNext, nil {
 			part := m[0][:min(len(m[0]), framing.MaxPayload-len(total))]
-			if m[0] = m[0][len(part):]; len(m[0]) == 0 {
+			m[0] = m[0][len(part):]
+			if len(m[0]) == 0 {
 				m = m[1:]
 			}
 			bufs = append(bufs, chunkHeader(kind, total, part), part)

@@ -96,12 +96,14 @@ func readBlock(r io.Reader, a *intake.Account) (b block, err error) {
 	var body []byte
 	for len(body) < int(n) {
 		if len(body) == cap(body) {
-			if body, err = a.Extend(body, int(n)); err != nil {
+			body, err = a.Extend(body, int(n))
+			if err != nil {
 				return b, err
 			}
 		}
 		got, err := r.Read(body[len(body):cap(body)])
-		if body = body[:len(body)+got]; err != nil && len(body) < int(n) {
+		body = body[:len(body)+got]
+		if err != nil && len(body) < int(n) {
 			return b, noEOF(err)
 		}
 		a.Moved(got)
@@ -188,7 +190,8 @@ func (t *Transport) call(ctx context.Context, addr string, ask block) (answer bl
 	}
 	mine := t.cfg.Unfinished.Open(func() { _ = c.SetReadDeadline(longAgo) })
 	defer mine.Close()
-	if answer, err = readBlock(c, mine); err == nil && answer.id != ask.id {
+	answer, err = readBlock(c, mine)
+	if err == nil && answer.id != ask.id {
 		err = fmt.Errorf("%w: answer %d to call %d", errCall, answer.id, ask.id)
 	}
 	return answer, from, err
@@ -199,7 +202,11 @@ func (t *Transport) serveCall(raw, c net.Conn, mine, from Hello) {
 	defer c.Close()
 	defer context.AfterFunc(t.ctx, func() { _ = c.Close() })()
 	if len(t.control) == maxCalls {
-		t.refuse(c, mine, &RefusedError{Code: RefusedBusy, Remote: from, Reason: fmt.Sprintf("%s is already serving %d calls", mine.Node, maxCalls)})
+		t.refuse(c, mine, &RefusedError{
+			Code:   RefusedBusy,
+			Remote: from,
+			Reason: fmt.Sprintf("%s is already serving %d calls", mine.Node, maxCalls),
+		})
 		return
 	}
 	if !t.accept(c, mine) {

@@ -44,7 +44,8 @@ func TestCall(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	// A node may call itself.
-	if got, err = b.Call(t.Context(), addr, "echo", nil); err != nil || string(got) != "node2:" {
+	got, err = b.Call(t.Context(), addr, "echo", nil)
+	if err != nil || string(got) != "node2:" {
 		t.Errorf("%q, %v", got, err)
 	}
 	foreign := hello(3)
@@ -178,7 +179,8 @@ func TestRaftStreamsNameTheVoter(t *testing.T) {
 		t.Errorf("the store that is no voter: %v", err)
 	}
 	early := start(t, 3, func(c *Config) { c.Voter = func() hashring.SID { return hashring.SID{} } })
-	if _, err := a.Raft().Dial(early.Addr().String(), early.sid, time.Second); !errors.As(err, &refusal) || !strings.Contains(refusal.Reason, "has not started Raft") {
+	if _, err := a.Raft().Dial(early.Addr().String(), early.sid,
+		time.Second); !errors.As(err, &refusal) || !strings.Contains(refusal.Reason, "has not started Raft") {
 		t.Errorf("a node that is starting: %v", err)
 	}
 }

@@ -57,7 +57,8 @@ func (t *Transport) dialThrough(ctx context.Context, gate trust.Gate, addr strin
 		if errors.As(err, &refusal) {
 			t.count.refused.Add(1)
 			t.reportForeign(refusal, addr)
-			t.log.Warn("refused by "+addr, "peer refused", "addr", addr, "store", refusal.Remote.SID.Short(), "other", refusal.Remote.Node, "reason", refusal.Reason)
+			t.log.Warn("refused by "+addr, "peer refused", "addr", addr, "store", refusal.Remote.SID.Short(), "other",
+				refusal.Remote.Node, "reason", refusal.Reason)
 		}
 		return nil, Hello{}, err
 	}
@@ -93,8 +94,11 @@ func (t *Transport) handshake(ctx context.Context, c net.Conn, k kind, target ha
 		return nil, Hello{}, refusal
 	}
 	if !target.IsZero() && answer.hello.SID != target && k != kindRaft { // for Raft the remote side checks this; see Config.Voter
-		return nil, Hello{}, &RefusedError{Code: RefusedTarget, Remote: answer.hello,
-			Reason: "store " + target.String() + " was expected, " + answer.hello.Node + " has " + answer.hello.SID.String()}
+		return nil, Hello{}, &RefusedError{
+			Code:   RefusedTarget,
+			Remote: answer.hello,
+			Reason: "store " + target.String() + " was expected, " + answer.hello.Node + " has " + answer.hello.SID.String(),
+		}
 	}
 	_ = c.SetDeadline(time.Time{})
 	return c, answer.hello, nil

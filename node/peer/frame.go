@@ -37,7 +37,8 @@ type assembly struct {
 // add consumes a chunk and returns the message once it is complete.
 func (a *assembly) add(kind byte, chunk []byte) (whole []byte, err error) {
 	if kind == frameFirst {
-		if chunk, err = a.Start(chunk, wire.MaxMessage); err != nil {
+		chunk, err = a.Start(chunk, wire.MaxMessage)
+		if err != nil {
 			return nil, err
 		}
 		a.Account = a.open()

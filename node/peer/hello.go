@@ -130,7 +130,8 @@ func parsePreface(whole []byte) (p preface, err error) {
 	}
 	p.hello.Node = string(b[1 : 1+n])
 	b = b[1+n:]
-	if n = int(binary.BigEndian.Uint16(b)); n > maxReason || len(b) < 2+n {
+	n = int(binary.BigEndian.Uint16(b))
+	if n > maxReason || len(b) < 2+n {
 		return p, errGarbage
 	}
 	p.reason = string(b[2 : 2+n])

@@ -51,7 +51,14 @@ func start(t testing.TB, n byte, change ...func(*Config)) *station {
 }
 
 func startOn(t testing.TB, ln net.Listener, n byte, change ...func(*Config)) *station {
-	s := &station{t: t, sid: sid(n), messages: make(chan *step.Message, 1<<16), ups: make(chan Hello, 1<<10), downs: make(chan hashring.SID, 1<<10), logs: &lines{}}
+	s := &station{
+		t:        t,
+		sid:      sid(n),
+		messages: make(chan *step.Message, 1<<16),
+		ups:      make(chan Hello, 1<<10),
+		downs:    make(chan hashring.SID, 1<<10),
+		logs:     &lines{},
+	}
 	cfg := Config{
 		Self:    func() Hello { return hello(n) },
 		Deliver: func(m *step.Message) { s.messages <- m },

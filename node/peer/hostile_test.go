@@ -166,7 +166,8 @@ func TestSilentCallsKeepNobodyOut(t *testing.T) {
 			}
 		}
 		began := time.Now()
-		if got, err := b.Call(t.Context(), "node1", "echo", []byte("x")); err != nil || !bytes.Equal(got, []byte("x")) || time.Since(began) > 0 {
+		if got, err := b.Call(t.Context(), "node1", "echo",
+			[]byte("x")); err != nil || !bytes.Equal(got, []byte("x")) || time.Since(began) > 0 {
 			t.Errorf("%q, %v after %s", got, err, time.Since(began))
 		}
 		time.Sleep(callRead)

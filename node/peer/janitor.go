@@ -103,25 +103,33 @@ func (c *conn) check() error {
 	w := &c.watch
 	if r := c.reads.Load(); r != w.reads {
 		w.reads, w.silent = r, 0
-	} else if w.silent++; w.silent >= silentTicks {
+	} else {
+		w.silent++
+	}
+	if w.silent >= silentTicks {
 		return errSilent
 	}
 	if c.pace.Late(time.Since(c.born)) {
 		return errLate
 	}
-	if w.unpinged++; w.unpinged >= clockTicks {
+	w.unpinged++
+	if w.unpinged >= clockTicks {
 		c.ping()
 	}
 	n := c.writes.Load()
 	switch {
 	case n != w.writes:
-		w.writes, w.stuck, w.unused = n, 0, 0
+		w.writes = n
+		w.stuck = 0
+		w.unused = 0
 	case n%2 == 1:
-		if w.stuck++; w.stuck >= stuckTicks {
+		w.stuck++
+		if w.stuck >= stuckTicks {
 			return errStuck
 		}
 	default:
-		if w.unused++; w.unused >= pingTicks {
+		w.unused++
+		if w.unused >= pingTicks {
 			c.ping()
 		}
 	}

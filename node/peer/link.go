@@ -62,7 +62,9 @@ type link struct {
 }
 
 func (l *link) init(p *peer, k kind) {
-	l.p, l.kind, l.wake = p, k, make(chan struct{}, 1)
+	l.p = p
+	l.kind = k
+	l.wake = make(chan struct{}, 1)
 	l.delayDial()
 }
 
@@ -279,7 +281,10 @@ func (l *link) adopt(c *conn) {
 func (l *link) dropAll() (dropped uint64) {
 	l.mu.Lock()
 	dropped = l.held
-	l.buf, l.queue, l.queued, l.held = l.buf[:0], nil, 0, 0
+	l.buf = l.buf[:0]
+	l.queue = nil
+	l.queued = 0
+	l.held = 0
 	l.mu.Unlock()
 	l.p.t.count.dropped.Add(dropped)
 	return dropped

@@ -160,7 +160,8 @@ func (p *peer) unreachable(err error, hadSomething bool) {
 	case !errors.Is(err, context.Canceled):
 		p.refusal = ""
 	}
-	if !p.gone && !p.small.connected() && (hadSomething || !p.down) {
+	isNews := hadSomething || !p.down
+	if isNews && !p.gone && !p.small.connected() {
 		p.down = true
 		p.t.notes.push(note{sid: p.sid})
 	}

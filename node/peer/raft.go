@@ -73,7 +73,8 @@ func (l *Layer) keep(c net.Conn, from hashring.SID) *stream {
 	l.mu.Lock()
 	for _, o := range l.accepted {
 		if o.from == from || !member && !l.t.cfg.Member(o.from) {
-			if n++; oldest == nil {
+			n++
+			if oldest == nil {
 				oldest = o
 			}
 		}

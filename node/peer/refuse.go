@@ -34,7 +34,11 @@ func (e *RefusedError) Error() string { return "peer refused: " + e.Reason }
 // ByPeer reports whether the remote side rejects this store itself, as opposed to being busy or not being
 // the expected store.
 func (e *RefusedError) ByPeer() bool {
-	return !e.own && (e.Code == RefusedVersion || e.Code == RefusedCluster || e.Code == RefusedClone || e.Code == RefusedCheck || e.Code == RefusedTrust)
+	switch e.Code {
+	case RefusedVersion, RefusedCluster, RefusedClone, RefusedCheck, RefusedTrust:
+		return !e.own
+	}
+	return false
 }
 
 // checkHello returns the reason to refuse the remote side's hello, or nil. Both ends run it.
@@ -55,7 +59,8 @@ func (t *Transport) checkHello(k kind, mine, theirs Hello) *RefusedError {
 		return refuse(RefusedClone, "store %s is at %s and at %s: one of the data directories is a copy", mine.SID, mine.Node, theirs.Node)
 	}
 	if foreign(k, mine.Cluster, theirs.Cluster) {
-		return refuse(RefusedCluster, "%s is in cluster %s, %s is in cluster %s", mine.Node, name(mine.Cluster), theirs.Node, name(theirs.Cluster))
+		return refuse(RefusedCluster, "%s is in cluster %s, %s is in cluster %s",
+			mine.Node, name(mine.Cluster), theirs.Node, name(theirs.Cluster))
 	}
 	if t.cfg.Check != nil {
 		if err := t.cfg.Check(theirs); err != nil {

@@ -92,7 +92,8 @@ func TestCheckRefuses(t *testing.T) {
 	a.waitDown(b.sid)
 	_, err := a.Raft().Dial(b.Addr().String(), b.sid, 0)
 	var refusal *RefusedError
-	if !errors.As(err, &refusal) || refusal.Code != RefusedCheck || refusal.Reason != "boot 1 of node1 is below 4" || refusal.Remote.SID != b.sid {
+	if !errors.As(err, &refusal) || refusal.Code != RefusedCheck || refusal.Reason != "boot 1 of node1 is below 4" ||
+		refusal.Remote.SID != b.sid {
 		t.Errorf("%v", err)
 	}
 	if _, err := a.Call(t.Context(), b.Addr().String(), "x", nil); err != nil {
@@ -118,9 +119,11 @@ func TestGarbage(t *testing.T) {
 		"nothing":             nil,
 		"garbage after hello": append(append([]byte(nil), good...), "no frame at all"...),
 		"kind":                (&preface{code: 77, hello: hello(3)}).append(nil),
-		"call":                append((&preface{code: byte(kindControl), hello: hello(3)}).append(nil), 0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0, 1),
-		"version of preface":  append([]byte{0xf1, 'q', 'r', 't', 9}, good[5:]...),
-		"bulk without begin":  append((&preface{code: byte(kindBulk), hello: hello(3)}).append(nil), append(chunkHeader(frameNext, nil, []byte("x")), 'x')...),
+		"call": append((&preface{code: byte(kindControl), hello: hello(3)}).append(nil), 0xff, 0xff,
+			0xff, 0xff, 0, 0, 0, 0, 1),
+		"version of preface": append([]byte{0xf1, 'q', 'r', 't', 9}, good[5:]...),
+		"bulk without begin": append((&preface{code: byte(kindBulk), hello: hello(3)}).append(nil),
+			append(chunkHeader(frameNext, nil, []byte("x")), 'x')...),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

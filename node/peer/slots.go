@@ -50,7 +50,9 @@ func (l *link) takeAll() []*conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := l.open()
-	l.dialled, l.accepted, l.draining = nil, nil, nil
+	l.dialled = nil
+	l.accepted = nil
+	l.draining = nil
 	return all
 }
 

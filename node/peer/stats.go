@@ -41,11 +41,23 @@ type PeerStats struct {
 func (t *Transport) Stats() Stats {
 	c := &t.count
 	s := Stats{
-		Received: c.received.Load(), Writes: c.writes.Load(), Reads: c.reads.Load(),
-		BytesOut: c.bytesOut.Load(), BytesIn: c.bytesIn.Load(), Dropped: c.dropped.Load(), Malformed: c.malformed.Load(),
-		Dials: c.dials.Load(), DialFailures: c.dialFailures.Load(), Accepted: c.accepted.Load(), Evicted: c.evicted.Load(),
-		Garbage: c.garbage.Load(), Refused: c.refused.Load(), Calls: c.calls.Load(), Served: c.served.Load(),
-		Sent: c.goneSent.Load(), Overflow: c.goneOverflow.Load(),
+		Received:     c.received.Load(),
+		Writes:       c.writes.Load(),
+		Reads:        c.reads.Load(),
+		BytesOut:     c.bytesOut.Load(),
+		BytesIn:      c.bytesIn.Load(),
+		Dropped:      c.dropped.Load(),
+		Malformed:    c.malformed.Load(),
+		Dials:        c.dials.Load(),
+		DialFailures: c.dialFailures.Load(),
+		Accepted:     c.accepted.Load(),
+		Evicted:      c.evicted.Load(),
+		Garbage:      c.garbage.Load(),
+		Refused:      c.refused.Load(),
+		Calls:        c.calls.Load(),
+		Served:       c.served.Load(),
+		Sent:         c.goneSent.Load(),
+		Overflow:     c.goneOverflow.Load(),
 	}
 	for _, p := range *t.peers.Load() {
 		ps := p.stats()

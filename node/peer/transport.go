@@ -1,30 +1,3 @@
-// Package peer is the transport between nodes. One port carries peer messages, control calls and raw Raft
-// streams; the first bytes of a connection say which.
-//
-// # Connections
-//
-// Two stores share one connection for small messages. Large messages use a second one, opened on demand,
-// so that a 4 MiB value never delays an ack. Both are bidirectional, which lets TCP piggyback its acks on
-// replies. Either side dials if it has no connection. If both dial at once, they keep both connections and
-// send on the one dialled by the smaller store id.
-//
-// # Sending
-//
-// Send encodes a message into the peer's outbox, a bounded buffer. The writer goroutine swaps it for an
-// empty one and writes it with one system call. There is no timer: messages accumulate while the previous
-// write runs. Messages on one connection arrive in order. They may be lost with the connection, but are
-// never sent twice.
-//
-// # Trust
-//
-// With a trust directory every connection is mutual TLS, and its hello must agree with the certificate.
-// The dialler replaces a connection within an hour and after its files change. Both ends then write to the
-// new one and keep reading the old one until it is quiet, so no message is lost.
-//
-// # Goroutines
-//
-// There is an accept loop, a janitor, a notifier for Up and Down, two writers per peer (which also dial),
-// a reader per connection, and one goroutine per control call. Close waits for all.
 package peer
 
 import (
@@ -65,7 +38,7 @@ const (
 type Config struct {
 	Self func() Hello
 	// Check may refuse a hello with an error, whose text is sent to the peer. It runs after the transport
-	// has compared versions, cluster ids and store ids. It cannot refuse inbound control calls.
+	// has compared feature levels, cluster ids and store ids. It cannot refuse inbound control calls.
 	Check func(Hello) error
 	// Deliver is called on the connection's goroutine and must not block. It takes ownership of the
 	// message and its bytes.
@@ -237,7 +210,8 @@ func (t *Transport) find(sid hashring.SID) (p, evicted *peer) {
 	}
 	next := maps.Clone(old)
 	if !t.cfg.Member(sid) {
-		if evicted = t.oldestNonMember(old); evicted != nil {
+		evicted = t.oldestNonMember(old)
+		if evicted != nil {
 			evicted.retire()
 			delete(next, evicted.sid)
 		}
@@ -260,7 +234,8 @@ func (t *Transport) oldestNonMember(peers map[hashring.SID]*peer) (oldest *peer)
 		if t.cfg.Member(sid) {
 			continue
 		}
-		if n++; oldest == nil || p.born.Before(oldest.born) {
+		n++
+		if oldest == nil || p.born.Before(oldest.born) {
 			oldest = p
 		}
 	}

@@ -32,7 +32,8 @@ func TestMessagesArriveInOrderBothWays(t *testing.T) {
 			t.Fatalf("message %d back: %+v", i, m)
 		}
 	}
-	if s := a.Stats(); s.Sent != n || s.Received != n || s.Overflow+s.Dropped+s.Malformed != 0 || len(s.Peers) != 1 || !s.Peers[0].Connected {
+	if s := a.Stats(); s.Sent != n || s.Received != n || s.Overflow+s.Dropped+s.Malformed != 0 || len(s.Peers) != 1 ||
+		!s.Peers[0].Connected {
 		t.Errorf("%+v", s)
 	}
 }

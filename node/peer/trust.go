@@ -100,7 +100,8 @@ func (l *link) drain(c *conn) (oldest *conn) {
 	c.drains.Store(true)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.draining = append(slices.Clip(l.draining), c); len(l.draining) > maxDraining {
+	l.draining = append(slices.Clip(l.draining), c)
+	if len(l.draining) > maxDraining {
 		oldest, l.draining = l.draining[0], l.draining[1:]
 	}
 	return oldest
@@ -116,8 +117,11 @@ const drainTicks = 120
 func (c *conn) drained() bool {
 	w := &c.watch
 	reads, writes := c.reads.Load(), c.writes.Load()
-	if w.silent++; reads != w.reads || writes != w.writes {
-		w.reads, w.writes, w.silent = reads, writes, 0
+	w.silent++
+	if reads != w.reads || writes != w.writes {
+		w.reads = reads
+		w.writes = writes
+		w.silent = 0
 	}
 	w.draining++
 	return w.silent >= silentTicks || w.draining >= drainTicks

@@ -54,7 +54,8 @@ func TestStrangersAreRefusedOnEveryKindOfConnection(t *testing.T) {
 		return c
 	}
 	for _, k := range []kind{kindMessages, kindBulk, kindControl, kindRaft} {
-		if p, err := greet(t, connect(), k, hello(2)); err != nil || Refusal(p.code) != RefusedTrust || !strings.Contains(p.reason, "--trust") || p.hello != (Hello{}) {
+		if p, err := greet(t, connect(), k, hello(2)); err != nil || Refusal(p.code) != RefusedTrust ||
+			!strings.Contains(p.reason, "--trust") || p.hello != (Hello{}) {
 			t.Errorf("%s without TLS: %+v, %v", k, p, err)
 		}
 		for name, config := range strangers {
@@ -81,7 +82,8 @@ func TestAnImpostorCannotAnswerForAnotherNode(t *testing.T) {
 	for _, h := range []Hello{hello(2), claim} {
 		impostor := start(t, 2, trusting(gate), claiming(h))
 		var no *RefusedError
-		if _, err := s.Call(t.Context(), impostor.Addr().String(), "m", nil); !errors.As(err, &no) || no.Code != RefusedTrust || !no.Remote.SID.IsZero() {
+		if _, err := s.Call(t.Context(), impostor.Addr().String(), "m",
+			nil); !errors.As(err, &no) || no.Code != RefusedTrust || !no.Remote.SID.IsZero() {
 			t.Errorf("%+v: %v", h, err)
 		}
 	}
@@ -98,7 +100,9 @@ func TestPlainPeersAreServedUntilTrustIsRequired(t *testing.T) {
 	gate := func(name string) trust.Gate {
 		return trust.Gate{Dir: ca.Node(name), Plain: func() bool { return !required.Load() }}
 	}
-	a, b, plain := start(t, 1, trusting(gate("node1"))), start(t, 2, trusting(gate("node2"))), start(t, 3)
+	a := start(t, 1, trusting(gate("node1")))
+	b := start(t, 2, trusting(gate("node2")))
+	plain := start(t, 3)
 	a.SetPeers(map[hashring.SID]string{b.sid: b.Addr().String(), plain.sid: plain.Addr().String()})
 	plain.SetPeers(map[hashring.SID]string{b.sid: b.Addr().String()})
 	eventually(t, "connections in both directions", func() bool {
@@ -138,7 +142,10 @@ func TestRenewingConnectionsLosesNoMessage(t *testing.T) {
 	exchange := func() {
 		const burst = 50
 		for i := range uint64(burst) {
-			size := map[bool]int{true: 100 << 10}[i%25 == 0]
+			size := 0
+			if i%25 == 0 {
+				size = 100 << 10
+			}
 			a.Send(write(b.sid, i, size))
 			b.Send(write(a.sid, i, size))
 		}
@@ -187,7 +194,8 @@ func TestConnectionsEndWithTheirLifetimeOrAuthority(t *testing.T) {
 		want := "end of its lifetime"
 		if lifetime == 0 {
 			want = "unknown authority"
-			err := errors.Join(ca.RotateAuthority(trust.Add, time.Hour), ca.RotateAuthority(trust.Use, time.Hour), ca.RotateAuthority(trust.Drop, time.Hour))
+			err := errors.Join(ca.RotateAuthority(trust.Add, time.Hour), ca.RotateAuthority(trust.Use, time.Hour),
+				ca.RotateAuthority(trust.Drop, time.Hour))
 			if _, failed := own.Reload(); err != nil || failed != nil {
 				t.Fatal(err, failed)
 			}

@@ -30,9 +30,12 @@ func strongSteps(reuse int) func() *step.Batch {
 		if len(ring) < reuse {
 			key := fmt.Sprintf("key-%016d", n)
 			e := strongEntry(3, 0, key, value100)
-			ring = append(ring, strongBatch(0, putEntry(e), putValue(1, key, e.Value), putHard(strong.Hard{Promised: 3, Generation: 1}), strong.Write{}))
+			ring = append(ring, strongBatch(0, putEntry(e), putValue(1, key, e.Value),
+				putHard(strong.Hard{Promised: 3, Generation: 1}), strong.Write{}))
 		}
-		b, p, index := ring[n%reuse], uint32(n%partitions), uint64(n/partitions+1)
+		b := ring[n%reuse]
+		p := uint32(n % partitions)
+		index := uint64(n/partitions + 1)
 		for i := range b.Strong {
 			b.Strong[i].Partition = p
 		}
@@ -41,7 +44,9 @@ func strongSteps(reuse int) func() *step.Batch {
 		b.Strong[0].Entry.Index, b.Strong[2].Hard.Applied = index, index
 		if index%stride == uint64(p) {
 			b.Strong = b.Strong[:4]
-			b.Strong[3].Kind, b.Strong[3].Index, b.Strong[2].Hard.Base.Index = strong.CutHead, index-1, index-1
+			b.Strong[3].Kind = strong.CutHead
+			b.Strong[3].Index = index - 1
+			b.Strong[2].Hard.Base.Index = index - 1
 		}
 		return b
 	}
@@ -128,7 +133,8 @@ func BenchmarkRecordGet(b *testing.B) {
 	for i := range n {
 		batch := load100(i, value100)
 		keys[i] = at{batch.Records[0].Partition, batch.Records[0].Key}
-		if group = append(group, batch); len(group) == cap(group) {
+		group = append(group, batch)
+		if len(group) == cap(group) {
 			if err := s.Commit(0, group); err != nil {
 				b.Fatal(err)
 			}

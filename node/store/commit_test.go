@@ -15,7 +15,8 @@ func TestBusyRecordsAreWrittenOnce(t *testing.T) {
 		last := step.RecordWrite{Bucket: 1, Key: []byte("k")}
 		for i := range uint64(10) {
 			last.Object = version.Write(nil, nil, version.Sibling{Dot: version.Dot{Actor: 1, Counter: i + 1}})
-			if last.Busy = i < 9; !last.Busy && dropped {
+			last.Busy = i < 9
+			if !last.Busy && dropped {
 				last.Object = nil
 			}
 			batches = append(batches, &step.Batch{Seq: i + 1, Records: []step.RecordWrite{last}})

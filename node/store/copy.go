@@ -25,7 +25,8 @@ type Holdings struct {
 // the database.
 func (w *Suspect) Holdings() (h Holdings, err error) {
 	err = w.database(func(s *Store) error {
-		if h.Ring, err = s.RingState(); err != nil || h.Ring == nil {
+		h.Ring, err = s.RingState()
+		if err != nil || h.Ring == nil {
 			return err
 		}
 		h.Logs = map[uint32]step.StrongLog{}
@@ -122,7 +123,9 @@ func (w *Suspect) TakeBack(ring *hashring.State) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	next.Quarantine, next.Boot, next.Starts = nil, st.Boot, []Start{{Boot: st.Boot, Nonce: st.Nonce}}
+	next.Quarantine = nil
+	next.Boot = st.Boot
+	next.Starts = []Start{{Boot: st.Boot, Nonce: st.Nonce}}
 	if err := saveIdentity(w.disk, next); err != nil {
 		return err
 	}

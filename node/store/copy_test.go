@@ -43,7 +43,8 @@ func TestTakeBack(t *testing.T) {
 		if err != nil || h.Ring == nil || h.Ring.Version != 5 {
 			t.Fatalf("%+v, %v", h, err)
 		}
-		for _, wrong := range []Start{known, {Boot: 41, Nonce: known.Nonce}, {Boot: 40, Nonce: back.Nonce}, {Boot: 41, Nonce: back.Nonce + 1}} {
+		for _, wrong := range []Start{known, {Boot: 41, Nonce: known.Nonce}, {Boot: 40, Nonce: back.Nonce},
+			{Boot: 41, Nonce: back.Nonce + 1}} {
 			if err := w.TakeBack(ringWith(id.SID, 7, wrong)); err == nil {
 				t.Fatalf("%+v let the store out", wrong)
 			}

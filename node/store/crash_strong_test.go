@@ -54,7 +54,10 @@ func (m *shardModel) nextStrong(b *step.Batch) {
 		stage(strong.Write{Kind: strong.DropGeneration, Generation: h.Generation})
 		stage(strong.Write{Kind: strong.CutTail})
 		last += 10
-		h.Base, h.Applied, h.Commit, h.Generation = strong.Position{Epoch: 1, Index: last}, last, last, sp.install
+		h.Base = strong.Position{Epoch: 1, Index: last}
+		h.Applied = last
+		h.Commit = last
+		h.Generation = sp.install
 		sp.install = 0
 	case n == 4 && sp.install != 0: // or is given up
 		stage(strong.Write{Kind: strong.DropGeneration, Generation: sp.install})
@@ -182,7 +185,8 @@ func (m *shardModel) checkStrong(s *Store, k int) error {
 			headers = append(headers, strong.HeaderOf(e))
 		}
 		if saved.Hard != want.hard || !slices.Equal(saved.Log, headers) {
-			return wrong("strong partition %d after batch %d: %+v with %d entries, want %+v with %d", p, k, saved.Hard, len(saved.Log), want.hard, len(headers))
+			return wrong("strong partition %d after batch %d: %+v with %d entries, want %+v with %d",
+				p, k, saved.Hard, len(saved.Log), want.hard, len(headers))
 		}
 		for _, e := range want.log {
 			got, err := s.StrongEntry(p, e.Index)

@@ -247,7 +247,13 @@ func (w *world) work(s *Store) {
 }
 
 func ringState(v uint64) *hashring.State {
-	return &hashring.State{Version: v, Cluster: hashring.ClusterID{1}, Feature: hashring.FeatureMin, Replicas: 3, Buckets: map[string]hashring.Bucket{}}
+	return &hashring.State{
+		Version:  v,
+		Cluster:  hashring.ClusterID{1},
+		Feature:  hashring.FeatureMin,
+		Replicas: 3,
+		Buckets:  map[string]hashring.Bucket{},
+	}
 }
 
 // wrongError is a violated guarantee, as opposed to a failed read.
@@ -319,7 +325,9 @@ func (m *shardModel) check(s *Store, all map[string]string) error {
 	if !maps.Equal(got, want) {
 		return wrong("shard %d after batch %d: %d rows, want %d", m.id, k, len(got), len(want))
 	}
-	m.all, m.acked, m.sent = m.all[:k], k, k
+	m.all = m.all[:k]
+	m.acked = k
+	m.sent = k
 	return nil
 }
 

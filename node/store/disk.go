@@ -56,7 +56,11 @@ func openDir(dir string) (*dirDisk, error) {
 	if err := atomicfile.MkdirAll(dir); err != nil {
 		return nil, unwritable(dir, err)
 	}
-	d := &dirDisk{dir, flock.New(filepath.Join(dir, lockName), flock.SetPermissions(leveldisk.FileMode)), leveldisk.OpenSpare(filepath.Join(dir, spareName))}
+	d := &dirDisk{
+		dir:   dir,
+		lock:  flock.New(filepath.Join(dir, lockName), flock.SetPermissions(leveldisk.FileMode)),
+		spare: leveldisk.OpenSpare(filepath.Join(dir, spareName)),
+	}
 	ok, err := d.lock.TryLock()
 	if err != nil {
 		return nil, unwritable(dir, err)
@@ -79,13 +83,22 @@ func (d *dirDisk) Empty() (bool, string, error) {
 		return false, "", err
 	}
 	for _, e := range entries {
-		// Ignore lost+found at the root of a file system, a temporary identity file left by a crash during
-		// the first write, and stores that were set aside.
-		if n := e.Name(); n != lockName && n != spareName && n != "lost+found" && !strings.HasPrefix(n, asidePrefix) && !strings.HasPrefix(n, "."+identityName) {
-			return false, n, nil
+		if !harmless(e.Name()) {
+			return false, e.Name(), nil
 		}
 	}
 	return true, "", nil
+}
+
+// harmless reports whether a directory with only this entry still counts as empty.
+func harmless(name string) bool {
+	switch name {
+	case lockName, spareName, "lost+found":
+		return true
+	}
+	setAside := strings.HasPrefix(name, asidePrefix)
+	leftByCrash := strings.HasPrefix(name, "."+identityName) // the temporary file of the first write
+	return setAside || leftByCrash
 }
 
 func (d *dirDisk) ReadFile(name string) ([]byte, error) {
@@ -102,7 +115,8 @@ func (d *dirDisk) ReplaceFile(name string, b []byte) error {
 func (d *dirDisk) SyncDir() error { return atomicfile.SyncDir(d.dir) }
 
 func (d *dirDisk) Database(create bool) (tree, log leveldisk.Base, err error) {
-	if tree, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName), create); err != nil {
+	tree, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName), create)
+	if err != nil {
 		return nil, nil, err
 	}
 	// A missing log is created empty, so that the database reports its lost segments as damage.
@@ -164,7 +178,8 @@ func loadIdentity(d Disk) (Identity, error) {
 		id := Identity{SID: newSID(), formatting: true}
 		return id, saveIdentity(d, id)
 	case slices.Contains([]string{databaseName, raftName}, what):
-		return Identity{}, fmt.Errorf("%w: %s has %q but no %q; restore the missing file, or move the directory away to start as a new store that the peers refill",
+		return Identity{}, fmt.Errorf("%w: %s has %q but no %q; restore the missing file, "+
+			"or move the directory away to start as a new store that the peers refill",
 			ErrNoIdentity, d.Path(), what, identityName)
 	}
 	return Identity{}, fmt.Errorf("%w: %s contains %q; choose a dedicated directory", ErrForeign, d.Path(), what)

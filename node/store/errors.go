@@ -28,8 +28,10 @@ type DamagedError struct {
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("the store in %s is damaged: %s at offset %d: %s; nothing was changed. Once its peers hold all its data, the node sets "+
-		"the directory aside and starts as a new, empty store that they refill; to do that by hand, move the directory away. "+
-		"An old copy of the directory helps only if this was the only store: a cluster refuses it. For backups, use `quorate backup create`",
+	return fmt.Sprintf("the store in %s is damaged: %s at offset %d: %s; nothing was changed. "+
+		"Once its peers hold all its data, the node sets the directory aside and starts as a new, empty store "+
+		"that they refill; to do that by hand, move the directory away. "+
+		"An old copy of the directory helps only if this was the only store: a cluster refuses it. "+
+		"For backups, use `quorate backup create`",
 		e.Dir, e.File, e.Offset, e.Reason)
 }

@@ -37,12 +37,15 @@ func fillAndRead(b *testing.B, size, large int) {
 				b.Fatal(o, err)
 			}
 		}
-		random, value, turn := rand.NewChaCha8([32]byte{}), make([]byte, size), make([]*step.Batch, 64)
+		random := rand.NewChaCha8([32]byte{})
+		value := make([]byte, size)
+		turn := make([]*step.Batch, 64)
 		began := cpuTime()
 		for i := range keys {
 			_, _ = random.Read(value)
 			turn[i%64] = load100(i*7919%keys, string(value))
-			if read(turn[i%64], false); i%64 == 63 {
+			read(turn[i%64], false)
+			if i%64 == 63 {
 				commitAll(b, s, 0, turn...)
 			}
 		}

@@ -173,7 +173,9 @@ func DecodeKey(b []byte) (k Key, err error) {
 		if len(rest) < 16 {
 			return Key{}, ErrKey
 		}
-		k.Generation, k.ExpiryMS, rest = binary.BigEndian.Uint64(rest), int64(binary.BigEndian.Uint64(rest[8:])), rest[16:]
+		k.Generation = binary.BigEndian.Uint64(rest)
+		k.ExpiryMS = int64(binary.BigEndian.Uint64(rest[8:]))
+		rest = rest[16:]
 	case KindRecord:
 	default:
 		return Key{}, ErrKey
@@ -189,7 +191,8 @@ func DecodeKey(b []byte) (k Key, err error) {
 func upper(prefix []byte) []byte {
 	out := append([]byte(nil), prefix...)
 	for i := len(out) - 1; i >= 0; i-- {
-		if out[i]++; out[i] != 0 {
+		out[i]++
+		if out[i] != 0 {
 			return out[:i+1]
 		}
 	}

@@ -25,7 +25,8 @@ func TestGoldenKeys(t *testing.T) {
 	}{
 		{"record", appendRecordKey(nil, 7, 9, []byte("k\x00")), "00000007" + "01" + "0000000000000009" + "6b00"},
 		{"leaf", appendLeafKey(nil, 7, 4095, 9, []byte("k")), "00000007" + "02" + "0fff" + "0000000000000009" + "6b"},
-		{"hint", appendHintKey(nil, 7, sid, 9, []byte("k")), "00000007" + "03" + "aa0000000000000000000000000000bb" + "0000000000000009" + "6b"},
+		{"hint", appendHintKey(nil, 7, sid, 9, []byte("k")),
+			"00000007" + "03" + "aa0000000000000000000000000000bb" + "0000000000000009" + "6b"},
 		{"counters", appendCountersKey(nil, 7), "00000007" + "04"},
 		{"log entry", appendEntryKey(nil, 7, 300), "00000007" + "06" + "000000000000012c"},
 		{"hard row", appendHardKey(nil, 7), "00000007" + "07"},
@@ -46,13 +47,21 @@ func TestGoldenKeys(t *testing.T) {
 }
 
 func TestGoldenValues(t *testing.T) {
-	c := step.Counters{Keys: 300, Tombstones: 2, Bytes: 70000, Expiring: 5, Hints: []antientropy.HintLine{{Target: hashring.SID{1}, Hints: 3, Bytes: 40, OldestMS: 300, Dirty: 1 << 20}}}
+	c := step.Counters{
+		Keys:       300,
+		Tombstones: 2,
+		Bytes:      70000,
+		Expiring:   5,
+		Hints:      []antientropy.HintLine{{Target: hashring.SID{1}, Hints: 3, Bytes: 40, OldestMS: 300, Dirty: 1 << 20}},
+	}
 	for _, v := range []struct {
 		name string
 		got  []byte
 		want string
 	}{
-		{"counters", appendCounters(nil, &c), "01" + "ac02" + "02" + "f0a204" + "05" + "01" + "01000000000000000000000000000000" + "03" + "28" + "ac02" + "808040" + "64ceba53"},
+		{"counters", appendCounters(nil, &c),
+			"01" + "ac02" + "02" + "f0a204" + "05" + "01" + "01000000000000000000000000000000" + "03" + "28" + "ac02" +
+				"808040" + "64ceba53"},
 		{"bound", appendBound(nil, 0x0102), "01" + "0000000000000102" + "bd42566b"},
 	} {
 		if got := hex.EncodeToString(v.got); got != v.want {
@@ -62,9 +71,13 @@ func TestGoldenValues(t *testing.T) {
 }
 
 func drawKey(t *rapid.T, label string) Key {
-	k := Key{Partition: rapid.Uint32Range(0, 3).Draw(t, label+"p"), Kind: rapid.SampledFrom([]Kind{KindRecord, KindLeaf, KindHint, KindEntry, KindHard, KindValue, KindDone}).Draw(t, label+"kind"),
+	k := Key{
+		Partition: rapid.Uint32Range(0, 3).Draw(t, label+"p"),
+		Kind: rapid.SampledFrom([]Kind{KindRecord, KindLeaf, KindHint, KindEntry, KindHard, KindValue, KindDone}).Draw(t,
+			label+"kind"),
 		Bucket: hashring.BucketID(rapid.SampledFrom([]uint64{0, 1, 255, 256, 1 << 40}).Draw(t, label+"b")),
-		Key:    rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 'a', 0xff}), 1, 4).Draw(t, label+"key")}
+		Key:    rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 'a', 0xff}), 1, 4).Draw(t, label+"key"),
+	}
 	switch k.Kind {
 	case KindLeaf:
 		k.Leaf = rapid.Uint16Range(0, step.Leaves-1).Draw(t, label+"leaf")
@@ -78,7 +91,8 @@ func drawKey(t *rapid.T, label string) Key {
 	case KindEntry:
 		k.Index = small.Draw(t, label+"index")
 	case KindDone:
-		k.Generation, k.ID = small.Draw(t, label+"generation"), strong.RequestID{StampMS: int64(small.Draw(t, label+"stamp")), Nonce: [16]byte{rapid.Byte().Draw(t, label+"nonce")}}
+		k.Generation = small.Draw(t, label+"generation")
+		k.ID = strong.RequestID{StampMS: int64(small.Draw(t, label+"stamp")), Nonce: [16]byte{rapid.Byte().Draw(t, label+"nonce")}}
 	case KindValue:
 		k.Generation = small.Draw(t, label+"generation")
 	}
@@ -113,12 +127,14 @@ func TestKeyOrder(t *testing.T) {
 		a, b := drawKey(t, "a"), drawKey(t, "b")
 		want := cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Leaf, b.Leaf),
 			bytes.Compare(a.Target[:], b.Target[:]), cmp.Compare(a.Index, b.Index), cmp.Compare(a.Generation, b.Generation),
-			cmp.Compare(a.ID.StampMS, b.ID.StampMS), bytes.Compare(a.ID.Nonce[:], b.ID.Nonce[:]), cmp.Compare(a.Bucket, b.Bucket), bytes.Compare(a.Key, b.Key))
+			cmp.Compare(a.ID.StampMS, b.ID.StampMS), bytes.Compare(a.ID.Nonce[:], b.ID.Nonce[:]),
+			cmp.Compare(a.Bucket, b.Bucket), bytes.Compare(a.Key, b.Key))
 		if got := bytes.Compare(a.encode(), b.encode()); got != want {
 			t.Fatalf("%+v against %+v: %d, want %d", a, b, got, want)
 		}
 		back, err := DecodeKey(a.encode())
-		if err != nil || !bytes.Equal(back.encode(), a.encode()) || back.Bucket != a.Bucket || back.Target != a.Target || back.Leaf != a.Leaf {
+		if err != nil || !bytes.Equal(back.encode(), a.encode()) || back.Bucket != a.Bucket ||
+			back.Target != a.Target || back.Leaf != a.Leaf {
 			t.Fatalf("%+v came back as %+v, %v", a, back, err)
 		}
 	})

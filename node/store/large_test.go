@@ -41,7 +41,10 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	if out := s.Load(list); out.Err != nil || len(out.Rows) != 2 || out.Rows[0].Object.Hash() != object(1, value).Hash() {
 		t.Errorf("keys: %+v", out)
 	}
-	if out := s.Load(step.Load{Kind: step.LoadScrubRecords, Partition: 1}); out.Err != nil || len(out.Rows) != 1 || string(out.Rows[0].Key) != "a" {
+	if out := s.Load(step.Load{
+		Kind:      step.LoadScrubRecords,
+		Partition: 1,
+	}); out.Err != nil || len(out.Rows) != 1 || string(out.Rows[0].Key) != "a" {
 		t.Errorf("scrub: %+v", out)
 	}
 	if len(s.Damaged()) > 0 {

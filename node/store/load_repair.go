@@ -34,7 +34,9 @@ func (s *Store) loadLeafRows(l *step.Load) step.Loaded {
 	r := leafRange(l)
 	it := s.db.NewIterator(&r)
 	defer it.Release()
-	left, skipped, size := l.Leaves, 0, 0
+	left := l.Leaves
+	skipped := 0
+	size := 0
 	for ok := it.Next(); ok; {
 		k, version, err := leafRow(it)
 		if err != nil {
@@ -48,7 +50,8 @@ func (s *Store) loadLeafRows(l *step.Load) step.Loaded {
 			break
 		}
 		if l.Leaves != nil && left[0] > k.Leaf {
-			if skipped++; skipped > leapRows {
+			skipped++
+			if skipped > leapRows {
 				ok, skipped = it.Seek(appendLeafKey(nil, l.Partition, left[0], 0, nil)), 0
 			} else {
 				ok = it.Next()
@@ -146,9 +149,13 @@ func (s *Store) loadPurgeable(l *step.Load) step.Loaded {
 	}
 	it := s.db.NewIterator(&r)
 	defer it.Release()
-	walked, read, size := 0, 0, 0
+	walked := 0
+	read := 0
+	size := 0
 	for it.Next() {
-		if walked >= purgeWalkRows || read >= purgeWalkBytes || len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
+		searchedEnough := walked >= purgeWalkRows || read >= purgeWalkBytes
+		foundEnough := len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes
+		if searchedEnough || foundEnough {
 			out.More = true
 			return out
 		}
@@ -165,7 +172,8 @@ func (s *Store) loadPurgeable(l *step.Load) step.Loaded {
 		if err != nil || !concernsPurge(o, l.AtMS) {
 			continue
 		}
-		if o, err = decodeAt(it, l.Brief, wire.DecodeSummary); err != nil {
+		o, err = decodeAt(it, l.Brief, wire.DecodeSummary)
+		if err != nil {
 			continue
 		}
 		if l.Warm && (!it.InLog() || wire.IsSummary(brief)) { // an untagged summary would be mistaken for a record

@@ -35,9 +35,16 @@ func TestLoadLeafRows(t *testing.T) {
 	commitAll(t, s, 0, batch)
 	slices.SortFunc(all, antientropy.Pos.Compare)
 	rapid.Check(t, func(t *rapid.T) {
-		l := step.Load{Kind: step.LoadLeafRows, Partition: 7, MaxRows: rapid.IntRange(1, 200).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 5000).Draw(t, "bytes")}
+		l := step.Load{
+			Kind:      step.LoadLeafRows,
+			Partition: 7,
+			MaxRows:   rapid.IntRange(1, 200).Draw(t, "rows"),
+			MaxBytes:  rapid.IntRange(1, 5000).Draw(t, "bytes"),
+		}
 		if rapid.Bool().Draw(t, "some leaves") {
-			l.Leaves = rapid.SliceOfNDistinct(rapid.Map(rapid.Uint16Max(41), func(n uint16) uint16 { return min(n*100, step.Leaves-1) }), 1, 30, rapid.ID).Draw(t, "leaves")
+			l.Leaves = rapid.SliceOfNDistinct(rapid.Map(rapid.Uint16Max(41), func(n uint16) uint16 {
+				return min(n*100, step.Leaves-1)
+			}), 1, 30, rapid.ID).Draw(t, "leaves")
 			slices.Sort(l.Leaves)
 		}
 		if rapid.Bool().Draw(t, "behind") {
@@ -101,7 +108,13 @@ func TestLoadObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.rows.drop(at)
-	keys := []step.Row{{Bucket: 1, Key: []byte("5")}, {Bucket: 1, Key: []byte("3")}, {Bucket: 1, Key: []byte("none")}, {Bucket: 2, Key: []byte("5")}, {Bucket: 1, Key: []byte("0")}}
+	keys := []step.Row{
+		{Bucket: 1, Key: []byte("5")},
+		{Bucket: 1, Key: []byte("3")},
+		{Bucket: 1, Key: []byte("none")},
+		{Bucket: 2, Key: []byte("5")},
+		{Bucket: 1, Key: []byte("0")},
+	}
 	out := s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: keys})
 	if out.Err != nil || out.More || len(out.Rows) != len(keys) {
 		t.Fatalf("%+v", out)
@@ -146,7 +159,8 @@ func TestLoadPurgeableWarms(t *testing.T) {
 	deleted, expired := object(1, ""), object(2, string(make([]byte, 1000)))
 	deleted.Siblings[0] = version.Sibling{Dot: deleted.Siblings[0].Dot, Tombstone: true}
 	expired.Siblings[0].ExpiryMS = 1
-	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(7, 1, "deleted", deleted), record(7, 1, "expired", expired), record(7, 1, "live", object(3, "v"))}})
+	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(7, 1, "deleted", deleted),
+		record(7, 1, "expired", expired), record(7, 1, "live", object(3, "v"))}})
 	s.rows = newRowCache(cacheBytes)
 	for _, warm := range []bool{false, true} {
 		s.Load(step.Load{Kind: step.LoadPurgeable, Partition: 7, AtMS: 1, Brief: true, Warm: warm})

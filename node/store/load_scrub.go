@@ -112,7 +112,8 @@ func (s *scrubber) verify(k *Key, value []byte, counted *step.Counters) (intact 
 		return false, read, err
 	}
 	o, err := wire.DecodeRecord(record)
-	if intact = err == nil && o.Hash() == binary.BigEndian.Uint64(leaf); intact && k.Kind == KindRecord {
+	intact = err == nil && o.Hash() == binary.BigEndian.Uint64(leaf)
+	if intact && k.Kind == KindRecord {
 		counted.Count(o)
 	}
 	return intact, read, nil

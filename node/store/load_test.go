@@ -29,7 +29,8 @@ func pages(t *rapid.T, s *Store, l step.Load) (rows []step.Row) {
 			continue
 		}
 		l.Start = nil
-		if l.After = last.Key; l.Kind == step.LoadHints {
+		l.After = last.Key
+		if l.Kind == step.LoadHints {
 			l.After = last.Cursor
 		}
 	}
@@ -52,8 +53,14 @@ func TestLoads(t *testing.T) {
 		for b := range hashring.BucketID(3) {
 			batch.Records = append(batch.Records, record(7, b, k, object(uint64(i+1), fmt.Sprint(k, b))))
 			for _, target := range targets {
-				batch.Hints = append(batch.Hints, step.HintWrite{Partition: 7, Bucket: b, Key: []byte(k), Target: target, Gen: uint64(i + 1),
-					Object: object(uint64(i+1), fmt.Sprint(k, b))})
+				batch.Hints = append(batch.Hints, step.HintWrite{
+					Partition: 7,
+					Bucket:    b,
+					Key:       []byte(k),
+					Target:    target,
+					Gen:       uint64(i + 1),
+					Object:    object(uint64(i+1), fmt.Sprint(k, b)),
+				})
 			}
 		}
 	}
@@ -98,7 +105,8 @@ func TestLoads(t *testing.T) {
 			t.Fatalf("%d hints, want %d", len(rows), 3*len(keys))
 		}
 		for i, r := range rows {
-			if r.Target != l.Target || r.Bucket != hashring.BucketID(i/len(keys)) || string(r.Key) != keys[i%len(keys)] || r.Gen != r.Object.Siblings[0].Dot.Counter {
+			if r.Target != l.Target || r.Bucket != hashring.BucketID(i/len(keys)) ||
+				string(r.Key) != keys[i%len(keys)] || r.Gen != r.Object.Siblings[0].Dot.Counter {
 				t.Fatalf("hint %d: %+v", i, r)
 			}
 		}
@@ -132,7 +140,14 @@ func TestADamagedHintIsARow(t *testing.T) {
 	target := hashring.SID{4}
 	batch := &step.Batch{Seq: 1}
 	for i, k := range []string{"a", "b", "c"} {
-		batch.Hints = append(batch.Hints, step.HintWrite{Partition: 7, Bucket: 2, Key: []byte(k), Target: target, Gen: uint64(i + 1), Object: object(1, k)})
+		batch.Hints = append(batch.Hints, step.HintWrite{
+			Partition: 7,
+			Bucket:    2,
+			Key:       []byte(k),
+			Target:    target,
+			Gen:       uint64(i + 1),
+			Object:    object(1, k),
+		})
 	}
 	commitAll(t, s, 0, batch)
 	at := appendHintKey(nil, 7, target, 2, []byte("b"))
@@ -149,7 +164,8 @@ func TestADamagedHintIsARow(t *testing.T) {
 		t.Fatalf("%+v", l)
 	}
 	for i, r := range l.Rows {
-		if r.Damaged != (i == 1) || (r.Object == nil) != r.Damaged || r.Target != target || len(r.Cursor) != 9 || string(r.Key) != []string{"a", "b", "c"}[i] {
+		if r.Damaged != (i == 1) || (r.Object == nil) != r.Damaged || r.Target != target || len(r.Cursor) != 9 ||
+			string(r.Key) != []string{"a", "b", "c"}[i] {
 			t.Errorf("row %d: %+v", i, r)
 		}
 	}

@@ -97,7 +97,8 @@ func (l *logs) put(c *commit, p uint32, lg *partLog, e *strong.Entry) error {
 	}
 	switch at := e.Index - lg.first; {
 	case at > uint64(len(lg.locations)):
-		return fmt.Errorf("strong partition %d: entry %d is not contiguous with a log of %d entries starting at %d", p, e.Index, len(lg.locations), lg.first)
+		return fmt.Errorf("strong partition %d: entry %d is not contiguous with a log of %d entries starting at %d",
+			p, e.Index, len(lg.locations), lg.first)
 	case at == uint64(len(lg.locations)):
 		lg.locations = append(lg.locations, l.store(c, p, lg, e))
 	default:
@@ -156,7 +157,8 @@ func (l *logs) openNext() {
 }
 
 func (l *logs) link(k *pack) {
-	if k.older = l.newest; k.older != nil {
+	k.older = l.newest
+	if k.older != nil {
 		k.older.newer = k
 	} else {
 		l.oldest = k
@@ -331,7 +333,8 @@ func (s *Store) entryAt(p uint32, index uint64, at location) ([]byte, error) {
 	if row == nil || err != nil {
 		return nil, err
 	}
-	if row, err = openPack(row, at.pack.number); err != nil {
+	row, err = openPack(row, at.pack.number)
+	if err != nil {
 		return nil, err
 	}
 	if uint64(at.at)+uint64(at.size) > uint64(len(row)) {

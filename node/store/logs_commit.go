@@ -103,7 +103,8 @@ func (s *Store) move(c *commit, k *pack) error {
 	row, err := k.body, error(nil)
 	if row == nil {
 		c.key = appendPackKey(c.key[:0], k.number)
-		if row, err = s.row(c.key); err == nil {
+		row, err = s.row(c.key)
+		if err == nil {
 			row, err = openPack(row, k.number)
 		}
 		if err != nil {

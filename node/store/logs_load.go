@@ -23,7 +23,10 @@ type found struct {
 // loadLogs indexes the packs during Open. A damaged pack does not fail Open, but breaks every log.
 func (s *Store) loadLogs() error {
 	l := &s.logs
-	l.parts, l.begins, l.next, l.slack = map[uint32]*partLog{}, map[uint32]uint64{}, 1, packSlack
+	l.parts = map[uint32]*partLog{}
+	l.begins = map[uint32]uint64{}
+	l.next = 1
+	l.slack = packSlack
 	err := s.loadBegins()
 	var all map[uint32][]found
 	if err == nil {
@@ -178,7 +181,8 @@ func (s *Store) logOf(p uint32) (*partLog, error) {
 	if lg != nil {
 		return lg, lg.err
 	}
-	if lg, err = s.readLog(p, nil); err != nil {
+	lg, err = s.readLog(p, nil)
+	if err != nil {
 		s.checkDamage(err)
 		return nil, err
 	}

@@ -66,10 +66,12 @@ func (s *Store) checkOwner(id Identity) error {
 	case err != nil:
 		return s.damagedRow("the owner row", err)
 	case sid != id.SID:
-		return fmt.Errorf("%w: in %s the database belongs to store %v but the identity file to %v; restore a matching pair, or move the directory away to start as a new store that the peers refill",
+		return fmt.Errorf("%w: in %s the database belongs to store %v but the identity file to %v; "+
+			"restore a matching pair, or move the directory away to start as a new store that the peers refill",
 			ErrMismatch, s.disk.Path(), sid, id.SID)
 	case boot > id.Boot:
-		return fmt.Errorf("%w: in %s the database has seen start %d but the identity file only %d; restore a matching pair, or move the directory away to start as a new store that the peers refill",
+		return fmt.Errorf("%w: in %s the database has seen start %d but the identity file only %d; "+
+			"restore a matching pair, or move the directory away to start as a new store that the peers refill",
 			ErrMismatch, s.disk.Path(), boot, id.Boot)
 	}
 	return nil

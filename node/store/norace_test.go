@@ -25,7 +25,8 @@ func TestCompactionMeetsDamage(t *testing.T) {
 	o := Options{WriteBuffer: 64 << 10, LargeValue: 1 << 20}
 	s, err := OpenOn(memDisk{damagedTables(t, 150, o)}, o)
 	for i := 0; err == nil && i < 10_000; i++ {
-		err = s.Commit(0, []*step.Batch{{Records: []step.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(1, string(make([]byte, 1000))))}}})
+		err = s.Commit(0, []*step.Batch{{Records: []step.RecordWrite{record(1, 2, fmt.Sprint("key-", i),
+			object(1, string(make([]byte, 1000))))}}})
 	}
 	var damaged *DamagedError
 	if !errors.As(err, &damaged) || !strings.HasSuffix(damaged.File, ".ldb") || damaged.Offset == 0 || damaged.Dir != "mem" {

@@ -55,7 +55,8 @@ func TestOpenCounts(t *testing.T) {
 	shut(t, s)
 	s = openAt(t, dir)
 	got := s.Identity()
-	if got.SID != id.SID || got.Boot != 3 || got.Cluster != (hashring.SID{7}) || got.Promise == nil || got.Promise.Set != p.Set || len(got.Promise.Members) != 2 {
+	if got.SID != id.SID || got.Boot != 3 || got.Cluster != (hashring.SID{7}) || got.Promise == nil ||
+		got.Promise.Set != p.Set || len(got.Promise.Members) != 2 {
 		t.Fatalf("%+v", got)
 	}
 	shut(t, s)
@@ -124,8 +125,12 @@ func TestRefused(t *testing.T) {
 		{"broken identity", func(d string) {
 			edit(filepath.Join(d, identityName), func(b []byte) []byte { b[30] ^= 1; return b })
 		}, &damaged, "identity at offset 24"},
-		{"empty identity", func(d string) { edit(filepath.Join(d, identityName), func([]byte) []byte { return nil }) }, &damaged, "identity at offset 0"},
-		{"flipped journal", func(d string) { edit(journal(d), func(b []byte) []byte { b[len(b)/2] ^= 1; return b }) }, &damaged, "move the directory away"},
+		{"empty identity", func(d string) {
+			edit(filepath.Join(d, identityName), func([]byte) []byte { return nil })
+		}, &damaged, "identity at offset 0"},
+		{"flipped journal", func(d string) {
+			edit(journal(d), func(b []byte) []byte { b[len(b)/2] ^= 1; return b })
+		}, &damaged, "move the directory away"},
 		{"no journal", func(d string) { remove(journal(d)) }, &damaged, ".log at offset 0: the journal is missing"},
 		{"no CURRENT", func(d string) {
 			remove(filepath.Join(d, databaseName, "CURRENT"))
@@ -218,7 +223,8 @@ func TestUnwritable(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, dir := range []string{file, filepath.Join(file, "below")} {
-		if _, err := Open(dir, Options{}); !errors.Is(err, ErrUnwritable) || !strings.Contains(err.Error(), "choose another data directory") {
+		if _, err := Open(dir, Options{}); !errors.Is(err, ErrUnwritable) ||
+			!strings.Contains(err.Error(), "choose another data directory") {
 			t.Fatal(err)
 		}
 	}

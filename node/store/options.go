@@ -45,10 +45,21 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 	files := max(1, o.openFiles()/2)
 	tree.OpenFilesCacheCapacity = files
 	return logdb.Options{
-		Tree:       leveldisk.Options{Format: format, DB: tree, Spare: s.disk.Spare(), OnFatal: func(err error) { s.fail(s.explain("write to disk", err)) }},
-		BufferSize: 4 * tree.WriteBuffer, SegmentSize: 16 * tree.WriteBuffer, OpenSegments: files,
-		LargeValue: cmp.Or(o.LargeValue, defaultLargeValue), Separable: separable, Summarize: summarize,
-		Free: s.usableBytes, Reserve: o.Reserve, OnDamage: s.onDamage,
+		Tree: leveldisk.Options{
+			Format:  format,
+			DB:      tree,
+			Spare:   s.disk.Spare(),
+			OnFatal: func(err error) { s.fail(s.explain("write to disk", err)) },
+		},
+		BufferSize:   4 * tree.WriteBuffer,
+		SegmentSize:  16 * tree.WriteBuffer,
+		OpenSegments: files,
+		LargeValue:   cmp.Or(o.LargeValue, defaultLargeValue),
+		Separable:    separable,
+		Summarize:    summarize,
+		Free:         s.usableBytes,
+		Reserve:      o.Reserve,
+		OnDamage:     s.onDamage,
 	}
 }
 

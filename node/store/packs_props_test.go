@@ -73,7 +73,8 @@ func (w *packWorld) step(t *rapid.T, p uint32, l *plainLog) *step.Batch {
 	}
 	base, last := l.hard.Base.Index, l.last()
 	l.hard.Promised++
-	switch rapid.SampledFrom([]string{"put", "put", "put", "head", "head", "tail", "over", "leave", "snapshot"}).Draw(t, fmt.Sprint("step of ", p)) {
+	switch rapid.SampledFrom([]string{"put", "put", "put", "head", "head", "tail", "over", "leave", "snapshot"}).Draw(t,
+		fmt.Sprint("step of ", p)) {
 	case "put":
 		put(rapid.IntRange(1, 6).Draw(t, "entries"))
 	case "head":
@@ -147,14 +148,18 @@ func (w *packWorld) tidy(t *rapid.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, bytes, live := 0, 0, 0
+	n := 0
+	bytes := 0
+	live := 0
 	l := &w.s.logs
 	for k := l.oldest; k != nil; k = k.newer {
 		row := rows[string(appendPackKey(nil, k.number))]
 		if len(row) != packHead+k.size+4 || k.live == 0 || k.liveBytes > k.size || k.body != nil {
 			t.Fatalf("pack %d of %d bytes in a row of %d, %d entries count, %d bytes", k.number, k.size, len(row), k.live, k.liveBytes)
 		}
-		n, bytes, live = n+1, bytes+k.size, live+k.liveBytes
+		n = n + 1
+		bytes = bytes + k.size
+		live = live + k.liveBytes
 	}
 	for key := range rows {
 		if Kind(key[headSize-1]) == KindPack {
@@ -162,14 +167,19 @@ func (w *packWorld) tidy(t *rapid.T) {
 		}
 	}
 	if n != 0 || bytes != l.bytes || live != l.live || len(l.fresh) != 0 || len(l.cut) != 0 {
-		t.Fatalf("%d packs too many in memory, %d of %d bytes count, which should be %d of %d; %d fresh, %d cut", n, l.live, l.bytes, live, bytes, len(l.fresh), len(l.cut))
+		t.Fatalf("%d packs too many in memory, %d of %d bytes count, which should be %d of %d; %d fresh, %d cut",
+			n, l.live, l.bytes, live, bytes, len(l.fresh), len(l.cut))
 	}
 }
 
 // Across restarts and power cuts the logs match a simple model, and packs waste little space.
 func TestPacksProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		w := &packWorld{fs: crashfs.New(rapid.Uint64().Draw(t, "seed")), logs: map[uint32]*plainLog{}, slack: rapid.SampledFrom([]int{0, 500, 5000, packSlack}).Draw(t, "slack")}
+		w := &packWorld{
+			fs:    crashfs.New(rapid.Uint64().Draw(t, "seed")),
+			logs:  map[uint32]*plainLog{},
+			slack: rapid.SampledFrom([]int{0, 500, 5000, packSlack}).Draw(t, "slack"),
+		}
 		for _, p := range []uint32{1, 2, 3, 7} {
 			w.logs[p] = &plainLog{hard: strong.Hard{Promised: 1}, entries: map[uint64]*strong.Entry{}}
 		}

@@ -23,18 +23,21 @@ func barrier(index uint64) *strong.Entry {
 // The encoding of a pack is on disk and must never change.
 func TestGoldenPack(t *testing.T) {
 	s := fresh(t)
-	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 1}), putEntry(barrier(1))), strongBatch(0x102, putHard(strong.Hard{Promised: 1}), putEntry(barrier(300))))
+	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 1}), putEntry(barrier(1))),
+		strongBatch(0x102, putHard(strong.Hard{Promised: 1}), putEntry(barrier(300))))
 	commitAll(t, s, 0, strongBatch(0x102, strong.Write{Kind: strong.CutTail}))
 	rows, err := allRows(s)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]string{
-		"ffffffff0c0000000000000001": "01" + "0000000000000001" + "00000001" + "00000009" + "PACKED1" + "00000102" + "0000000a" + "PACKED2" + "CRC",
-		"ffffffff0f6c00000102":       "01" + "0000000000000002" + "CRC",
+		"ffffffff0c0000000000000001": "01" + "0000000000000001" + "00000001" + "00000009" + "PACKED1" + "00000102" +
+			"0000000a" + "PACKED2" + "CRC",
+		"ffffffff0f6c00000102": "01" + "0000000000000002" + "CRC",
 	} {
 		b, _ := hex.DecodeString(key)
-		want = strings.NewReplacer("PACKED1", hex.EncodeToString(wire.AppendStrongEntry(nil, barrier(1))), "PACKED2", hex.EncodeToString(wire.AppendStrongEntry(nil, barrier(300)))).Replace(want)
+		want = strings.NewReplacer("PACKED1", hex.EncodeToString(wire.AppendStrongEntry(nil, barrier(1))), "PACKED2",
+			hex.EncodeToString(wire.AppendStrongEntry(nil, barrier(300)))).Replace(want)
 		got := []byte(rows[string(b)])
 		body, err := unseal(got)
 		if err != nil || "01"+hex.EncodeToString(body)+"CRC" != want {
@@ -105,7 +108,12 @@ func TestPacks(t *testing.T) {
 		t.Fatalf("%d packs of %d bytes", n, size)
 	}
 	cut := func(p uint32, to uint64) *step.Batch {
-		return strongBatch(p, strong.Write{Kind: strong.CutHead, Index: to}, putHard(strong.Hard{Promised: 1, Base: strong.Position{Epoch: 1, Index: to}, Applied: to, Commit: to}))
+		return strongBatch(p, strong.Write{Kind: strong.CutHead, Index: to}, putHard(strong.Hard{
+			Promised: 1,
+			Base:     strong.Position{Epoch: 1, Index: to},
+			Applied:  to,
+			Commit:   to,
+		}))
 	}
 	for p := range uint32(partitions) {
 		commitAll(t, s, 0, cut(p, entries-1))
@@ -134,7 +142,12 @@ func TestPacksStayFew(t *testing.T) {
 	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 1})), strongBatch(2, putHard(strong.Hard{Promised: 1})))
 	for i := range uint64(3000) {
 		b := []*step.Batch{strongBatch(2, putEntry(strongEntry(1, i+1, "k", value))),
-			strongBatch(2, strong.Write{Kind: strong.CutHead, Index: i}, putHard(strong.Hard{Promised: 1, Base: strong.Position{Epoch: 1, Index: i}, Commit: i, Applied: i}))}
+			strongBatch(2, strong.Write{Kind: strong.CutHead, Index: i}, putHard(strong.Hard{
+				Promised: 1,
+				Base:     strong.Position{Epoch: 1, Index: i},
+				Commit:   i,
+				Applied:  i,
+			}))}
 		if i%10 == 0 {
 			b = append(b, strongBatch(1, putEntry(strongEntry(1, i/10+1, "k", ""))))
 		}
@@ -156,7 +169,8 @@ func twoPacks(t *testing.T) (*crashfs.FS, *Store) {
 	s := openMem(t, fs, Options{})
 	hard := putHard(strong.Hard{Promised: 1})
 	for i := uint64(1); i <= 2; i++ {
-		commitAll(t, s, 0, strongBatch(1, hard, putEntry(strongEntry(1, i, "a", "1"))), strongBatch(2, hard, putEntry(strongEntry(1, i, "b", "2"))))
+		commitAll(t, s, 0, strongBatch(1, hard, putEntry(strongEntry(1, i, "a", "1"))),
+			strongBatch(2, hard, putEntry(strongEntry(1, i, "b", "2"))))
 	}
 	commitAll(t, s, 0, strongBatch(3, hard, putEntry(strongEntry(1, 1, "c", largeValue))))
 	return fs, s
@@ -177,12 +191,13 @@ func TestPackDamage(t *testing.T) {
 		key, row []byte
 		damaged  []uint32
 	}{
-		"a bit":              {appendPackKey(nil, 1), nil, []uint32{1, 2, 3, 4}},
-		"nothing":            {appendPackKey(nil, 1), []byte{}, []uint32{1, 2, 3, 4}},
-		"under another key":  {appendPackKey(nil, 3), pack(1, one), []uint32{1, 2, 3, 4}},
-		"half a frame":       {appendPackKey(nil, 1), pack(1, one, one[:5]), []uint32{1, 2, 3, 4}},
-		"half an entry":      {appendPackKey(nil, 1), pack(1, one[:len(one)-1]), []uint32{1, 2, 3, 4}},
-		"a rotten entry":     {appendPackKey(nil, 1), pack(1, append(slices.Clone(one[:len(one)-1]), one[len(one)-1]^1)), []uint32{1, 2, 3, 4}},
+		"a bit":             {appendPackKey(nil, 1), nil, []uint32{1, 2, 3, 4}},
+		"nothing":           {appendPackKey(nil, 1), []byte{}, []uint32{1, 2, 3, 4}},
+		"under another key": {appendPackKey(nil, 3), pack(1, one), []uint32{1, 2, 3, 4}},
+		"half a frame":      {appendPackKey(nil, 1), pack(1, one, one[:5]), []uint32{1, 2, 3, 4}},
+		"half an entry":     {appendPackKey(nil, 1), pack(1, one[:len(one)-1]), []uint32{1, 2, 3, 4}},
+		"a rotten entry": {appendPackKey(nil, 1),
+			pack(1, append(slices.Clone(one[:len(one)-1]), one[len(one)-1]^1)), []uint32{1, 2, 3, 4}},
 		"no key of a pack":   {append(appendPackKey(nil, 1), 1), pack(1), []uint32{1, 2, 3, 4}},
 		"a log's beginning":  {appendMetaLogKey(nil, 2), []byte{1, 2}, []uint32{1, 2, 3, 4}},
 		"... of nobody":      {append(appendMetaLogKey(nil, 2), 0), appendBegin(nil, 1), []uint32{1, 2, 3, 4}},
@@ -283,7 +298,8 @@ func TestReadWhilePacksMove(t *testing.T) {
 	const entries = 20
 	hard := putHard(strong.Hard{Promised: 1})
 	for i := range uint64(entries) {
-		commitAll(t, s, 0, strongBatch(1, hard, putEntry(strongEntry(1, i+1, "a", fmt.Sprint(i+1)))), strongBatch(2, hard, putEntry(strongEntry(1, i+1, "b", ""))))
+		commitAll(t, s, 0, strongBatch(1, hard, putEntry(strongEntry(1, i+1, "a", fmt.Sprint(i+1)))),
+			strongBatch(2, hard, putEntry(strongEntry(1, i+1, "b", ""))))
 	}
 	stop := make(chan struct{})
 	var readers sync.WaitGroup
@@ -310,7 +326,10 @@ func TestReadWhilePacksMove(t *testing.T) {
 	}
 	was, _, _ := s.logs.find(lg, 1)
 	for i := range uint64(500) {
-		commitAll(t, s, 0, strongBatch(2, putEntry(strongEntry(1, entries+1+i, "b", "")), strong.Write{Kind: strong.CutHead, Index: entries + i}))
+		commitAll(t, s, 0, strongBatch(2, putEntry(strongEntry(1, entries+1+i, "b", "")), strong.Write{
+			Kind:  strong.CutHead,
+			Index: entries + i,
+		}))
 	}
 	close(stop)
 	readers.Wait()

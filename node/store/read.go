@@ -47,9 +47,11 @@ func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, 
 	var buf [keyBufSize]byte
 	at := appendRecordKey(buf[:0], p, b, key)
 	v, epoch, ok := s.rows.get(at)
-	if ok = ok && (summary || !wire.IsSummary(v)); !ok {
+	ok = ok && (summary || !wire.IsSummary(v))
+	if !ok {
 		var err error
-		if v, err = s.read(at, summary); err != nil {
+		v, err = s.read(at, summary)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -119,7 +119,9 @@ func (s *Store) SaveRingChange(st *hashring.State, from uint64, change []byte) e
 func (s *Store) ringBatch(st *hashring.State, from uint64, change []byte) (*leveldb.Batch, ringSaved, error) {
 	b, saved := &leveldb.Batch{}, s.ring.ringSaved
 	follows := change != nil && from != 0 && from == saved.version
-	saved.version, saved.changed, saved.changes = st.Version, saved.changed+len(change)+sealOverhead, saved.changes+1
+	saved.version = st.Version
+	saved.changed += len(change) + sealOverhead
+	saved.changes++
 	if follows && saved.changes <= maxRingChanges && saved.changed <= saved.whole {
 		b.Put(appendRingChangeKey(nil, st.Version), sealed(change))
 		return b, saved, nil

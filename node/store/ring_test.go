@@ -10,8 +10,14 @@ import (
 
 // ringWith has the store registered under a start.
 func ringWith(sid hashring.SID, version uint64, at Start) *hashring.State {
-	return &hashring.State{Version: version, Cluster: hashring.ClusterID{9}, Feature: hashring.FeatureMin, Replicas: 1, Stores: []hashring.Store{{
-		SID: sid, Node: "n1", Boot: at.Boot, Nonce: at.Nonce, State: hashring.StoreUp, FeatureMax: hashring.FeatureMax}}}
+	return &hashring.State{
+		Version:  version,
+		Cluster:  hashring.ClusterID{9},
+		Feature:  hashring.FeatureMin,
+		Replicas: 1,
+		Stores: []hashring.Store{{
+			SID: sid, Node: "n1", Boot: at.Boot, Nonce: at.Nonce, State: hashring.StoreUp, FeatureMax: hashring.FeatureMax}},
+	}
 }
 
 // ringAt returns a large ring in which one store changes with each version.
@@ -43,7 +49,8 @@ func TestRingIsSavedByChanges(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ring = next; v%10 == 0 {
+		ring = next
+		if v%10 == 0 {
 			shut(t, s)
 			s = openAt(t, dir)
 		}

@@ -40,11 +40,15 @@ func (e *QuarantinedError) Error() string {
 	if e.Dir != "" {
 		at = " in " + e.Dir
 	}
-	return fmt.Sprintf("store %v%s was rolled back or cloned and is quarantined: it was at boot %d when the cluster had registered boot %d, "+
-		"which did not come from this directory. It may lack writes that it acknowledged, so it serves nothing, and restarting does not help. "+
-		"Once its peers hold all the data, a new store replaces it automatically. If the whole cluster was restored and the peers are waiting "+
+	return fmt.Sprintf("store %v%s was rolled back or cloned and is quarantined: "+
+		"it was at boot %d when the cluster had registered boot %d, "+
+		"which did not come from this directory. It may lack writes that it acknowledged, so it serves nothing, "+
+		"and restarting does not help. "+
+		"Once its peers hold all the data, a new store replaces it automatically. "+
+		"If the whole cluster was restored and the peers are waiting "+
 		"as well, see `quorate ring recover`. If this is a copy of a store that runs elsewhere, remove it. "+
-		"A copy of one node's disk is not a backup: use `quorate backup create` and `quorate backup restore`", e.SID, at, e.Boot, e.Registered)
+		"A copy of one node's disk is not a backup: use `quorate backup create` and `quorate backup restore`", e.SID,
+		at, e.Boot, e.Registered)
 }
 
 // Nonce returns the current start's nonce, or 0 before Open.

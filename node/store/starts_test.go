@@ -42,7 +42,8 @@ func TestEveryStartDrawsItsNonce(t *testing.T) {
 	if len(ids[0].Starts) != 4 || ids[0].Starts[3].Boot != 4 || ids[0].Starts[0] != ids[1].Starts[0] {
 		t.Fatalf("starts %+v and %+v", ids[0].Starts, ids[1].Starts)
 	}
-	if ids[1].Foreign(1, ids[0].Starts[0].Nonce) || !ids[1].Foreign(2, ids[0].Starts[1].Nonce) || !ids[1].Foreign(5, 0) || ids[1].Foreign(2, 0) {
+	if ids[1].Foreign(1, ids[0].Starts[0].Nonce) || !ids[1].Foreign(2, ids[0].Starts[1].Nonce) ||
+		!ids[1].Foreign(5, 0) || ids[1].Foreign(2, 0) {
 		t.Fatal("a copy does not tell its own starts from the others'")
 	}
 }
@@ -103,7 +104,8 @@ func TestStartsAreBounded(t *testing.T) {
 		t.Fatal(err, back.Starts)
 	}
 	id.Starts = append(id.Starts, Start{id.Boot, 1})
-	if b, err = EncodeIdentity(id); err != nil {
+	b, err = EncodeIdentity(id)
+	if err != nil {
 		t.Fatal(err)
 	}
 	var damaged *DamagedError
@@ -162,7 +164,12 @@ func TestAStoreThatEndedBeforeItsMarkIsMarked(t *testing.T) {
 }
 
 func TestGoldenIdentityWithStarts(t *testing.T) {
-	b, err := EncodeIdentity(Identity{SID: hashring.SID{1}, Boot: 3, Starts: []Start{{2, 7}, {3, 1<<64 - 1}}, Quarantine: &Quarantine{3, 9}})
+	b, err := EncodeIdentity(Identity{
+		SID:        hashring.SID{1},
+		Boot:       3,
+		Starts:     []Start{{2, 7}, {3, 1<<64 - 1}},
+		Quarantine: &Quarantine{3, 9},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

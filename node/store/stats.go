@@ -39,12 +39,25 @@ func (s *Store) Stats() (out Stats) {
 	all := s.db.Stats()
 	db, d := all.Tree, all.Disk
 	out = Stats{
-		LiveBytes: all.Live, DeadBytes: all.Dead, ReclaimedBytes: all.Reclaimed, Reclaiming: all.Reclaiming, Yielding: all.Yielding,
-		TableBytes: db.LevelSizes.Sum(), Levels: db.LevelTablesCounts,
-		OpenTables: db.OpenedTablesCount, Iterators: int(db.AliveIterators),
-		Delays: int(db.WriteDelayCount), DelayTime: db.WriteDelayDuration, Paused: db.WritePaused,
-		Flushes: int(db.MemComp), Compactions: int(db.Level0Comp + db.NonLevel0Comp),
-		Syncs: d.Syncs, SyncTime: d.SyncTime, DirSyncs: d.DirSyncs, Written: d.BytesWritten, ReadBytes: db.IORead,
+		LiveBytes:      all.Live,
+		DeadBytes:      all.Dead,
+		ReclaimedBytes: all.Reclaimed,
+		Reclaiming:     all.Reclaiming,
+		Yielding:       all.Yielding,
+		TableBytes:     db.LevelSizes.Sum(),
+		Levels:         db.LevelTablesCounts,
+		OpenTables:     db.OpenedTablesCount,
+		Iterators:      int(db.AliveIterators),
+		Delays:         int(db.WriteDelayCount),
+		DelayTime:      db.WriteDelayDuration,
+		Paused:         db.WritePaused,
+		Flushes:        int(db.MemComp),
+		Compactions:    int(db.Level0Comp + db.NonLevel0Comp),
+		Syncs:          d.Syncs,
+		SyncTime:       d.SyncTime,
+		DirSyncs:       d.DirSyncs,
+		Written:        d.BytesWritten,
+		ReadBytes:      db.IORead,
 	}
 	for _, n := range db.LevelTablesCounts {
 		out.Tables += n

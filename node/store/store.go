@@ -1,9 +1,3 @@
-// Package store implements step.Engine on node/store/internal/logdb. It defines the key layout, synced commits, the
-// identity of a data directory, and the checks that a directory must pass before its store may serve
-// (PROTOCOLS.md 0).
-//
-// A directory holds `identity` (store id, cluster, boot count), `lock`, and `data`, with goleveldb's files
-// and the log in `data/segments`.
 package store
 
 import (
@@ -88,8 +82,14 @@ func newStore(d Disk, o Options) *Store {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = cacheBytes
 	}
-	s := &Store{disk: d, rows: newRowCache(o.CacheBytes), fatal: make(chan error, 1), damaged: make(chan *DamagedError, 1),
-		damagedValues: make(chan error, 1), writing: make(chan struct{}, 1)}
+	s := &Store{
+		disk:          d,
+		rows:          newRowCache(o.CacheBytes),
+		fatal:         make(chan error, 1),
+		damaged:       make(chan *DamagedError, 1),
+		damagedValues: make(chan error, 1),
+		writing:       make(chan struct{}, 1),
+	}
 	s.inUse.idle = make(chan struct{}, 1)
 	s.writers.New = func() any { return &commit{} }
 	return s
@@ -104,13 +104,15 @@ func (s *Store) openDatabase(id Identity, o Options) error {
 	}
 	tree, log, err := s.disk.Database(id.formatting)
 	if err == nil {
-		if s.db, err = logdb.Open(tree, log, s.databaseOptions(o, id.formatting)); err == nil {
+		s.db, err = logdb.Open(tree, log, s.databaseOptions(o, id.formatting))
+		if err == nil {
 			return nil
 		}
 		err = errors.Join(err, tree.Close(), log.Close())
 	}
 	if errors.Is(err, leveldisk.ErrMissing) {
-		return fmt.Errorf("%w: %s has the identity of store %v but no database; restore the database, or move the directory away to start as a new store that the peers refill",
+		return fmt.Errorf("%w: %s has the identity of store %v but no database; "+
+			"restore the database, or move the directory away to start as a new store that the peers refill",
 			ErrNoDatabase, s.disk.Path(), id.SID)
 	}
 	return s.explain("open the database in "+s.disk.Path(), err)

@@ -42,8 +42,13 @@ func shut(t *testing.T, s *Store) {
 }
 
 func object(counter uint64, value string) *version.Object {
-	return version.Write(nil, nil, version.Sibling{Dot: version.Dot{Actor: 5, Counter: counter}, HLC: version.HLC(counter), ContentType: "text/plain",
-		Value: []byte(value), Request: version.RequestID{1}})
+	return version.Write(nil, nil, version.Sibling{
+		Dot:         version.Dot{Actor: 5, Counter: counter},
+		HLC:         version.HLC(counter),
+		ContentType: "text/plain",
+		Value:       []byte(value),
+		Request:     version.RequestID{1},
+	})
 }
 
 func openMem(t testing.TB, fs *crashfs.FS, o Options) *Store {
@@ -166,7 +171,8 @@ func TestCorruptRow(t *testing.T) {
 	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, "v")), record(1, 2, "b", object(2, "w"))},
 		Hints:    []step.HintWrite{{Partition: 1, Bucket: 2, Key: []byte("b"), Object: object(3, "h")}},
 		Counters: []step.CountersWrite{{Partition: 1}}})
-	for _, key := range [][]byte{appendRecordKey(nil, 1, 2, []byte("b")), appendHintKey(nil, 1, hashring.SID{}, 2, []byte("b")), appendCountersKey(nil, 1)} {
+	for _, key := range [][]byte{appendRecordKey(nil, 1, 2, []byte("b")),
+		appendHintKey(nil, 1, hashring.SID{}, 2, []byte("b")), appendCountersKey(nil, 1)} {
 		v, err := s.db.Get(key)
 		if err != nil {
 			t.Fatal(err)
@@ -239,7 +245,8 @@ func damagedTables(t *testing.T, n int, o Options) *crashfs.FS {
 		t.Fatal(err)
 	}
 	for i := range n {
-		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, fmt.Sprint("key-", i), object(uint64(i+1), string(bytes.Repeat([]byte{byte(i)}, 1000))))}})
+		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, fmt.Sprint("key-", i),
+			object(uint64(i+1), string(bytes.Repeat([]byte{byte(i)}, 1000))))}})
 	}
 	if err := errors.Join(s.db.Checkpoint(), s.Close()); err != nil {
 		t.Fatal(err)
@@ -354,7 +361,8 @@ func TestFullDisk(t *testing.T) {
 	s := openMem(t, fs, Options{})
 	fs.FullAfter(30_000)
 	acked := 0
-	for ; s.Commit(0, []*step.Batch{{Records: []step.RecordWrite{record(1, 1, fmt.Sprint(acked), object(1, "some value"))}}}) == nil; acked++ {
+	for ; s.Commit(0, []*step.Batch{{Records: []step.RecordWrite{record(1, 1, fmt.Sprint(acked),
+		object(1, "some value"))}}}) == nil; acked++ {
 		if acked > 10_000 {
 			t.Fatal("the disk never filled up")
 		}
@@ -380,7 +388,8 @@ func TestCloseWaits(t *testing.T) {
 	for shard := range 4 {
 		wg.Go(func() {
 			for i := 0; ; i++ {
-				err := s.Commit(shard, []*step.Batch{{Records: []step.RecordWrite{record(uint32(shard), 1, fmt.Sprint(i%50), object(1, "v"))}}})
+				err := s.Commit(shard, []*step.Batch{{Records: []step.RecordWrite{record(uint32(shard), 1,
+					fmt.Sprint(i%50), object(1, "v"))}}})
 				if err == nil {
 					err = s.Load(step.Load{Kind: step.LoadRecords, Partition: uint32(shard), Bucket: 1}).Err
 				}

@@ -45,7 +45,8 @@ func (s *Store) addStrong(c *commit, writes []step.StrongWrite) error {
 		case strong.Expire:
 			c.garbage = append(c.garbage, expired(p, w.Generation, w.StampMS))
 		case strong.DropGeneration:
-			c.garbage = append(c.garbage, generation(p, KindValue, w.Generation), generation(p, KindDone, w.Generation), generation(p, KindExpiry, w.Generation))
+			c.garbage = append(c.garbage, generation(p, KindValue, w.Generation),
+				generation(p, KindDone, w.Generation), generation(p, KindExpiry, w.Generation))
 		default:
 			return fmt.Errorf("unknown kind of strong write %d", w.Kind)
 		}
@@ -94,7 +95,8 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 		return out, err
 	}
 	first := uint64(0)
-	if first, out.Log = s.logs.headers(lg); out.Log != nil && first != out.Hard.Base.Index+1 {
+	first, out.Log = s.logs.headers(lg)
+	if out.Log != nil && first != out.Hard.Base.Index+1 {
 		return out, fmt.Errorf("%w: the log begins at %d but its base is %d", step.ErrCorrupt, first, out.Hard.Base.Index)
 	}
 	var left []garbage
@@ -157,7 +159,8 @@ func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, ke
 	row, epoch, cached := s.rows.get(at)
 	if !cached {
 		var err error
-		if row, err = s.row(at); row == nil || err != nil {
+		row, err = s.row(at)
+		if row == nil || err != nil {
 			return nil, err
 		}
 	}

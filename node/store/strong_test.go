@@ -18,11 +18,24 @@ import (
 )
 
 func strongValue(epoch, index uint64, data string) *strong.Value {
-	return &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: epoch, Index: index}, Data: []byte(data), ContentType: "text/plain", Sum: 7}
+	return &strong.Value{
+		Version:     strong.Version{Incarnation: 1, Epoch: epoch, Index: index},
+		Data:        []byte(data),
+		ContentType: "text/plain",
+		Sum:         7,
+	}
 }
 
 func strongEntry(epoch, index uint64, key, data string) *strong.Entry {
-	return &strong.Entry{Epoch: epoch, Index: index, Kind: strong.Effect, TimeMS: 1000 + int64(index), Bucket: 2, Key: []byte(key), Value: strongValue(epoch, index, data)}
+	return &strong.Entry{
+		Epoch:  epoch,
+		Index:  index,
+		Kind:   strong.Effect,
+		TimeMS: 1000 + int64(index),
+		Bucket: 2,
+		Key:    []byte(key),
+		Value:  strongValue(epoch, index, data),
+	}
 }
 
 func completion(stamp int64) *strong.Completion {
@@ -80,10 +93,18 @@ func TestStrongExpiries(t *testing.T) {
 		return w
 	}
 	drop := strong.Write{Kind: strong.DropValue, Generation: 9, Row: strong.Row{Bucket: 2, Key: []byte("dropped")}, OldExpiryMS: 40}
-	commitAll(t, s, 0, strongBatch(1, put("renewed", 0, 10), put("kept", 0, 20), put("persisted", 0, 30), put("dropped", 0, 40), put("early", 0, 19), put("never", 0, 0)),
+	commitAll(t, s, 0, strongBatch(1, put("renewed", 0, 10), put("kept", 0, 20), put("persisted", 0, 30),
+		put("dropped", 0, 40), put("early", 0, 19), put("never", 0, 0)),
 		strongBatch(1, put("renewed", 10, 300), put("kept", 20, 20), put("persisted", 30, 0), drop))
 	got := ""
-	for _, row := range s.loadStrong(&step.Load{Partition: 1, Generation: 9, Part: strong.PartExpiries, After: []byte{7: 20}, MaxRows: 10, MaxBytes: 1000}).Strong {
+	for _, row := range s.loadStrong(&step.Load{
+		Partition:  1,
+		Generation: 9,
+		Part:       strong.PartExpiries,
+		After:      []byte{7: 20},
+		MaxRows:    10,
+		MaxBytes:   1000,
+	}).Strong {
 		got += fmt.Sprintf("%s@%d ", row.Key, row.Value.ExpiryMS)
 	}
 	if want := "kept@20 renewed@300 "; got != want {
@@ -103,7 +124,8 @@ func TestStrongEngine(t *testing.T) {
 		if err != nil || saved.Hard != h || len(saved.Log) != 4 || saved.Suspect {
 			t.Fatalf("%+v, %v", saved, err)
 		}
-		if last := saved.Log[3]; last.Epoch != 4 || !last.Tombstone || saved.Log[0].Epoch != 2 || saved.Log[0].Tombstone || saved.Log[0] != strong.HeaderOf(strongEntry(2, 3, "a", "1")) {
+		if last := saved.Log[3]; last.Epoch != 4 || !last.Tombstone || saved.Log[0].Epoch != 2 ||
+			saved.Log[0].Tombstone || saved.Log[0] != strong.HeaderOf(strongEntry(2, 3, "a", "1")) {
 			t.Fatalf("%+v", saved.Log)
 		}
 		for range 2 { // from the database, then from the cache
@@ -145,18 +167,22 @@ func TestStrongLogCuts(t *testing.T) {
 		base   uint64
 		want   []uint64
 	}{
-		"tail":               {[]strong.Write{{Kind: strong.CutTail, Index: 5}}, 2, []uint64{3, 4}},
-		"tail, a row":        {[]strong.Write{{Kind: strong.CutTail, Index: 4}}, 2, []uint64{3}},
-		"head":               {[]strong.Write{{Kind: strong.CutHead, Index: 4}}, 4, []uint64{5, 6}},
-		"all by the tail":    {[]strong.Write{{Kind: strong.CutTail, Index: 0}}, 2, nil},
-		"all, base and all":  {[]strong.Write{{Kind: strong.CutTail, Index: 0}}, 0, nil},
-		"all by the head":    {[]strong.Write{{Kind: strong.CutHead, Index: 100}}, 100, nil},
-		"nothing":            {[]strong.Write{{Kind: strong.CutTail, Index: 7}, {Kind: strong.CutHead, Index: 2}}, 2, []uint64{3, 4, 5, 6}},
-		"tail and new ones":  {[]strong.Write{{Kind: strong.CutTail, Index: 6}, putEntry(strongEntry(5, 6, "x", "")), putEntry(strongEntry(5, 7, "y", ""))}, 2, []uint64{3, 4, 5, 6, 7}},
-		"new ones, then not": {[]strong.Write{putEntry(strongEntry(5, 7, "x", "")), putEntry(strongEntry(5, 8, "y", "")), {Kind: strong.CutTail, Index: 8}}, 2, []uint64{3, 4, 5, 6, 7}},
-		"put over":           {[]strong.Write{putEntry(strongEntry(5, 4, "x", ""))}, 2, []uint64{3, 4, 5, 6}},
-		"put over, larger":   {[]strong.Write{putEntry(strongEntry(5, 4, "x", largeValue)), putEntry(strongEntry(5, 5, "x", largeValue))}, 2, []uint64{3, 4, 5, 6}},
-		"all, then a suffix": {[]strong.Write{{Kind: strong.CutTail, Index: 0}, putEntry(strongEntry(5, 90, "x", "")), {Kind: strong.CutHead, Index: 89}}, 89, []uint64{90}},
+		"tail":              {[]strong.Write{{Kind: strong.CutTail, Index: 5}}, 2, []uint64{3, 4}},
+		"tail, a row":       {[]strong.Write{{Kind: strong.CutTail, Index: 4}}, 2, []uint64{3}},
+		"head":              {[]strong.Write{{Kind: strong.CutHead, Index: 4}}, 4, []uint64{5, 6}},
+		"all by the tail":   {[]strong.Write{{Kind: strong.CutTail, Index: 0}}, 2, nil},
+		"all, base and all": {[]strong.Write{{Kind: strong.CutTail, Index: 0}}, 0, nil},
+		"all by the head":   {[]strong.Write{{Kind: strong.CutHead, Index: 100}}, 100, nil},
+		"nothing":           {[]strong.Write{{Kind: strong.CutTail, Index: 7}, {Kind: strong.CutHead, Index: 2}}, 2, []uint64{3, 4, 5, 6}},
+		"tail and new ones": {[]strong.Write{{Kind: strong.CutTail, Index: 6}, putEntry(strongEntry(5, 6, "x", "")),
+			putEntry(strongEntry(5, 7, "y", ""))}, 2, []uint64{3, 4, 5, 6, 7}},
+		"new ones, then not": {[]strong.Write{putEntry(strongEntry(5, 7, "x", "")),
+			putEntry(strongEntry(5, 8, "y", "")), {Kind: strong.CutTail, Index: 8}}, 2, []uint64{3, 4, 5, 6, 7}},
+		"put over": {[]strong.Write{putEntry(strongEntry(5, 4, "x", ""))}, 2, []uint64{3, 4, 5, 6}},
+		"put over, larger": {[]strong.Write{putEntry(strongEntry(5, 4, "x", largeValue)), putEntry(strongEntry(5, 5, "x", largeValue))},
+			2, []uint64{3, 4, 5, 6}},
+		"all, then a suffix": {[]strong.Write{{Kind: strong.CutTail, Index: 0}, putEntry(strongEntry(5, 90, "x", "")),
+			{Kind: strong.CutHead, Index: 89}}, 89, []uint64{90}},
 	} {
 		for _, reboot := range []bool{false, true} {
 			fs := crashfs.New(1)
@@ -206,7 +232,9 @@ func TestStrongDamage(t *testing.T) {
 	id := completion(700).ID
 	saved := func(s *Store) error { _, err := s.StrongSaved(1); return err }
 	load := func(l step.Load) func(*Store) error {
-		l.Partition, l.Generation, l.Bucket = 1, 9, 2
+		l.Partition = 1
+		l.Generation = 9
+		l.Bucket = 2
 		return func(s *Store) error { return s.Load(l).Err }
 	}
 	flip := func(v []byte) []byte { v[len(v)/2] ^= 4; return v }
@@ -218,16 +246,29 @@ func TestStrongDamage(t *testing.T) {
 		at     []byte              // where the changed row goes, nil: to its place
 		reads  []func(*Store) error
 	}{
-		"hard row":          {appendHardKey(nil, 1), flip, nil, []func(*Store) error{saved}},
-		"no hard row":       {appendHardKey(nil, 1), drop, nil, []func(*Store) error{saved}},
-		"pack":              {appendPackKey(nil, 1), flip, nil, []func(*Store) error{saved, func(s *Store) error { _, err := s.StrongEntry(1, 3); return err }}},
-		"no pack":           {appendPackKey(nil, 1), drop, nil, []func(*Store) error{saved}},
-		"pack of another":   {appendPackKey(nil, 1), other, appendPackKey(nil, 2), []func(*Store) error{saved}},
-		"entry":             {appendEntryKey(nil, 1, 4), flip, nil, []func(*Store) error{saved, func(s *Store) error { _, err := s.StrongEntry(1, 4); return err }}},
-		"no entry":          {appendEntryKey(nil, 1, 4), drop, nil, []func(*Store) error{saved}},
-		"entry of another":  {appendEntryKey(nil, 1, 4), other, appendEntryKey(nil, 1, 5), []func(*Store) error{saved, func(s *Store) error { _, err := s.StrongEntry(1, 4); return err }}},
-		"value":             {appendValueKey(nil, 1, 9, 2, []byte("a")), flip, nil, []func(*Store) error{func(s *Store) error { _, err := s.StrongValue(1, 9, 2, []byte("a")); return err }, load(step.Load{Kind: step.LoadStrong}), load(step.Load{Kind: step.LoadStrongLive})}},
-		"completion record": {appendDoneKey(nil, 1, 9, id), flip, nil, []func(*Store) error{func(s *Store) error { _, err := s.StrongCompletion(1, 9, id); return err }, load(step.Load{Kind: step.LoadStrong, Part: strong.PartCompletions})}},
+		"hard row":    {appendHardKey(nil, 1), flip, nil, []func(*Store) error{saved}},
+		"no hard row": {appendHardKey(nil, 1), drop, nil, []func(*Store) error{saved}},
+		"pack": {appendPackKey(nil, 1), flip, nil, []func(*Store) error{saved, func(s *Store) error {
+			_, err := s.StrongEntry(1, 3)
+			return err
+		}}},
+		"no pack":         {appendPackKey(nil, 1), drop, nil, []func(*Store) error{saved}},
+		"pack of another": {appendPackKey(nil, 1), other, appendPackKey(nil, 2), []func(*Store) error{saved}},
+		"entry": {appendEntryKey(nil, 1, 4), flip, nil, []func(*Store) error{saved, func(s *Store) error {
+			_, err := s.StrongEntry(1, 4)
+			return err
+		}}},
+		"no entry": {appendEntryKey(nil, 1, 4), drop, nil, []func(*Store) error{saved}},
+		"entry of another": {appendEntryKey(nil, 1, 4), other, appendEntryKey(nil, 1, 5),
+			[]func(*Store) error{saved, func(s *Store) error { _, err := s.StrongEntry(1, 4); return err }}},
+		"value": {appendValueKey(nil, 1, 9, 2, []byte("a")), flip, nil, []func(*Store) error{func(s *Store) error {
+			_, err := s.StrongValue(1, 9, 2, []byte("a"))
+			return err
+		}, load(step.Load{Kind: step.LoadStrong}), load(step.Load{Kind: step.LoadStrongLive})}},
+		"completion record": {appendDoneKey(nil, 1, 9, id), flip, nil, []func(*Store) error{func(s *Store) error {
+			_, err := s.StrongCompletion(1, 9, id)
+			return err
+		}, load(step.Load{Kind: step.LoadStrong, Part: strong.PartCompletions})}},
 	} {
 		fs := crashfs.New(1)
 		s := openMem(t, fs, Options{})
@@ -236,7 +277,8 @@ func TestStrongDamage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if v = c.change(v); v == nil {
+		v = c.change(v)
+		if v == nil {
 			err = deleteRow(s, c.key)
 		} else if c.at != nil {
 			err = s.put(c.at, v)
@@ -284,18 +326,28 @@ func TestLoadStrong(t *testing.T) {
 			w.Generation = 8
 			b.Strong = append(b.Strong, step.StrongWrite{Partition: 7, Write: w})
 		}
-		b.Strong = append(b.Strong, step.StrongWrite{Partition: 7, Write: putDone(9, completion(int64(10*i)))}, step.StrongWrite{Partition: 8, Write: putDone(9, completion(3))})
+		b.Strong = append(b.Strong, step.StrongWrite{
+			Partition: 7,
+			Write:     putDone(9, completion(int64(10*i))),
+		}, step.StrongWrite{Partition: 8, Write: putDone(9, completion(3))})
 	}
 	commitAll(t, s, 0, b)
 	slices.Sort(keys)
 	rapid.Check(t, func(t *rapid.T) {
-		l := step.Load{Kind: step.LoadStrong, Partition: 7, Generation: 9, MaxRows: rapid.IntRange(1, 200).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 9000).Draw(t, "bytes")}
+		l := step.Load{
+			Kind:       step.LoadStrong,
+			Partition:  7,
+			Generation: 9,
+			MaxRows:    rapid.IntRange(1, 200).Draw(t, "rows"),
+			MaxBytes:   rapid.IntRange(1, 9000).Draw(t, "bytes"),
+		}
 		rows := strongPages(t, s, l)
 		if len(rows) != 3*len(keys) {
 			t.Fatalf("%d values", len(rows))
 		}
 		for i, r := range rows {
-			if want := [3]hashring.BucketID{1, 2, 300}[i/len(keys)]; r.Bucket != want || string(r.Key) != keys[i%len(keys)] || r.Done != nil || r.Value.Live() && r.Value.Sum != 7 {
+			if want := [3]hashring.BucketID{1, 2, 300}[i/len(keys)]; r.Bucket != want ||
+				string(r.Key) != keys[i%len(keys)] || r.Done != nil || r.Value.Live() && r.Value.Sum != 7 {
 				t.Fatalf("row %d: %+v", i, r)
 			}
 		}
@@ -313,8 +365,17 @@ func TestLoadStrong(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := rapid.SampledFrom([]string{"", "a", "b", "b1", "b11\x00", "b11\x00x", "c", "d"})
 		prefix, start := draw.Draw(t, "prefix"), draw.Draw(t, "start")
-		l := step.Load{Kind: step.LoadStrongLive, Partition: 7, Generation: 9, Bucket: 2, Prefix: []byte(prefix), Start: []byte(start), Brief: rapid.Bool().Draw(t, "brief"),
-			MaxRows: rapid.IntRange(1, 30).Draw(t, "rows"), MaxBytes: rapid.IntRange(1, 2000).Draw(t, "bytes")}
+		l := step.Load{
+			Kind:       step.LoadStrongLive,
+			Partition:  7,
+			Generation: 9,
+			Bucket:     2,
+			Prefix:     []byte(prefix),
+			Start:      []byte(start),
+			Brief:      rapid.Bool().Draw(t, "brief"),
+			MaxRows:    rapid.IntRange(1, 30).Draw(t, "rows"),
+			MaxBytes:   rapid.IntRange(1, 2000).Draw(t, "bytes"),
+		}
 		end := draw.Draw(t, "end")
 		l.End, l.Reverse = []byte(end), rapid.Bool().Draw(t, "reverse")
 		var want, got []string
@@ -394,10 +455,22 @@ func TestSweep(t *testing.T) {
 		fill(s, 1, g)
 	}
 	fill(s, 2, 5)
-	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 2, Generation: 5}), strong.Write{Kind: strong.DropGeneration, Generation: 4}, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: 100}))
-	commitAll(t, s, 0, strongBatch(1, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: 1000}, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: -5}))
+	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 2, Generation: 5}),
+		strong.Write{Kind: strong.DropGeneration, Generation: 4}, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: 100}))
+	commitAll(t, s, 0, strongBatch(1, strong.Write{
+		Kind:       strong.Expire,
+		Generation: 5,
+		StampMS:    1000,
+	}, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: -5}))
 	value5, done5 := garbageKey{1, KindValue, 5}, garbageKey{1, KindDone, 5}
-	want := map[garbageKey]int{value5: rows, done5: rows - 1000, {1, KindValue, 6}: rows, {1, KindDone, 6}: rows, {2, KindValue, 5}: rows, {2, KindDone, 5}: rows}
+	want := map[garbageKey]int{
+		value5:            rows,
+		done5:             rows - 1000,
+		{1, KindValue, 6}: rows,
+		{1, KindDone, 6}:  rows,
+		{2, KindValue, 5}: rows,
+		{2, KindDone, 5}:  rows,
+	}
 	if got := count(s); !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}

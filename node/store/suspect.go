@@ -46,7 +46,11 @@ func (id *Identity) marked(dir string) error {
 }
 
 func damageOf(d *DamagedError) *Damage {
-	return &Damage{File: d.File[:min(len(d.File), maxReason)], Offset: d.Offset, Reason: strings.ToValidUTF8(d.Reason[:min(len(d.Reason), maxReason)], "?")}
+	return &Damage{
+		File:   d.File[:min(len(d.File), maxReason)],
+		Offset: d.Offset,
+		Reason: strings.ToValidUTF8(d.Reason[:min(len(d.Reason), maxReason)], "?"),
+	}
 }
 
 // SetDamage durably blocks all later starts of the store.

@@ -61,7 +61,8 @@ func successor(t *testing.T, dir string, old Identity, where string) {
 	s := openAt(t, dir)
 	defer shut(t, s)
 	id := s.Identity()
-	if id.SID == old.SID || id.Cluster != old.Cluster || id.Boot != 1 || id.Replaces == nil || id.Replaces.SID != old.SID || filepath.Join(dir, id.Replaces.Aside) != where {
+	if id.SID == old.SID || id.Cluster != old.Cluster || id.Boot != 1 || id.Replaces == nil ||
+		id.Replaces.SID != old.SID || filepath.Join(dir, id.Replaces.Aside) != where {
 		t.Fatalf("identity %+v", id)
 	}
 	if c, err := s.Counters(1); err != nil || c.Keys != 0 {
@@ -120,7 +121,8 @@ func TestSetAsideGoesOnAfterACrash(t *testing.T) {
 				}
 			}
 			var d *DamagedError
-			if _, err := Open(dir, Options{}); !errors.As(err, &d) || d.File != tornTable.File || d.Offset != 700 || d.Reason != tornTable.Reason {
+			if _, err := Open(dir, Options{}); !errors.As(err, &d) || d.File != tornTable.File || d.Offset != 700 ||
+				d.Reason != tornTable.Reason {
 				t.Fatalf("opened: %v", err)
 			}
 			if got := setAsideAll(t, dir, d); got != where {

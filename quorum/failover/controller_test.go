@@ -117,6 +117,7 @@ func TestControllerChooses(t *testing.T) {
 			for _, s := range strings.Split(c.dead, "") {
 				b.dead[s] = true
 			}
+			b.register("f") // a spare store, without which none could be drained
 			for s, state := range c.states {
 				b.state(s, state)
 			}

@@ -19,7 +19,9 @@ import (
 // survive writes and reclaims through a number of power cuts. After each one the database
 // must hold what was acknowledged, and the write in progress entirely or not at all.
 func survive(t *testing.T, fs *crashfs.FS, seed uint64, cuts int) error {
-	rng, acked, sent := rand.New(rand.NewPCG(seed, 0)), model{}, model{}
+	rng := rand.New(rand.NewPCG(seed, 0))
+	acked := model{}
+	sent := model{}
 	must(t, started(t, fs, small()).Close())
 	life := func() error {
 		db, err := open(fs, small())
@@ -116,7 +118,10 @@ func TestEveryBitOfASegment(t *testing.T) {
 	must(t, err)
 	fs.Dir("log").Truncate(firstSegment, len(segment))
 	for bit := range 8 * len(segment) {
-		at, flipped, want, victim := bit/8, fs.Reboot(), maps.Clone(m), ""
+		at := bit / 8
+		flipped := fs.Reboot()
+		want := maps.Clone(m)
+		victim := ""
 		flipped.Dir("log").Flip(firstSegment, at, uint(bit))
 		for _, k := range []string{key(1), key(2)} {
 			if from := bytes.Index(segment, []byte(m[k])); at >= from && at < from+len(m[k]) {
@@ -179,7 +184,9 @@ func TestLostFiles(t *testing.T) {
 }
 
 func TestFailedCheckpointStopsWrites(t *testing.T) {
-	fs, o, fatal := crashfs.New(1), small(), make(chan error, 1)
+	fs := crashfs.New(1)
+	o := small()
+	fatal := make(chan error, 1)
 	o.Tree.OnFatal = func(err error) { fatal <- err }
 	db, m := started(t, fs, o), model{}
 	must(t, m.write(db, model{key(1): value(1, 500)}))

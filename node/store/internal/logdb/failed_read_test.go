@@ -36,7 +36,9 @@ func (f flakyFile) ReadAt(b []byte, offset int64) (int, error) {
 
 // Whichever read of a start or a walk fails, no segment is removed and no key left out of the filter.
 func TestEveryReadMayFail(t *testing.T) {
-	fs, m, o := crashfs.New(1), model{}, small()
+	fs := crashfs.New(1)
+	m := model{}
+	o := small()
 	o.Tree.DB.BlockSize = 128
 	db := started(t, fs, o)
 	fill(t, db, m, 10, value(1, 1000))

@@ -61,7 +61,9 @@ func (f *frameBuilder) reset() {
 	if cap(f.head) > keepBytes {
 		f.head, f.rows = nil, nil
 	}
-	f.head, f.rows, f.ambiguous = append(f.head[:0], make([]byte, headerSize)...), f.rows[:0], false
+	f.head = append(f.head[:0], make([]byte, headerSize)...)
+	f.rows = f.rows[:0]
+	f.ambiguous = false
 }
 
 func (f *frameBuilder) beginRow(kind byte, key []byte, size int) {

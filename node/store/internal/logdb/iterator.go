@@ -134,7 +134,8 @@ func (it *Iterator) settle() bool {
 		if from == nil {
 			return it.key != nil
 		}
-		if it.row = from.row(); it.row != nil {
+		it.row = from.row()
+		if it.row != nil {
 			return true
 		}
 	}

@@ -1,10 +1,3 @@
-// Package logdb is an ordered key-value store that writes large values once.
-//
-// A write appends one frame to a log and syncs it. Large values stay there. Keys, small
-// values and pointers to the large ones collect in a write buffer, which a checkpoint copies
-// to goleveldb (the tree) when its segment of the log is full. Keys and values are separated
-// as in WiscKey (Lu et al., FAST 2016). Rules D8 and D9; the crash argument is in
-// docs/design/2026-12-25-value-log.md.
 package logdb
 
 import (
@@ -88,13 +81,22 @@ type DB struct {
 // Open opens the tree and replays the log. It fails like leveldisk.OpenOn, or with *leveldisk.ErrDamaged
 // for the log. On failure the caller must close both directories.
 func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
-	db := &DB{o: o, active: newBuffer(o.BufferSize), readers: new(sync.WaitGroup), segments: map[uint64]usage{}, stopped: make(chan struct{})}
-	o.Tree.OnFatal, o.Tree.Pace, o.Tree.Yielding = db.fail, db.pace, db.yielding
+	db := &DB{
+		o:        o,
+		active:   newBuffer(o.BufferSize),
+		readers:  new(sync.WaitGroup),
+		segments: map[uint64]usage{},
+		stopped:  make(chan struct{}),
+	}
+	o.Tree.OnFatal = db.fail
+	o.Tree.Pace = db.pace
+	o.Tree.Yielding = db.yielding
 	err := log.SyncDir() // a killed process may have created a segment and not synced its name
 	if err != nil {
 		return nil, err
 	}
-	if db.tree, db.treeFiles, err = leveldisk.OpenOn(tree, o.Tree); err != nil {
+	db.tree, db.treeFiles, err = leveldisk.OpenOn(tree, o.Tree)
+	if err != nil {
 		return nil, err
 	}
 	db.logFiles = leveldisk.Guard(log, o.Tree)

@@ -72,7 +72,8 @@ const gone = "gone"
 func (m model) write(db *DB, batch model) error {
 	var b leveldb.Batch
 	for _, k := range slices.Sorted(maps.Keys(batch)) {
-		if m[k] = batch[k]; m[k] == gone {
+		m[k] = batch[k]
+		if m[k] == gone {
 			b.Delete([]byte(k))
 			delete(m, k)
 		} else {
@@ -162,7 +163,8 @@ func (m model) checkReverse(db *DB, from, to string, want []string) error {
 		}
 		got = append(got, string(it.Key()))
 	}
-	if slices.Reverse(got); !slices.Equal(got, want) {
+	slices.Reverse(got)
+	if !slices.Equal(got, want) {
 		return fmt.Errorf("[%s, %s) in reverse: %q, want %q", from, to, got, want)
 	}
 	return it.Error()
@@ -171,7 +173,9 @@ func (m model) checkReverse(db *DB, from, to string, want []string) error {
 // Whatever happens in the background, the database is a sorted map and a snapshot is a copy of it.
 func TestBehavesLikeAMap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		rng, fs, m := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)), crashfs.New(1), model{}
+		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
+		fs := crashfs.New(1)
+		m := model{}
 		db, err := open(fs, small())
 		must(t, err)
 		defer func() { _ = db.Close() }()

@@ -81,7 +81,9 @@ func (m *mover) flush() error {
 // damaged, the segment stays until that key is overwritten.
 func (m *mover) evacuate(id segmentID, offsets []uint32) error {
 	slices.Sort(offsets)
-	left, size, before := len(offsets), int64(0), m.moved
+	left := len(offsets)
+	size := int64(0)
+	before := m.moved
 	err := m.db.withSegment(id.number, func(file io.ReaderAt, n int64) (err error) {
 		size = n
 		left, err = m.copyFrom(bufio.NewReaderSize(io.NewSectionReader(file, 0, n), int(min(n+headerSize, 2*sliceBytes))), id, offsets)
@@ -118,7 +120,8 @@ func (m *mover) copyFrom(in *bufio.Reader, id segmentID, offsets []uint32) (left
 				}
 			})
 		}
-		if offset += n; err == nil && (m.pending >= sliceBytes || offset-rested >= 8*sliceBytes) {
+		offset += n
+		if err == nil && (m.pending >= sliceBytes || offset-rested >= 8*sliceBytes) {
 			err = m.flush()
 			m.db.restReclaiming(min(time.Since(began), moveWork))
 			rested, began = offset, time.Now()

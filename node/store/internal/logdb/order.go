@@ -149,7 +149,8 @@ func (c *cursor) next() {
 		if bytes.Compare(c.entries.at(r), c.limit) >= 0 {
 			return
 		}
-		if c.rest = c.rest[1:]; r < c.end {
+		c.rest = c.rest[1:]
+		if r < c.end {
 			c.key, c.at = c.entries.at(r), r
 			return
 		}
@@ -181,7 +182,8 @@ func (c *cursor) prev() {
 		if bytes.Compare(c.entries.at(r), c.start) < 0 {
 			return
 		}
-		if c.rest = c.rest[:len(c.rest)-1]; r < c.end {
+		c.rest = c.rest[:len(c.rest)-1]
+		if r < c.end {
 			c.key, c.at = c.entries.at(r), r
 			return
 		}

@@ -44,7 +44,11 @@ func (db *DB) level0Room() float64 {
 // urgent reports whether a caller is waiting for the tree or writes may soon stall. The reclaimer frees
 // no segment while it compacts, so compaction must finish before the disk fills.
 func (db *DB) urgent() bool {
-	if !db.recovered.Load() || db.waiters.Load() > 0 || db.reclaimer.busy.Load() && db.written.Load() > db.available()/4 {
+	if !db.recovered.Load() || db.waiters.Load() > 0 {
+		return true
+	}
+	diskFills := db.reclaimer.busy.Load() && db.written.Load() > db.available()/4
+	if diskFills {
 		return true
 	}
 	db.mu.RLock()
@@ -59,7 +63,8 @@ const maxRest = 100 * time.Millisecond
 // rest pauses background work to leave CPU and disk to clients. room, from 0 to 1, is how far
 // the work can afford to yield.
 func (db *DB) rest(d time.Duration, yield bool, room float64) {
-	if d = min(d, maxRest); yield {
+	d = min(d, maxRest)
+	if yield {
 		d += time.Duration((yieldFactor - 1) * room * float64(d))
 	}
 	select {

@@ -78,7 +78,8 @@ func TestYieldingCompactionPausesEveryMillisecond(t *testing.T) {
 			db.Yield(slow)
 			time.Sleep(time.Millisecond)
 			rested := timed(func() { _, err = table.Write([]byte("block")) })
-			if must(t, err); (rested > 0) != slow {
+			must(t, err)
+			if (rested > 0) != slow {
 				t.Errorf("with slow clients %v: rested %v", slow, rested)
 			}
 		}

@@ -81,7 +81,8 @@ func newValueFiles(dir leveldisk.Base, o Options) valueFiles {
 func (v valueFiles) read(p pointer) (value []byte, err error) {
 	h := v.open.Get(0, p.segment, func() (int, cache.Value) {
 		var r storage.Reader
-		if r, err = v.dir.Open(segmentFile(p.segment)); err != nil {
+		r, err = v.dir.Open(segmentFile(p.segment))
+		if err != nil {
 			return 0, nil
 		}
 		return 1, openSegment{r}

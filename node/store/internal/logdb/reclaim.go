@@ -71,12 +71,19 @@ func (db *DB) reclaimDue() bool {
 		return true
 	case written == 0 && r.done:
 		return false
-	case idle >= max(minIdle, wait) && (idle >= calmFactor*wait || !r.done || db.replacedShare() >= calmShare || db.treeIsStale()):
+	case idle >= max(minIdle, calmFactor*wait):
+		return true
+	case idle >= max(minIdle, wait) && db.worthAPass():
 		return true
 	case idle >= max(minIdle, wait/8) && db.available() < r.live/16:
 		return true // on a nearly full disk, deletes must free space soon
 	}
 	return db.behind()
+}
+
+// worthAPass reports whether a pass is likely to free space. The caller holds reclaimer.mu.
+func (db *DB) worthAPass() bool {
+	return !db.reclaimer.done || db.replacedShare() >= calmShare || db.treeIsStale()
 }
 
 // replacedShare estimates the share of the keys that were overwritten or deleted since the last walk began.

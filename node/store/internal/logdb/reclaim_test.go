@@ -72,7 +72,8 @@ func TestSpaceIsGivenBack(t *testing.T) {
 				fill(t, db, m, 2, v)
 				time.Sleep(minIdle + 2*reclaimEvery)
 				s := db.Stats()
-				if after := logBytes(fs); after > before*55/100 || s.Reclaimed < before*4/10 || s.Dead > before/20 || s.Live < 200_000 || s.Reclaiming {
+				if after := logBytes(fs); after > before*55/100 || s.Reclaimed < before*4/10 || s.Dead > before/20 ||
+					s.Live < 200_000 || s.Reclaiming {
 					t.Errorf("%d bytes of %d are left: %+v", after, before, s)
 				}
 				operations := fs.Total()
@@ -146,7 +147,8 @@ func TestMoveLosesToAWrite(t *testing.T) {
 			if checkpoint {
 				must(t, db.Checkpoint())
 			}
-			if must(t, w.evacuate(segmentID{1, db.log.id.salt}, w.offsets[1])); w.batch.Len() != 1 {
+			must(t, w.evacuate(segmentID{1, db.log.id.salt}, w.offsets[1]))
+			if w.batch.Len() != 1 {
 				t.Errorf("%d values were moved", w.batch.Len())
 			}
 		})
@@ -164,7 +166,8 @@ func TestSegmentsOutliveTheirReaders(t *testing.T) {
 		time.Sleep(time.Minute)
 		err = then.check(s)
 		s.Release()
-		if synctest.Wait(); err != nil || logBytes(fs) > 10_000 {
+		synctest.Wait()
+		if err != nil || logBytes(fs) > 10_000 {
 			t.Errorf("%d bytes are left: %v", logBytes(fs), err)
 		}
 	})
@@ -180,7 +183,8 @@ func TestDamagedValueIsNotMoved(t *testing.T) {
 			t.Errorf("the damaged value was not left in place: %v", err)
 		}
 		must(t, m.write(db, model{key(0): "repaired"}))
-		if time.Sleep(time.Minute); fs.Dir("log").Size(firstSegment) >= 0 {
+		time.Sleep(time.Minute)
+		if fs.Dir("log").Size(firstSegment) >= 0 {
 			t.Error("its segment stays after the repair")
 		}
 	})
@@ -228,14 +232,16 @@ func TestFilter(t *testing.T) {
 				excluded++
 			}
 		}
-		if must(t, m.check(db)); excluded < 930 {
+		must(t, m.check(db))
+		if excluded < 930 {
 			t.Errorf("%d of 1000 absent keys are excluded", excluded)
 		}
 		db.filter.Store(nil)
 		db.reclaimer.mu.Lock()
 		defer db.reclaimer.mu.Unlock()
 		next := db.beginFilter()
-		if must(t, m.write(db, model{key(keys): "v"})); next.excludes([]byte(key(keys))) {
+		must(t, m.write(db, model{key(keys): "v"}))
+		if next.excludes([]byte(key(keys))) {
 			t.Error("a key written during the walk is excluded")
 		}
 	})
@@ -294,7 +300,8 @@ func TestReclaimingKeepsUp(t *testing.T) {
 		time.Sleep(betweenTicks)
 		for round := range 8 {
 			fill(t, db, m, 10, value(round, 1000))
-			if time.Sleep(reclaimEvery); logBytes(fs) > 3*40_000 {
+			time.Sleep(reclaimEvery)
+			if logBytes(fs) > 3*40_000 {
 				t.Fatalf("%d bytes after round %d", logBytes(fs), round)
 			}
 		}
@@ -306,7 +313,8 @@ func TestNewestSegmentIsReclaimedWhenSpaceIsShort(t *testing.T) {
 	o.Free = func() int64 { return 20_000 }
 	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
 		must(t, errors.Join(m.write(db, model{key(1): value(1, 5000)}), m.write(db, model{key(1): gone})))
-		if time.Sleep(time.Minute); logBytes(fs) > 0 {
+		time.Sleep(time.Minute)
+		if logBytes(fs) > 0 {
 			t.Errorf("%d bytes are left", logBytes(fs))
 		}
 	})
@@ -320,8 +328,10 @@ func TestSegmentCoveredAfterTheLastWalk(t *testing.T) {
 		for i := 1; i < 10; i++ { // enough for a compaction
 			must(t, m.write(db, model{key(i): gone}))
 		}
-		if time.Sleep(betweenTicks); logBytes(fs) > 1000 || db.reclaimDue() {
-			t.Errorf("%d bytes are left, %d of them known to be dead; another pass is due: %v", logBytes(fs), db.Stats().Dead, db.reclaimDue())
+		time.Sleep(betweenTicks)
+		if logBytes(fs) > 1000 || db.reclaimDue() {
+			t.Errorf("%d bytes are left, %d of them known to be dead; another pass is due: %v",
+				logBytes(fs), db.Stats().Dead, db.reclaimDue())
 		}
 	})
 }
@@ -357,7 +367,8 @@ func TestCheckpointsRestUnlessSomebodyWaits(t *testing.T) {
 		for waiters, want := range []time.Duration{treeRest * time.Millisecond, 0} {
 			db.waiters.Store(int32(waiters))
 			began := time.Now()
-			if db.pace(time.Millisecond); time.Since(began) != want {
+			db.pace(time.Millisecond)
+			if time.Since(began) != want {
 				t.Errorf("with %d waiting: rested %v", waiters, time.Since(began))
 			}
 		}
@@ -370,7 +381,8 @@ func TestRemovedSegmentsAreClosed(t *testing.T) {
 		must(t, errors.Join(m.write(db, model{key(1): value(1, 500)}), db.Checkpoint(), m.check(db)))
 		before := db.values.open.Size()
 		must(t, errors.Join(m.write(db, model{key(1): gone}), db.Reclaim()))
-		if synctest.Wait(); before != 1 || db.values.open.Size() != 0 {
+		synctest.Wait()
+		if before != 1 || db.values.open.Size() != 0 {
 			t.Errorf("%d segments are open, and %d were before", db.values.open.Size(), before)
 		}
 	})
@@ -387,11 +399,17 @@ func TestFewReplacedKeysWaitLongerForAWalk(t *testing.T) {
 			idle     time.Duration
 			replaced int64
 			want     bool
-		}{{59 * time.Second, keys, false}, {time.Minute, keys / 16, true}, {9 * time.Minute, keys / 17, false}, {10 * time.Minute, 0, true}} {
+		}{
+			{59 * time.Second, keys, false},
+			{time.Minute, keys / 16, true},
+			{9 * time.Minute, keys / 17, false},
+			{10 * time.Minute, 0, true},
+		} {
 			db.reclaimer.mu.Lock()
 			db.reclaimer.keys, db.reclaimer.ended = keys, time.Now().Add(-c.idle)
 			db.reclaimer.mu.Unlock()
-			if db.replaced.Store(c.replaced); db.reclaimDue() != c.want {
+			db.replaced.Store(c.replaced)
+			if db.reclaimDue() != c.want {
 				t.Errorf("%+v", c)
 			}
 		}

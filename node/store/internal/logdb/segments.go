@@ -80,7 +80,8 @@ func (db *DB) saveUsage(segments map[uint64]usage, b *leveldb.Batch) error {
 	defer db.mu.Unlock()
 	var dead []uint64
 	for number, u := range segments {
-		if db.segments[number] = u; u.live == 0 {
+		db.segments[number] = u
+		if u.live == 0 {
 			delete(db.segments, number)
 			dead = append(dead, number)
 		}

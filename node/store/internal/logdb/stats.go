@@ -23,9 +23,15 @@ type Stats struct {
 func (db *DB) Stats() (s Stats) {
 	_ = db.tree.Stats(&s.Tree) // zero once it is closed
 	tree, log := db.treeFiles.Stats(), db.logFiles.Stats()
-	s.Disk = leveldisk.Stats{Syncs: tree.Syncs + log.Syncs, DirSyncs: tree.DirSyncs + log.DirSyncs,
-		BytesWritten: tree.BytesWritten + log.BytesWritten, SyncTime: tree.SyncTime + log.SyncTime}
-	s.Reclaiming, s.Yielding, s.Reclaimed = db.reclaimer.busy.Load(), db.clientsSlow.Load(), db.reclaimer.reclaimed.Load()
+	s.Disk = leveldisk.Stats{
+		Syncs:        tree.Syncs + log.Syncs,
+		DirSyncs:     tree.DirSyncs + log.DirSyncs,
+		BytesWritten: tree.BytesWritten + log.BytesWritten,
+		SyncTime:     tree.SyncTime + log.SyncTime,
+	}
+	s.Reclaiming = db.reclaimer.busy.Load()
+	s.Yielding = db.clientsSlow.Load()
+	s.Reclaimed = db.reclaimer.reclaimed.Load()
 
 	db.mu.RLock()
 	defer db.mu.RUnlock()

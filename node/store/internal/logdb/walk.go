@@ -40,11 +40,19 @@ type walker struct {
 // walk counts the live bytes of covered segments, and moves large values from the tree to the
 // log. Then it empties those of the candidates that are sparse. The caller holds reclaimer.mu.
 func (db *DB) walk(candidates []uint64) (progress bool, err error) {
-	r, before, filter := &db.reclaimer, db.usage(), db.beginFilter()
+	r := &db.reclaimer
+	before := db.usage()
+	filter := db.beginFilter()
 	if len(before) == 0 && r.migrated && filter == nil {
 		return false, db.err()
 	}
-	w := walker{mover: db.newMover(), filter: filter, counted: map[uint64]usage{}, offsets: map[uint64][]uint32{}, budget: db.migrateBudget()}
+	w := walker{
+		mover:   db.newMover(),
+		filter:  filter,
+		counted: map[uint64]usage{},
+		offsets: map[uint64][]uint32{},
+		budget:  db.migrateBudget(),
+	}
 	defer w.close()
 	for number, u := range before {
 		w.counted[number] = usage{size: u.size}
@@ -81,7 +89,8 @@ func (db *DB) migrateBudget() int64 {
 func (w *walker) visitAll() (err error) {
 	for from := []byte{}; ; {
 		began := time.Now()
-		if from, err = w.slice(from); err == nil {
+		from, err = w.slice(from)
+		if err == nil {
 			err = w.flush()
 		}
 		if err != nil || from == nil {
@@ -139,7 +148,10 @@ func (w *walker) publish(before map[uint64]usage) error {
 		db.filter.Store(w.filter)
 	}
 	db.stale.Add(max(0, r.inTree-w.taken-w.left)) // deleted or overwritten since the last walk
-	r.keys, r.live, r.inTree, r.migrated = w.keys, total(w.counted).live+w.moved, w.left, w.left == 0
+	r.keys = w.keys
+	r.live = total(w.counted).live + w.moved
+	r.inTree = w.left
+	r.migrated = w.left == 0
 	changed := maps.Clone(w.counted)
 	maps.DeleteFunc(changed, func(number uint64, u usage) bool { return u == before[number] })
 	if len(changed) == 0 {

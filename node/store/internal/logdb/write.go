@@ -145,8 +145,14 @@ func (db *DB) rotate() error {
 	if err != nil {
 		return err
 	}
-	id, file, size, done := w.id, w.file, w.size, make(chan struct{})
-	w.id.number, w.file, w.size, w.checkpointed = id.number+1, next, 0, done
+	id := w.id
+	file := w.file
+	size := w.size
+	done := make(chan struct{})
+	w.id.number = id.number + 1
+	w.file = next
+	w.size = 0
+	w.checkpointed = done
 
 	full, empty := db.active, db.active.successor()
 	db.mu.Lock()
