@@ -45,7 +45,8 @@ func TestReadsOfFewDifferences(t *testing.T) {
 	res := p.run(Config{})
 	records, index := storeBytes(a)
 	t.Logf("store %d = records %d + index %d; %d keys differed; a read %d (%.2f %%), b %d (%.2f %%); messages %d",
-		records+index, records, index, res.Differed, a.read, 100*float64(a.read)/float64(records+index), b.read, 100*float64(b.read)/float64(records+index), res.In+res.Out)
+		records+index, records, index, res.Differed, a.read, 100*float64(a.read)/float64(records+index), b.read,
+		100*float64(b.read)/float64(records+index), res.In+res.Out)
 	if worst := max(a.read, b.read); worst*20 > records+index {
 		t.Errorf("%d of %d bytes were read", worst, records+index)
 	}
@@ -88,7 +89,8 @@ func TestBytesShippedToAnEmptyReplica(t *testing.T) {
 			p := newPairing(t, a, b)
 			res := p.run(Config{})
 			shipped := res.In + res.Out
-			t.Logf("%2d %% left, the %s one leads: %d bytes missing, %d shipped: %.3f times; full read %d, empty %d", left, leads, missing, shipped,
+			t.Logf("%2d %% left, the %s one leads: %d bytes missing, %d shipped: %.3f times; full read %d, empty %d",
+				left, leads, missing, shipped,
 				float64(shipped)/float64(missing), full.read, empty.read)
 			if float64(shipped) > c.most*float64(missing) || !res.Complete || sameObjects(a, b) != "" {
 				t.Errorf("%d bytes shipped for %d missing: %s %s", shipped, missing, drawResult(res), sameObjects(a, b))

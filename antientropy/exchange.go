@@ -145,7 +145,10 @@ func (x *Exchange) Changed(epoch, generation uint64) Do {
 func (x *Exchange) end(why Reason) Do {
 	x.result.Reason = why
 	x.result.Complete = why == ReasonNone && x.result.Moving == 0 && x.result.Damaged == 0
-	x.waiting, x.then, x.synced, x.wake = nil, nil, nil, 0
+	x.waiting = nil
+	x.then = nil
+	x.synced = nil
+	x.wake = 0
 	if why != ReasonNone {
 		x.result.Resume = x.at
 	}
@@ -154,13 +157,20 @@ func (x *Exchange) end(why Reason) Do {
 		return Do{Done: &r}
 	}
 	x.open = false
-	return Do{Done: &r, Send: &Message{Kind: MsgEnd, Exchange: x.cfg.Exchange, Epoch: x.cfg.Epoch, Generation: x.cfg.Generation, Reason: why}}
+	return Do{
+		Done: &r,
+		Send: &Message{Kind: MsgEnd, Exchange: x.cfg.Exchange, Epoch: x.cfg.Epoch, Generation: x.cfg.Generation, Reason: why},
+	}
 }
 
 // ask sends the next request.
 func (x *Exchange) ask(now Duration, m Message) Do {
 	x.step++
-	m.Exchange, m.Step, m.Epoch, m.Generation, m.Thorough = x.cfg.Exchange, x.step, x.cfg.Epoch, x.cfg.Generation, x.cfg.Thorough
+	m.Exchange = x.cfg.Exchange
+	m.Step = x.step
+	m.Epoch = x.cfg.Epoch
+	m.Generation = x.cfg.Generation
+	m.Thorough = x.cfg.Thorough
 	x.waiting, x.resends = &m, 0
 	return x.send(now)
 }
@@ -234,7 +244,8 @@ func (x *Exchange) read(l Load, then func(now Duration, l *Loaded) Do) Do {
 // Loaded delivers the result of Do.Load.
 func (x *Exchange) Loaded(now Duration, l *Loaded) Do {
 	then := x.then
-	if x.then = nil; then == nil {
+	x.then = nil
+	if then == nil {
 		return Do{Wake: x.wake}
 	}
 	if l.Err != nil {
@@ -261,7 +272,8 @@ func (x *Exchange) apply(now Duration, rows []Row, then func(now Duration) Do) D
 // Applied must be called when the rows in Do.Apply are merged and durable, or were refused.
 func (x *Exchange) Applied(now Duration, why Reason) Do {
 	then := x.synced
-	if x.synced = nil; then == nil {
+	x.synced = nil
+	if then == nil {
 		return Do{Wake: x.wake}
 	}
 	if why != ReasonNone {

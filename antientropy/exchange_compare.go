@@ -54,11 +54,20 @@ func (x *Exchange) nextBundle() *bundle {
 
 func (x *Exchange) loadBundle() Do {
 	b := x.bundle
-	return x.read(Load{Kind: LoadLeafRows, Leaves: b.leaves, After: b.after, Upto: End, MaxRows: CompareRows, MaxBytes: CompareBytes}, func(now Duration, l *Loaded) Do {
+	return x.read(Load{
+		Kind:     LoadLeafRows,
+		Leaves:   b.leaves,
+		After:    b.after,
+		Upto:     End,
+		MaxRows:  CompareRows,
+		MaxBytes: CompareBytes,
+	}, func(now Duration, l *Loaded) Do {
 		for i := range l.Rows {
 			x.result.Read += l.Rows[i].LeafRowSize()
 		}
-		b.rows, b.more, b.upto = l.Rows, l.More, End
+		b.rows = l.Rows
+		b.more = l.More
+		b.upto = End
 		if l.More {
 			b.upto = l.Last
 		}

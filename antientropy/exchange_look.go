@@ -15,7 +15,8 @@ type looked struct {
 
 // scheduleLook schedules the second look at the differences just found.
 func (x *Exchange) scheduleLook(now Duration) {
-	if x.lookAt = now + x.cfg.SecondLook; plant.Is(plant.ExchangeLooksOnce) {
+	x.lookAt = now + x.cfg.SecondLook
+	if plant.Is(plant.ExchangeLooksOnce) {
 		x.lookAt = now
 	}
 }
@@ -38,7 +39,8 @@ func (x *Exchange) loadPairs() Do {
 				x.batch = append(x.batch, looked{*r, p.theirs, r.Version != p.row.Version})
 			}
 		}
-		if x.pairs = x.pairs[len(l.Rows):]; len(x.pairs) == 0 {
+		x.pairs = x.pairs[len(l.Rows):]
+		if len(x.pairs) == 0 {
 			x.pairs = nil
 		}
 		return x.next(now)
@@ -71,7 +73,8 @@ func (x *Exchange) lookedAt(now Duration, m *Message) Do {
 		x.wanted = append(x.wanted, x.batch[i].row)
 	}
 	x.result.Moving += uint64(len(m.Moving))
-	if x.batch = x.batch[n:]; len(x.batch) == 0 {
+	x.batch = x.batch[n:]
+	if len(x.batch) == 0 {
 		x.batch = nil
 	}
 	return x.apply(now, m.Rows, x.next)

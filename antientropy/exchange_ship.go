@@ -52,7 +52,8 @@ func (x *Exchange) shipLeaves(now Duration) Do {
 			s.was = append(s.was, d.mine)
 		}
 	}
-	if x.direct = x.direct[n:]; len(x.direct) == 0 {
+	x.direct = x.direct[n:]
+	if len(x.direct) == 0 {
 		x.direct = nil
 	}
 	x.ship, x.at = s, s.leaves[0]
@@ -98,7 +99,14 @@ func (x *Exchange) compareLater(leaf uint16, theirs Digest) {
 // loadLeaves reads the rows of the leaves to push.
 func (x *Exchange) loadLeaves() Do {
 	s := x.ship
-	return x.read(Load{Kind: LoadLeafRows, Leaves: s.leaves, After: s.after, Upto: End, MaxRows: CompareRows, MaxBytes: CompareBytes}, func(now Duration, l *Loaded) Do {
+	return x.read(Load{
+		Kind:     LoadLeafRows,
+		Leaves:   s.leaves,
+		After:    s.after,
+		Upto:     End,
+		MaxRows:  CompareRows,
+		MaxBytes: CompareBytes,
+	}, func(now Duration, l *Loaded) Do {
 		for i := range l.Rows {
 			x.result.Read += l.Rows[i].LeafRowSize()
 		}

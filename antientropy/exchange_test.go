@@ -56,7 +56,8 @@ func TestExchangeMakesAlike(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))
 		a, b := newReplica(nil, "a"), newReplica(nil, "b")
-		differing := diverge(rng, a, b, rapid.SampledFrom([]int{1, 10, 300}).Draw(t, "keys"), rapid.SampledFrom([]float64{0, 0.1, 1}).Draw(t, "differ"))
+		differing := diverge(rng, a, b, rapid.SampledFrom([]int{1, 10, 300}).Draw(t, "keys"),
+			rapid.SampledFrom([]float64{0, 0.1, 1}).Draw(t, "differ"))
 		same := map[string]bool{}
 		want := map[string]*version.Object{}
 		for _, r := range []*replica{a, b} {
@@ -143,9 +144,13 @@ func (f *traffic) step() {
 		}
 	}
 	if p.now < f.stop && f.rng.Float64() < f.rate {
-		at, to, actor := p.a, p.b, version.Actor(10)
+		at := p.a
+		to := p.b
+		actor := version.Actor(10)
 		if f.rng.IntN(2) == 0 {
-			at, to, actor = p.b, p.a, 11
+			at = p.b
+			to = p.a
+			actor = 11
 		}
 		key := fmt.Sprint("hot", f.rng.IntN(f.keys))
 		o := f.w.write(actor, at.objects[key], "x", f.rng.IntN(4) == 0)
@@ -159,8 +164,13 @@ func (f *traffic) step() {
 func TestWritesInFlightAreNotRepaired(t *testing.T) {
 	looked := 0
 	rapid.Check(t, func(t *rapid.T) {
-		flight := inFlight{seed: rapid.Uint64().Draw(t, "seed"), full: rapid.Bool().Draw(t, "full"), keys: rapid.SampledFrom([]int{1, 30, 5000}).Draw(t, "keys"),
-			rate: rapid.Float64Range(0.01, 1).Draw(t, "rate"), lag: rapid.Bool().Draw(t, "lag")}
+		flight := inFlight{
+			seed: rapid.Uint64().Draw(t, "seed"),
+			full: rapid.Bool().Draw(t, "full"),
+			keys: rapid.SampledFrom([]int{1, 30, 5000}).Draw(t, "keys"),
+			rate: rapid.Float64Range(0.01, 1).Draw(t, "rate"),
+			lag:  rapid.Bool().Draw(t, "lag"),
+		}
 		seen, wrong := flight.exchanges(failer{t})
 		if wrong != "" {
 			t.Fatal(wrong)
@@ -225,7 +235,14 @@ func TestRepairUnderTraffic(t *testing.T) {
 		}
 		p := newPairing(nil, a, b)
 		p.t, p.rng = failer{t}, rng
-		f := &traffic{rng: rng, p: p, keys: rapid.SampledFrom([]int{3, 3000}).Draw(t, "keys"), flight: 300 * time.Millisecond, rate: 0.3, stop: time.Hour}
+		f := &traffic{
+			rng:    rng,
+			p:      p,
+			keys:   rapid.SampledFrom([]int{3, 3000}).Draw(t, "keys"),
+			flight: 300 * time.Millisecond,
+			rate:   0.3,
+			stop:   time.Hour,
+		}
 		p.between = f.step
 		p.run(Config{SecondLook: 600 * time.Millisecond})
 		for k := range p.shipped {
@@ -367,7 +384,8 @@ func TestServingLooksAgain(t *testing.T) {
 	m := &Message{Kind: MsgFetch, Epoch: 1, Nodes: []uint16{leaf}, Digests: []Digest{b.tree.Leaf(leaf)}}
 	s, do := Serve(b.view(), m)
 	b.gen++
-	if do = s.Loaded(b.view(), b.load(do.Load)); do.Send == nil || do.Send.Reason != ReasonGeneration || len(do.Send.Rows) > 0 {
+	do = s.Loaded(b.view(), b.load(do.Load))
+	if do.Send == nil || do.Send.Reason != ReasonGeneration || len(do.Send.Rows) > 0 {
 		t.Errorf("%+v", do)
 	}
 }
@@ -419,7 +437,8 @@ func TestGarbledReplies(t *testing.T) {
 			replies := 0
 			p.between = func() {
 				if len(p.toA) == 1 && replies <= at {
-					if replies++; replies > at {
+					replies++
+					if replies > at {
 						how(p.toA[0])
 					}
 				}
@@ -506,7 +525,8 @@ func TestSlowExchangeRepairsEarly(t *testing.T) {
 	b.sizes = func(*Load) (int, int) { return 1, 400 }
 	p := newPairing(t, a, b)
 	p.between = func() {
-		if p.now += time.Second / 2; p.now > time.Minute && p.result == nil {
+		p.now += time.Second / 2
+		if p.now > time.Minute && p.result == nil {
 			p.lead(p.x.Stop(ReasonStopped))
 		}
 	}

@@ -162,7 +162,8 @@ func (h *HintIndex) Kept(p uint32, target hashring.SID, size, was uint64, nowMS 
 }
 
 func (h *HintIndex) take(l *indexLine, size uint64) {
-	assert.That(l.Bytes >= size && h.bytes >= size, "E3", "hint bytes underflow: line has %d, total is %d, removing %d", l.Bytes, h.bytes, size)
+	assert.That(l.Bytes >= size && h.bytes >= size, "E3", "hint bytes underflow: line has %d, total is %d, removing %d",
+		l.Bytes, h.bytes, size)
 	l.Bytes -= size
 	h.bytes -= size
 }
@@ -239,8 +240,11 @@ func (h *HintIndex) Dirty(p uint32, target hashring.SID) uint64 { return h.Line(
 // the target must have run a complete, thorough exchange with every other owner.
 func (h *HintIndex) Clear(p uint32, target hashring.SID, gen uint64) bool {
 	l := h.find(p, target)
-	if l == nil || l.Dirty == 0 || l.Dirty != gen && !plant.Is(plant.MarkOldGeneration) {
+	if l == nil || l.Dirty == 0 {
 		return false
+	}
+	if l.Dirty != gen && !plant.Is(plant.MarkOldGeneration) {
+		return false // the target has missed more writes since
 	}
 	l.Dirty = 0
 	h.removeIfUnused(p, target)
@@ -287,7 +291,12 @@ func (h *HintIndex) Sweep(nowMS int64, may func(p uint32, target hashring.SID) b
 	for _, p := range h.Partitions() {
 		for i := range h.parts[p] {
 			l := &h.parts[p][i]
-			if l.Hints > 0 && !l.sweeping && (best == nil || l.OldestMS < best.OldestMS) && (aged(l) || h.bytes > h.budget.Bytes) && may(p, l.Target) {
+			if l.Hints == 0 || l.sweeping {
+				continue
+			}
+			oldest := best == nil || l.OldestMS < best.OldestMS
+			mustGo := aged(l) || h.bytes > h.budget.Bytes
+			if oldest && mustGo && may(p, l.Target) {
 				best, at = l, p
 			}
 		}

@@ -94,7 +94,8 @@ func TestNeverForgetsSilently(t *testing.T) {
 			case 7: // a complete exchange that began under the mark of now, or under an older one
 				mark := book.Dirty(p.Partition, p.Target)
 				if old := rng.IntN(3) == 0; old && mark > 0 {
-					if mark--; book.Clear(p.Partition, p.Target, mark) {
+					mark--
+					if book.Clear(p.Partition, p.Target, mark) {
 						t.Fatal("a newer mark went with an older exchange")
 					}
 					continue
@@ -149,7 +150,8 @@ func checkBook(t *rapid.T, book *HintIndex, held, lost []mhint) {
 					t.Fatalf("a hint was lost under mark %d, the line has %d", h.lost, got.Dirty)
 				}
 			}
-			if bytes += want.Bytes; got.Dirty != 0 {
+			bytes += want.Bytes
+			if got.Dirty != 0 {
 				marks++
 			}
 			pending += want.Hints

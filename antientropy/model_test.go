@@ -55,7 +55,8 @@ func hashOf(key string) uint64 {
 func (r *replica) stage(key string, o *version.Object) {
 	r.seq++
 	r.tree.Put(bucket, hashOf(key), r.objects[key].Hash(), o.Hash(), r.seq)
-	if r.objects[key] = o; o == nil {
+	r.objects[key] = o
+	if o == nil {
 		delete(r.objects, key)
 	}
 	r.queue = append(r.queue, stagedKey{key, o})
@@ -72,7 +73,8 @@ func (r *replica) sync(n int) {
 		s := r.queue[0]
 		r.queue = r.queue[1:]
 		r.synced++
-		if r.durable[s.key] = s.object; s.object == nil {
+		r.durable[s.key] = s.object
+		if s.object == nil {
 			delete(r.durable, s.key)
 		}
 		r.index(s.key, s.object)
@@ -107,7 +109,8 @@ func (r *replica) syncAll() { r.sync(len(r.queue)) }
 func (r *replica) merge(key string, in *version.Object) {
 	local := r.objects[key]
 	if r.guards {
-		if in = Strip(in, local, r.clock); in == nil {
+		in = Strip(in, local, r.clock)
+		if in == nil {
 			return
 		}
 	}
@@ -200,7 +203,15 @@ type pairing struct {
 }
 
 func newPairing(t testing.TB, a, b *replica) *pairing {
-	return &pairing{t: t, a: a, b: b, rng: rand.New(rand.NewPCG(1, 2)), trace: func(string, ...any) {}, shipped: map[string]int{}, nodes: map[*Message][]uint16{}}
+	return &pairing{
+		t:       t,
+		a:       a,
+		b:       b,
+		rng:     rand.New(rand.NewPCG(1, 2)),
+		trace:   func(string, ...any) {},
+		shipped: map[string]int{},
+		nodes:   map[*Message][]uint16{},
+	}
 }
 
 func (p *pairing) send(to *[]*Message, name string, m *Message) {

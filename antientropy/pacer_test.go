@@ -259,7 +259,9 @@ func TestPacerCharges(t *testing.T) {
 			now = wake
 		}
 	}
-	plain, more, less := took(0), took(1<<20), took(-150<<10)
+	plain := took(0)
+	more := took(1 << 20)
+	less := took(-150 << 10)
 	if d := more - plain; d < 990*time.Millisecond || d > 1010*time.Millisecond || less != 0 || plain == 0 {
 		t.Errorf("as asked %v, with a megabyte more %v, with less %v", plain, more, less)
 	}

@@ -82,7 +82,18 @@ type pexchange struct {
 }
 
 func newPModel(rng *rand.Rand) *pmodel {
-	m := &pmodel{rng: rng, writes: 1 + rng.IntN(15), standIns: rng.IntN(3) * rng.IntN(15), crashes: rng.IntN(2) * rng.IntN(3), lateness: 1 + rng.IntN(8), drain: 1 + rng.IntN(14), covers: map[version.Dot]version.Vector{}, sibling: map[version.Dot]version.Sibling{}, keyOf: map[version.Dot]string{}, safe: map[version.Dot]bool{}}
+	m := &pmodel{
+		rng:      rng,
+		writes:   1 + rng.IntN(15),
+		standIns: rng.IntN(3) * rng.IntN(15),
+		crashes:  rng.IntN(2) * rng.IntN(3),
+		lateness: 1 + rng.IntN(8),
+		drain:    1 + rng.IntN(14),
+		covers:   map[version.Dot]version.Vector{},
+		sibling:  map[version.Dot]version.Sibling{},
+		keyOf:    map[version.Dot]string{},
+		safe:     map[version.Dot]bool{},
+	}
 	for i := range 5 {
 		s := &pstore{id: i, objects: map[string]*version.Object{}, hints: map[hintName]*version.Object{}}
 		m.stores = append(m.stores, s)
@@ -103,7 +114,9 @@ func (m *pmodel) restart(s *pstore) {
 
 func (m *pmodel) fresh(s *pstore) {
 	m.actors++
-	s.actor, s.minted, s.stoodIn = m.actors, 0, false
+	s.actor = m.actors
+	s.minted = 0
+	s.stoodIn = false
 }
 
 func (m *pmodel) sync(s *pstore) {
@@ -150,7 +163,9 @@ func (m *pmodel) write() {
 	d := version.Dot{Actor: s.actor, Counter: s.minted}
 	sib := version.Sibling{Dot: d, HLC: version.HLC(len(m.covers) + 1), Tombstone: m.rng.IntN(2) == 0, Value: []byte("v")}
 	o := version.Write(local, seen, sib)
-	m.covers[d], m.sibling[d], m.keyOf[d] = seen, sib, key
+	m.covers[d] = seen
+	m.sibling[d] = sib
+	m.keyOf[d] = key
 	cutOff := !s.owner() && m.rng.IntN(2) == 0 // it reaches nobody
 	if s.owner() {
 		s.objects[key] = o
@@ -206,7 +221,9 @@ func (m *pmodel) merge(s *pstore, key string, in *version.Object) {
 // handOff delivers one hint: merged and synced at the target, then dropped (E3).
 func (m *pmodel) handOff() {
 	s := m.stores[3+m.rng.IntN(2)]
-	for _, n := range slices.SortedFunc(maps.Keys(s.hints), func(a, b hintName) int { return slices.Compare([]byte(fmt.Sprint(a)), []byte(fmt.Sprint(b))) }) {
+	for _, n := range slices.SortedFunc(maps.Keys(s.hints), func(a, b hintName) int {
+		return slices.Compare([]byte(fmt.Sprint(a)), []byte(fmt.Sprint(b)))
+	}) {
 		if m.rng.IntN(2) == 0 {
 			continue
 		}
@@ -239,7 +256,14 @@ func (m *pmodel) beginRound() {
 		}
 	}
 	var do RoundDo
-	m.round, do = NewRound(RoundConfig{Round: m.rounds, Epoch: 1, Generation: m.stores[m.lead].gen, Self: psid(m.lead), Owners: m.members(3), Stores: m.members(5)}, 0)
+	m.round, do = NewRound(RoundConfig{
+		Round:      m.rounds,
+		Epoch:      1,
+		Generation: m.stores[m.lead].gen,
+		Self:       psid(m.lead),
+		Owners:     m.members(3),
+		Stores:     m.members(5),
+	}, 0)
 	m.exch = nil
 	m.rounds++
 	m.do(do)
@@ -288,7 +312,9 @@ func (m *pmodel) do(do RoundDo) {
 	}
 	for _, sid := range do.Exchange {
 		e := pexchange{ask: do.Ask, with: int(sid[0] - 1), keys: []string{"k0", "k1", "k2"}, complete: true}
-		e.a, e.b, e.gen = m.stores[m.lead].boot, m.stores[e.with].boot, r.cfg.Generation
+		e.a = m.stores[m.lead].boot
+		e.b = m.stores[e.with].boot
+		e.gen = r.cfg.Generation
 		if m.broken.noPull && r.phase == Pulling || m.broken.noSpread && r.phase == Spreading {
 			e.keys = nil
 		}
@@ -321,7 +347,9 @@ func (m *pmodel) exchangeStep() {
 		e.complete, e.keys = false, nil
 	}
 	if len(e.keys) == 0 {
-		ask, with, complete := e.ask, e.with, e.complete
+		ask := e.ask
+		with := e.with
+		complete := e.complete
 		m.exch = slices.Delete(m.exch, i, i+1)
 		m.do(m.round.Passed(0, ask, psid(with), complete))
 		return

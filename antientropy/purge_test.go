@@ -105,7 +105,8 @@ func TestStripAndPurgeable(t *testing.T) {
 	}
 	clock := version.Vector{dot(1, 5), dot(2, 3)}
 	both := object(version.Vector{dot(1, 5), dot(2, 4)}, false, dot(1, 5), dot(2, 4))
-	if got := Strip(both, nil, clock); len(got.Siblings) != 1 || got.Siblings[0].Dot != dot(2, 4) || !got.Context.Equal(both.Context) || len(both.Siblings) != 2 {
+	if got := Strip(both, nil, clock); len(got.Siblings) != 1 || got.Siblings[0].Dot != dot(2, 4) ||
+		!got.Context.Equal(both.Context) || len(both.Siblings) != 2 {
 		t.Errorf("%v", got)
 	}
 	if got := Strip(both, object(clock, false, dot(1, 5)), clock); got != both {
@@ -115,7 +116,8 @@ func TestStripAndPurgeable(t *testing.T) {
 	if Strip(old, nil, clock) != nil || Strip(old, nil, nil) != old || Strip(nil, nil, clock) != nil {
 		t.Error("an old object for an absent key")
 	}
-	if got := Strip(old, object(version.Vector{dot(2, 9)}, false, dot(2, 9)), clock); got == nil || len(got.Siblings) != 0 || got.Context.Get(1) != 5 {
+	if got := Strip(old, object(version.Vector{dot(2, 9)}, false, dot(2, 9)),
+		clock); got == nil || len(got.Siblings) != 0 || got.Context.Get(1) != 5 {
 		t.Errorf("%v: the context must stay", got)
 	}
 	for i, c := range []struct {
@@ -142,7 +144,10 @@ func TestExpireIsTheSameEverywhere(t *testing.T) {
 		var all, x, y *version.Object
 		for i := range rapid.IntRange(1, 4).Draw(t, "siblings") {
 			d := version.Dot{Actor: version.Actor(i + 1), Counter: 1}
-			o := &version.Object{Context: version.Vector{d}, Siblings: []version.Sibling{{Dot: d, ExpiryMS: rapid.Int64Range(0, 4).Draw(t, "expiry"), Value: []byte("v")}}}
+			o := &version.Object{
+				Context:  version.Vector{d},
+				Siblings: []version.Sibling{{Dot: d, ExpiryMS: rapid.Int64Range(0, 4).Draw(t, "expiry"), Value: []byte("v")}},
+			}
 			all = version.Join(all, o)
 			switch rapid.IntRange(0, 2).Draw(t, "where") {
 			case 0:
@@ -177,10 +182,24 @@ func TestExpireIsTheSameEverywhere(t *testing.T) {
 func TestRoundAlone(t *testing.T) {
 	one := []Member{{sid(1), 1}}
 	r, do := NewRound(RoundConfig{Epoch: 1, Self: sid(1), Owners: one, Stores: one}, 0)
-	do = r.Confirmed(0, sid(1), Confirmation{Ask: do.Ask, Boot: 1, Epoch: 1, Seen: version.Vector{{Actor: 5, Counter: 4}, {Actor: 7, Counter: 2}}})
-	do = r.Reported(0, sid(1), Report{Ask: do.Ask, Boot: 1, Epoch: 1, Cut: version.Vector{{Actor: 7, Counter: 3}, {Actor: 8, Counter: 9}}, WallMS: 9})
+	do = r.Confirmed(0, sid(1), Confirmation{
+		Ask:   do.Ask,
+		Boot:  1,
+		Epoch: 1,
+		Seen:  version.Vector{{Actor: 5, Counter: 4}, {Actor: 7, Counter: 2}},
+	})
+	do = r.Reported(0, sid(1), Report{
+		Ask:    do.Ask,
+		Boot:   1,
+		Epoch:  1,
+		Cut:    version.Vector{{Actor: 7, Counter: 3}, {Actor: 8, Counter: 9}},
+		WallMS: 9,
+	})
 	do = r.Confirmed(0, sid(1), Confirmation{Ask: do.Ask, Boot: 1, Epoch: 1})
-	if do.Propose == nil || !do.Propose.Clock.Equal(version.Vector{{Actor: 5, Counter: 4}, {Actor: 7, Counter: 2}}) || do.Propose.ExpireMS != 9 || do.Propose.Generation != 1 {
+	if do.Propose == nil || !do.Propose.Clock.Equal(version.Vector{
+		{Actor: 5, Counter: 4},
+		{Actor: 7, Counter: 2},
+	}) || do.Propose.ExpireMS != 9 || do.Propose.Generation != 1 {
 		t.Fatalf("%v: %+v", r, do)
 	}
 	now := Duration(0)
@@ -189,7 +208,8 @@ func TestRoundAlone(t *testing.T) {
 			t.Fatal("it asks for ever")
 		}
 		now = do.Wake
-		if do = r.Wake(now); !do.Done && do.Propose == nil {
+		do = r.Wake(now)
+		if !do.Done && do.Propose == nil {
 			t.Fatalf("%+v", do)
 		}
 	}
@@ -204,7 +224,8 @@ func TestRoundAlone(t *testing.T) {
 		if i > maxGatherings {
 			t.Fatal("it gathers for ever")
 		}
-		if do = r.Reported(now, sid(3), Report{Ask: do.Ask, Boot: 1, Epoch: 1, Hints: 1}); do.Done {
+		do = r.Reported(now, sid(3), Report{Ask: do.Ask, Boot: 1, Epoch: 1, Hints: 1})
+		if do.Done {
 			break
 		}
 		now = do.Wake

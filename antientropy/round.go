@@ -27,7 +27,9 @@ type Round struct {
 // ask starts a new request, which invalidates replies to earlier ones.
 func (r *Round) ask(now Duration, phase Phase) {
 	r.question++
-	r.phase, r.asks, r.wake = phase, 0, now+purgeAnswer
+	r.phase = phase
+	r.asks = 0
+	r.wake = now + purgeAnswer
 }
 
 func (r *Round) token() uint64 { return uint64(r.cfg.Round)<<32 | uint64(r.question) }
@@ -48,7 +50,9 @@ func (r *Round) waits(now Duration, why Why, store hashring.SID, count uint64) {
 	if r.block.Why != why || r.block.Store != store {
 		r.block.Since = now
 	}
-	r.block.Why, r.block.Store, r.block.Count = why, store, count
+	r.block.Why = why
+	r.block.Store = store
+	r.block.Count = count
 }
 
 func (r *Round) gather(now Duration) RoundDo {
@@ -81,7 +85,8 @@ func (r *Round) noAction() RoundDo { return RoundDo{Wake: r.wake} }
 
 // Changed aborts the round unless the given state equals the one that it started with.
 func (r *Round) Changed(now Duration, epoch, generation uint64, owners, stores []Member) RoundDo {
-	if epoch != r.cfg.Epoch || generation != r.cfg.Generation || !slices.Equal(owners, r.cfg.Owners) || !slices.Equal(stores, r.cfg.Stores) {
+	if epoch != r.cfg.Epoch || generation != r.cfg.Generation || !slices.Equal(owners, r.cfg.Owners) ||
+		!slices.Equal(stores, r.cfg.Stores) {
 		return r.abort(now, MembersMoved, hashring.SID{})
 	}
 	return r.noAction()
@@ -133,7 +138,8 @@ func (r *Round) Reported(now Duration, from hashring.SID, rep Report) RoundDo {
 // unclean waits for a store's hints and marks to drain. All stores then report again, since they may have
 // received hints meanwhile.
 func (r *Round) unclean(now Duration, from hashring.SID, rep Report) RoundDo {
-	if r.gathers++; r.gathers > maxGatherings {
+	r.gathers++
+	if r.gathers > maxGatherings {
 		return r.abort(now, GaveUp, from)
 	}
 	if rep.Hints > 0 {
@@ -170,11 +176,14 @@ func (r *Round) others() (out []hashring.SID) {
 // Passed records that the requested exchanges with an owner, one per n, have ended. complete means that
 // all of them were Complete.
 func (r *Round) Passed(now Duration, ask uint64, with hashring.SID, complete bool) RoundDo {
-	if r.phase != Pulling && r.phase != Spreading || ask != r.token() || !slices.Contains(r.others(), with) || r.passed[with] {
+	exchanging := r.phase == Pulling || r.phase == Spreading
+	awaited := exchanging && ask == r.token() && slices.Contains(r.others(), with)
+	if !awaited || r.passed[with] {
 		return r.noAction()
 	}
 	if !complete {
-		if r.asks++; r.asks > maxPurgeAsks {
+		r.asks++
+		if r.asks > maxPurgeAsks {
 			return r.abort(now, GaveUp, with)
 		}
 		r.waits(now, PassUnfinished, with, 0)
@@ -203,7 +212,8 @@ func (r *Round) confirm(now Duration, phase Phase) RoundDo {
 // Confirmed handles an owner's reply in the survey or confirm phase.
 func (r *Round) Confirmed(now Duration, from hashring.SID, c Confirmation) RoundDo {
 	m, ok := memberOf(r.cfg.Owners, from)
-	if r.phase != Surveying && r.phase != Confirming || !ok || c.Ask != r.token() {
+	asking := r.phase == Surveying || r.phase == Confirming
+	if !asking || !ok || c.Ask != r.token() {
 		return r.noAction()
 	}
 	if !r.fits(m, c.Boot, c.Epoch, c.Generation) {
@@ -261,7 +271,9 @@ func (r *Round) Committed(now Duration, applied bool) RoundDo {
 	if !applied {
 		return r.abort(now, CommitRefused, hashring.SID{})
 	}
-	r.phase, r.wake, r.block = Purged, 0, Block{}
+	r.phase = Purged
+	r.wake = 0
+	r.block = Block{}
 	return RoundDo{Done: true}
 }
 
@@ -273,7 +285,8 @@ func (r *Round) Wake(now Duration) RoundDo {
 	if r.phase == Gathering && r.block.Why != NoReport {
 		return r.gather(now)
 	}
-	if r.asks++; r.asks > maxPurgeAsks {
+	r.asks++
+	if r.asks > maxPurgeAsks {
 		return r.abort(now, GaveUp, r.block.Store)
 	}
 	r.wake = now + purgeAnswer

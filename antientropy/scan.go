@@ -77,7 +77,8 @@ func (s *scan) settle(durable uint64) {
 		}
 		row = slices.DeleteFunc(row, func(f fresh) bool { return f.seq <= durable })
 		s.count -= len(s.notes[leaf]) - len(row)
-		if s.notes[leaf] = row; len(row) == 0 {
+		s.notes[leaf] = row
+		if len(row) == 0 {
 			delete(s.notes, leaf)
 		}
 	}

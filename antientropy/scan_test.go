@@ -84,7 +84,8 @@ func TestScanUnderWrites(t *testing.T) {
 				continue
 			}
 			var drift []uint16
-			if drift, done = tree.Absorb(rows, last, more); len(drift) > 0 {
+			drift, done = tree.Absorb(rows, last, more)
+			if len(drift) > 0 {
 				t.Fatalf("a sound tree seems to differ in %v", drift)
 			}
 		}
@@ -137,7 +138,8 @@ func TestScanNotesGo(t *testing.T) {
 	for i := range uint64(100) {
 		tree.Put(bucket, i, 0, 1, i+1)
 	}
-	if tree.Next(60); tree.scan.count != 40 || len(tree.scan.notes) != 40 {
+	tree.Next(60)
+	if tree.scan.count != 40 || len(tree.scan.notes) != 40 {
 		t.Errorf("%d notes of %d leaves", tree.scan.count, len(tree.scan.notes))
 	}
 }

@@ -260,14 +260,29 @@ func (st *stage) boot(store hashring.SID) uint64 {
 func (st *stage) survey(w []string) {
 	for _, c := range w[0] {
 		s := name(string(c))
-		st.did(st.round.Confirmed(st.now, s, Confirmation{Ask: st.round.token(), Boot: st.boot(s), Epoch: 1, Generation: 4, Seen: clock(w[1:])}))
+		st.did(st.round.Confirmed(st.now, s, Confirmation{
+			Ask:        st.round.token(),
+			Boot:       st.boot(s),
+			Epoch:      1,
+			Generation: 4,
+			Seen:       clock(w[1:]),
+		}))
 	}
 }
 
 // report: store, hints, marks, then its cut.
 func (st *stage) report(w []string) {
 	s := name(w[0])
-	st.did(st.round.Reported(st.now, s, Report{Ask: st.round.token(), Boot: st.boot(s), Epoch: 1, Generation: 4, Hints: number(w[1]), Marks: number(w[2]), Cut: clock(w[3:]), WallMS: 1000 + int64(s[0])}))
+	st.did(st.round.Reported(st.now, s, Report{
+		Ask:        st.round.token(),
+		Boot:       st.boot(s),
+		Epoch:      1,
+		Generation: 4,
+		Hints:      number(w[1]),
+		Marks:      number(w[2]),
+		Cut:        clock(w[3:]),
+		WallMS:     1000 + int64(s[0]),
+	}))
 }
 
 // reboot: the ring tells of a store's new boot.

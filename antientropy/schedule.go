@@ -130,7 +130,9 @@ func (s *Schedule) Reachable(now Duration, peer hashring.SID, yes bool) {
 	delete(s.down, peer)
 	for _, p := range s.pairs {
 		if p.Peer == peer {
-			p.returned, p.ready, p.failures = true, now, 0
+			p.returned = true
+			p.ready = now
+			p.failures = 0
 		}
 	}
 }
@@ -204,7 +206,9 @@ func (s *Schedule) Next(now Duration) (Due, bool) {
 	if best == nil {
 		return Due{}, false
 	}
-	best.running, best.began, best.serves = true, now, best.urgent
+	best.running = true
+	best.began = now
+	best.serves = best.urgent
 	s.running = append(s.running, best)
 	return Due{best.Pair, best.urgent > best.met, best.resume}, true
 }
@@ -221,7 +225,8 @@ func (s *Schedule) SkipRoutine(now Duration, pair Pair, every int) bool {
 	if !wasEqual || p.returned || p.hurried || p.urgent > p.met {
 		return false
 	}
-	if p.turns++; every <= 1 || (p.turns+p.Partition)%uint32(every) == 0 {
+	p.turns++
+	if every <= 1 || (p.turns+p.Partition)%uint32(every) == 0 {
 		return false
 	}
 	s.release(p)
@@ -277,7 +282,8 @@ func (s *Schedule) serves(now Duration, partition uint32) bool {
 // Wake returns when the next pair becomes ready, or 0 if none is waiting.
 func (s *Schedule) Wake(now Duration) (at Duration) {
 	for _, p := range s.pairs {
-		if !p.running && p.ready > now && (at == 0 || p.ready < at) {
+		waiting := !p.running && p.ready > now
+		if waiting && (at == 0 || p.ready < at) {
 			at = p.ready
 		}
 	}
@@ -294,7 +300,9 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 	p.retry = r.Reason != ReasonNone
 	switch {
 	case r.Reason == ReasonNone:
-		p.since, p.resume, p.failures = p.began, 0, 0
+		p.since = p.began
+		p.resume = 0
+		p.failures = 0
 		p.open = !r.Complete
 		p.differed = r.Moving + r.Damaged
 		p.ready = now + idleFor
@@ -305,7 +313,9 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 			p.covered = max(p.covered, p.serves)
 		}
 		if r.Complete {
-			p.equal, p.everEqual, p.returned = p.began, true, false
+			p.equal = p.began
+			p.everEqual = true
+			p.returned = false
 			p.met = max(p.met, p.serves)
 		}
 	case r.Reason == ReasonBusy || r.Reason == ReasonYielded || r.Reason == ReasonRebuilding:
@@ -331,7 +341,8 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 func (s *Schedule) stagger(p *pairState) Duration {
 	p.busy++
 	h := uint64(14695981039346656037)
-	for _, b := range append(append(append([]byte(nil), s.self[:]...), p.Peer[:]...), byte(p.Partition), byte(p.N), byte(p.busy), byte(p.busy>>8)) {
+	for _, b := range append(append(append([]byte(nil), s.self[:]...), p.Peer[:]...), byte(p.Partition), byte(p.N),
+		byte(p.busy), byte(p.busy>>8)) {
 		h = (h ^ uint64(b)) * 1099511628211
 	}
 	return Duration(h % uint64(staggerMax))
@@ -442,8 +453,16 @@ type PairDebt struct {
 func (s *Schedule) Pairs(now Duration) []PairDebt {
 	out := make([]PairDebt, len(s.pairs))
 	for i, p := range s.pairs {
-		out[i] = PairDebt{Pair: p.Pair, Keys: p.differed, Behind: now - p.equal, Never: !p.everEqual,
-			Running: p.running, Dirty: p.urgent > p.met, Unreachable: s.down[p.Peer], Failures: p.failures}
+		out[i] = PairDebt{
+			Pair:        p.Pair,
+			Keys:        p.differed,
+			Behind:      now - p.equal,
+			Never:       !p.everEqual,
+			Running:     p.running,
+			Dirty:       p.urgent > p.met,
+			Unreachable: s.down[p.Peer],
+			Failures:    p.failures,
+		}
 	}
 	return out
 }

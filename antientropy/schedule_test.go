@@ -40,7 +40,10 @@ func TestScheduleOrder(t *testing.T) {
 	s.find(Pair{2, 3, sid(3)}).returned = false
 	want := []Pair{{3, 3, sid(3)}, {4, 3, sid(3)}, {0, 3, sid(3)}, {5, 3, sid(3)}, {1, 3, sid(3)}, {2, 3, sid(2)}}
 	// p5 waits longer than p0 and p1; peer 3 is back everywhere but in p2.
-	want[2], want[3], want[4], want[5] = Pair{5, 3, sid(3)}, Pair{0, 3, sid(3)}, Pair{1, 3, sid(3)}, Pair{2, 3, sid(2)}
+	want[2] = Pair{5, 3, sid(3)}
+	want[3] = Pair{0, 3, sid(3)}
+	want[4] = Pair{1, 3, sid(3)}
+	want[5] = Pair{2, 3, sid(2)}
 	var got []Pair
 	for {
 		d, ok := s.Next(now)

@@ -51,7 +51,14 @@ func Serve(v View, m *Message) (*Serving, Do) {
 		return s, s.digests(v.Tree)
 	case MsgCompare:
 		if len(m.Nodes) <= BundleLeaves && m.After.Compare(m.Upto) < 0 && ordered(m.Rows, m.After, m.Upto) && rising(m.Nodes) {
-			return s, Do{Load: &Load{Kind: LoadLeafRows, Leaves: m.Nodes, After: m.After, Upto: m.Upto, MaxRows: CompareRows, MaxBytes: CompareBytes}}
+			return s, Do{Load: &Load{
+				Kind:     LoadLeafRows,
+				Leaves:   m.Nodes,
+				After:    m.After,
+				Upto:     m.Upto,
+				MaxRows:  CompareRows,
+				MaxBytes: CompareBytes,
+			}}
 		}
 	case MsgLook:
 		if len(m.Rows) > 0 && len(m.Rows) <= LookKeys {
@@ -59,7 +66,14 @@ func Serve(v View, m *Message) (*Serving, Do) {
 		}
 	case MsgFetch:
 		if len(m.Nodes) <= BundleLeaves && len(m.Digests) == len(m.Nodes) && rising(m.Nodes) {
-			return s, Do{Load: &Load{Kind: LoadLeafRows, Leaves: m.Nodes, After: m.After, Upto: End, MaxRows: LookKeys, MaxBytes: CompareBytes}}
+			return s, Do{Load: &Load{
+				Kind:     LoadLeafRows,
+				Leaves:   m.Nodes,
+				After:    m.After,
+				Upto:     End,
+				MaxRows:  LookKeys,
+				MaxBytes: CompareBytes,
+			}}
 		}
 	case MsgPush:
 		if len(m.Rows) > 0 && len(m.Rows) <= LookKeys {
@@ -81,7 +95,11 @@ func rising(leaves []uint16) bool {
 
 func (s *Serving) refuse(why Reason) Do {
 	r := &s.reply
-	r.Reason, r.Digests, r.Rows, r.Want, r.Moving = why, nil, nil, nil, nil
+	r.Reason = why
+	r.Digests = nil
+	r.Rows = nil
+	r.Want = nil
+	r.Moving = nil
 	return s.answer()
 }
 
@@ -182,8 +200,10 @@ func (s *Serving) look(l *Loaded) Do {
 		s.Read += mine.RecordSize()
 		send, want := lacks(theirs.Object, mine.Object), lacks(mine.Object, theirs.Object)
 		moved := mine.Version != theirs.Version || slices.Contains(s.req.Moving, uint16(i))
+		// A key that is being written will probably converge by itself. Only a thorough exchange repairs it now.
+		mayWait := moved && (send || want) && !s.req.Thorough
 		switch {
-		case mine.Damaged || !sameKey(mine, theirs) || moved && (send || want) && !s.req.Thorough:
+		case mine.Damaged || !sameKey(mine, theirs) || mayWait:
 			s.reply.Moving = append(s.reply.Moving, uint16(i))
 			continue
 		case send:

@@ -24,7 +24,8 @@ func TestDiffAgainstMaps(t *testing.T) {
 		}
 		put := func(i int, hash, v uint64) {
 			trees[i].Put(bucket, hash, maps[i][hash], v, 0)
-			if maps[i][hash] = v; v == 0 {
+			maps[i][hash] = v
+			if v == 0 {
 				delete(maps[i], hash)
 			}
 		}

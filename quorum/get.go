@@ -37,7 +37,9 @@ type getReply struct {
 // a session's context, which may be nil. purged is the partition's purge clock; see includesAfter.
 func NewGet(policy Policy, owners, fallbacks []hashring.SID, reachable func(hashring.SID) bool, after, purged version.Vector) *Get {
 	g := &Get{policy: policy, after: after, purged: purged, fallbacks: fallbacks}
-	g.owners, g.replies, g.asks = g.ownerBuf[:0], g.replyBuf[:0], g.askBuf[:0]
+	g.owners = g.ownerBuf[:0]
+	g.replies = g.replyBuf[:0]
+	g.asks = g.askBuf[:0]
 	for _, o := range owners {
 		if o == policy.Joint.From && !o.IsZero() && !reachable(policy.Joint.To) {
 			o = policy.Joint.To // the place cannot answer

@@ -1,6 +1,3 @@
-// Package quorum decides which stores an eventual request asks, which replies count, and when the request
-// has succeeded or failed. Put and Get are pure state machines without network or clock. The caller feeds
-// them replies and reads back the stores to ask next, the verdict, the receipt and the failures.
 package quorum
 
 import "github.com/quoratedb/quorate/hashring"

@@ -49,7 +49,8 @@ type putSlot struct {
 func NewPut(policy Policy, owners []hashring.SID, roles []hashring.Role, fallbacks []hashring.SID, reachable func(hashring.SID) bool) *Put {
 	p := &Put{policy: policy, spare: fallbacks}
 	p.asks = p.askBuf[:0]
-	if p.slots = p.slotBuf[:min(len(owners), inline)]; len(owners) > inline {
+	p.slots = p.slotBuf[:min(len(owners), inline)]
+	if len(owners) > inline {
 		p.slots = make([]putSlot, len(owners))
 	}
 	for i, o := range owners {
@@ -176,7 +177,9 @@ func (p *Put) Done() bool {
 func (p *Put) slot(from, target hashring.SID) *putSlot {
 	for i := range p.slots {
 		s := &p.slots[i]
-		if target.IsZero() && s.owner == from && s.role != hashring.Out || !target.IsZero() && s.owner == target && s.fallback == from {
+		asOwner := target.IsZero() && s.owner == from && s.role != hashring.Out
+		asFallback := !target.IsZero() && s.owner == target && s.fallback == from
+		if asOwner || asFallback {
 			return s
 		}
 	}
@@ -272,7 +275,8 @@ func (p *Put) Verdict() Verdict {
 	if p.enough(owners, fallbacks, isAcked) {
 		return Won
 	}
-	if owners, fallbacks = p.count(isOpen, isOpen); p.enough(owners, fallbacks, isOpen) {
+	owners, fallbacks = p.count(isOpen, isOpen)
+	if p.enough(owners, fallbacks, isOpen) {
 		return Pending
 	}
 	return Lost

@@ -118,8 +118,14 @@ func (o Options) withDefaults() Options {
 // New returns a Controller for one term of Raft leadership.
 func New(o Options) *Controller {
 	o = o.withDefaults()
-	return &Controller{opts: o, histories: map[uint32]*partitionHistory{}, stalled: map[hashring.SID]time.Duration{}, deposals: map[hashring.SID]*deposal{},
-		failover: newRateLimiter(o.Rate, o.Burst), moves: newRateLimiter(o.MoveRate, o.MoveRate)}
+	return &Controller{
+		opts:      o,
+		histories: map[uint32]*partitionHistory{},
+		stalled:   map[hashring.SID]time.Duration{},
+		deposals:  map[hashring.SID]*deposal{},
+		failover:  newRateLimiter(o.Rate, o.Burst),
+		moves:     newRateLimiter(o.MoveRate, o.MoveRate),
+	}
 }
 
 // Take records a report. Reports from non-members or about other epochs are harmless.
@@ -135,7 +141,9 @@ func (c *Controller) Take(now time.Duration, r strong.Report) {
 		s.reported = true
 	}
 	sr := h.reportOf(r.From)
-	sr.at, sr.last, sr.full = now, r.Last, r.Full
+	sr.at = now
+	sr.last = r.Last
+	sr.full = r.Full
 	o := request{r.From, r.Prefer, r.Epoch, now}
 	switch r.Kind {
 	case strong.Activate:
@@ -178,7 +186,8 @@ func (c *Controller) Move(now time.Duration, p uint32, to hashring.SID) {
 func (c *Controller) Next() time.Duration { return c.next }
 
 func (c *Controller) wake(at time.Duration) {
-	if at = max(at, 1); c.next == 0 || at < c.next {
+	at = max(at, 1)
+	if c.next == 0 || at < c.next {
 		c.next = at
 	}
 }
@@ -289,8 +298,10 @@ func (e *evaluation) decide(h *partitionHistory, p uint32, part *hashring.Partit
 		proposed = h.proposed.kind // still being committed
 		e.wake(h.proposed.at + repeatAfter)
 	}
+	activationDone := proposed == hashring.StrongActivate && cfg.Activated
+	mustWait := proposed != "" && proposed != hashring.StrongLearners && !activationDone
 	switch {
-	case proposed != "" && proposed != hashring.StrongLearners && (proposed != hashring.StrongActivate || !cfg.Activated):
+	case mustWait:
 		return decision{}, false
 	case !cfg.Activated && h.active.epoch == cfg.Epoch && h.active.by == part.Primary && e.fresh(e.now, h.active.at):
 		return decision{hashring.StrongChange{Kind: hashring.StrongActivate}, toActivate}, true
@@ -299,7 +310,8 @@ func (e *evaluation) decide(h *partitionHistory, p uint32, part *hashring.Partit
 		e.noteDisruption(e.now)
 		return d, true
 	}
-	if proposed != "" || !cfg.Activated && len(cfg.Sets) == 1 || !e.spaced(e.now, h) {
+	starting := !cfg.Activated && len(cfg.Sets) == 1
+	if proposed != "" || starting || !e.spaced(e.now, h) {
 		return decision{}, false // sets change only while the partition is stable
 	}
 	if d, ok := e.sets(h, part); ok {
@@ -334,7 +346,10 @@ func (e *evaluation) fit(all []decision) []hashring.StrongChange {
 			continue
 		}
 		h := e.histories[d.Partition]
-		h.proposed.epoch, h.proposed.kind, h.proposed.at, h.proposed.spread = d.Epoch, d.Kind, e.now, all[i].class == toSpread
+		h.proposed.epoch = d.Epoch
+		h.proposed.kind = d.Kind
+		h.proposed.at = e.now
+		h.proposed.spread = all[i].class == toSpread
 		out = append(out, *d)
 	}
 	slices.SortFunc(out, func(a, b hashring.StrongChange) int { return cmp.Compare(a.Partition, b.Partition) })

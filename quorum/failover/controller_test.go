@@ -90,14 +90,26 @@ func TestControllerChooses(t *testing.T) {
 		states      map[string]hashring.StoreState
 		want        string
 	}{
-		"the longest log":                        {heard: "b7 c9 d8", want: "c"},
-		"epoch before length":                    {heard: "b7 c2.3 d9", want: "c"},
-		"one that gossip calls dead (F05)":       {heard: "b7 c9 d8", dead: "acd", want: "c"},
-		"not one that has forgotten":             {heard: "b7 c9! d8", want: "d"},
-		"equal logs: who leads least":            {heard: "b9 c9 d9", want: "d"},
-		"not one that is suspect":                {heard: "b7 c9 d8", states: map[string]hashring.StoreState{"c": hashring.StoreSuspect}, want: "d"},
-		"not one that is down":                   {heard: "b7 c9 d8", states: map[string]hashring.StoreState{"c": hashring.StoreDown}, want: "d"},
-		"one that leaves only without others":    {heard: "b7 c9 d8", states: map[string]hashring.StoreState{"c": hashring.StoreDraining}, want: "d"},
+		"the longest log":                  {heard: "b7 c9 d8", want: "c"},
+		"epoch before length":              {heard: "b7 c2.3 d9", want: "c"},
+		"one that gossip calls dead (F05)": {heard: "b7 c9 d8", dead: "acd", want: "c"},
+		"not one that has forgotten":       {heard: "b7 c9! d8", want: "d"},
+		"equal logs: who leads least":      {heard: "b9 c9 d9", want: "d"},
+		"not one that is suspect": {
+			heard:  "b7 c9 d8",
+			states: map[string]hashring.StoreState{"c": hashring.StoreSuspect},
+			want:   "d",
+		},
+		"not one that is down": {
+			heard:  "b7 c9 d8",
+			states: map[string]hashring.StoreState{"c": hashring.StoreDown},
+			want:   "d",
+		},
+		"one that leaves only without others": {
+			heard:  "b7 c9 d8",
+			states: map[string]hashring.StoreState{"c": hashring.StoreDraining},
+			want:   "d",
+		},
 		"asked out: a live one that leads least": {kind: strong.AskOut, want: "d"},
 		"asked out: not a dead one":              {kind: strong.AskOut, dead: "d", want: "b"},
 		"asked out for one":                      {kind: strong.AskOut, prefer: "c", want: "c"},
@@ -185,7 +197,13 @@ func TestControllerLeavesHangingDisksOut(t *testing.T) {
 	// There is no other candidate: c reports that it has lost data.
 	b.say(0, strong.Stalled, "a", "")
 	b.wait(repeatAfter)
-	b.report(strong.Report{Partition: uint32(p), Kind: strong.Silent, From: sidOf("a"), Last: strong.Position{Epoch: 1, Index: 10}, Full: true})
+	b.report(strong.Report{
+		Partition: uint32(p),
+		Kind:      strong.Silent,
+		From:      sidOf("a"),
+		Last:      strong.Position{Epoch: 1, Index: 10},
+		Full:      true,
+	})
 	b.report(strong.Report{Partition: uint32(p), Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 1, Index: 9}})
 	b.dead["b"] = true
 	clear(b.ctl.deposals)
@@ -207,7 +225,9 @@ func TestControllerBoundsFailovers(t *testing.T) {
 	}
 	b.dead["a"] = true
 	b.wait(3 * time.Second) // the dead say nothing any more
-	began, named, at := b.now, 0, []int{}
+	began := b.now
+	named := 0
+	at := []int{}
 	led := map[hashring.SID]int{}
 	for named < len(lost) {
 		for _, p := range lost {
@@ -358,8 +378,20 @@ func TestControllerMoves(t *testing.T) {
 func TestControllerIsBounded(t *testing.T) {
 	b := newFixture(t, 4, 3, "abc")
 	for i := range 5000 {
-		b.report(strong.Report{Partition: uint32(i), Kind: strong.ProposalKind(i % 9), From: sidOf(fmt.Sprint("x", i)), Prefer: sidOf(fmt.Sprint("y", i)), Epoch: uint64(i)})
-		b.report(strong.Report{Partition: 0, Kind: strong.ProposalKind(i % 9), From: sidOf(fmt.Sprint("x", i)), Prefer: sidOf(fmt.Sprint("y", i)), Epoch: 99})
+		b.report(strong.Report{
+			Partition: uint32(i),
+			Kind:      strong.ProposalKind(i % 9),
+			From:      sidOf(fmt.Sprint("x", i)),
+			Prefer:    sidOf(fmt.Sprint("y", i)),
+			Epoch:     uint64(i),
+		})
+		b.report(strong.Report{
+			Partition: 0,
+			Kind:      strong.ProposalKind(i % 9),
+			From:      sidOf(fmt.Sprint("x", i)),
+			Prefer:    sidOf(fmt.Sprint("y", i)),
+			Epoch:     99,
+		})
 		b.ctl.Move(b.now, uint32(i), sidOf("x"))
 	}
 	if len(b.ctl.histories) > hashring.MaxPartitions || len(b.ctl.stalled) > hashring.MaxStores {

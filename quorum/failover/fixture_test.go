@@ -40,7 +40,10 @@ func namesOf(sids []hashring.SID) string {
 func newFixture(tb rapid.TB, partitions, replicas int, stores string) *fixture {
 	tb.Helper()
 	b := &fixture{tb: tb, ctl: New(Options{}), dead: map[string]bool{}, now: time.Hour}
-	b.apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: sidOf("cluster"), Replicas: replicas, Feature: hashring.FeatureMin}})
+	b.apply(hashring.Command{
+		Kind: hashring.KindInit,
+		Init: &hashring.Init{Cluster: sidOf("cluster"), Replicas: replicas, Feature: hashring.FeatureMin},
+	})
 	first := &hashring.FirstRing{Partitions: partitions}
 	for _, name := range strings.Split(stores, "") {
 		b.register(name)
@@ -117,7 +120,12 @@ func (b *fixture) lead(primaries string) {
 	var changes []hashring.StrongChange
 	for p := range primaries {
 		if part := &b.st.Partitions[p]; nameOf(part.Primary) != primaries[p:p+1] {
-			changes = append(changes, hashring.StrongChange{Partition: uint32(p), Epoch: part.Strong.Epoch, Kind: hashring.StrongPrimary, Primary: sidOf(primaries[p : p+1])})
+			changes = append(changes, hashring.StrongChange{
+				Partition: uint32(p),
+				Epoch:     part.Strong.Epoch,
+				Kind:      hashring.StrongPrimary,
+				Primary:   sidOf(primaries[p : p+1]),
+			})
 		}
 	}
 	if len(changes) > 0 {

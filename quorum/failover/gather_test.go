@@ -18,7 +18,12 @@ func TestControllerGathersActivations(t *testing.T) {
 	for p := range b.st.Partitions {
 		part := &b.st.Partitions[p]
 		to := part.Strong.Sets[0][(slices.Index(part.Strong.Sets[0], part.Primary)+1)%3]
-		moves = append(moves, hashring.StrongChange{Partition: uint32(p), Epoch: part.Strong.Epoch, Kind: hashring.StrongPrimary, Primary: to})
+		moves = append(moves, hashring.StrongChange{
+			Partition: uint32(p),
+			Epoch:     part.Strong.Epoch,
+			Kind:      hashring.StrongPrimary,
+			Primary:   to,
+		})
 	}
 	b.apply(hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: moves}})
 	say := func(from, to int) {

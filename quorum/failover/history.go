@@ -110,7 +110,10 @@ func (h *partitionHistory) observe(now time.Duration, cfg *hashring.StrongConfig
 			h.level = min(h.level+1, maxLevel)
 		}
 	}
-	h.epoch, h.since, h.activeAt, h.silentSince = cfg.Epoch, at, 0, 0
+	h.epoch = cfg.Epoch
+	h.since = at
+	h.activeAt = 0
+	h.silentSince = 0
 	if cfg.Activated {
 		h.activeAt = max(now, 1)
 	}

@@ -28,9 +28,12 @@ func TestControllerMovesAHotPartition(t *testing.T) {
 		"the successor has a mild one": {[]float64{900, 900, 200}, nil, "0:primary b"},
 		"the mild one gives way":       {[]float64{900, 200}, nil, "1:primary b"},
 		"the successor is dead":        {[]float64{900, 900}, func(b *fixture) { b.dead["b"] = true }, ""},
-		"no member keeps up":           {[]float64{900, 900}, func(b *fixture) { b.sayHot(0, 900, hashring.SID{}); b.sayHot(1, 900, hashring.SID{}) }, ""},
-		"something failed":             {[]float64{900, 900}, func(b *fixture) { b.ctl.noteDisruption(b.now) }, ""},
-		"the other has cooled":         {[]float64{900, 900}, func(b *fixture) { b.wait(hotFor); b.sayHot(0, 900, sidOf("b")) }, ""},
+		"no member keeps up": {[]float64{900, 900}, func(b *fixture) {
+			b.sayHot(0, 900, hashring.SID{})
+			b.sayHot(1, 900, hashring.SID{})
+		}, ""},
+		"something failed":     {[]float64{900, 900}, func(b *fixture) { b.ctl.noteDisruption(b.now) }, ""},
+		"the other has cooled": {[]float64{900, 900}, func(b *fixture) { b.wait(hotFor); b.sayHot(0, 900, sidOf("b")) }, ""},
 	} {
 		b := newFixture(t, 6, 3, "abc")
 		b.lead("aabbcc")

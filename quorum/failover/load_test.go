@@ -22,7 +22,12 @@ type busy struct {
 const busyStep = 100 * time.Millisecond
 
 func newBusy(t *testing.T, seed uint64, partitions int) *busy {
-	w := &busy{fixture: newFixture(t, partitions, 3, "abc"), rng: rand.New(rand.NewPCG(seed, 1)), asleep: map[string]time.Duration{}, active: make([]time.Duration, partitions)}
+	w := &busy{
+		fixture: newFixture(t, partitions, 3, "abc"),
+		rng:     rand.New(rand.NewPCG(seed, 1)),
+		asleep:  map[string]time.Duration{},
+		active:  make([]time.Duration, partitions),
+	}
 	w.wait(time.Minute)
 	w.fixture.changes()
 	return w

@@ -21,7 +21,11 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 		b.register("d")
 		b.register("e")
 		b.apply(hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: []hashring.StrongChange{
-			{Epoch: b.st.Partitions[0].Strong.Epoch, Kind: hashring.StrongJoint, Stores: []hashring.SID{sidOf("a"), sidOf("d"), sidOf("e")}}}}})
+			{
+				Epoch:  b.st.Partitions[0].Strong.Epoch,
+				Kind:   hashring.StrongJoint,
+				Stores: []hashring.SID{sidOf("a"), sidOf("d"), sidOf("e")},
+			}}}})
 		b.changes()
 		b.wait(time.Second)
 		b.silent("de")

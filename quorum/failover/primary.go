@@ -136,7 +136,9 @@ func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, p
 		if plant.Is(plant.FailoverNoCoolOff) {
 			stalls = false
 		}
-		n.stalled, n.deposed, n.leaving = bit(stalls), bit(sid == deposed), bit(state == hashring.StoreDraining)
+		n.stalled = bit(stalls)
+		n.deposed = bit(sid == deposed)
+		n.leaving = bit(state == hashring.StoreDraining)
 		if sid == prefer {
 			n.led = -1
 		}
@@ -149,7 +151,8 @@ func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, p
 
 func (a *candidate) compare(b *candidate) int {
 	if plant.Is(plant.FailoverLongestLog) {
-		return cmp.Or(cmp.Compare(a.stalled, b.stalled), cmp.Compare(a.deposed, b.deposed), cmp.Compare(b.last.Index, a.last.Index), a.sid.Compare(b.sid))
+		return cmp.Or(cmp.Compare(a.stalled, b.stalled), cmp.Compare(a.deposed, b.deposed),
+			cmp.Compare(b.last.Index, a.last.Index), a.sid.Compare(b.sid))
 	}
 	return cmp.Or(cmp.Compare(a.stalled, b.stalled), cmp.Compare(a.deposed, b.deposed), cmp.Compare(a.leaving, b.leaving),
 		b.last.Compare(a.last), cmp.Compare(a.led, b.led), a.sid.Compare(b.sid))

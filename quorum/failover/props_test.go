@@ -113,7 +113,10 @@ func (w *cluster) wipe(old hashring.Store) {
 	w.replace++
 	st := storeOf(fmt.Sprintf("%s%d", old.Node, w.replace))
 	st.Node = old.Node
-	next, err := w.b.st.Apply(w.b.st.Version+1, hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: st}})
+	next, err := w.b.st.Apply(w.b.st.Version+1, hashring.Command{
+		Kind:         hashring.KindReplaceStore,
+		ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: st},
+	})
 	if err != nil {
 		return // the last full one, or the last majority
 	}
@@ -198,7 +201,10 @@ func (w *cluster) commit(changes []hashring.StrongChange) {
 	if len(changes) == 0 {
 		return
 	}
-	next, err := w.b.st.Apply(w.b.st.Version+1, hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
+	next, err := w.b.st.Apply(w.b.st.Version+1, hashring.Command{
+		Kind:   hashring.KindStrong,
+		Strong: &hashring.StrongChanges{Changes: changes},
+	})
 	if err != nil {
 		return // another controller was faster
 	}

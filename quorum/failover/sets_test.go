@@ -51,7 +51,10 @@ func TestControllerReplacesMembers(t *testing.T) {
 		{"a wiped member that is not caught up", func(b *fixture) { b.dead["c"] = true; b.replace("c", "C") }, "", "a of abc+C"},
 		{"the wiped primary", func(b *fixture) { b.dead["a"] = true; b.replace("a", "A") }, "A",
 			"b of abc, b of abc+A, b of abc-Abc, b of Abc"},
-		{"a new store that dies while it learns stays a learner", func(b *fixture) { b.replace("c", "C"); b.dead["C"] = true }, "", "a of abc+C"},
+		{"a new store that dies while it learns stays a learner", func(b *fixture) {
+			b.replace("c", "C")
+			b.dead["C"] = true
+		}, "", "a of abc+C"},
 	} {
 		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
@@ -104,7 +107,8 @@ func TestControllerAborts(t *testing.T) {
 	}
 	b.activate()
 	b.wait(time.Minute)
-	if b.commit(); b.config(0)[5:] != "abc+C" {
+	b.commit()
+	if b.config(0)[5:] != "abc+C" {
 		t.Error(b.config(0))
 	}
 	b.say(0, strong.LearnerReady, b.config(0)[:1], "C")
@@ -147,13 +151,19 @@ func TestControllerFollowsAListThatGrows(t *testing.T) {
 
 func (b *fixture) grow(name string) {
 	b.tb.Helper()
-	b.apply(hashring.Command{Kind: hashring.KindGrow, Grow: &hashring.Grow{Places: []hashring.Place{{Epoch: b.st.Partitions[0].PlanEpoch(), SID: sidOf(name)}}}})
+	b.apply(hashring.Command{
+		Kind: hashring.KindGrow,
+		Grow: &hashring.Grow{Places: []hashring.Place{{Epoch: b.st.Partitions[0].PlanEpoch(), SID: sidOf(name)}}},
+	})
 }
 
 func (b *fixture) filled(name string) {
 	b.tb.Helper()
 	part := &b.st.Partitions[0]
-	b.apply(hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.Filled{Places: []hashring.Place{{Epoch: part.PlanEpoch(), SID: sidOf(name), Session: part.Session}}}})
+	b.apply(hashring.Command{
+		Kind:   hashring.KindFilled,
+		Filled: &hashring.Filled{Places: []hashring.Place{{Epoch: part.PlanEpoch(), SID: sidOf(name), Session: part.Session}}},
+	})
 }
 
 // After a forced recovery the other owners become learners, except those that may hold entries that are no
@@ -247,12 +257,15 @@ func TestControllerKeepsSetsLong(t *testing.T) {
 	if got := b.follow("D"); !strings.HasSuffix(got, "+DE") {
 		t.Errorf("a live learner is waited for: %s", got)
 	}
-	b.dead["E"], b.dead["d"], b.dead["e"] = true, true, true
+	b.dead["E"] = true
+	b.dead["d"] = true
+	b.dead["e"] = true
 	got := b.follow("D")
 	if !strings.HasPrefix(got, "a of abcde-") || !strings.HasSuffix(got, "+E") {
 		t.Errorf("a dead one is not: %s", got)
 	}
-	if c := b.st.Partitions[0].Strong; len(c.Sets) != 1 || len(c.Sets[0]) != 5 || !c.IsMember(sidOf("D")) || c.IsMember(sidOf("e")) == c.IsMember(sidOf("d")) {
+	if c := b.st.Partitions[0].Strong; len(c.Sets) != 1 || len(c.Sets[0]) != 5 || !c.IsMember(sidOf("D")) ||
+		c.IsMember(sidOf("e")) == c.IsMember(sidOf("d")) {
 		t.Errorf("%s\n%s", got, b.st.Picture())
 	}
 	delete(b.dead, "E")

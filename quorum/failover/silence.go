@@ -38,7 +38,9 @@ func (e *evaluation) depose(sid hashring.SID) {
 		e.deposals[sid] = s
 	}
 	if s.deposed == 0 {
-		s.deposed, s.boot, s.reported = max(e.now, 1), e.bootOf(sid), false
+		s.deposed = max(e.now, 1)
+		s.boot = e.bootOf(sid)
+		s.reported = false
 	}
 }
 
@@ -50,7 +52,9 @@ func (e *evaluation) countFalseAlarms() {
 		case e.bootOf(sid) != s.boot:
 			s.deposed = 0 // it was dead
 		case s.reported || late && e.alive(sid):
-			s.alarms, s.alarmed, s.deposed = min(s.alarmsAt(e.now)+1, maxAlarms), e.now, 0
+			s.alarms = min(s.alarmsAt(e.now)+1, maxAlarms)
+			s.alarmed = e.now
+			s.deposed = 0
 		case late:
 			s.deposed = 0
 		}

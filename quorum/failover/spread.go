@@ -42,8 +42,11 @@ func (e *evaluation) spread(h *partitionHistory, p uint32, part *hashring.Partit
 	if state != hashring.StoreUp || stalls || !e.alive(o.to) {
 		return hashring.SID{}, false
 	}
-	uneven := e.leads(part.Primary) >= e.leads(o.to)+spreadGap || plant.Is(plant.FailoverSpreadsEven)
-	if hot && !e.unloads(h, part.Primary, o.to) || !hot && !uneven {
+	worthwhile := e.leads(part.Primary) >= e.leads(o.to)+spreadGap || plant.Is(plant.FailoverSpreadsEven)
+	if hot {
+		worthwhile = e.unloads(h, part.Primary, o.to)
+	}
+	if !worthwhile {
 		return hashring.SID{}, false
 	}
 	if hot {

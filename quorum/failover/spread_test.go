@@ -56,7 +56,8 @@ func TestControllerSpreads(t *testing.T) {
 					t.Fatalf("%+v after %v", c, b.now-began)
 				}
 			}
-			if moves += len(changes); moves > 4+4*max(0, int((b.now-began-30*time.Second)/time.Second)+1) {
+			moves += len(changes)
+			if moves > 4+4*max(0, int((b.now-began-30*time.Second)/time.Second)+1) {
 				t.Fatalf("%d moves in %v", moves, b.now-began)
 			}
 			b.activate()

@@ -52,7 +52,13 @@ func (r *Replica) apply() {
 // tombstones: they are dropped along with their entries (dropTombstones), and the log will start after those
 // entries. c.OldExpiryMS must be that of the value which the generation has for the key.
 func (r *Replica) changeIn(generation uint64, b hashring.BucketID, c Change) {
-	w := Write{Kind: PutValue, Generation: generation, Row: Row{Bucket: b, Key: c.Key, Value: c.Value}, OldExpiryMS: c.OldExpiryMS, Lazy: generation == r.hard.Generation}
+	w := Write{
+		Kind:        PutValue,
+		Generation:  generation,
+		Row:         Row{Bucket: b, Key: c.Key, Value: c.Value},
+		OldExpiryMS: c.OldExpiryMS,
+		Lazy:        generation == r.hard.Generation,
+	}
 	if c.Value.Tombstone && !w.Lazy {
 		w.Kind, w.Row.Value = DropValue, nil
 	}
@@ -88,7 +94,9 @@ const cutBytes = 256 << 10
 // limits it cuts further, and a lagging replica will need a snapshot. Tombstones are dropped with their
 // entries: the log orders all writes, so no replica can miss a delete (3.5).
 func (r *Replica) compact() {
-	o, base, last := &r.opts, r.log.base.Index, r.log.lastIndex()
+	o := &r.opts
+	base := r.log.base.Index
+	last := r.log.lastIndex()
 	if synced := min(r.durable, r.hard.Applied); r.log.kept > o.CacheBytes {
 		r.log.shed(func(i uint64) bool { return i <= synced })
 	} else if r.log.kept > cutBytes && r.watched() { // what only watchers need stays on disk

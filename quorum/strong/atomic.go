@@ -50,7 +50,10 @@ func (r *Replica) evaluateAtomic(op *Op, reply Reply) {
 		r.reply(reply)
 		return
 	}
-	reply.Code, reply.Count, reply.Version, reply.Values = v.code, int64(v.step), v.version, v.values
+	reply.Code = v.code
+	reply.Count = int64(v.step)
+	reply.Version = v.version
+	reply.Values = v.values
 	if v.code == Done {
 		reply.Outcome = OK
 	}
@@ -65,7 +68,8 @@ func (r *Replica) evaluateAtomic(op *Op, reply Reply) {
 	if !op.ID.IsZero() {
 		e.Done = &Completion{ID: op.ID, Digest: op.digest(), Code: v.code, Version: v.version, Count: reply.Count}
 	}
-	if r.sequence(e); v.code == Done {
+	r.sequence(e)
+	if v.code == Done {
 		reply.Version = e.Value.Version
 	}
 	r.await(e.Index, reply, op.Deadline)
@@ -84,7 +88,8 @@ func (r *Replica) run(op *Op) (v verdict, err error) {
 		v.saw = max(v.saw, index)
 		value, _, code := step.effect(old, r.expiryOf(step, old))
 		if old.Live() {
-			if loaded += len(old.Data); step.Kind == OpGet {
+			loaded += len(old.Data)
+			if step.Kind == OpGet {
 				v.values[i], read = old, read+len(old.Data)
 			}
 		}
@@ -116,7 +121,8 @@ func (r *Replica) reread(op *Op, index uint64) []*Value {
 			if err != nil {
 				r.damaged(err)
 			} else if v.Live() {
-				if loaded += len(v.Data); at < index {
+				loaded += len(v.Data)
+				if at < index {
 					values[i] = v
 				}
 			}

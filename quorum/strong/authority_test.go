@@ -37,7 +37,9 @@ func (a *authority) set(why string, change func(c *Config)) {
 	c.Epoch++
 	c.Activated = false
 	change(&c)
-	a.cfg, a.silent, a.changed = c, nil, a.w.now
+	a.cfg = c
+	a.silent = nil
+	a.changed = a.w.now
 	a.w.count[why]++
 	a.w.trace("RING %s: %s", why, a.draw())
 	a.tellAll()

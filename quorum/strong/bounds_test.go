@@ -90,7 +90,15 @@ func TestBoundOfBytes(t *testing.T) {
 
 // Without a majority, entries outlive their deadlines, so a lower limit applies.
 func TestBoundAlone(t *testing.T) {
-	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{LogEntries: 1 << 20}, quiet: true}
+	st := &stage{
+		t:     t,
+		out:   new(strings.Builder),
+		links: map[string]string{},
+		now:   time.Second,
+		wall:  1_000_000,
+		opts:  Options{LogEntries: 1 << 20},
+		quiet: true,
+	}
 	st.stores([]string{"a", "b", "c"})
 	st.config([]string{"1", "a", "a,b,c"})
 	st.settle()
@@ -156,7 +164,14 @@ func TestCounterRange(t *testing.T) {
 	for _, c := range []struct {
 		from, add int64
 		code      Code
-	}{{math.MaxInt64 - 1, 1, Done}, {math.MaxInt64, 1, CounterRange}, {math.MinInt64, -1, CounterRange}, {math.MinInt64, math.MaxInt64, Done}, {0, math.MinInt64, Done}, {-1, math.MinInt64, CounterRange}} {
+	}{
+		{math.MaxInt64 - 1, 1, Done},
+		{math.MaxInt64, 1, CounterRange},
+		{math.MinInt64, -1, CounterRange},
+		{math.MinInt64, math.MaxInt64, Done},
+		{0, math.MinInt64, Done},
+		{-1, math.MinInt64, CounterRange},
+	} {
 		zero, _, _ := (&Op{Kind: OpIncrement, Delta: c.from}).effect(nil, 0)
 		if _, sum, code := (&Op{Kind: OpIncrement, Delta: c.add}).effect(zero, 0); code != c.code || code == Done && sum != c.from+c.add {
 			t.Errorf("%d + %d: %d %v", c.from, c.add, sum, code)
@@ -248,14 +263,23 @@ func TestSets(t *testing.T) {
 			}
 		}
 	})
-	if none := (&Config{}); none.majority(func(hashring.SID) bool { return true }) || none.agreed(func(hashring.SID) uint64 { return 9 }) != 0 {
+	if none := (&Config{}); none.majority(func(hashring.SID) bool { return true }) ||
+		none.agreed(func(hashring.SID) uint64 { return 9 }) != 0 {
 		t.Error("no set agrees to something")
 	}
 }
 
 // If the best log is unreadable, the new primary retries the pull and then seals another majority.
 func TestPullOfNothing(t *testing.T) {
-	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{LogEntries: 100, CutEntries: 50}, quiet: true}
+	st := &stage{
+		t:     t,
+		out:   new(strings.Builder),
+		links: map[string]string{},
+		now:   time.Second,
+		wall:  1_000_000,
+		opts:  Options{LogEntries: 100, CutEntries: 50},
+		quiet: true,
+	}
 	st.stores([]string{"a", "b", "c"})
 	st.config([]string{"1", "a", "a,b,c"})
 	st.settle()
@@ -281,7 +305,15 @@ func TestPullOfNothing(t *testing.T) {
 
 // A deleted key leaves nothing behind once its entry is cut, even at a store that installed a snapshot.
 func TestDeletedLeavesNothing(t *testing.T) {
-	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, opts: Options{Heartbeat: time.Second, LogEntries: 8, CutEntries: 2, SliceRows: 2}, quiet: true}
+	st := &stage{
+		t:     t,
+		out:   new(strings.Builder),
+		links: map[string]string{},
+		now:   time.Second,
+		wall:  1_000_000,
+		opts:  Options{Heartbeat: time.Second, LogEntries: 8, CutEntries: 2, SliceRows: 2},
+		quiet: true,
+	}
 	st.stores([]string{"a", "b", "c"})
 	st.config([]string{"1", "a", "a,b,c"})
 	st.settle()
@@ -327,7 +359,8 @@ func TestDeletedLeavesNothing(t *testing.T) {
 			}
 		}
 		if a.disk.hard.Applied != a.disk.hard.Commit || len(rows)-left != 3 || left > 0 {
-			t.Errorf("%s: applied %d of %d, %d values, of %d others are traces", a.name, a.disk.hard.Applied, a.disk.hard.Commit, len(rows)-left, left)
+			t.Errorf("%s: applied %d of %d, %d values, of %d others are traces",
+				a.name, a.disk.hard.Applied, a.disk.hard.Commit, len(rows)-left, left)
 		}
 	}
 }

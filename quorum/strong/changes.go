@@ -74,7 +74,9 @@ func (r *Replica) unwatched() uint64 {
 		return applied
 	}
 	if r.now.Mono >= k.nextAt {
-		k.aged, k.next, k.nextAt = k.next, applied, r.now.Mono+RetainFor
+		k.aged = k.next
+		k.next = applied
+		k.nextAt = r.now.Mono + RetainFor
 	}
 	old := applied - min(applied, RetainEntries)
 	return min(applied, max(k.aged, old-old%uint64(r.opts.CutEntries)))

@@ -133,7 +133,9 @@ func (c *client) draw() *operation {
 	op.h.Value = fmt.Sprintf("v%d", w.hist.values)
 	op.h.Kind, op.op.Kind = check.Write, OpPut
 	if w.chance(0.2) {
-		op.h.Kind, op.op.Kind, op.h.Value = check.Delete, OpDelete, ""
+		op.h.Kind = check.Delete
+		op.op.Kind = OpDelete
+		op.h.Value = ""
 	}
 	op.op.Data = []byte(op.h.Value)
 	if w.chance(0.6) {
@@ -253,7 +255,8 @@ func (h *history) replied(n *node, reply Reply) {
 	if !ok {
 		return // nobody waits
 	}
-	w.trace("%s answers %s %s: %v %v %v %s again=%v", n.name(), a.op.what(), a.op.op.Key, reply.Outcome, reply.Code, reply.Version, drawValue(reply.Value), reply.Again)
+	w.trace("%s answers %s %s: %v %v %v %s again=%v",
+		n.name(), a.op.what(), a.op.op.Key, reply.Outcome, reply.Code, reply.Version, drawValue(reply.Value), reply.Again)
 	if o := w.at(w.ring.cfg.Primary); h.leadsAt(n) && o != nil && o != n && h.leadsAt(o) {
 		w.count["answer of an old primary: "+reply.Outcome.String()]++
 	}
@@ -289,7 +292,8 @@ func (h *history) holds(n *node, o *operation, reply Reply) {
 		fail("S9", "%s answers a read at %d, committed is %d", n.name(), reply.Applied, len(h.w.log))
 	}
 	if got := reply.Value; got.Live() != want.Live() || got.Live() && got.Version != want.Version {
-		fail("state", "%s answers a read (%s) of %s at %d with %s, the log says %s", n.name(), o.what(), o.op.Key, reply.Applied, drawValue(got), drawValue(want))
+		fail("state", "%s answers a read (%s) of %s at %d with %s, the log says %s",
+			n.name(), o.what(), o.op.Key, reply.Applied, drawValue(got), drawValue(want))
 	}
 }
 
@@ -312,7 +316,8 @@ func (o *operation) result(a *attempt, reply Reply) {
 	if o.finished {
 		return
 	}
-	decided := reply.Outcome == OK || reply.Outcome == No && (reply.Code == PreconditionFailed || reply.Code == NotCounter || reply.Code == CounterRange)
+	decided := reply.Outcome == OK ||
+		reply.Outcome == No && (reply.Code == PreconditionFailed || reply.Code == NotCounter || reply.Code == CounterRange)
 	if reply.Outcome == No && !decided {
 		o.refused++
 	}
@@ -439,13 +444,16 @@ func (h *history) judgeCounters() error {
 			if a.sum&b.sum != a.sum && a.sum&b.sum != b.sum {
 				return violation{"counter", fmt.Sprintf("sums %b and %b", a.sum, b.sum)}
 			}
-			if a.ret < b.call && (a.sum&^b.sum != 0 || b.bit != 0 && a.sum&b.bit != 0 || bits.OnesCount64(uint64(a.sum)) == bits.OnesCount64(uint64(b.sum)) && b.bit != 0) {
+			if a.ret < b.call &&
+				(a.sum&^b.sum != 0 || b.bit != 0 && a.sum&b.bit != 0 ||
+					bits.OnesCount64(uint64(a.sum)) == bits.OnesCount64(uint64(b.sum)) && b.bit != 0) {
 				return violation{"counter", fmt.Sprintf("%b was seen by %v, and %b later from %v", a.sum, a.ret, b.sum, b.call)}
 			}
 		}
 		for _, o := range h.counts {
 			if o.bit != 0 && a.sum&o.bit != 0 && (o.call > a.ret || !o.ok && !o.unknown) {
-				return violation{"counter", fmt.Sprintf("sum %b at %v holds %b, called at %v ok=%v unknown=%v", a.sum, a.ret, o.bit, o.call, o.ok, o.unknown)}
+				return violation{"counter",
+					fmt.Sprintf("sum %b at %v holds %b, called at %v ok=%v unknown=%v", a.sum, a.ret, o.bit, o.call, o.ok, o.unknown)}
 			}
 		}
 	}

@@ -47,13 +47,21 @@ func (r *Replica) differing() bool {
 
 // trusted reports whether the local values may serve reads.
 func (r *Replica) trusted() bool {
-	return !r.suspect && (!r.trust.broken && !r.differing() || plant.Is(plant.StrongDivergedServes))
+	if r.suspect {
+		return false
+	}
+	agrees := !r.trust.broken && !r.differing()
+	return agrees || plant.Is(plant.StrongDivergedServes)
 }
 
 // fit reports whether this store may lead: it has lost no data and its values match their sum. A store
 // that differs from a long-silent primary also qualifies, since it may have the only correct copy.
 func (r *Replica) fit() bool {
-	return r.trusted() || !r.suspect && !r.hard.Diverged && r.now.Mono >= r.heardAt+2*r.opts.Silence
+	if r.trusted() {
+		return true
+	}
+	primarySilent := r.now.Mono >= r.heardAt+2*r.opts.Silence
+	return primarySilent && !r.suspect && !r.hard.Diverged
 }
 
 // takeSum handles the primary's sum and verdict in an Append.
@@ -66,7 +74,8 @@ func (r *Replica) takeSum(m *Message) {
 		t.at, t.sum = m.SumAt, m.Sum
 		r.compareSum()
 	}
-	if m.Differs && r.differing() && (t.pulled != r.cfg.Epoch || r.now.Mono >= t.pulledAt+r.opts.Doubt) {
+	justPulled := t.pulled == r.cfg.Epoch && r.now.Mono < t.pulledAt+r.opts.Doubt
+	if m.Differs && r.differing() && !justPulled {
 		t.broken = true
 	}
 }
@@ -82,7 +91,10 @@ func (r *Replica) compareSum() {
 		t.conflicts++
 		r.hurryScrub()
 	}
-	t.off, t.epoch, t.checked, t.at = off, r.cfg.Epoch, t.at, 0
+	t.off = off
+	t.epoch = r.cfg.Epoch
+	t.checked = t.at
+	t.at = 0
 }
 
 // correctSum handles a finished scrub, which found that the values differ from their sum by off.
@@ -128,14 +140,23 @@ func (r *Replica) diverge() {
 		r.scrub = scrub{rounds: r.scrub.rounds}
 		r.forfeit = r.cfg.Primary == r.self
 	}
-	if (r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads) || t.sumChanged && len(r.members) > 1) && r.lead != nil {
+	diverged := r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads)
+	othersMayKnowBetter := t.sumChanged && len(r.members) > 1
+	if r.lead != nil && (diverged || othersMayKnowBetter) {
 		r.resign()
 	}
 	if len(r.members) <= 1 && t.err != nil {
 		r.out.Err = t.err
 	}
-	t.broken, t.sumChanged, t.err = false, false, nil
-	if !r.hard.Diverged || r.install != nil || r.suspect || r.cfg.Primary == r.self || !r.cfg.Holds(r.self) || r.hard.Promised != r.cfg.Epoch {
+	t.broken = false
+	t.sumChanged = false
+	t.err = nil
+	needsCopy := r.hard.Diverged && r.install == nil && !r.suspect
+	if !needsCopy {
+		return
+	}
+	follows := r.cfg.Primary != r.self && r.cfg.Holds(r.self) && r.hard.Promised == r.cfg.Epoch
+	if !follows {
 		return
 	}
 	if t.askedAt == 0 || r.due(t.askedAt, r.retry()) {
@@ -162,7 +183,10 @@ func (r *Replica) valuesRebuilt(in *install) {
 		t.rebuilds++
 	}
 	r.hard.Diverged = false
-	t.at, t.off, t.checked, t.correction = 0, 0, 0, 0
+	t.at = 0
+	t.off = 0
+	t.checked = 0
+	t.correction = 0
 }
 
 // resign steps down and asks for a new epoch, which may name this store again.
@@ -174,12 +198,24 @@ func (r *Replica) resign() {
 
 // compareFollower records a follower's offset. If the follower differs, the primary scrubs its own values.
 func (r *Replica) compareFollower(p *peer, m *Message) {
-	p.differs, p.compared, p.off = m.Differs, m.SumAt > 0, m.Sum
-	if l := r.lead; p.differs && !r.scrub.hurry && (l.doubtAt == 0 || r.now.Mono >= l.doubtAt+2*r.opts.Doubt || r.majorityOffset() != 0) {
-		l.doubtAt, l.doubtScrub = r.now.Mono, r.scrub.rounds
-		r.hurryScrub()
+	p.differs = m.Differs
+	p.compared = m.SumAt > 0
+	p.off = m.Sum
+	if p.differs && !r.scrub.hurry {
+		r.doubtOwnValues()
 	}
 	r.checkCorrection(p)
+}
+
+// doubtOwnValues makes the primary scrub its values, unless it has just done so for the same reason.
+func (r *Replica) doubtOwnValues() {
+	l := r.lead
+	justDoubted := l.doubtAt != 0 && r.now.Mono < l.doubtAt+2*r.opts.Doubt
+	if !justDoubted || r.majorityOffset() != 0 {
+		l.doubtAt = r.now.Mono
+		l.doubtScrub = r.scrub.rounds
+		r.hurryScrub()
+	}
 }
 
 // majorityOffset returns the nonzero offset shared by a majority of some set, or 0.
@@ -211,6 +247,11 @@ func (r *Replica) followerIsWrong(p *peer) bool {
 	if !p.differs || !p.compared {
 		return false
 	}
+	if r.cfg.majority(r.offBy(0)) {
+		return true
+	}
+	// Two members that differ have no majority, so the primary's own scrub decides.
 	l := r.lead
-	return r.cfg.majority(r.offBy(0)) || len(r.members) == 2 && r.trust.correction == 0 && r.scrub.rounds > l.doubtScrub && r.now.Mono >= l.doubtAt+r.opts.Doubt
+	scrubbedClean := r.trust.correction == 0 && r.scrub.rounds > l.doubtScrub
+	return len(r.members) == 2 && scrubbedClean && r.now.Mono >= l.doubtAt+r.opts.Doubt
 }

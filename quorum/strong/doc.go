@@ -43,4 +43,17 @@
 // A store that is too far behind for the log pulls a snapshot (snapshot.go). A restarted primary
 // never resumes its epoch; it asks for a new one (AskOut). For leases, see lease.go,
 // and for values that expire, expiry.go.
+//
+// # Invariants
+//
+//  1. An epoch has at most one primary, and a store that has promised an epoch accepts nothing from older ones.
+//  2. A new primary holds every committed entry before it appends: it has sealed a majority of every set, and pulled
+//     the best log among them.
+//  3. An entry is committed once a majority of every set has synced it, and it never changes afterwards.
+//  4. A reply reveals only committed entries.
+//
+// # The design that lost
+//
+// A Raft group for each partition would hold hundreds of elections when one node dies, and could choose primaries and
+// members that the ring knows nothing of. Here the ring's one group decides both, and a partition only replicates.
 package strong

@@ -66,7 +66,8 @@ func (r *Replica) overdue(v *Value) bool {
 
 // unexpired is current for the primary. If the key is overdue, it appends the expiry and returns that (Y2).
 func (r *Replica) unexpired(b hashring.BucketID, key []byte) (v *Value, index uint64, err error) {
-	if v, index, err = r.current(b, key); err != nil || !r.overdue(v) {
+	v, index, err = r.current(b, key)
+	if err != nil || !r.overdue(v) {
 		return v, index, err
 	}
 	if plant.Is(plant.StrongExpiryUnlogged) {
@@ -136,14 +137,25 @@ func (r *Replica) sweepNext() {
 	if !r.due(s.notBefore, 0) {
 		return
 	}
-	s.token, s.fromMS, s.nextMS, s.notBefore = r.newID(), s.nextMS, math.MaxInt64, r.now.Mono+r.opts.Sweep
-	r.out.Loads = append(r.out.Loads, Load{Token: s.token, Part: PartExpiries, Generation: r.hard.Generation,
-		After: binary.BigEndian.AppendUint64(nil, uint64(s.fromMS)), Rows: min(sweepRows, r.opts.SliceRows), Bytes: r.opts.SliceBytes})
+	s.token = r.newID()
+	s.fromMS = s.nextMS
+	s.nextMS = math.MaxInt64
+	s.notBefore = r.now.Mono + r.opts.Sweep
+	r.out.Loads = append(r.out.Loads, Load{
+		Token:      s.token,
+		Part:       PartExpiries,
+		Generation: r.hard.Generation,
+		After:      binary.BigEndian.AppendUint64(nil, uint64(s.fromMS)),
+		Rows:       min(sweepRows, r.opts.SliceRows),
+		Bytes:      r.opts.SliceBytes,
+	})
 }
 
 // swept handles a loaded slice.
 func (r *Replica) swept(rows []Row, more bool, err error) {
-	s, before, n := &r.lead.sweep, r.expired, 0
+	s := &r.lead.sweep
+	before := r.expired
+	n := 0
 	if err == nil {
 		n, err = r.expireRows(rows)
 	}
@@ -154,7 +166,8 @@ func (r *Replica) swept(rows []Row, more bool, err error) {
 		r.damaged(err)
 	case n < len(rows) || more:
 		rest := rows[min(n, len(rows)-1)].Value
-		if s.nextMS = min(s.nextMS, rest.ExpiryMS); r.expired > before && r.overdue(rest) {
+		s.nextMS = min(s.nextMS, rest.ExpiryMS)
+		if r.expired > before && r.overdue(rest) {
 			s.notBefore = 0 // catch up without a pause
 		}
 	}
@@ -168,7 +181,8 @@ func (r *Replica) expireRows(rows []Row) (n int, err error) {
 		if err != nil {
 			return n, err
 		}
-		if size += old.Size(); r.overdue(old) {
+		size += old.Size()
+		if r.overdue(old) {
 			r.appendExpiry(rows[n].Bucket, rows[n].Key, old)
 		}
 	}

@@ -12,7 +12,13 @@ func (r *Replica) onSeal(from hashring.SID, m *Message) {
 	if !r.admits(from, m) {
 		return
 	}
-	r.sendAfter(from, &Message{Kind: MsgSealAck, Epoch: m.Epoch, Full: !r.suspect || plant.Is(plant.StrongSuspectAttests), Last: r.log.last(), Commit: r.hard.Commit})
+	r.sendAfter(from, &Message{
+		Kind:   MsgSealAck,
+		Epoch:  m.Epoch,
+		Full:   !r.suspect || plant.Is(plant.StrongSuspectAttests),
+		Last:   r.log.last(),
+		Commit: r.hard.Commit,
+	})
 }
 
 // onPull sends a new primary the entries that it lacks. No earlier epoch can change this log any more.
@@ -44,8 +50,11 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	ack := &Message{Kind: MsgAppendAck, Epoch: m.Epoch, Full: !r.suspect, Round: m.Round}
 	r.reportOffset(ack)
 	r.lend(m, ack)
-	if at := r.log.epochAt(m.Prev.Index); m.Prev.Index > r.log.base.Index && at != m.Prev.Epoch && !(plant.Is(plant.StrongNoPrevCheck) && at != 0) {
-		ack.Prev, ack.Reject, ack.Match = m.Prev, true, r.hint(m.Prev.Index)
+	if at := r.log.epochAt(m.Prev.Index); m.Prev.Index > r.log.base.Index && at != m.Prev.Epoch &&
+		!(plant.Is(plant.StrongNoPrevCheck) && at != 0) {
+		ack.Prev = m.Prev
+		ack.Reject = true
+		ack.Match = r.hint(m.Prev.Index)
 		r.sendAfter(from, ack)
 		return
 	}
@@ -59,7 +68,9 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 		r.raiseCommit(min(m.Commit, r.log.lastIndex()))
 	}
 	r.safe = max(r.safe, m.Safe)
-	ack.Match, ack.Applied, ack.WallMS = known, r.kept(), r.now.WallMS
+	ack.Match = known
+	ack.Applied = r.kept()
+	ack.WallMS = r.now.WallMS
 	ack.Calm = m.Calm && !ack.Differs
 	r.sendAfter(from, ack)
 }
@@ -76,7 +87,8 @@ func (r *Replica) hint(prev uint64) uint64 {
 // accept appends the entries after prev, which is known to match. Existing entries are kept, so a late,
 // short Append never truncates. A conflict truncates the tail, which cannot be committed (S8).
 func (r *Replica) accept(prev Position, entries []*Entry) {
-	if plant.Is(plant.StrongShortTruncates) && prev.Index+uint64(len(entries)) < r.log.lastIndex() && prev.Index+uint64(len(entries)) >= r.hard.Commit {
+	if plant.Is(plant.StrongShortTruncates) && prev.Index+uint64(len(entries)) < r.log.lastIndex() &&
+		prev.Index+uint64(len(entries)) >= r.hard.Commit {
 		r.cutTail(prev.Index + uint64(len(entries)) + 1)
 	}
 	for i, e := range entries {
@@ -131,15 +143,25 @@ func (r *Replica) onConfirm(from hashring.SID, m *Message) {
 // position. It waits for no sync: the value is either committed or makes the coordinator poll again. A
 // request with epoch 0 is not a quorum read and gets the applied value.
 func (r *Replica) onPeek(from hashring.SID, m *Message) {
-	out := &Message{Kind: MsgPeekReply, Epoch: m.Epoch, ID: m.ID, Promised: r.hard.Promised, Full: r.trusted(), Last: r.log.last(), Commit: r.hard.Commit}
+	out := &Message{
+		Kind:     MsgPeekReply,
+		Epoch:    m.Epoch,
+		ID:       m.ID,
+		Promised: r.hard.Promised,
+		Full:     r.trusted(),
+		Last:     r.log.last(),
+		Commit:   r.hard.Commit,
+	}
 	v, index, err := r.current(m.Bucket, m.Key)
 	if err != nil {
 		r.damaged(err)
 		return
 	}
-	if out.Value, out.Open = v, index > r.hard.Commit; out.Open && m.Epoch == 0 {
+	out.Value, out.Open = v, index > r.hard.Commit
+	if out.Open && m.Epoch == 0 {
 		out.Open = false
-		if out.Value, err = r.store.Value(r.hard.Generation, m.Bucket, m.Key); err != nil {
+		out.Value, err = r.store.Value(r.hard.Generation, m.Bucket, m.Key)
+		if err != nil {
 			r.damaged(err)
 			return
 		}

@@ -85,13 +85,16 @@ func (r *Replica) Configure(cfg Config) {
 		r.abandonOrphans()
 	}
 	r.cfg, r.members = cfg, cfg.Members()
-	r.heardAt, r.forfeit, r.handing = r.now.Mono, false, false
+	r.heardAt = r.now.Mono
+	r.forfeit = false
+	r.handing = false
 	r.trust.at = 0
 	r.leave()
 	r.keepOnlyCopy()
 	switch {
 	case cfg.Primary != r.self || r.hard.Promised > cfg.Epoch:
-	case r.suspect, r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads), r.hard.Promised == cfg.Epoch && !plant.Is(plant.StrongRestartLeads):
+	case r.suspect, r.hard.Diverged && !plant.Is(plant.StrongDivergedLeads),
+		r.hard.Promised == cfg.Epoch && !plant.Is(plant.StrongRestartLeads):
 		r.forfeit = true // S3: this store may have led the epoch before a restart
 	case cfg.Inherited && !plant.Is(plant.StrongInheritsEpoch) && !plant.Is(plant.StrongRestartLeads):
 		r.forfeit = true
@@ -115,7 +118,8 @@ func (r *Replica) leave() {
 		r.lentUntil = 0
 		r.promise(r.cfg.Epoch)
 	}
-	if !r.cfg.Activated || r.log.lastIndex() == 0 || r.hard.Promised > r.cfg.Epoch && !plant.Is(plant.StrongLeavesStale) {
+	ringIsStale := r.hard.Promised > r.cfg.Epoch && !plant.Is(plant.StrongLeavesStale)
+	if !r.cfg.Activated || r.log.lastIndex() == 0 || ringIsStale {
 		return
 	}
 	r.dropInstall()
@@ -189,7 +193,8 @@ func (r *Replica) progress() {
 	}
 	if own := r.promiseOwn(); own && max(r.promiseSeq, r.logSeq) <= r.synced || plant.Is(plant.StrongSealUnsynced) {
 		l.attest(attested{r.self, !r.suspect, r.log.last()})
-		if r.cfg.majority(l.sealed) || plant.Is(plant.StrongOneSetSeals) && (&Config{Sets: r.cfg.Sets[len(r.cfg.Sets)-1:]}).majority(l.sealed) {
+		if r.cfg.majority(l.sealed) ||
+			plant.Is(plant.StrongOneSetSeals) && (&Config{Sets: r.cfg.Sets[len(r.cfg.Sets)-1:]}).majority(l.sealed) {
 			r.chooseLog()
 			return
 		}
@@ -222,7 +227,9 @@ func (r *Replica) chooseLog() {
 		r.takeLead()
 		return
 	}
-	l.phase, l.tries, l.pullNow = pulling, 0, true
+	l.phase = pulling
+	l.tries = 0
+	l.pullNow = true
 	l.after = min(r.log.lastIndex(), l.best.last.Index)
 }
 
@@ -238,7 +245,8 @@ func (r *Replica) pull() {
 	if !l.pullNow && !r.due(l.sentAt, r.retry()) {
 		return
 	}
-	if l.tries++; l.tries > pullTries {
+	l.tries++
+	if l.tries > pullTries {
 		l.unseal(l.best.from)
 		l.phase, l.sentAt = sealing, r.now.Mono-r.retry()
 		r.wake(r.now.Mono)
@@ -263,10 +271,14 @@ func (r *Replica) onPullReply(from hashring.SID, m *Message) {
 		return
 	}
 	if at := r.log.epochAt(l.after); at != m.Prev.Epoch && l.after > r.hard.Commit {
-		l.after, l.tries, l.pullNow = r.hard.Commit, 0, true // committed entries always match
+		// committed entries always match
+		l.after = r.hard.Commit
+		l.tries = 0
+		l.pullNow = true
 		return
 	}
-	assert.That(r.log.epochAt(l.after) == m.Prev.Epoch, "S4", "commit %d is of epoch %d here, %d at %s", l.after, r.log.epochAt(l.after), m.Prev.Epoch, from.Short())
+	assert.That(r.log.epochAt(l.after) == m.Prev.Epoch, "S4", "commit %d is of epoch %d here, %d at %s",
+		l.after, r.log.epochAt(l.after), m.Prev.Epoch, from.Short())
 	if len(m.Entries) == 0 {
 		return // it cannot read them; retry up to pullTries times
 	}
@@ -283,7 +295,9 @@ func (r *Replica) onPullReply(from hashring.SID, m *Message) {
 func (r *Replica) takeLead() {
 	l := r.lead
 	r.assertSealed()
-	l.phase, l.toldAt, l.beatAt = leading, r.now.Mono-r.retry(), r.now.Mono
+	l.phase = leading
+	l.toldAt = r.now.Mono - r.retry()
+	l.beatAt = r.now.Mono
 	r.findPeers()
 	l.barrier = r.log.lastIndex() + 1
 	if plant.Is(plant.StrongNoBarrier) {
@@ -302,7 +316,8 @@ func (r *Replica) assertSealed() {
 	}
 	assert.That(r.cfg.majority(l.sealed), "S6", "leading epoch %d without majorities", l.epoch)
 	for _, a := range l.seals {
-		assert.That(!a.full || a.last.Compare(r.log.last()) <= 0, "S6", "leading epoch %d at %v, %s has %v", l.epoch, r.log.last(), a.from.Short(), a.last)
+		assert.That(!a.full || a.last.Compare(r.log.last()) <= 0, "S6", "leading epoch %d at %v, %s has %v",
+			l.epoch, r.log.last(), a.from.Short(), a.last)
 	}
 }
 
@@ -310,7 +325,9 @@ func (r *Replica) assertSealed() {
 func (r *Replica) sequence(e *Entry) {
 	l := r.lead
 	assert.That(l != nil && l.phase == leading && l.epoch == r.hard.Promised, "S3", "an entry without the role")
-	e.Epoch, e.Index, e.TimeMS = l.epoch, r.log.lastIndex()+1, r.logTime()
+	e.Epoch = l.epoch
+	e.Index = r.log.lastIndex() + 1
+	e.TimeMS = r.logTime()
 	if e.Value != nil {
 		e.Value.Version = Version{max(r.cfg.Incarnation, e.Value.Version.Incarnation), e.Epoch, e.Index}
 	}
@@ -368,8 +385,13 @@ func (l *lead) match(r *Replica) func(hashring.SID) uint64 {
 
 // propose queues a report for the failover controller.
 func (r *Replica) propose(kind ProposalKind, prefer hashring.SID) {
-	r.out.Proposals = append(r.out.Proposals, Proposal{Kind: kind, Epoch: r.cfg.Epoch, Prefer: prefer,
-		Last: Position{r.log.epochAt(r.durable), r.durable}, Full: r.fit()})
+	r.out.Proposals = append(r.out.Proposals, Proposal{
+		Kind:   kind,
+		Epoch:  r.cfg.Epoch,
+		Prefer: prefer,
+		Last:   Position{r.log.epochAt(r.durable), r.durable},
+		Full:   r.fit(),
+	})
 }
 
 // watch reports what the failover controller must act on: a silent primary, an epoch to activate, a

@@ -53,7 +53,9 @@ func (r *Replica) lend(m, ack *Message) {
 		return
 	}
 	if r.hard.Lease < r.opts.Lease {
-		r.hard.Lease, r.hardDirty, r.lendSeq = r.opts.Lease, true, r.seq
+		r.hard.Lease = r.opts.Lease
+		r.hardDirty = true
+		r.lendSeq = r.seq
 	}
 	if r.lendSeq > r.synced && !plant.Is(plant.StrongLeaseUnsynced) {
 		return
@@ -143,7 +145,8 @@ func (r *Replica) lent(p *peer, m *Message) {
 // arrived, so a lease that is valid by that clock was valid after the read arrived.
 func (r *Replica) leased() bool {
 	l := r.lead
-	if r.opts.Lease == 0 || !l.active || r.handing && !plant.Is(plant.StrongLeaseKept) {
+	givenUp := r.handing && !plant.Is(plant.StrongLeaseKept)
+	if r.opts.Lease == 0 || !l.active || givenUp {
 		return false
 	}
 	now, cfg := r.leaseClock(), r.cfg
@@ -152,7 +155,8 @@ func (r *Replica) leased() bool {
 	}
 	return cfg.majority(func(s hashring.SID) bool {
 		p := l.peer(s)
-		return s == r.self || p != nil && p.full && now < p.leased
+		granted := p != nil && p.full && now < p.leased
+		return s == r.self || granted
 	})
 }
 

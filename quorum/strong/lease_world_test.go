@@ -53,7 +53,8 @@ func (n *node) real(t time.Duration) time.Duration {
 // pause stops a node; suspended its monotonic clock too.
 func (n *node) pause(suspended bool) {
 	n.paused, n.pausedAt = true, n.bootTime()
-	if n.suspended = suspended; suspended {
+	n.suspended = suspended
+	if suspended {
 		n.w.count["suspend"]++
 	}
 }

@@ -128,7 +128,8 @@ func (l *log) hold(e *Entry) {
 func (l *log) note(e *Entry) {
 	for c := range e.Changes {
 		k := string(appendKey(nil, e.Bucket, c.Key))
-		if l.newest[k] = (keyInLog{c.Value, l.newest[k].count + 1}); plant.Is(plant.AtomicHalfPending) {
+		l.newest[k] = (keyInLog{c.Value, l.newest[k].count + 1})
+		if plant.Is(plant.AtomicHalfPending) {
 			break
 		}
 	}

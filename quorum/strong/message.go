@@ -14,13 +14,16 @@ type MessageKind uint8
 // The comments list the fields that each kind uses. Every request also carries the sender's Epoch, which
 // the reply echoes.
 const (
-	MsgSeal           MessageKind = 1  // primary: promise my epoch
-	MsgSealAck        MessageKind = 2  // Full, Last, Commit
-	MsgNak            MessageKind = 3  // Promised: above Epoch, so the requester's epoch is over
-	MsgPull           MessageKind = 4  // new primary: send the entries after Prev.Index
-	MsgPullReply      MessageKind = 5  // Prev: as in my log; Entries; Last; Gone: already cut
-	MsgAppend         MessageKind = 6  // Prev, Entries, Commit, Safe, Round, Asked; SumAt, Sum: my sum at an index; Differs: your values are wrong
-	MsgAppendAck      MessageKind = 7  // Match, Applied, Full, Round, WallMS, Differs, Asked, Lease; SumAt, Sum: my offset. With Reject: the request's Prev, Match: retry after it, no WallMS
+	MsgSeal      MessageKind = 1 // primary: promise my epoch
+	MsgSealAck   MessageKind = 2 // Full, Last, Commit
+	MsgNak       MessageKind = 3 // Promised: above Epoch, so the requester's epoch is over
+	MsgPull      MessageKind = 4 // new primary: send the entries after Prev.Index
+	MsgPullReply MessageKind = 5 // Prev: as in my log; Entries; Last; Gone: already cut
+	// Prev, Entries, Commit, Safe, Round, Asked; SumAt, Sum: my sum at an index; Differs: your values are wrong
+	MsgAppend MessageKind = 6
+	// Match, Applied, Full, Round, WallMS, Differs, Asked, Lease; SumAt, Sum: my offset. With Reject: the request's
+	// Prev, Match: retry after it, no WallMS
+	MsgAppendAck      MessageKind = 7
 	MsgConfirm        MessageKind = 8  // Round
 	MsgConfirmAck     MessageKind = 9  // Round, Full
 	MsgReadIndex      MessageKind = 10 // replica: ID
@@ -28,13 +31,16 @@ const (
 	MsgPeek           MessageKind = 12 // quorum read: ID, Bucket, Key
 	MsgPeekReply      MessageKind = 13 // ID, Full, Promised, Last, Commit, Value: the key's newest, Open: not known to be committed
 	MsgSnapOffer      MessageKind = 14 // Prev: the base of my log, which yours does not reach; Round, Commit
-	MsgSnapAsk        MessageKind = 15 // Part, Prev: start of the snapshot (zero: start one), After, Match: for PartLog, send the entries after it
-	MsgSnapReply      MessageKind = 16 // Part, Prev, After, Match echoed; Rows or Entries; Next, More; Commit: my applied index; LogTimeMS; Gone: start over
-	MsgRelease        MessageKind = 17 // primary: the lease of my epoch is over
-	MessageKindCount  MessageKind = 18
+	// Part, Prev: start of the snapshot (zero: start one), After, Match: for PartLog, send the entries after it
+	MsgSnapAsk MessageKind = 15
+	// Part, Prev, After, Match echoed; Rows or Entries; Next, More; Commit: my applied index; LogTimeMS; Gone: start over
+	MsgSnapReply     MessageKind = 16
+	MsgRelease       MessageKind = 17 // primary: the lease of my epoch is over
+	MessageKindCount MessageKind = 18
 )
 
-var messageNames = [MessageKindCount]string{"", "seal", "seal_ack", "nak", "pull", "pull_reply", "append", "append_ack", "confirm", "confirm_ack",
+var messageNames = [MessageKindCount]string{"", "seal", "seal_ack", "nak", "pull", "pull_reply", "append",
+	"append_ack", "confirm", "confirm_ack",
 	"read_index", "read_index_reply", "peek", "peek_reply", "snap_offer", "snap_ask", "snap_reply", "release"}
 
 func (k MessageKind) String() string {
@@ -126,7 +132,9 @@ func (m *Message) String() string {
 		}
 	}
 	k := m.Kind
-	field(k == MsgAppend || k == MsgPull || k == MsgPullReply || k == MsgAppendAck && m.Reject || m.Prev != Position{}, "prev", m.Prev)
+	alwaysHasPrev := k == MsgAppend || k == MsgPull || k == MsgPullReply
+	rejects := k == MsgAppendAck && m.Reject
+	field(alwaysHasPrev || rejects || m.Prev != Position{}, "prev", m.Prev)
 	field(k == MsgSealAck || k == MsgPullReply || k == MsgPeekReply, "last", m.Last)
 	for i, e := range m.Entries {
 		if i == 3 && len(m.Entries) > 4 {
@@ -149,7 +157,14 @@ func (m *Message) String() string {
 	for _, f := range []struct {
 		set  bool
 		name string
-	}{{m.Reject, "reject"}, {m.Open, "open"}, {m.More, "more"}, {m.Gone, "gone"}, {m.Differs, "differs"}, {m.Kind == MsgSealAck && !m.Full, "not full"}} {
+	}{
+		{m.Reject, "reject"},
+		{m.Open, "open"},
+		{m.More, "more"},
+		{m.Gone, "gone"},
+		{m.Differs, "differs"},
+		{m.Kind == MsgSealAck && !m.Full, "not full"},
+	} {
 		if f.set {
 			b.WriteString(" " + f.name)
 		}

@@ -45,7 +45,9 @@ func TestModel(t *testing.T) {
 	for _, k := range slices.Sorted(maps.Keys(total)) {
 		t.Logf("%8d %s", total[k], k)
 	}
-	for _, must := range []string{"T1", "T2", "T3", "T4", "activate", "learners", "snapshot", "crash", "pause", "cut", "suspect", "island", "betray", "burst", "deaf", "rot", "rot with its sum", "rebuilt", "pull", "op ok", "op unknown", "op mismatch", "suspend", "hand-over", "read by a lease",
+	for _, must := range []string{"T1", "T2", "T3", "T4", "activate", "learners", "snapshot", "crash", "pause", "cut",
+		"suspect", "island", "betray", "burst", "deaf", "rot", "rot with its sum", "rebuilt", "pull", "op ok",
+		"op unknown", "op mismatch", "suspend", "hand-over", "read by a lease",
 		"read 0 quorum=false", "read 1 quorum=false", "read 2 quorum=true", "read stale"} {
 		if total[must] == 0 && *modelSeeds >= 40 {
 			t.Errorf("no %s in %d seeds", must, *modelSeeds)
@@ -54,17 +56,47 @@ func TestModel(t *testing.T) {
 }
 
 func newWorld(seed uint64) *world {
-	w := &world{rng: rand.New(rand.NewPCG(seed, 77)), link: map[[2]int]bool{}, lags: map[[2]int]time.Duration{}, created: map[Position]*Entry{}, requests: map[RequestID]uint64{},
-		keys: map[string][]*Entry{}, trace: func(string, ...any) {}, wallStart: 1_800_000_000_000, count: map[string]int{}}
+	w := &world{
+		rng:       rand.New(rand.NewPCG(seed, 77)),
+		link:      map[[2]int]bool{},
+		lags:      map[[2]int]time.Duration{},
+		created:   map[Position]*Entry{},
+		requests:  map[RequestID]uint64{},
+		keys:      map[string][]*Entry{},
+		trace:     func(string, ...any) {},
+		wallStart: 1_800_000_000_000,
+		count:     map[string]int{},
+	}
 	w.hist = history{w: w, adds: map[string]int{}}
 	w.faults = drawFaults(w)
-	w.opts = Options{Heartbeat: 50 * ms, Retry: 60 * ms, Silence: 400 * ms, Disk: 500 * ms, CommitDelay: 2 * ms, Window: 3 * time.Second, Doubt: 700 * ms,
-		LogEntries: 24, CutEntries: 4, CacheBytes: 600, AppendBytes: 300, InFlight: 6, FlightBytes: 700, Pending: 40, PendingBytes: 2500, AloneBytes: 1200, KeyInFlight: 4, Apply: 5, SliceRows: 2}
+	w.opts = Options{
+		Heartbeat:    50 * ms,
+		Retry:        60 * ms,
+		Silence:      400 * ms,
+		Disk:         500 * ms,
+		CommitDelay:  2 * ms,
+		Window:       3 * time.Second,
+		Doubt:        700 * ms,
+		LogEntries:   24,
+		CutEntries:   4,
+		CacheBytes:   600,
+		AppendBytes:  300,
+		InFlight:     6,
+		FlightBytes:  700,
+		Pending:      40,
+		PendingBytes: 2500,
+		AloneBytes:   1200,
+		KeyInFlight:  4,
+		Apply:        5,
+		SliceRows:    2,
+	}
 	if w.chance(0.3) { // slowly, entry by entry
 		w.opts.AppendBytes, w.opts.InFlight = 1, 1
 	}
 	if w.chance(0.3) { // an idle primary learns late that it is none
-		w.opts.Heartbeat, w.opts.Retry, w.opts.Silence = 300*ms, 200*ms, 800*ms
+		w.opts.Heartbeat = 300 * ms
+		w.opts.Retry = 200 * ms
+		w.opts.Silence = 800 * ms
 		if w.chance(0.5) {
 			w.opts.Heartbeat, w.opts.Silence = 800*ms, 1800*ms
 		}
@@ -112,14 +144,32 @@ func drawFaults(w *world) faults {
 		}
 		return 0
 	}
-	f := faults{loss: pick(0.6, 0.25), dup: pick(0.5, 0.3), slow: pick(0.6, 0.15), slowSync: pick(0.5, 0.05),
-		crash: every(0.7, 300*ms), pause: every(0.5, 400*ms), cut: every(0.6, 300*ms), change: every(0.7, 250*ms),
-		island: every(0.3, 500*ms), betray: every(0.3, 400*ms), burst: every(0.3, 600*ms), lag: every(0.3, 500*ms), deafen: every(0.3, 600*ms), handOver: every(0.3, 500*ms),
-		clock: w.chance(0.4), suspect: w.chance(0.3), clients: 2 + w.rng.IntN(5), v: 3, lifetime: 8 * time.Second}
+	f := faults{
+		loss:     pick(0.6, 0.25),
+		dup:      pick(0.5, 0.3),
+		slow:     pick(0.6, 0.15),
+		slowSync: pick(0.5, 0.05),
+		crash:    every(0.7, 300*ms),
+		pause:    every(0.5, 400*ms),
+		cut:      every(0.6, 300*ms),
+		change:   every(0.7, 250*ms),
+		island:   every(0.3, 500*ms),
+		betray:   every(0.3, 400*ms),
+		burst:    every(0.3, 600*ms),
+		lag:      every(0.3, 500*ms),
+		deafen:   every(0.3, 600*ms),
+		handOver: every(0.3, 500*ms),
+		clock:    w.chance(0.4),
+		suspect:  w.chance(0.3),
+		clients:  2 + w.rng.IntN(5),
+		v:        3,
+		lifetime: 8 * time.Second,
+	}
 	if w.chance(0.2) {
 		f.v = 1 + w.rng.IntN(5)
 	}
-	if f.rot = every(0.3, 400*ms); f.rot > 0 {
+	f.rot = every(0.3, 400*ms)
+	if f.rot > 0 {
 		f.suspect, f.v = false, max(f.v, 3) // two stores of three that are wrong are too many
 	}
 	f.eager = pick(0.7, 0.2)

@@ -125,7 +125,9 @@ func (w *world) reformat() {
 		if n.up {
 			n.crash()
 		}
-		n.sid, n.disk, n.suspect = w.newSID(), newDisk(), false
+		n.sid = w.newSID()
+		n.disk = newDisk()
+		n.suspect = false
 		n.start()
 	}
 }

@@ -45,7 +45,10 @@ func (c *Condition) Holds(old *Value) bool {
 	if !old.Live() {
 		return c.IfMatch.IsZero() && !c.IfPresent
 	}
-	return !c.IfNoneMatch && (c.IfMatch.IsZero() || old.Version == c.IfMatch || slices.Contains(c.Or, old.Version))
+	if c.IfNoneMatch {
+		return false
+	}
+	return c.IfMatch.IsZero() || old.Version == c.IfMatch || slices.Contains(c.Or, old.Version)
 }
 
 // Op is a write at the primary.

@@ -67,7 +67,14 @@ func TestLargeValuesAreWaitedFor(t *testing.T) {
 		trio.now.Mono += beat
 		overtaking := Position{last.Epoch, last.Index + 1}
 		n, _ := trio.told(func(r *Replica) {
-			r.Receive(hashring.SID{2}, &Message{Kind: MsgAppendAck, Epoch: 1, Full: true, Prev: overtaking, Reject: true, Match: last.Index})
+			r.Receive(hashring.SID{2}, &Message{
+				Kind:   MsgAppendAck,
+				Epoch:  1,
+				Full:   true,
+				Prev:   overtaking,
+				Reject: true,
+				Match:  last.Index,
+			})
 		})
 		if again := n > 0; again != c.reject {
 			t.Errorf("%d bytes: %d entries go again after a message that overtook them", c.size, n)

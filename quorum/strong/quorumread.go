@@ -72,7 +72,10 @@ func (q *QuorumRead) Step(now time.Duration) (out ReadStep) {
 	}
 	switch {
 	case q.ask: // a new poll discards earlier replies
-		q.id, q.replies, q.ask, q.askedAt = q.newIDs(), nil, false, now
+		q.id = q.newIDs()
+		q.replies = nil
+		q.ask = false
+		q.askedAt = now
 		q.askMissing(&out)
 	case q.pollAt == 0 && now >= q.askedAt+q.retry:
 		q.askedAt = now
@@ -89,7 +92,10 @@ func (q *QuorumRead) Step(now time.Duration) (out ReadStep) {
 func (q *QuorumRead) askMissing(out *ReadStep) {
 	for _, s := range q.members {
 		if q.reply(s) == nil {
-			out.Sends = append(out.Sends, Send{To: s, Msg: &Message{Kind: MsgPeek, Epoch: q.cfg.Epoch, ID: q.id, Bucket: q.read.Bucket, Key: q.read.Key}})
+			out.Sends = append(out.Sends, Send{
+				To:  s,
+				Msg: &Message{Kind: MsgPeek, Epoch: q.cfg.Epoch, ID: q.id, Bucket: q.read.Bucket, Key: q.read.Key},
+			})
 		}
 	}
 }
@@ -119,8 +125,9 @@ func (q *QuorumRead) conclude(now time.Duration, out *ReadStep) {
 		}
 	}
 	full := func(s hashring.SID) bool { m := q.reply(s); return m != nil && m.Full }
+	answered := best != nil && q.pollAt == 0
 	switch {
-	case best != nil && q.pollAt == 0 && (q.cfg.majority(full) || plant.Is(plant.StrongPeekOne)):
+	case answered && (q.cfg.majority(full) || plant.Is(plant.StrongPeekOne)):
 		if !best.Open || plant.Is(plant.StrongPeekOpen) {
 			end(Done, OK)
 			out.Reply.Value, out.Reply.Applied = best.Value, best.Commit

@@ -60,7 +60,10 @@ func (r *Replica) found(reply Reply, v *Value, index uint64, err error) Reply {
 		r.damaged(err)
 		return Reply{Waiter: reply.Waiter, Outcome: No, Code: Corrupt}
 	}
-	reply.Outcome, reply.Code, reply.Value, reply.Applied = OK, Done, v, index
+	reply.Outcome = OK
+	reply.Code = Done
+	reply.Value = v
+	reply.Applied = index
 	if v != nil {
 		reply.Version = v.Version
 	}
@@ -250,7 +253,9 @@ func (r *Replica) askReadIndex() {
 	if !slices.ContainsFunc(v.waits, func(w validatedRead) bool { return !w.known }) {
 		return
 	}
-	v.asked, v.open, v.at = r.newID(), true, r.now.Mono
+	v.asked = r.newID()
+	v.open = true
+	v.at = r.now.Mono
 	for i := range v.waits {
 		if v.waits[i].id == 0 || plant.Is(plant.StrongIndexInOneRoom) {
 			v.waits[i].id = v.asked

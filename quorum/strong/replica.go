@@ -82,7 +82,17 @@ func New(self hashring.SID, opts Options, store Storage, saved Saved, firstID ui
 	if plant.Is(plant.StrongIDsRepeat) {
 		firstID = 0
 	}
-	r := &Replica{self: self, opts: opts.withDefaults(), store: store, suspect: saved.Suspect, hard: saved.Hard, log: newLog(saved.Hard.Base), id: firstID, now: now, heardAt: now.Mono}
+	r := &Replica{
+		self:    self,
+		opts:    opts.withDefaults(),
+		store:   store,
+		suspect: saved.Suspect,
+		hard:    saved.Hard,
+		log:     newLog(saved.Hard.Base),
+		id:      firstID,
+		now:     now,
+		heardAt: now.Mono,
+	}
 	if err := r.restore(saved); err != nil {
 		return nil, err
 	}
@@ -94,7 +104,8 @@ func (r *Replica) restore(saved Saved) error {
 	h := &r.hard
 	last := h.Base.Index + uint64(len(saved.Log))
 	if h.Applied < h.Base.Index || h.Commit < h.Applied || last < h.Commit {
-		return fmt.Errorf("strong partition: base %v, applied %d, commit %d, last index %d are inconsistent", h.Base, h.Applied, h.Commit, last)
+		return fmt.Errorf("strong partition: base %v, applied %d, commit %d, last index %d are inconsistent",
+			h.Base, h.Applied, h.Commit, last)
 	}
 	if plant.Is(plant.StrongRestartTruncates) {
 		last = h.Commit
@@ -127,7 +138,10 @@ func (r *Replica) Begin(now Now, seq uint64) {
 	if seq <= r.synced || seq < r.seq {
 		assert.Fail("D1", "batch %d after %d, synced %d", seq, r.seq, r.synced)
 	}
-	r.before, r.now, r.seq, r.postponed = r.now, now, seq, false
+	r.before = r.now
+	r.now = now
+	r.seq = seq
+	r.postponed = false
 	r.out, r.spare = Out{Sends: r.spare.Sends, Replies: r.spare.Replies}, Out{}
 	if r.wakeAt != 0 && now.Mono >= r.wakeAt+r.opts.Silence/2 && !plant.Is(plant.StrongSleeperSpeaks) {
 		r.wokeAt = now.Mono
@@ -286,7 +300,9 @@ func (r *Replica) send(to hashring.SID, m *Message) {
 // sendAfter sends a message once the promise and the log are durable (D1).
 func (r *Replica) sendAfter(to hashring.SID, m *Message) {
 	gate := max(r.promiseSeq, r.logSeq)
-	if gate <= r.synced || plant.Is(plant.StrongAckUnsynced) && m.Kind == MsgAppendAck || plant.Is(plant.StrongSealUnsynced) && m.Kind == MsgSealAck {
+	plantedAck := plant.Is(plant.StrongAckUnsynced) && m.Kind == MsgAppendAck
+	plantedSeal := plant.Is(plant.StrongSealUnsynced) && m.Kind == MsgSealAck
+	if gate <= r.synced || plantedAck || plantedSeal {
 		gate = 0
 	}
 	r.out.Sends = append(r.out.Sends, Send{To: to, Gate: gate, Msg: m})
@@ -302,7 +318,8 @@ func (r *Replica) wantRing(epoch uint64) { r.out.WantRing = max(r.out.WantRing, 
 
 // wake asks for a step at t.
 func (r *Replica) wake(t time.Duration) {
-	if t = max(t, 1); r.out.Wake == 0 || t < r.out.Wake {
+	t = max(t, 1)
+	if r.out.Wake == 0 || t < r.out.Wake {
 		r.out.Wake = t
 	}
 }
@@ -336,7 +353,9 @@ func (r *Replica) promise(epoch uint64) {
 	assert.That(epoch > r.hard.Promised, "S2", "promise %d after %d", epoch, r.hard.Promised)
 	r.assertLent(epoch)
 	r.hard.Lease = min(r.hard.Lease, r.opts.Lease) // any lease from before a restart has expired
-	r.hard.Promised, r.hardDirty, r.promiseSeq = epoch, true, r.seq
+	r.hard.Promised = epoch
+	r.hardDirty = true
+	r.promiseSeq = r.seq
 	if r.lead != nil && r.lead.epoch < epoch {
 		r.depose()
 	}
@@ -381,7 +400,8 @@ func (r *Replica) entry(i uint64) *Entry {
 		return e
 	}
 	e, err := r.store.Entry(i)
-	if err == nil && (e == nil || e.Index != i || e.Epoch != r.log.epochAt(i)) {
+	matches := e != nil && e.Index == i && e.Epoch == r.log.epochAt(i)
+	if err == nil && !matches {
 		err = fmt.Errorf("strong partition: entry %d does not match its log header", i)
 	}
 	if err != nil {
@@ -399,7 +419,8 @@ func (r *Replica) slice(i, last uint64) []*Entry {
 		if e == nil {
 			break
 		}
-		if size += e.Size(); size > r.opts.AppendBytes && len(out) > 0 {
+		size += e.Size()
+		if size > r.opts.AppendBytes && len(out) > 0 {
 			break
 		}
 		out = append(out, e)

@@ -84,7 +84,9 @@ func (r *Replica) onAppendAck(from hashring.SID, m *Message) {
 		if !p.probing && p.flying > overtaken && r.now.Mono < p.ackAt+r.ackTimeout(p) {
 			return // the missing entries are still in flight
 		}
-		if m.Prev.Index > p.match && m.Prev.Index == p.next-1 || !p.probing && m.Prev.Index > p.match {
+		// While probing, only the answer to the latest probe counts.
+		current := !p.probing || m.Prev.Index == p.next-1
+		if current && m.Prev.Index > p.match {
 			p.next = max(p.match, min(m.Match, r.log.lastIndex())) + 1
 			p.probing, p.probeNow = true, true
 		}
@@ -96,7 +98,9 @@ func (r *Replica) onAppendAck(from hashring.SID, m *Message) {
 		p.match, p.ackAt = m.Match, r.now.Mono
 	}
 	if p.probing || p.next <= p.match {
-		p.next, p.probing, p.flying = p.match+1, false, 0
+		p.next = p.match + 1
+		p.probing = false
+		p.flying = 0
 		p.ackAt = r.now.Mono
 	}
 }
@@ -129,19 +133,26 @@ func (r *Replica) flushPeer(p *peer) {
 	sent := false
 	if !p.probing && p.match+1 < p.next && r.due(p.ackAt, r.ackTimeout(p)) {
 		// Presumed lost. Probe again from the earliest point that needs no snapshot.
-		p.next, p.probing, p.probeNow = max(p.match, r.log.base.Index)+1, true, true
+		p.next = max(p.match, r.log.base.Index) + 1
+		p.probing = true
+		p.probeNow = true
 	}
-	if p.behind = p.next <= r.log.base.Index; p.behind && p.match >= r.log.base.Index {
-		p.next, p.behind, p.probing = p.match+1, false, false
+	p.behind = p.next <= r.log.base.Index
+	if p.behind && p.match >= r.log.base.Index {
+		p.next = p.match + 1
+		p.behind = false
+		p.probing = false
 	}
 	switch {
 	case p.behind:
-		if sent = r.due(p.askedAt, r.retry()); sent {
+		sent = r.due(p.askedAt, r.retry())
+		if sent {
 			p.askedAt = r.now.Mono
 			r.sendToPeer(p, &Message{Kind: MsgSnapOffer, Prev: r.log.base, Commit: r.hard.Commit})
 		}
 	case p.probing:
-		if sent = p.probeNow || r.due(p.askedAt, r.ackTimeout(p)); sent {
+		sent = p.probeNow || r.due(p.askedAt, r.ackTimeout(p))
+		if sent {
 			n := r.appendTo(p)
 			p.askedAt, p.asked = r.now.Mono, r.bytesOf(p.next, p.next+uint64(n)-1)
 		}
@@ -165,9 +176,13 @@ func (r *Replica) flushPeer(p *peer) {
 // the primary is alive.
 func (r *Replica) calm(p *peer) bool {
 	l := r.lead
-	return l.active && r.opts.Lease == 0 && len(l.pend)+len(l.waits)+len(r.cfg.Learners) == 0 &&
-		!p.behind && !p.probing && p.full && !p.differs && p.round == l.round &&
-		p.match == r.log.lastIndex() && p.applied == r.hard.Applied && p.sentCommit == r.hard.Commit
+	nothingToDo := l.active && r.opts.Lease == 0 && len(l.pend)+len(l.waits)+len(r.cfg.Learners) == 0
+	if !nothingToDo {
+		return false
+	}
+	healthy := !p.behind && !p.probing && p.full && !p.differs
+	hasEverything := p.match == r.log.lastIndex() && p.applied == r.hard.Applied && p.sentCommit == r.hard.Commit
+	return healthy && hasEverything && p.round == l.round
 }
 
 func (r *Replica) nextBeat(p *peer) time.Duration {
@@ -235,8 +250,9 @@ func (r *Replica) bytesOf(from, to uint64) (n int) {
 func (r *Replica) remind(p *peer) {
 	l := r.lead
 	commit := p.sentCommit < min(r.hard.Commit, p.next-1) && l.commitAt != 0 && r.due(l.commitAt, r.opts.CommitDelay)
+	keepsUp := !p.behind && !p.probing
 	switch {
-	case !p.behind && !p.probing && (commit || r.due(r.nextBeat(p), 0)):
+	case keepsUp && (commit || r.due(r.nextBeat(p), 0)):
 		r.heartbeat(p)
 	case p.member && p.roundSent < l.round, p.probing && r.needsKeepalive(p) && r.due(r.nextBeat(p), 0):
 		r.sendToPeer(p, &Message{Kind: MsgConfirm})
@@ -301,7 +317,13 @@ func (r *Replica) confirm() {
 // confirmed returns a predicate for the stores that have confirmed the current round.
 func (l *lead) confirmed(r *Replica) func(hashring.SID) bool {
 	return func(s hashring.SID) bool {
+		if s == r.self {
+			return true
+		}
 		p := l.peer(s)
-		return s == r.self || p != nil && p.full && (p.round >= l.round || plant.Is(plant.StrongNoConfirm))
+		if p == nil || !p.full {
+			return false
+		}
+		return p.round >= l.round || plant.Is(plant.StrongNoConfirm)
 	}
 }

@@ -16,7 +16,13 @@ func (w *world) putCold() {
 	if n == nil || !n.up {
 		return
 	}
-	op := &Op{Kind: OpPut, Bucket: bucket, Key: fmt.Appendf(nil, "cold%d", w.rng.IntN(coldKeys)), Data: fmt.Appendf(nil, "c%d", w.rng.IntN(1000)), Deadline: w.now + time.Second}
+	op := &Op{
+		Kind:     OpPut,
+		Bucket:   bucket,
+		Key:      fmt.Appendf(nil, "cold%d", w.rng.IntN(coldKeys)),
+		Data:     fmt.Appendf(nil, "c%d", w.rng.IntN(1000)),
+		Deadline: w.now + time.Second,
+	}
 	if w.chance(0.2) {
 		op.Kind, op.Data = OpDelete, nil
 	}
@@ -27,7 +33,8 @@ func (w *world) putCold() {
 // happens in a restart and the store's sum fits it: what a lost write would look like.
 func (w *world) rot() {
 	n := w.anyNode()
-	if !w.sound() || !n.up || n.suspect || len(n.batches) > 0 || len(n.view.staged)+len(n.view.held) > 0 || !w.ring.cfg.IsMember(n.sid) || len(w.ring.cfg.Members()) < 3 {
+	if !w.sound() || !n.up || n.suspect || len(n.batches) > 0 || len(n.view.staged)+len(n.view.held) > 0 ||
+		!w.ring.cfg.IsMember(n.sid) || len(w.ring.cfg.Members()) < 3 {
 		return
 	}
 	key := testKey(bucket, fmt.Appendf(nil, "cold%d", w.rng.IntN(coldKeys)))

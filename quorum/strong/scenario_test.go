@@ -111,21 +111,25 @@ func init() {
 		"limit":     func(st *stage, w []string) { st.links[w[0]] = w[1] }, // so many more, then cut
 		"hold":      func(st *stage, w []string) { st.link("hold", w) },
 		"join":      func(st *stage, w []string) { clear(st.links) },
-		"release":   func(st *stage, w []string) { clear(st.links); st.flight, st.held = append(st.flight, st.held...), nil },
-		"slow":      func(st *stage, w []string) { st.at(w[0]).slow = true },
-		"sync":      func(st *stage, w []string) { st.at(w[0]).slow = false },
-		"crash":     (*stage).crash,
-		"forget":    (*stage).forget,
-		"spoil":     (*stage).spoil,
-		"scrub":     (*stage).scrub,
-		"start":     func(st *stage, w []string) { st.at(w[0]).start() },
-		"show":      (*stage).show,
-		"narrow":    func(st *stage, w []string) { st.opts.AppendBytes, st.opts.InFlight = 1, 1 },
-		"lease":     (*stage).lease,
-		"sleep":     func(st *stage, w []string) { st.at(w[0]).sleeps = true },
-		"wake":      (*stage).wakeUp,
-		"handover":  (*stage).handOver,
-		"quiet":     func(st *stage, w []string) { st.quiet = w[0] == "on" },
+		"release": func(st *stage, w []string) {
+			clear(st.links)
+			st.flight = append(st.flight, st.held...)
+			st.held = nil
+		},
+		"slow":     func(st *stage, w []string) { st.at(w[0]).slow = true },
+		"sync":     func(st *stage, w []string) { st.at(w[0]).slow = false },
+		"crash":    (*stage).crash,
+		"forget":   (*stage).forget,
+		"spoil":    (*stage).spoil,
+		"scrub":    (*stage).scrub,
+		"start":    func(st *stage, w []string) { st.at(w[0]).start() },
+		"show":     (*stage).show,
+		"narrow":   func(st *stage, w []string) { st.opts.AppendBytes, st.opts.InFlight = 1, 1 },
+		"lease":    (*stage).lease,
+		"sleep":    func(st *stage, w []string) { st.at(w[0]).sleeps = true },
+		"wake":     (*stage).wakeUp,
+		"handover": (*stage).handOver,
+		"quiet":    func(st *stage, w []string) { st.quiet = w[0] == "on" },
 	}
 }
 
@@ -159,7 +163,10 @@ func (st *stage) stores(names []string) {
 func (a *actor) start() {
 	a.boot++
 	a.view = &view{disk: a.disk.clone(), cut: func() {}}
-	a.seq, a.batches, a.gated, a.wake = 0, nil, nil, 0
+	a.seq = 0
+	a.batches = nil
+	a.gated = nil
+	a.wake = 0
 	saved := a.view.saved()
 	saved.Suspect = a.suspect
 	r, err := New(a.sid, a.st.opts, a.view, saved, a.boot<<40, a.time())
@@ -272,7 +279,12 @@ func (st *stage) read(w []string) {
 func (st *stage) quorumRead(w []string) {
 	a := st.at(w[0])
 	id := a.boot<<40 | 1<<39 | uint64(st.now)
-	a.quorum = NewQuorumRead(a.cfg, Read{Bucket: bucket, Key: []byte(w[1]), Deadline: st.now + time.Minute, Waiter: "quorum " + strings.Join(w, " ")}, st.opts,
+	a.quorum = NewQuorumRead(a.cfg, Read{
+		Bucket:   bucket,
+		Key:      []byte(w[1]),
+		Deadline: st.now + time.Minute,
+		Waiter:   "quorum " + strings.Join(w, " "),
+	}, st.opts,
 		func() uint64 { id++; return id })
 	a.stepQuorum()
 }
@@ -462,7 +474,8 @@ func (st *stage) settle() {
 		case st.syncOne():
 		case len(st.flight) > 0:
 			p := st.flight[0]
-			if st.flight = st.flight[1:]; p.to.asleep {
+			st.flight = st.flight[1:]
+			if p.to.asleep {
 				p.to.mail = append(p.to.mail, p)
 				continue
 			}

@@ -35,7 +35,14 @@ func (r *Replica) Scrub() bool {
 		r.restartScrub()
 	}
 	s.token, s.from = r.newID(), r.kept()
-	r.out.Loads = append(r.out.Loads, Load{Token: s.token, Part: PartValues, Generation: s.generation, After: s.after, Rows: r.opts.SliceRows, Bytes: r.opts.SliceBytes})
+	r.out.Loads = append(r.out.Loads, Load{
+		Token:      s.token,
+		Part:       PartValues,
+		Generation: s.generation,
+		After:      s.after,
+		Rows:       r.opts.SliceRows,
+		Bytes:      r.opts.SliceBytes,
+	})
 	return true
 }
 
@@ -106,7 +113,9 @@ func (r *Replica) changed(upto []byte, more bool) (map[string]bool, bool) {
 		}
 		for c := range e.Changes {
 			key := appendKey(nil, e.Bucket, c.Key)
-			if out[string(key)] || bytes.Compare(key, s.cursor) <= 0 || more && bytes.Compare(key, upto) > 0 {
+			beforeSlice := bytes.Compare(key, s.cursor) <= 0
+			afterSlice := more && bytes.Compare(key, upto) > 0
+			if out[string(key)] || beforeSlice || afterSlice {
 				continue
 			}
 			v, err := r.store.Value(s.generation, e.Bucket, c.Key)

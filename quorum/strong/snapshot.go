@@ -65,20 +65,36 @@ func (r *Replica) onSnapAsk(from hashring.SID, m *Message) {
 	}
 	s := serving{r.newID(), from, m, start}
 	r.serving = append(r.serving, s)
-	r.out.Loads = append(r.out.Loads, Load{Token: s.token, Part: m.Part, Generation: r.hard.Generation, After: m.After, Rows: r.opts.SliceRows, Bytes: r.opts.SliceBytes})
+	r.out.Loads = append(r.out.Loads, Load{
+		Token:      s.token,
+		Part:       m.Part,
+		Generation: r.hard.Generation,
+		After:      m.After,
+		Rows:       r.opts.SliceRows,
+		Bytes:      r.opts.SliceBytes,
+	})
 }
 
 // prove scrubs the local values while they are sent as a snapshot. If they are corrupt, this store resigns
 // before the snapshot ends. Otherwise two stores would share the corruption and outvote the third (D5).
 func (r *Replica) prove(p *peer) {
-	if p.proof = r.scrub.rounds + 1; !r.scrub.hurry {
+	p.proof = r.scrub.rounds + 1
+	if !r.scrub.hurry {
 		r.hurryScrub()
 	}
 }
 
 func (r *Replica) snapReply(s serving) *Message {
-	return &Message{Kind: MsgSnapReply, Epoch: r.lead.epoch, Part: s.ask.Part, Prev: s.start, After: s.ask.After, Match: s.ask.Match,
-		Commit: r.hard.Applied, LogTimeMS: r.hard.LogTimeMS}
+	return &Message{
+		Kind:      MsgSnapReply,
+		Epoch:     r.lead.epoch,
+		Part:      s.ask.Part,
+		Prev:      s.start,
+		After:     s.ask.After,
+		Match:     s.ask.Match,
+		Commit:    r.hard.Applied,
+		LogTimeMS: r.hard.LogTimeMS,
+	}
 }
 
 // Loaded delivers the result of a Load: the rows in storage order, the next cursor, and whether more
@@ -102,7 +118,9 @@ func (r *Replica) Loaded(token uint64, rows []Row, next []byte, more bool, err e
 			return
 		}
 		out := r.snapReply(s)
-		out.Rows, out.Next, out.More = rows, next, more
+		out.Rows = rows
+		out.Next = next
+		out.More = more
 		r.send(s.to, out)
 		return
 	}
@@ -141,7 +159,13 @@ func (r *Replica) onSnapOffer(from hashring.SID, m *Message) {
 	if base := m.Prev; base.Index <= r.hard.Commit || r.log.epochAt(base.Index) == base.Epoch {
 		// The logs do connect, since committed entries always match.
 		r.dropInstall()
-		r.sendAfter(from, &Message{Kind: MsgAppendAck, Epoch: m.Epoch, Match: max(base.Index, r.hard.Commit), Full: !r.suspect, Applied: r.kept()})
+		r.sendAfter(from, &Message{
+			Kind:    MsgAppendAck,
+			Epoch:   m.Epoch,
+			Match:   max(base.Index, r.hard.Commit),
+			Full:    !r.suspect,
+			Applied: r.kept(),
+		})
 		return
 	}
 	if r.install == nil {
@@ -163,7 +187,8 @@ func (r *Replica) pullSnapshot() {
 	if in == nil || !in.askNow && !r.due(in.askedAt, r.retry()) {
 		return
 	}
-	if in.tries++; in.tries > installTries {
+	in.tries++
+	if in.tries > installTries {
 		r.dropInstall()
 		return
 	}
@@ -175,15 +200,21 @@ func (r *Replica) pullSnapshot() {
 // onSnapReply stores the requested slice and ignores late replies.
 func (r *Replica) onSnapReply(from hashring.SID, m *Message) {
 	in := r.install
-	if in == nil || m.Epoch != in.epoch || from != in.source || m.Part != in.part || !bytes.Equal(m.After, in.cursor) || m.Match != in.at.Index ||
-		in.start != (Position{}) && m.Prev != in.start {
+	if in == nil || m.Epoch != in.epoch || from != in.source {
+		return
+	}
+	requested := m.Part == in.part && bytes.Equal(m.After, in.cursor) && m.Match == in.at.Index
+	sameStart := in.start == (Position{}) || m.Prev == in.start
+	if !requested || !sameStart {
 		return
 	}
 	if m.Gone {
 		r.dropInstall()
 		return
 	}
-	in.start, in.tries, in.askNow = m.Prev, 0, true
+	in.start = m.Prev
+	in.tries = 0
+	in.askNow = true
 	if in.part == PartLog {
 		r.installLog(m)
 		return
@@ -191,7 +222,8 @@ func (r *Replica) onSnapReply(from hashring.SID, m *Message) {
 	for _, row := range m.Rows {
 		kind := PutValue
 		if row.Done != nil {
-			if kind = PutCompletion; plant.Is(plant.StrongSnapshotForgets) {
+			kind = PutCompletion
+			if plant.Is(plant.StrongSnapshotForgets) {
 				continue
 			}
 		} else if row.Value.Tombstone {
@@ -202,9 +234,11 @@ func (r *Replica) onSnapReply(from hashring.SID, m *Message) {
 		in.keys += countOf(row.Value)
 	}
 	in.until, in.logTimeMS = max(in.until, m.Commit), max(in.logTimeMS, m.LogTimeMS)
-	if in.cursor = m.Next; !m.More {
+	in.cursor = m.Next
+	if !m.More {
 		in.cursor = nil
-		if in.part++; in.part == PartLog {
+		in.part++
+		if in.part == PartLog {
 			in.at = in.start
 			r.installLog(&Message{})
 		}
@@ -271,7 +305,10 @@ func (r *Replica) switchOver() {
 	r.valuesRebuilt(in)
 	r.hard.Sum = in.sum
 	r.hard.Keys = uint64(max(0, in.keys))
-	r.hard.Base, r.hard.Applied, r.hard.Generation, r.hardDirty = r.log.base, in.at.Index, in.generation, true
+	r.hard.Base = r.log.base
+	r.hard.Applied = in.at.Index
+	r.hard.Generation = in.generation
+	r.hardDirty = true
 	r.hard.Commit, r.hard.LogTimeMS = max(r.hard.Commit, in.at.Index), max(r.hard.LogTimeMS, in.logTimeMS)
 	r.sendAfter(in.source, &Message{Kind: MsgAppendAck, Epoch: in.epoch, Match: in.at.Index, Full: !r.suspect, Applied: r.kept()})
 }

@@ -39,9 +39,23 @@ type Lag struct {
 
 // Status returns the replica's current status.
 func (r *Replica) Status() Status {
-	s := Status{Epoch: r.cfg.Epoch, Promised: r.hard.Promised, Base: r.log.base, Last: r.log.last(), Commit: r.hard.Commit, Applied: r.hard.Applied,
-		LogBytes: r.log.bytes, Waiting: len(r.reads.waits), Installing: r.install != nil, Suspect: r.suspect,
-		Keys: r.hard.Keys, Diverged: r.hard.Diverged, Scrubs: r.scrub.rounds, Conflicts: r.trust.conflicts, Rebuilds: r.trust.rebuilds}
+	s := Status{
+		Epoch:      r.cfg.Epoch,
+		Promised:   r.hard.Promised,
+		Base:       r.log.base,
+		Last:       r.log.last(),
+		Commit:     r.hard.Commit,
+		Applied:    r.hard.Applied,
+		LogBytes:   r.log.bytes,
+		Waiting:    len(r.reads.waits),
+		Installing: r.install != nil,
+		Suspect:    r.suspect,
+		Keys:       r.hard.Keys,
+		Diverged:   r.hard.Diverged,
+		Scrubs:     r.scrub.rounds,
+		Conflicts:  r.trust.conflicts,
+		Rebuilds:   r.trust.rebuilds,
+	}
 	l := r.lead
 	if l == nil {
 		return s
@@ -52,7 +66,8 @@ func (r *Replica) Status() Status {
 	}
 	s.Waiting += len(l.pend) + len(l.waits)
 	for _, p := range l.peers {
-		s.Lags = append(s.Lags, Lag{p.sid, p.member, r.log.lastIndex() - min(p.match, r.log.lastIndex()), p.behind, p.differs, r.now.Mono - p.ackAt})
+		s.Lags = append(s.Lags, Lag{p.sid, p.member, r.log.lastIndex() - min(p.match, r.log.lastIndex()), p.behind,
+			p.differs, r.now.Mono - p.ackAt})
 	}
 	return s
 }

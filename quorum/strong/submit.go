@@ -35,7 +35,8 @@ func (r *Replica) Submit(op *Op) {
 	if !op.ID.IsZero() && r.repeat(op, reply) {
 		return
 	}
-	if reply.Code = r.admit(op); reply.Code != Done {
+	reply.Code = r.admit(op)
+	if reply.Code != Done {
 		r.reply(reply)
 		return
 	}
@@ -61,7 +62,10 @@ func (r *Replica) repeat(op *Op, reply Reply) (done bool) {
 	var err error
 	if waits {
 		c = r.log.cached(index).Done
-	} else if c, err = r.store.Completion(r.hard.Generation, op.ID); err != nil {
+	} else {
+		c, err = r.store.Completion(r.hard.Generation, op.ID)
+	}
+	if err != nil {
 		r.damaged(err)
 		reply.Code = Corrupt
 		r.reply(reply)
@@ -72,7 +76,8 @@ func (r *Replica) repeat(op *Op, reply Reply) (done bool) {
 		r.reply(reply)
 		return true
 	}
-	if c == nil || plant.Is(plant.StrongNoDedupe) || plant.Is(plant.StrongDedupeApplied) && waits {
+	plantedWaiting := waits && plant.Is(plant.StrongDedupeApplied)
+	if c == nil || plant.Is(plant.StrongNoDedupe) || plantedWaiting {
 		return false
 	}
 	if c.Digest != op.digest() {
@@ -94,7 +99,10 @@ func (r *Replica) repeat(op *Op, reply Reply) (done bool) {
 
 // completed fills in the reply from a completion record.
 func (reply *Reply) completed(c *Completion) {
-	reply.Code, reply.Version, reply.Count, reply.Outcome = c.Code, c.Version, c.Count, No
+	reply.Code = c.Code
+	reply.Version = c.Version
+	reply.Count = c.Count
+	reply.Outcome = No
 	if c.Code == Done {
 		reply.Outcome = OK
 	}
@@ -110,7 +118,9 @@ func (r *Replica) admit(op *Op) Code {
 		}
 		open += len(step.Data)
 	}
-	if len(l.pend)+len(l.waits) >= r.opts.Pending || open > r.opts.PendingBytes || open > r.opts.AloneBytes && !r.hears(r.now.Mono-r.opts.Silence) {
+	queueFull := len(l.pend)+len(l.waits) >= r.opts.Pending || open > r.opts.PendingBytes
+	tooMuchAlone := open > r.opts.AloneBytes && !r.hears(r.now.Mono-r.opts.Silence)
+	if queueFull || tooMuchAlone {
 		return Overloaded
 	}
 	if k, _ := r.log.of(op.Bucket, op.Key); op.Kind.Writes() && k.count >= r.opts.KeyInFlight {
@@ -150,14 +160,20 @@ func (r *Replica) evaluate(op *Op, reply Reply) {
 	}
 	r.sequence(e)
 	if code == Done {
-		reply.Outcome, reply.Version, reply.Count = OK, e.Value.Version, count
+		reply.Outcome = OK
+		reply.Version = e.Value.Version
+		reply.Count = count
 	}
 	r.await(e.Index, reply, op.Deadline)
 }
 
 // effect returns the new value, which is nil for a get or a check, or the reason to refuse the operation.
 func (o *Op) effect(old *Value, expiryMS int64) (v *Value, count int64, code Code) {
-	if (!o.If.Holds(old) || o.IfNew && old != nil) && !plant.Is(plant.StrongNoCondition) || o.Kind == OpExpire && !old.Live() {
+	conditionFails := !o.If.Holds(old) || o.IfNew && old != nil
+	if conditionFails && !plant.Is(plant.StrongNoCondition) {
+		return nil, 0, PreconditionFailed
+	}
+	if o.Kind == OpExpire && !old.Live() {
 		return nil, 0, PreconditionFailed
 	}
 	if o.Kind != OpIncrement && old.Live() && old.Stripes > o.Stripes {
@@ -186,11 +202,14 @@ func (o *Op) increment(old *Value, expiryMS int64) (*Value, int64, Code) {
 	if old.Live() {
 		stripes = max(stripes, old.Stripes)
 		var err error
-		if n, err = strconv.ParseInt(string(old.Data), 10, 64); err != nil || !old.Counter && old.ContentType != TypeInteger {
+		n, err = strconv.ParseInt(string(old.Data), 10, 64)
+		if err != nil || !old.Counter && old.ContentType != TypeInteger {
 			return nil, 0, NotCounter
 		}
 	}
-	if o.Delta > 0 && n > math.MaxInt64-o.Delta || o.Delta < 0 && n < math.MinInt64-o.Delta {
+	overflows := o.Delta > 0 && n > math.MaxInt64-o.Delta
+	underflows := o.Delta < 0 && n < math.MinInt64-o.Delta
+	if overflows || underflows {
 		return nil, 0, CounterRange
 	}
 	if stripes != 0 && expiryMS != 0 { // the stripes are in other partitions, and could not expire with it

@@ -173,7 +173,15 @@ func (n *node) start() {
 	n.view = &view{disk: n.disk.clone(), cut: n.committed}
 	saved := n.view.saved()
 	saved.Suspect = n.suspect
-	n.seq, n.batches, n.gated, n.syncing, n.inbox, n.wakeAt, n.stepAt, n.reads, n.readsWake = 0, nil, nil, false, nil, 0, false, nil, 0
+	n.seq = 0
+	n.batches = nil
+	n.gated = nil
+	n.syncing = false
+	n.inbox = nil
+	n.wakeAt = 0
+	n.stepAt = false
+	n.reads = nil
+	n.readsWake = 0
 	n.generation, n.rebuilds = saved.Hard.Generation, 0
 	n.seen, n.id = saved.Hard.Base.Index, n.boot<<40|1<<39
 	opts := w.opts
@@ -236,7 +244,8 @@ func (n *node) step() {
 		return
 	}
 	w := n.w
-	if w.steps++; w.steps > 300_000 {
+	w.steps++
+	if w.steps > 300_000 {
 		fail("storm", "%d steps by %v", w.steps, w.now)
 	}
 	n.r.Begin(n.time(), n.seq+1)
@@ -337,7 +346,9 @@ func (n *node) sync() {
 		return
 	}
 	n.syncing = true
-	w, life, upto := n.w, n.life, n.batches[len(n.batches)-1].seq
+	w := n.w
+	life := n.life
+	upto := n.batches[len(n.batches)-1].seq
 	d := w.between(ms/10, 2*ms)
 	if w.chance(w.faults.slowSync) && !w.calm {
 		d = w.between(5*ms, 900*ms)
@@ -482,7 +493,8 @@ func (w *world) run(upto time.Duration) (err error) {
 	for len(w.queue) > 0 && w.queue[0].at <= upto {
 		e := heap.Pop(&w.queue).(event)
 		w.now = e.at
-		if w.events++; w.events > 2_000_000 {
+		w.events++
+		if w.events > 2_000_000 {
 			fail("storm", "%d events by %v", w.events, w.now)
 		}
 		e.do()
@@ -496,9 +508,11 @@ func (w *world) String() string {
 	for _, n := range w.nodes {
 		fmt.Fprintf(&b, "%s up=%v paused=%v suspect=%v knows e%d", n.name(), n.up, n.paused, n.suspect, n.knows.Epoch)
 		if n.r != nil {
-			fmt.Fprintf(&b, " promised %d base %v applied %d commit %d log %v", n.r.hard.Promised, n.r.log.base, n.r.hard.Applied, n.r.hard.Commit, n.r.log.last())
+			fmt.Fprintf(&b, " promised %d base %v applied %d commit %d log %v",
+				n.r.hard.Promised, n.r.log.base, n.r.hard.Applied, n.r.hard.Commit, n.r.log.last())
 			if l := n.r.lead; l != nil {
-				fmt.Fprintf(&b, " LEADS %d %v active=%v barrier %d pend %d waits %d", l.epoch, l.phase, l.active, l.barrier, len(l.pend), len(l.waits))
+				fmt.Fprintf(&b, " LEADS %d %v active=%v barrier %d pend %d waits %d",
+					l.epoch, l.phase, l.active, l.barrier, len(l.pend), len(l.waits))
 			}
 			if n.r.install != nil {
 				fmt.Fprintf(&b, " installing")

@@ -65,7 +65,8 @@ func (c Context) Token() string { return string(c.AppendToken(nil)) }
 // ParseContext parses a token. Its only error is ErrContext.
 func ParseContext(token string) (c Context, err error) {
 	b, err := tokenText.DecodeString(token)
-	if err != nil || tokenText.EncodedLen(len(b)) != len(token) || len(b) < 5 || b[0] != contextVersion { // the decoder silently skips line breaks
+	// the decoder silently skips line breaks
+	if err != nil || tokenText.EncodedLen(len(b)) != len(token) || len(b) < 5 || b[0] != contextVersion {
 		return c, ErrContext
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])

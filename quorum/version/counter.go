@@ -239,7 +239,14 @@ func (o *Object) counterView() *Sibling {
 		}
 	}
 	text := []byte(c.Sum().String())
-	return &Sibling{Dot: newest.Dot, HLC: newest.HLC, Counter: c, ContentType: "text/plain", Value: text, Sum: crc32.Checksum(text, castagnoli)}
+	return &Sibling{
+		Dot:         newest.Dot,
+		HLC:         newest.HLC,
+		Counter:     c,
+		ContentType: "text/plain",
+		Value:       text,
+		Sum:         crc32.Checksum(text, castagnoli),
+	}
 }
 
 // Size returns the approximate encoded size in bytes.

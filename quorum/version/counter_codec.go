@@ -13,7 +13,8 @@ const maxShares = 1 << 16
 func AppendCounter(b []byte, c *Counter) []byte {
 	b = binary.AppendUvarint(b, uint64(c.Stripes))
 	for _, k := range c.Claims {
-		if b = binary.AppendUvarint(b, uint64(k.UpToMS)); k.UpToMS != 0 {
+		b = binary.AppendUvarint(b, uint64(k.UpToMS))
+		if k.UpToMS != 0 {
 			b = binary.BigEndian.AppendUint64(b, k.Holder)
 		}
 	}
@@ -42,7 +43,8 @@ func DecodeCounter(b []byte) (c *Counter, rest []byte) {
 	}
 	for i := range int(n) {
 		s := Share{First: Dot{Actor(d.fixed64()), d.uvarint()}, Added: d.mark(), Deleted: d.mark()}
-		if d.bad || !s.valid() || i > 0 && c.Shares[i-1].First.Compare(s.First) >= 0 {
+		inOrder := i == 0 || c.Shares[i-1].First.Compare(s.First) < 0
+		if d.bad || !s.valid() || !inOrder {
 			return nil, nil
 		}
 		c.Shares = append(c.Shares, s)

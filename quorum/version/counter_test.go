@@ -69,7 +69,8 @@ func TestCounterAgainstSets(t *testing.T) {
 			if sum.String() != want.String() || sum.Fits() != want.IsInt64() {
 				t.Fatalf("%v sums to %v, want %v", r.object, sum, want)
 			}
-			if r.object.IsLive(0) != (live != 0) || len(shown) != int(min(live, 1)) || live != 0 && string(shown[0].Value) != want.String() {
+			if r.object.IsLive(0) != (live != 0) || len(shown) != int(min(live, 1)) ||
+				live != 0 && string(shown[0].Value) != want.String() {
 				t.Fatalf("%v shows %v, want %v of increments %b", r.object, shown, want, live)
 			}
 		}
@@ -80,7 +81,9 @@ func TestCounterJoinIsASemilattice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		states, _ := counterHistory(t)
 		draw := func() *Counter { return rapid.SampledFrom(states).Draw(t, "state").object.Counter().clone() }
-		a, b, c := draw(), draw(), draw()
+		a := draw()
+		b := draw()
+		c := draw()
 		for law, sides := range map[string][2]*Counter{
 			"commutative": {a.Join(b), b.Join(a)},
 			"associative": {a.Join(b).Join(c), a.Join(b.Join(c))},
@@ -103,8 +106,10 @@ func TestTwoClaimsAreEnough(t *testing.T) {
 		var halves [2]*Counter
 		var others int64
 		for range rapid.IntRange(1, 12).Draw(t, "claims") {
-			k, i := Claim{rapid.Uint64Range(1, 4).Draw(t, "holder"), rapid.Int64Range(1, 9).Draw(t, "up to")}, rapid.IntRange(0, 1).Draw(t, "half")
-			if halves[i] = halves[i].Claim(k); k.Holder != 1 {
+			k := Claim{rapid.Uint64Range(1, 4).Draw(t, "holder"), rapid.Int64Range(1, 9).Draw(t, "up to")}
+			i := rapid.IntRange(0, 1).Draw(t, "half")
+			halves[i] = halves[i].Claim(k)
+			if k.Holder != 1 {
 				others = max(others, k.UpToMS)
 			}
 		}

@@ -174,7 +174,9 @@ func objects(t *rapid.T, n int) []*Object {
 func TestJoinLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		o := objects(t, 3)
-		a, b, c := o[0], o[1], o[2]
+		a := o[0]
+		b := o[1]
+		c := o[2]
 		ab := Join(a, b)
 		if ba := Join(b, a); !Same(ab, ba) {
 			t.Fatalf("not commutative: %v and %v give %v or %v", a, b, ab, ba)
@@ -220,7 +222,9 @@ func TestVectorLaws(t *testing.T) {
 		return v
 	})
 	rapid.Check(t, func(t *rapid.T) {
-		a, b, c := vectors.Draw(t, "a"), vectors.Draw(t, "b"), vectors.Draw(t, "c")
+		a := vectors.Draw(t, "a")
+		b := vectors.Draw(t, "b")
+		c := vectors.Draw(t, "c")
 		ab := a.Join(b)
 		if !ab.Valid() || !ab.Equal(b.Join(a)) || !ab.Join(c).Equal(a.Join(b.Join(c))) || !a.Join(a).Equal(a) {
 			t.Fatalf("join of %v and %v is %v", a, b, ab)
@@ -332,7 +336,10 @@ func (h *history) lwwStep(t *rapid.T, kind int) {
 }
 
 func TestReduceLWWBreaksTiesByDot(t *testing.T) {
-	o := &Object{Context: Vector{{1, 1}, {2, 1}, {3, 1}}, Siblings: []Sibling{{Dot: Dot{1, 1}, HLC: 7}, {Dot: Dot{2, 1}, HLC: 7}, {Dot: Dot{3, 1}, HLC: 6}}}
+	o := &Object{
+		Context:  Vector{{1, 1}, {2, 1}, {3, 1}},
+		Siblings: []Sibling{{Dot: Dot{1, 1}, HLC: 7}, {Dot: Dot{2, 1}, HLC: 7}, {Dot: Dot{3, 1}, HLC: 6}},
+	}
 	out, dropped := ReduceLWW(o)
 	if dropped != 2 || len(out.Siblings) != 1 || out.Siblings[0].Dot != (Dot{2, 1}) || !out.Context.Equal(o.Context) {
 		t.Errorf("%v, %d dropped", out, dropped)
@@ -380,7 +387,10 @@ func TestNewestAndMaxHLC(t *testing.T) {
 	if absent.Newest() != nil || absent.MaxHLC() != 0 || absent.Size() != 0 || absent.String() != "absent" {
 		t.Error("an absent object has something")
 	}
-	o := &Object{Context: Vector{{1, 1}, {2, 1}}, Siblings: []Sibling{{Dot: Dot{1, 1}, HLC: 9, Value: []byte("v")}, {Dot: Dot{2, 1}, HLC: 3, Tombstone: true}}}
+	o := &Object{
+		Context:  Vector{{1, 1}, {2, 1}},
+		Siblings: []Sibling{{Dot: Dot{1, 1}, HLC: 9, Value: []byte("v")}, {Dot: Dot{2, 1}, HLC: 3, Tombstone: true}},
+	}
 	if o.Newest() != &o.Siblings[0] || o.MaxHLC() != 9 {
 		t.Errorf("newest of %v is %v", o, o.Newest())
 	}

@@ -33,7 +33,9 @@ func objectsOfAKey(t *rapid.T) []*Object {
 func TestJoinOfReplacedWritesIsASemilattice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		objects := rapid.SampledFrom(objectsOfAKey(t)[1:])
-		a, b, c := objects.Draw(t, "a"), objects.Draw(t, "b"), objects.Draw(t, "c")
+		a := objects.Draw(t, "a")
+		b := objects.Draw(t, "b")
+		c := objects.Draw(t, "c")
 		equal := func(law string, x, y *Object) {
 			if !x.Valid() || !Same(x, y) || !slices.Equal(x.Replaced, y.Replaced) {
 				t.Fatalf("not %s: %v remembers %v, %v remembers %v", law, x, x.Replaced, y, y.Replaced)

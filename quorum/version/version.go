@@ -1,6 +1,3 @@
-// Package version tracks causality. It has dots, version vectors, siblings and their join (dotted version
-// vector sets, Preguiça et al. 2012), the hybrid logical clock, and the opaque context that clients carry.
-// It is pure.
 package version
 
 import (
@@ -214,7 +211,8 @@ func joinVersions(a, b *Object) *Object {
 			keep = append(keep, a.Siblings[i])
 			i, j = i+1, j+1
 		case c < 0:
-			if !b.Context.Covers(a.Siblings[i].Dot) && !(plant.Is(plant.JoinDropsConcurrent) && len(b.Siblings) > 0) || plant.Is(plant.JoinKeepsCovered) {
+			replaced := b.Context.Covers(a.Siblings[i].Dot) || plant.Is(plant.JoinDropsConcurrent) && len(b.Siblings) > 0
+			if !replaced || plant.Is(plant.JoinKeepsCovered) {
 				keep = append(keep, a.Siblings[i])
 			}
 			i++
@@ -314,7 +312,12 @@ func (o *Object) Newest() *Sibling {
 	}
 	for i := range o.Siblings {
 		s := &o.Siblings[i]
-		if best == nil || plant.Is(plant.LWWByDot) && s.Dot.Compare(best.Dot) > 0 || s.HLC > best.HLC || s.HLC == best.HLC && s.Dot.Compare(best.Dot) > 0 {
+		if best == nil || s.HLC > best.HLC {
+			best = s
+			continue
+		}
+		tie := s.HLC == best.HLC || plant.Is(plant.LWWByDot)
+		if tie && s.Dot.Compare(best.Dot) > 0 {
 			best = s
 		}
 	}
@@ -357,7 +360,8 @@ func (o *Object) Valid() bool {
 		return false
 	}
 	for i, s := range o.Siblings {
-		if s.Dot.Counter == 0 || !o.Context.Covers(s.Dot) || i > 0 && o.Siblings[i-1].Dot.Compare(s.Dot) >= 0 {
+		inOrder := i == 0 || o.Siblings[i-1].Dot.Compare(s.Dot) < 0
+		if s.Dot.Counter == 0 || !o.Context.Covers(s.Dot) || !inOrder {
 			return false
 		}
 	}

@@ -21,7 +21,7 @@ func (o *Object) Live(nowMS int64) []*Sibling {
 next:
 	for i := range o.Siblings {
 		s := &o.Siblings[i]
-		if s.Tombstone || s.Counter != nil || s.ExpiryMS != 0 && s.ExpiryMS <= nowMS && !plant.Is(plant.ExpiredShown) {
+		if !s.isValueAt(nowMS) {
 			continue
 		}
 		for j, t := range out {
@@ -50,7 +50,7 @@ func (o *Object) IsLive(nowMS int64) bool {
 	}
 	for i := range o.Siblings {
 		s := &o.Siblings[i]
-		if !s.Tombstone && s.Counter == nil && (s.ExpiryMS == 0 || s.ExpiryMS > nowMS || plant.Is(plant.ExpiredShown)) {
+		if s.isValueAt(nowMS) {
 			return true
 		}
 	}
@@ -82,4 +82,10 @@ func (o *Object) Hash() uint64 {
 		return h
 	}
 	return 1
+}
+
+// isValueAt reports whether the sibling is a plain value that has not expired at nowMS.
+func (s *Sibling) isValueAt(nowMS int64) bool {
+	expired := s.ExpiryMS != 0 && s.ExpiryMS <= nowMS && !plant.Is(plant.ExpiredShown)
+	return !s.Tombstone && s.Counter == nil && !expired
 }

@@ -24,16 +24,26 @@ func TestLiveShowsWhatAReaderMaySee(t *testing.T) {
 		want string
 	}{
 		{"absent", nil, ""},
-		{"newest first", object(Sibling{HLC: 1, Value: []byte("a")}, Sibling{HLC: 3, Value: []byte("b")}, Sibling{HLC: 2, Value: []byte("c")}), "b c a"},
+		{"newest first",
+			object(Sibling{HLC: 1, Value: []byte("a")}, Sibling{HLC: 3, Value: []byte("b")}, Sibling{HLC: 2, Value: []byte("c")}), "b c a"},
 		{"ties by dot", object(Sibling{HLC: 1, Value: []byte("a")}, Sibling{HLC: 1, Value: []byte("b")}), "b a"},
 		{"no tombstones", object(Sibling{HLC: 9, Tombstone: true}, Sibling{HLC: 1, Value: []byte("a")}), "a"},
 		{"only a tombstone", object(Sibling{HLC: 9, Tombstone: true}), ""},
 		{"expired at its moment", object(Sibling{ExpiryMS: 1000, Value: []byte("a")}, Sibling{ExpiryMS: 1001, Value: []byte("b")}), "b"},
-		{"one request minted twice", object(Sibling{HLC: 1, Request: one, Value: []byte("a")}, Sibling{HLC: 2, Request: one, Value: []byte("a2")}), "a2"},
-		{"thrice, newest in the middle", object(Sibling{HLC: 1, Request: one, Value: []byte("a")}, Sibling{HLC: 5, Request: one, Value: []byte("a2")}, Sibling{HLC: 3, Request: one, Value: []byte("a3")}), "a2"},
-		{"two requests", object(Sibling{HLC: 1, Request: one, Value: []byte("a")}, Sibling{HLC: 2, Request: two, Value: []byte("b")}), "b a"},
+		{"one request minted twice",
+			object(Sibling{HLC: 1, Request: one, Value: []byte("a")}, Sibling{HLC: 2, Request: one, Value: []byte("a2")}), "a2"},
+		{"thrice, newest in the middle",
+			object(Sibling{HLC: 1, Request: one, Value: []byte("a")},
+				Sibling{HLC: 5, Request: one, Value: []byte("a2")}, Sibling{HLC: 3, Request: one, Value: []byte("a3")}), "a2"},
+		{"two requests",
+			object(Sibling{HLC: 1, Request: one, Value: []byte("a")}, Sibling{HLC: 2, Request: two, Value: []byte("b")}), "b a"},
 		{"no request is not one request", object(Sibling{HLC: 1, Value: []byte("a")}, Sibling{HLC: 2, Value: []byte("b")}), "b a"},
-		{"an expired twin hides nothing", object(Sibling{HLC: 2, Request: one, ExpiryMS: 1, Value: []byte("a")}, Sibling{HLC: 1, Request: one, Value: []byte("b")}), "b"},
+		{"an expired twin hides nothing", object(Sibling{
+			HLC:      2,
+			Request:  one,
+			ExpiryMS: 1,
+			Value:    []byte("a"),
+		}, Sibling{HLC: 1, Request: one, Value: []byte("b")}), "b"},
 	} {
 		var got []string
 		for _, s := range c.o.Live(1000) {
@@ -91,7 +101,11 @@ func TestClockReservesSeldom(t *testing.T) {
 
 func contexts() *rapid.Generator[Context] {
 	return rapid.Custom(func(t *rapid.T) Context {
-		c := Context{Bucket: rapid.Uint64().Draw(t, "bucket"), KeyHash: rapid.Uint64().Draw(t, "hash"), HLC: HLC(rapid.Uint64().Draw(t, "hlc"))}
+		c := Context{
+			Bucket:  rapid.Uint64().Draw(t, "bucket"),
+			KeyHash: rapid.Uint64().Draw(t, "hash"),
+			HLC:     HLC(rapid.Uint64().Draw(t, "hlc")),
+		}
 		for range rapid.IntRange(0, 5).Draw(t, "actors") {
 			c.Seen = c.Seen.With(Dot{Actor(rapid.Uint64().Draw(t, "actor")), rapid.Uint64Range(1, 1<<40).Draw(t, "counter")})
 		}
@@ -118,7 +132,8 @@ func TestContextRefusesEveryCorruption(t *testing.T) {
 		for i := range token {
 			for b := range 256 {
 				bad := []byte(token)
-				if bad[i] = byte(b); string(bad) == token {
+				bad[i] = byte(b)
+				if string(bad) == token {
 					continue
 				}
 				if got, err := ParseContext(string(bad)); err == nil {
