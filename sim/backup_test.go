@@ -97,7 +97,9 @@ func (op *operator) send(n *node, r step.Request, then func(*step.Reply)) {
 	w := op.w
 	c := &call{client: &client{id: len(w.load.clients) + 1}, node: n, req: &r, op: -1, began: w.now, ring: n.ring}
 	c.then = func() { then(c.reply) }
-	r.Waiter, w.load.open[c], n.calls = c, true, append(n.calls, c)
+	r.Waiter = c
+	w.load.open[c] = true
+	n.calls = append(n.calls, c)
 	r.Timeout = cmp.Or(r.Timeout, step.DeadlineAt(n.farthest))
 	w.after(r.Timeout+replyGrace, event{kind: evGiveUp, p: c})
 	n.shards[int(n.ring.Locate(r.Bucket, r.Key))%len(n.shards)].take(step.Event{Request: &r})
@@ -113,7 +115,8 @@ func (op *operator) shards(n *node) snapshot.Shards {
 				op.send(other, *r, func(*step.Reply) {}) // an earlier attempt that is still under way
 			}
 			op.send(n, *r, func(reply *step.Reply) {
-				if all[i], open = reply, open-1; open == 0 {
+				all[i], open = reply, open-1
+				if open == 0 {
 					w.do(0, func() { op.resume() })
 				}
 			})
@@ -160,7 +163,8 @@ func (op *operator) caller(bucket string) func(snapshot.Call, *snapshot.Message)
 type image map[string]snapshot.Record
 
 func (im image) apply(r snapshot.Record) error {
-	if im[string(r.Key)] = r; r.Fingerprint == 0 {
+	im[string(r.Key)] = r
+	if r.Fingerprint == 0 {
 		delete(im, string(r.Key))
 	}
 	return nil
@@ -178,14 +182,20 @@ func (op *operator) copyOf(bucket string, p int, base image) (image, step.Cut) {
 	for {
 		im, known := maps.Clone(base), base.sorted()
 		var log []snapshot.Record
-		c := snapshot.Copy{Bucket: op.bucket(bucket), Partition: uint32(p), Call: op.caller(bucket), Limit: 1 + op.rand.IntN(12), Row: im.apply,
-			Log: func(r snapshot.Record) error { log = append(log, r); return nil },
+		c := snapshot.Copy{
+			Bucket:    op.bucket(bucket),
+			Partition: uint32(p),
+			Call:      op.caller(bucket),
+			Limit:     1 + op.rand.IntN(12),
+			Row:       im.apply,
+			Log:       func(r snapshot.Record) error { log = append(log, r); return nil },
 			Base: func() (r *snapshot.Record, _ error) {
 				if len(known) > 0 {
 					r, known = &known[0], known[1:]
 				}
 				return r, nil
-			}}
+			},
+		}
 		cut, err := c.Run()
 		if err == nil {
 			for _, r := range log {
@@ -212,13 +222,15 @@ func (op *operator) checkCut(p int, im image, cut step.Cut, committedBefore int)
 			if e.Bucket != op.w.strong.bucket {
 				continue
 			}
-			if want[string(c.Key)] = string(c.Value.Data); c.Value.Tombstone {
+			want[string(c.Key)] = string(c.Value.Data)
+			if c.Value.Tombstone {
 				delete(want, string(c.Key))
 			}
 		}
 	}
 	for k, r := range im {
-		if got[k] = string(r.Values[0].Data); r.Values[0].Counter {
+		got[k] = string(r.Values[0].Data)
+		if r.Values[0].Counter {
 			got[k] = r.Values[0].Sum.String()
 		}
 	}
@@ -246,7 +258,9 @@ func (op *operator) writeOwn(own map[string]string, key string) {
 func (op *operator) checkOwn(own map[string]string, all image) {
 	for key, value := range own {
 		r := all[key]
-		if has := slices.ContainsFunc(r.Values, func(v snapshot.Value) bool { return string(v.Data) == value }); value != "" && !has || value == "" && len(r.Values) > 0 {
+		if has := slices.ContainsFunc(r.Values, func(v snapshot.Value) bool {
+			return string(v.Data) == value
+		}); value != "" && !has || value == "" && len(r.Values) > 0 {
 			op.fail("%s was last given %q, but the backup has %+v", key, value, r)
 		}
 	}
@@ -256,7 +270,9 @@ var backupBuckets = []string{"strict", strongBucket, "sloppy", "lww"}
 
 // backUp makes incremental backups until the faults have ended, and returns the last.
 func (op *operator) backUp() map[string]image {
-	parts, own, keys := map[string]image{}, map[string]string{}, 0
+	parts := map[string]image{}
+	own := map[string]string{}
+	keys := 0
 	for {
 		for ; len(own) < 6; keys++ {
 			own[fmt.Sprint("own", keys)] = ""
@@ -275,13 +291,15 @@ func (op *operator) backUp() map[string]image {
 					parts[name] = image{}
 				}
 				im, cut := op.copyOf(b, p, parts[name])
-				if parts[name] = im; b == strongBucket {
+				parts[name] = im
+				if b == strongBucket {
 					op.checkCut(p, im, cut, before)
 				}
 				maps.Copy(backup[b], im)
 			}
 		}
-		if op.checkOwn(own, backup["strict"]); last {
+		op.checkOwn(own, backup["strict"])
+		if last {
 			return backup
 		}
 	}
@@ -292,13 +310,19 @@ func (op *operator) restore(backup map[string]image, merge bool) {
 	const incarnation = 1000
 	for _, name := range backupBuckets {
 		b := op.w.auth.state.Buckets[name]
-		b.ID, b.Name, b.Restore = 0, "new"+name, hashring.Restore{Incarnation: incarnation, Merge: merge}
+		b.ID = 0
+		b.Name = "new" + name
+		b.Restore = hashring.Restore{Incarnation: incarnation, Merge: merge}
 		op.w.auth.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &b})
 	}
 	for again := true; again; again = !op.w.load.stopped {
 		for _, name := range backupBuckets {
 			for batch := range slices.Chunk(backup[name].sorted(), 3) {
-				_, _ = op.caller("new"+name)(snapshot.Restore, &snapshot.Message{Bucket: op.bucket("new" + name).ID, Incarnation: incarnation, Records: batch})
+				_, _ = op.caller("new"+name)(snapshot.Restore, &snapshot.Message{
+					Bucket:      op.bucket("new" + name).ID,
+					Incarnation: incarnation,
+					Records:     batch,
+				})
 			}
 		}
 	}
@@ -347,7 +371,12 @@ func TestBackupAndRestore(t *testing.T) {
 // The cut of a partition never divides a batch.
 func TestBackupOfBatches(t *testing.T) {
 	var backup map[string]image
-	operate(t, Options{Seed: 3, Nodes: 5, Duration: 30 * time.Second, Workloads: []string{transferWorkload.name}}, func(op *operator) { backup = op.backUp() })
+	operate(t, Options{
+		Seed:      3,
+		Nodes:     5,
+		Duration:  30 * time.Second,
+		Workloads: []string{transferWorkload.name},
+	}, func(op *operator) { backup = op.backUp() })
 	var sum int64
 	for _, r := range backup[strongBucket] {
 		sum += parseCount(r.Values[0].Data)

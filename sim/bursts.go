@@ -46,7 +46,8 @@ func (l *load) inBurst(w *World, r *rand.Rand, b *burst) {
 		return
 	}
 	o := order{w: w, r: r, client: l.clients[r.IntN(len(l.clients))], burst: b}
-	if b.workload.make(&o); r.IntN(5) > 0 {
+	b.workload.make(&o)
+	if r.IntN(5) > 0 {
 		o.node = b.node
 	}
 	l.make(&o)

@@ -73,7 +73,9 @@ func (c *clock) when(mono time.Duration) time.Duration {
 
 func (c *clock) setRate(now time.Duration, rate float64) {
 	c.slept = c.bootTime(now) - c.mono(now)
-	c.mono0, c.true0, c.rate = c.mono(now), now, rate
+	c.mono0 = c.mono(now)
+	c.true0 = now
+	c.rate = rate
 }
 
 // setHalted stops or resumes the clocks, as suspending a machine does.
@@ -82,7 +84,9 @@ func (c *clock) setHalted(now time.Duration, halted bool) {
 		c.resumedAt = now
 	}
 	c.slept = c.bootTime(now) - c.mono(now)
-	c.mono0, c.true0, c.halted = c.mono(now), now, halted
+	c.mono0 = c.mono(now)
+	c.true0 = now
+	c.halted = halted
 }
 
 // legalRate halves the drift when leases are on: they assume that rates differ by less than 10%.

@@ -159,8 +159,10 @@ func (t *truth) expiry(kt *keyTruth, c *call, o *version.Object, atMS int64) {
 		}
 		age, gone := t.w.now-m.born, s.Tombstone || s.ExpiryMS <= atMS
 		mostWereRight := m.born > t.w.clocksWrong
-		offBySeconds := gone && age < m.by.ttl-expirySlack || !gone && age > m.by.ttl+expirySlack
-		if mostWereRight && offBySeconds || gone && t.w.endsEarly(m.by.asked, m.by.ttl) > 0 {
+		goneTooSoon := gone && age < m.by.ttl-expirySlack
+		stayedTooLong := !gone && age > m.by.ttl+expirySlack
+		offBySeconds := mostWereRight && (goneTooSoon || stayedTooLong)
+		if offBySeconds || gone && t.w.endsEarly(m.by.asked, m.by.ttl) > 0 {
 			const detail = "%s was written %v ago with a ttl of %v, but %s reports expired=%v"
 			t.w.violate(t.wrong(kt, "reads", "E8", detail, m.by.value, age, m.by.ttl, c.node.name, gone).by(c.op, m.by.op))
 		}

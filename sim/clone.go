@@ -8,29 +8,35 @@ import (
 
 // cloneFault copies a store while its machine is off, and later runs the copy in its place for a while.
 // Writes that the copy acks before it is detected are lost with it.
-var cloneFault = class{name: "clone", about: "a copy of a store starts instead of the original; it must not answer as an owner", draw: func(f *Fault, r *rand.Rand, d *Draw) {
-	f.nodes, f.For = some(r, d, 1), between(r, 5*time.Second, 30*time.Second)
-}, begin: func(w *World, f *Fault) {
-	n := w.nodes[f.nodes[0]]
-	if n.suspect || n.eng.boots == 0 {
-		return
-	}
-	n.kill(true)
-	copied, store := n.eng.clone(), n.store
-	n.start()
-	f.undone(func() {
-		if w.canLose(n) {
-			n.startCopy(copied, store)
+var cloneFault = class{
+	name:  "clone",
+	about: "a copy of a store starts instead of the original; it must not answer as an owner",
+	draw: func(f *Fault, r *rand.Rand, d *Draw) {
+		f.nodes, f.For = some(r, d, 1), between(r, 5*time.Second, 30*time.Second)
+	},
+	begin: func(w *World, f *Fault) {
+		n := w.nodes[f.nodes[0]]
+		if n.suspect || n.eng.boots == 0 {
+			return
 		}
-	})
-}}
+		n.kill(true)
+		copied, store := n.eng.clone(), n.store
+		n.start()
+		f.undone(func() {
+			if w.canLose(n) {
+				n.startCopy(copied, store)
+			}
+		})
+	},
+}
 
 // startCopy runs a copy instead of the store, provided the store has registered a start since the copy was
 // made: only then can they be told apart (D6). The original returns when the copy's process exits.
 func (n *node) startCopy(copied *engine, store int) {
 	w := n.w
 	ring := w.auth.ringAt(w.auth.state.Version)
-	if st, known := ring.Store(n.sid); !known || n.suspect || n.original != nil || n.store != store || slices.Contains(copied.starts, st.Nonce) {
+	if st, known := ring.Store(n.sid); !known || n.suspect || n.original != nil || n.store != store ||
+		slices.Contains(copied.starts, st.Nonce) {
 		return
 	}
 	n.kill(true)

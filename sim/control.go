@@ -37,7 +37,10 @@ const (
 )
 
 func (a *authority) init(w *World) {
-	a.w, a.rings, a.purges, a.joints = w, map[uint64]*hashring.Ring{}, map[uint32]purgeOf{}, map[uint32]jointStart{}
+	a.w = w
+	a.rings = map[uint64]*hashring.Ring{}
+	a.purges = map[uint32]purgeOf{}
+	a.joints = map[uint32]jointStart{}
 	a.seedRand = stream(w.opt.Seed, forSeeds)
 	var id hashring.ClusterID
 	binary.BigEndian.PutUint64(id[:], w.opt.Seed|1<<63)
@@ -57,7 +60,10 @@ func (a *authority) init(w *World) {
 		a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &b})
 	}
 	if w.draw.Strong.On {
-		a.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: strongBucket, Mode: hashring.Strong, Tags: true}})
+		a.must(hashring.Command{
+			Kind:         hashring.KindCreateBucket,
+			CreateBucket: &hashring.Bucket{Name: strongBucket, Mode: hashring.Strong, Tags: true},
+		})
 		w.strong.bucket = a.state.Buckets[strongBucket].ID
 		a.lead()
 	}
@@ -77,8 +83,17 @@ var buckets = []hashring.Bucket{
 }
 
 func (n *node) registration() hashring.Store {
-	return hashring.Store{SID: n.sid, Node: n.name, API: n.name + ":1", Gossip: n.name + ":2", Peer: n.name + ":3",
-		Boot: max(1, n.eng.boots), Nonce: n.nonce, State: hashring.StoreUp, FeatureMax: hashring.FeatureMax}
+	return hashring.Store{
+		SID:        n.sid,
+		Node:       n.name,
+		API:        n.name + ":1",
+		Gossip:     n.name + ":2",
+		Peer:       n.name + ":3",
+		Boot:       max(1, n.eng.boots),
+		Nonce:      n.nonce,
+		State:      hashring.StoreUp,
+		FeatureMax: hashring.FeatureMax,
+	}
 }
 
 // must applies a setup command that cannot fail.
@@ -200,7 +215,10 @@ func (n *node) learn(version uint64) {
 // fetchRing gets a newer state from a peer that knows it.
 func (n *node) fetchRing(version uint64, from hashring.SID) {
 	o := n.w.holder(from)
-	if o == nil || o == n || !n.w.talks(n, o) || o.ring == nil || n.ring != nil && o.ring.Version <= n.ring.Version {
+	if o == nil || o == n || !n.w.talks(n, o) || o.ring == nil {
+		return
+	}
+	if n.ring != nil && o.ring.Version <= n.ring.Version {
 		return
 	}
 	n.w.probe.hit(pRingFetched)
@@ -264,7 +282,10 @@ func (n *node) register(st *hashring.Store) {
 		}
 		n.markSuspect("rolled back")
 	default:
-		if err := a.apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: n.registration(), Expects: st.Boot, ExpectsNonce: st.Nonce}}); err != nil {
+		if err := a.apply(hashring.Command{
+			Kind:     hashring.KindRegister,
+			Register: &hashring.Register{Store: n.registration(), Expects: st.Boot, ExpectsNonce: st.Nonce},
+		}); err != nil {
 			w.violate(Violation{Check: "authority", Kind: "REGISTER", Detail: n.name + " cannot register: " + err.Error()})
 		}
 		if w.ctlRand.IntN(10) == 0 { // the reply is lost

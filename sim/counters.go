@@ -43,17 +43,22 @@ func tally(o *order) {
 	if o.burst != nil {
 		ct = o.w.counters.of(o.w, o.burst.bucket, string(o.burst.key))
 	}
-	o.req.Bucket, o.req.Key, o.counter = ct.name, []byte(ct.key), ct
+	o.req.Bucket = ct.name
+	o.req.Key = []byte(ct.key)
+	o.counter = ct
 	switch n := o.r.IntN(20); {
 	case n < 5 || len(ct.adds) == maxIncrements:
 		o.req.Op, o.req.Sloppy = protocol.OpGet, protocol.Tri(o.r.IntN(2)) // the bucket's default, or strict
 	case n < 8 && slot == 1:
 		o.req.Op = protocol.OpDelete
-		if o.req.HasContext = o.r.IntN(3) > 0 && !ct.read.IsZero(); o.req.HasContext {
+		o.req.HasContext = o.r.IntN(3) > 0 && !ct.read.IsZero()
+		if o.req.HasContext {
 			o.req.Context = ct.read
 		}
 	default:
-		o.req.Op, o.req.Delta, o.req.W = protocol.OpIncrement, 1-2*int64(o.r.IntN(3)/2), protocol.Count(o.r.IntN(3)/2)
+		o.req.Op = protocol.OpIncrement
+		o.req.Delta = 1 - 2*int64(o.r.IntN(3)/2)
+		o.req.W = protocol.Count(o.r.IntN(3) / 2)
 		if o.r.IntN(3) > 0 {
 			o.w.load.identifyIncrement(o.w, &o.req)
 			o.again = o.r.IntN(4) == 0
@@ -153,7 +158,11 @@ func (cs *counters) of(w *World, bucket, key string) *counterTruth {
 	b, _ := ring.Bucket(bucket)
 	k := truthKey{b.ID, key}
 	if cs.keys[k] == nil {
-		cs.keys[k] = &counterTruth{keyTruth: keyTruth{truthKey: k, name: bucket, partition: ring.PartitionOf(protocol.Hash(bucket, []byte(key)))}}
+		cs.keys[k] = &counterTruth{keyTruth: keyTruth{
+			truthKey:  k,
+			name:      bucket,
+			partition: ring.PartitionOf(protocol.Hash(bucket, []byte(key))),
+		}}
 		cs.order = append(cs.order, cs.keys[k])
 	}
 	return cs.keys[k]

@@ -43,7 +43,9 @@ func (ct *counterTruth) decode(sum int64) (set, twice uint64, ok bool) {
 			if times == 2 {
 				return set, twice, false
 			}
-			sum, twice, set = sum-a.delta, twice|set&(1<<i), set|1<<i
+			sum = sum - a.delta
+			twice = twice | set&(1<<i)
+			set = set | 1<<i
 		}
 	}
 	return set, twice, sum == 0
@@ -65,11 +67,14 @@ func (ct *counterTruth) shows(w *World, o *version.Object, must uint64, where st
 	case !ok:
 		w.violate(w.truth.wrong(&ct.keyTruth, "counter", "MISCOUNT", "%s shows %d, which is no sum of the increments", where, sum))
 	case twice&^ct.forfeit != 0:
-		w.violate(w.truth.wrong(&ct.keyTruth, "counter", "COUNTED_TWICE", "%s includes increment %d twice", where, bits.TrailingZeros64(twice&^ct.forfeit)))
+		w.violate(w.truth.wrong(&ct.keyTruth, "counter", "COUNTED_TWICE", "%s includes increment %d twice",
+			where, bits.TrailingZeros64(twice&^ct.forfeit)))
 	case set&ct.refused != 0:
-		w.violate(w.truth.wrong(&ct.keyTruth, "counter", "NOT_APPLIED_YET_DONE", "%s includes increment %d, which returned not_applied", where, bits.TrailingZeros64(set&ct.refused)))
+		w.violate(w.truth.wrong(&ct.keyTruth, "counter", "NOT_APPLIED_YET_DONE", "%s includes increment %d, which returned not_applied",
+			where, bits.TrailingZeros64(set&ct.refused)))
 	case missing != 0:
-		w.violate(w.truth.wrong(&ct.keyTruth, "counter", "E14", "%s lacks the acked increment %d, which no delete has seen", where, bits.TrailingZeros64(missing)))
+		w.violate(w.truth.wrong(&ct.keyTruth, "counter", "E14", "%s lacks the acked increment %d, which no delete has seen",
+			where, bits.TrailingZeros64(missing)))
 	}
 	return set
 }
@@ -91,7 +96,8 @@ func (cc *counterCall) replied(w *World, c *call, r *step.Reply) {
 		ct.shows(w, r.Object, bit, "the reply to an increment")
 	case r.Outcome == protocol.NotApplied:
 		a := &ct.adds[cc.add]
-		if a.refusals++; a.refusals == a.copies {
+		a.refusals++
+		if a.refusals == a.copies {
 			ct.refused |= bit
 		}
 	}
@@ -139,7 +145,8 @@ func (cs *counters) verify(w *World) {
 			set := ct.shows(w, ct.record(n), ct.acked, "the final record")
 			for _, d := range ct.wipes {
 				if d.acked && set&d.must != 0 && !ct.forgot {
-					w.violate(w.truth.wrong(&ct.keyTruth, "counter", "E14", "the final record includes increment %d, which an acked delete has seen", bits.TrailingZeros64(set&d.must)))
+					w.violate(w.truth.wrong(&ct.keyTruth, "counter", "E14",
+						"the final record includes increment %d, which an acked delete has seen", bits.TrailingZeros64(set&d.must)))
 					break
 				}
 			}

@@ -22,10 +22,20 @@ var longTrips = []time.Duration{40 * time.Millisecond, 160 * time.Millisecond, d
 
 // delayFaults change how long messages take, and lose none.
 var delayFaults = []class{
-	{name: "distance", about: "the nodes lie in two or three sites, with up to 300 ms of round trip between them", least: 2,
-		draw: drawDistance, begin: beginDistance},
-	{name: "late_packets", about: "all messages from or to some nodes are up to 600 ms late, in that direction only", least: 2,
-		draw: drawLatePackets, begin: beginLatePackets},
+	{
+		name:  "distance",
+		about: "the nodes lie in two or three sites, with up to 300 ms of round trip between them",
+		least: 2,
+		draw:  drawDistance,
+		begin: beginDistance,
+	},
+	{
+		name:  "late_packets",
+		about: "all messages from or to some nodes are up to 600 ms late, in that direction only",
+		least: 2,
+		draw:  drawLatePackets,
+		begin: beginLatePackets,
+	},
 }
 
 // drawRoundTrip gives one seed in eight a steady round trip between all nodes, unless the run names its faults.
@@ -119,9 +129,9 @@ func (w *World) delayWhere(f *Fault, by time.Duration, selects func(from, to *no
 	}
 }
 
-// drawDistance sets f.X to the round trip in seconds.
+// drawDistance sets f.DelaySeconds to the round trip in seconds.
 func drawDistance(f *Fault, r *rand.Rand, _ *Draw) {
-	f.X = longTrips[r.IntN(len(longTrips))].Seconds()
+	f.DelaySeconds = longTrips[r.IntN(len(longTrips))].Seconds()
 	f.For = between(r, 10*time.Second, 2*time.Minute)
 }
 
@@ -132,7 +142,7 @@ func beginDistance(w *World, f *Fault) {
 	for i := range site {
 		site[i] %= sites
 	}
-	trip := time.Duration(f.X * float64(time.Second))
+	trip := f.delay()
 	outward := trip / 2
 	if r.IntN(3) == 0 { // the two directions take different routes
 		outward = between(r, 0, trip)
@@ -141,17 +151,17 @@ func beginDistance(w *World, f *Fault) {
 	w.delayWhere(f, trip-outward, func(from, to *node) bool { return site[from.idx] > site[to.idx] })
 }
 
-// drawLatePackets sets f.X to the added delay in seconds.
+// drawLatePackets sets f.DelaySeconds to the added delay in seconds.
 func drawLatePackets(f *Fault, r *rand.Rand, d *Draw) {
 	f.nodes = some(r, d, 1+r.IntN(d.Nodes-1))
-	f.X = between(r, 50*time.Millisecond, longestSpell).Seconds()
+	f.DelaySeconds = between(r, 50*time.Millisecond, longestSpell).Seconds()
 	f.For = lasting(r, 10*time.Second, time.Minute)
 }
 
 func beginLatePackets(w *World, f *Fault) {
 	chosen := f.members(w)
 	inbound := f.rand().IntN(2) == 0
-	w.delayWhere(f, time.Duration(f.X*float64(time.Second)), func(from, to *node) bool {
+	w.delayWhere(f, f.delay(), func(from, to *node) bool {
 		if inbound {
 			return chosen[to.idx]
 		}

@@ -64,7 +64,8 @@ func (p *page) row(cells ...string) {
 func backticks(s string) string { return "`" + s + "`" }
 
 func (p *page) faults() {
-	p.table("# Fault classes", "Each seed enables a random half of these, unless `quorate sim --faults` names them.", "Class", "What happens", "Minimum nodes")
+	p.table("# Fault classes", "Each seed enables a random half of these, unless `quorate sim --faults` names them.",
+		"Class", "What happens", "Minimum nodes")
 	for _, c := range classes {
 		if c.off {
 			c.about += "; **runs only when named**"
@@ -74,7 +75,8 @@ func (p *page) faults() {
 }
 
 func (p *page) workloads() {
-	p.table("# Workloads", "Each seed mixes some of these, unless `quorate sim --workload` names them. The ids are from [SCENARIOS.md](../SCENARIOS.md).",
+	p.table("# Workloads",
+		"Each seed mixes some of these, unless `quorate sim --workload` names them. The ids are from [SCENARIOS.md](../SCENARIOS.md).",
 		"Workload", "Id", "What clients do")
 	for _, w := range workloads {
 		p.row(backticks(w.name), w.number, w.about)
@@ -82,7 +84,9 @@ func (p *page) workloads() {
 }
 
 func (p *page) scenarios() {
-	p.table("# Scripted scenarios", "Run one with `go test ./sim -run TestScenarios/F47`. The ids are from [SCENARIOS.md](../SCENARIOS.md).", "Scenario", "Expected behaviour")
+	p.table("# Scripted scenarios",
+		"Run one with `go test ./sim -run TestScenarios/F47`. The ids are from [SCENARIOS.md](../SCENARIOS.md).",
+		"Scenario", "Expected behaviour")
 	for _, s := range slices.SortedFunc(slices.Values(scripted), func(a, b scenario) int { return cmp.Compare(a.name, b.name) }) {
 		p.row(s.name, s.about)
 	}
@@ -95,7 +99,9 @@ func (p *page) scenarios() {
 }
 
 func (p *page) plantedBugs() {
-	p.table("# Planted bugs", "A bug without a [scenario](scenarios.md) is detected by a `TestPlanted` test next to the code that it breaks.", "Bug", "What it breaks", "Scenario")
+	p.table("# Planted bugs",
+		"A bug without a [scenario](scenarios.md) is detected by a `TestPlanted` test next to the code that it breaks.",
+		"Bug", "What it breaks", "Scenario")
 	for _, c := range p.constants("../internal/plant") {
 		var names []string
 		for _, s := range scripted {
@@ -115,13 +121,16 @@ var (
 )
 
 func (p *page) checks() {
-	p.table("# Checks\n\n## Client history", "The checkers of `sim/check` see only what clients saw. `quorate sim` and `quorate check` both use them.", "Kind", "Meaning")
+	p.table("# Checks\n\n## Client history",
+		"The checkers of `sim/check` see only what clients saw. `quorate sim` and `quorate check` both use them.", "Kind", "Meaning")
 	for _, c := range p.constants("check") {
 		_, meaning, _ := strings.Cut(c.comment, ": ")
 		p.row(backticks(c.value), meaning)
 	}
-	p.table("## Ground truth", "Only `quorate sim` makes these checks. A kind such as E6 is a rule of [PROTOCOLS.md](../PROTOCOLS.md); 2.1 stands for purge rounds and 2.3 for joins.\n"+
-		"A failed assertion in production code is also reported under its rule.", "Kind", "Message", "File in `sim`")
+	p.table("## Ground truth",
+		"Only `quorate sim` makes these checks. A kind such as E6 is a rule of [PROTOCOLS.md](../PROTOCOLS.md); "+
+			"2.1 stands for purge rounds and 2.3 for joins.\n"+
+			"A failed assertion in production code is also reported under its rule.", "Kind", "Message", "File in `sim`")
 	var rows [][]string
 	for _, file := range p.sources(".") {
 		for _, m := range violationSite.FindAllStringSubmatch(p.read(file), -1) {

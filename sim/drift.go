@@ -62,7 +62,8 @@ func (d *drift) live() bool {
 // correct ones.
 func (t *strongTruth) drifts(n *node, r *rand.Rand) {
 	w := t.w
-	if k := len(t.drifted); !n.running() || !w.canLose(n) || k > 0 && w.now < t.drifted[k-1].began+driftEvery {
+	tooSoon := len(t.drifted) > 0 && w.now < t.drifted[len(t.drifted)-1].began+driftEvery
+	if !n.running() || !w.canLose(n) || tooSoon {
 		return
 	}
 	p := uint32(r.IntN(w.draw.Partitions))
@@ -71,10 +72,12 @@ func (t *strongTruth) drifts(n *node, r *rand.Rand) {
 		return
 	}
 	d := &drift{n: n, eng: n.eng, p: p, key: recordKey{t.bucket, key}, began: w.now}
-	if d.wrong = t.otherValue(p, key, r); sameValue(d.wrong, t.part(p).valueAt(key, rows.hard.Applied)) {
+	d.wrong = t.otherValue(p, key, r)
+	if sameValue(d.wrong, t.part(p).valueAt(key, rows.hard.Applied)) {
 		return
 	}
-	if d.sums = r.IntN(3) == 0 && w.draw.Strong.LogEntries > longLog; d.sums { // as after a lost disk write
+	d.sums = r.IntN(3) == 0 && w.draw.Strong.LogEntries > longLog
+	if d.sums { // as after a lost disk write
 		n.kill(true)
 		w.do(between(r, 10*time.Millisecond, time.Second), n.start)
 	}
@@ -84,7 +87,8 @@ func (t *strongTruth) drifts(n *node, r *rand.Rand) {
 	if d.sums {
 		rows.hard.Sum += strong.SumOf(t.bucket, []byte(key), d.wrong) - strong.SumOf(t.bucket, []byte(key), values[d.key])
 	}
-	if delete(values, d.key); d.wrong != nil {
+	delete(values, d.key)
+	if d.wrong != nil {
 		values[d.key] = d.wrong
 	}
 	t.drifted, n.eng.drift = append(t.drifted, d), d
@@ -163,7 +167,13 @@ func (t *strongTruth) watch(d *drift, r *rand.Rand) {
 		}
 		levels := []protocol.Level{protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelStale}
 		w.load.ask(w, n, &client{id: len(w.load.clients) + 1, tokens: map[*keyTruth]*token{}},
-			&step.Request{Op: protocol.OpGet, Bucket: strongBucket, Key: []byte(d.key.key), Level: levels[r.IntN(len(levels))], Timeout: between(r, 200*time.Millisecond, 4*time.Second)}, nil)
+			&step.Request{
+				Op:      protocol.OpGet,
+				Bucket:  strongBucket,
+				Key:     []byte(d.key.key),
+				Level:   levels[r.IntN(len(levels))],
+				Timeout: between(r, 200*time.Millisecond, 4*time.Second),
+			}, nil)
 		t.watch(d, r)
 	})
 }
@@ -173,7 +183,8 @@ func (t *strongTruth) watch(d *drift, r *rand.Rand) {
 func (t *strongTruth) excused(c *call, v *strong.Value) bool {
 	s := c.strong
 	for _, d := range t.drifted {
-		if s.partition != d.p || s.key != d.key.key || d.found > 0 && d.found < c.began || !sameValue(v, d.wrong) {
+		foundBefore := d.found > 0 && d.found < c.began
+		if s.partition != d.p || s.key != d.key.key || foundBefore || !sameValue(v, d.wrong) {
 			continue
 		}
 		led := t.part(d.p).configs[s.epoch] // a leader read within one epoch is served by that epoch's primary

@@ -144,7 +144,13 @@ func (e *engine) clone() *engine {
 	out.parts = make([]rows, len(e.parts))
 	for i := range e.parts {
 		r := &e.parts[i]
-		to := rows{records: maps.Clone(r.records), leaves: maps.Clone(r.leaves), hints: maps.Clone(r.hints), counters: r.counters, strong: r.strong.clone()}
+		to := rows{
+			records:  maps.Clone(r.records),
+			leaves:   maps.Clone(r.leaves),
+			hints:    maps.Clone(r.hints),
+			counters: r.counters,
+			strong:   r.strong.clone(),
+		}
 		out.parts[i] = to
 	}
 	return &out
@@ -187,7 +193,9 @@ func (e *engine) recount() error {
 		hints := map[hashring.SID]antientropy.HintLine{}
 		for k, h := range r.hints { // order-free: sums
 			c := hints[k.target]
-			c.Target, c.Hints, c.Bytes = k.target, c.Hints+1, c.Bytes+uint64(h.object.Size())
+			c.Target = k.target
+			c.Hints = c.Hints + 1
+			c.Bytes = c.Bytes + uint64(h.object.Size())
 			hints[k.target] = c
 		}
 		got := r.counters

@@ -56,17 +56,31 @@ func (r *rows) loadHints(l *step.Load) step.Loaded {
 		}
 		cursor := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
 		if bytes.Compare(cursor, l.After) > 0 {
-			found = append(found, step.Row{Bucket: k.bucket, Key: cursor[8:], Object: h.object, Target: k.target, Gen: h.gen, Cursor: cursor})
+			found = append(found, step.Row{
+				Bucket: k.bucket,
+				Key:    cursor[8:],
+				Object: h.object,
+				Target: k.target,
+				Gen:    h.gen,
+				Cursor: cursor,
+			})
 		}
 	}
 	slices.SortFunc(found, func(a, b step.Row) int { return bytes.Compare(a.Cursor, b.Cursor) })
 	return cutSlice(l, found)
 }
 
+// isFull reports whether a result of so many rows and bytes has reached the load's limits. One row always fits.
+func isFull(l *step.Load, rows, size int) bool {
+	enoughRows := l.MaxRows > 0 && rows >= l.MaxRows
+	enoughBytes := l.MaxBytes > 0 && size >= l.MaxBytes
+	return rows > 0 && (enoughRows || enoughBytes)
+}
+
 // cutSlice applies the load's row and byte limits.
 func cutSlice(l *step.Load, found []step.Row) step.Loaded {
 	n, size := 0, 0
-	for n < len(found) && n < l.MaxRows && (n == 0 || size < l.MaxBytes) {
+	for n < min(len(found), l.MaxRows) && (n == 0 || size < l.MaxBytes) {
 		size += len(found[n].Key) + found[n].Object.Size()
 		n++
 	}
@@ -88,12 +102,17 @@ func (r *rows) loadLeafRows(l *step.Load) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	size := 0
 	for _, at := range places {
-		if l.MaxRows > 0 && len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && l.MaxBytes > 0 && size >= l.MaxBytes {
+		if isFull(l, len(out.Rows), size) {
 			out.More = true
 			break
 		}
 		size += leafRowBytes + len(at.Key)
-		out.Rows = append(out.Rows, step.Row{Bucket: at.Bucket, Key: at.Key, Leaf: at.Leaf, Version: r.leaves[recordKey{at.Bucket, string(at.Key)}].version})
+		out.Rows = append(out.Rows, step.Row{
+			Bucket:  at.Bucket,
+			Key:     at.Key,
+			Leaf:    at.Leaf,
+			Version: r.leaves[recordKey{at.Bucket, string(at.Key)}].version,
+		})
 		out.Last = at
 	}
 	return out
@@ -106,15 +125,17 @@ func (r *rows) loadObjects(l *step.Load) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	size := 0
 	for i := range l.Keys {
-		if l.MaxRows > 0 && len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && l.MaxBytes > 0 && size >= l.MaxBytes {
+		if isFull(l, len(out.Rows), size) {
 			out.More = true
 			break
 		}
 		row := step.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
 		if k := (recordKey{row.Bucket, string(row.Key)}); r.corrupt[k] {
 			row.Damaged = true
-		} else if row.Object = r.records[k]; l.Brief {
-			row.Object = brief(row.Object)
+		} else if l.Brief {
+			row.Object = brief(r.records[k])
+		} else {
+			row.Object = r.records[k]
 		}
 		size += len(row.Key) + row.Object.Size()
 		out.Rows = append(out.Rows, row)
@@ -146,7 +167,7 @@ func (r *rows) loadPurgeable(l *step.Load) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	size := 0
 	for i, k := range keys {
-		if i >= purgeWalk || l.MaxRows > 0 && len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && l.MaxBytes > 0 && size >= l.MaxBytes {
+		if i >= purgeWalk || isFull(l, len(out.Rows), size) {
 			out.More = true
 			break
 		}

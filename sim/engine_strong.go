@@ -41,7 +41,12 @@ func newStrongRows() *strongRows {
 
 func (r *strongRows) gen(g uint64) *strongState {
 	if r.gens[g] == nil {
-		r.gens[g] = &strongState{map[recordKey]*strong.Value{}, map[strong.RequestID]*strong.Completion{}, map[recordKey]bool{}, map[expiryRow]bool{}}
+		r.gens[g] = &strongState{
+			map[recordKey]*strong.Value{},
+			map[strong.RequestID]*strong.Completion{},
+			map[recordKey]bool{},
+			map[expiryRow]bool{},
+		}
 	}
 	return r.gens[g]
 }
@@ -88,7 +93,8 @@ func (r *strongRows) apply(w *strong.Write) {
 	case strong.PutCompletion:
 		r.gen(w.Generation).done[w.Row.Done.ID] = w.Row.Done
 	case strong.Expire:
-		maps.DeleteFunc(r.gen(w.Generation).done, func(id strong.RequestID, _ *strong.Completion) bool { return id.StampMS < w.StampMS }) // order-free: entries are independent
+		// order-free: entries are independent
+		maps.DeleteFunc(r.gen(w.Generation).done, func(id strong.RequestID, _ *strong.Completion) bool { return id.StampMS < w.StampMS })
 	case strong.DropGeneration:
 		delete(r.gens, w.Generation)
 	}
@@ -103,7 +109,13 @@ func (r *strongRows) clone() *strongRows {
 	if r == nil {
 		return nil
 	}
-	out := &strongRows{hard: r.hard, entries: maps.Clone(r.entries), gens: map[uint64]*strongState{}, damaged: maps.Clone(r.damaged), torn: r.torn}
+	out := &strongRows{
+		hard:    r.hard,
+		entries: maps.Clone(r.entries),
+		gens:    map[uint64]*strongState{},
+		damaged: maps.Clone(r.damaged),
+		torn:    r.torn,
+	}
 	for g, s := range r.gens { // order-free: they are copied
 		out.gens[g] = &strongState{maps.Clone(s.values), maps.Clone(s.done), maps.Clone(s.rotten), maps.Clone(s.expiries)}
 	}
@@ -199,7 +211,7 @@ func (r *rows) loadStrong(l *step.Load) step.Loaded {
 		if l.After != nil && bytes.Compare(all[i].at, l.After) <= 0 {
 			continue
 		}
-		if len(out.Strong) > 0 && (l.MaxRows > 0 && len(out.Strong) >= l.MaxRows || l.MaxBytes > 0 && size >= l.MaxBytes) {
+		if isFull(l, len(out.Strong), size) {
 			out.More = true
 			break
 		}
@@ -238,7 +250,7 @@ func (r *rows) loadStrongLive(l *step.Load) step.Loaded {
 	}
 	slices.SortFunc(found, l.Compare)
 	n, size := 0, 0
-	for n < len(found) && (n == 0 || (l.MaxRows <= 0 || n < l.MaxRows) && (l.MaxBytes <= 0 || size < l.MaxBytes)) {
+	for n < len(found) && !isFull(l, n, size) {
 		size += len(found[n].Key) + len(found[n].Strong.Data)
 		n++
 	}

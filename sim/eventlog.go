@@ -47,8 +47,16 @@ func formatStrong(m *step.Message) (out string) {
 	return out
 }
 
-var opNames = map[protocol.Op]string{protocol.OpGet: "GET", protocol.OpPut: "PUT", protocol.OpDelete: "DELETE", protocol.OpIncrement: "INCREMENT", protocol.OpExpire: "EXPIRE", protocol.OpInspect: "INSPECT", protocol.OpList: "LIST",
-	protocol.OpAtomic: "BATCH"}
+var opNames = map[protocol.Op]string{
+	protocol.OpGet:       "GET",
+	protocol.OpPut:       "PUT",
+	protocol.OpDelete:    "DELETE",
+	protocol.OpIncrement: "INCREMENT",
+	protocol.OpExpire:    "EXPIRE",
+	protocol.OpInspect:   "INSPECT",
+	protocol.OpList:      "LIST",
+	protocol.OpAtomic:    "BATCH",
+}
 
 func formatRequest(c *call) string {
 	r := c.req

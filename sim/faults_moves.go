@@ -11,76 +11,123 @@ import (
 
 // moveFaults change ownership (PROTOCOLS.md, 2.2). The Raft group may lose its leader at any stage.
 var moveFaults = []class{
-	{name: "move", about: "several places move to other stores at once, and some moves are aborted", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.For, f.X = lasting(r, 20*time.Second, time.Minute), float64(1+r.IntN(10))
-	}, begin: func(w *World, f *Fault) {
-		r := f.rand()
-		w.auth.loseLeaders(f)
-		var again func()
-		again = func() {
-			w.auth.movePlace(r, uint32(r.IntN(w.draw.Partitions)))
-			f.later(w, between(r, 10*time.Millisecond, f.For/time.Duration(f.X)), again)
-		}
-		again()
-	}},
-	{name: "rebalance", about: "idle stores get their share of places; usually a store is also drained and later returns", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.nodes, f.For, f.X = some(r, d, 1), lasting(r, 30*time.Second, 2*time.Minute), float64(r.IntN(4))
-	}, begin: func(w *World, f *Fault) {
-		w.auth.loseLeaders(f)
-		if n := w.nodes[f.nodes[0]]; f.X > 0 {
-			w.auth.drain(n, hashring.StoreUp, hashring.StoreDraining)
-			f.undone(func() { w.auth.drain(n, hashring.StoreDraining, hashring.StoreUp) })
-		}
-		w.auth.rebalance(f, nil)
-	}},
-	{name: "replicas", about: "the number of replicas goes up or down", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.For, f.X = lasting(r, 30*time.Second, 2*time.Minute), float64(1+r.IntN(min(5, d.Nodes)))
-	}, begin: func(w *World, f *Fault) {
-		w.auth.loseLeaders(f)
-		if f.X < survivingSet && w.draw.Strong.On && w.damaged() { // the rule of canLoseStrong, when the damage comes first
-			return
-		}
-		if err := w.auth.apply(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: int(f.X)}}); err != nil {
-			w.note("%v replicas refused: %v", f.X, err)
-		}
-		w.auth.rebalance(f, nil)
-	}},
-	{name: "resize", about: "an eventual bucket's n changes, even during an earlier change", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.For = lasting(r, 30*time.Second, 2*time.Minute)
-	}, begin: func(w *World, f *Fault) {
-		w.auth.loseLeaders(f)
-		r, s := f.rand(), w.auth.state
-		names, n := slices.Sorted(maps.Keys(s.Buckets)), 1+r.IntN(s.Replicas)
-		name := names[r.IntN(len(names))]
-		err := w.auth.apply(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: name, N: &n}})
-		w.note("bucket %s: set n=%d: %v", name, n, err)
-		w.auth.rebalance(f, nil)
-	}},
-	{name: "remove", about: "a store is removed, with or without draining, and its machine joins with a new store", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.nodes, f.For, f.X = some(r, d, 1), between(r, 30*time.Second, 2*time.Minute), float64(r.IntN(2))
-	}, begin: func(w *World, f *Fault) {
-		w.auth.loseLeaders(f)
-		n := w.nodes[f.nodes[0]]
-		if f.X > 0 {
-			w.auth.drain(n, hashring.StoreUp, hashring.StoreDraining)
-			f.undone(func() { w.auth.drain(n, hashring.StoreDraining, hashring.StoreUp) })
-		}
-		f.later(w, f.For/2, func() { w.auth.remove(n) })
-		w.auth.rebalance(f, nil)
-	}},
-	{name: "silent", about: "a machine is down or cut off until others take its places, then returns with its data", least: 4, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.nodes, f.For, f.X = some(r, d, 1), between(r, 10*time.Second, 2*time.Minute), float64(r.IntN(2))
-	}, begin: func(w *World, f *Fault) {
-		w.auth.loseLeaders(f)
-		n := w.nodes[f.nodes[0]]
-		if f.X == 0 {
-			n.kill(true)
-			f.undone(n.start)
-		} else {
-			w.cutWhere(f, func(a, b *node) bool { return a == n || b == n })
-		}
-		f.later(w, between(f.rand(), 0, f.For/2), func() { w.auth.rebalance(f, n) })
-	}},
+	{
+		name:  "move",
+		about: "several places move to other stores at once, and some moves are aborted",
+		least: 2,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.For = lasting(r, 20*time.Second, time.Minute)
+			f.Moves = 1 + r.IntN(10)
+		},
+		begin: func(w *World, f *Fault) {
+			r := f.rand()
+			w.auth.loseLeaders(f)
+			var again func()
+			again = func() {
+				w.auth.movePlace(r, uint32(r.IntN(w.draw.Partitions)))
+				f.later(w, between(r, 10*time.Millisecond, f.For/time.Duration(f.Moves)), again)
+			}
+			again()
+		},
+	},
+	{
+		name:  "rebalance",
+		about: "idle stores get their share of places; usually a store is also drained and later returns",
+		least: 2,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.nodes = some(r, d, 1)
+			f.For = lasting(r, 30*time.Second, 2*time.Minute)
+			f.Drains = r.IntN(4) > 0
+		},
+		begin: func(w *World, f *Fault) {
+			w.auth.loseLeaders(f)
+			if n := w.nodes[f.nodes[0]]; f.Drains {
+				w.auth.drain(n, hashring.StoreUp, hashring.StoreDraining)
+				f.undone(func() { w.auth.drain(n, hashring.StoreDraining, hashring.StoreUp) })
+			}
+			w.auth.rebalance(f, nil)
+		},
+	},
+	{
+		name:  "replicas",
+		about: "the number of replicas goes up or down",
+		least: 2,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.For = lasting(r, 30*time.Second, 2*time.Minute)
+			f.Replicas = 1 + r.IntN(min(5, d.Nodes))
+		},
+		begin: func(w *World, f *Fault) {
+			w.auth.loseLeaders(f)
+			if f.Replicas < survivingSet && w.draw.Strong.On && w.damaged() { // the rule of canLoseStrong, when the damage comes first
+				return
+			}
+			if err := w.auth.apply(hashring.Command{
+				Kind:        hashring.KindSetReplicas,
+				SetReplicas: &hashring.SetReplicas{Replicas: f.Replicas},
+			}); err != nil {
+				w.note("%v replicas refused: %v", f.Replicas, err)
+			}
+			w.auth.rebalance(f, nil)
+		},
+	},
+	{
+		name:  "resize",
+		about: "an eventual bucket's n changes, even during an earlier change",
+		least: 2,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.For = lasting(r, 30*time.Second, 2*time.Minute)
+		},
+		begin: func(w *World, f *Fault) {
+			w.auth.loseLeaders(f)
+			r, s := f.rand(), w.auth.state
+			names, n := slices.Sorted(maps.Keys(s.Buckets)), 1+r.IntN(s.Replicas)
+			name := names[r.IntN(len(names))]
+			err := w.auth.apply(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: name, N: &n}})
+			w.note("bucket %s: set n=%d: %v", name, n, err)
+			w.auth.rebalance(f, nil)
+		},
+	},
+	{
+		name:  "remove",
+		about: "a store is removed, with or without draining, and its machine joins with a new store",
+		least: 4,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.nodes = some(r, d, 1)
+			f.For = between(r, 30*time.Second, 2*time.Minute)
+			f.Drains = r.IntN(2) == 1
+		},
+		begin: func(w *World, f *Fault) {
+			w.auth.loseLeaders(f)
+			n := w.nodes[f.nodes[0]]
+			if f.Drains {
+				w.auth.drain(n, hashring.StoreUp, hashring.StoreDraining)
+				f.undone(func() { w.auth.drain(n, hashring.StoreDraining, hashring.StoreUp) })
+			}
+			f.later(w, f.For/2, func() { w.auth.remove(n) })
+			w.auth.rebalance(f, nil)
+		},
+	},
+	{
+		name:  "silent",
+		about: "a machine is down or cut off until others take its places, then returns with its data",
+		least: 4,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.nodes = some(r, d, 1)
+			f.For = between(r, 10*time.Second, 2*time.Minute)
+			f.CutOff = r.IntN(2) == 1
+		},
+		begin: func(w *World, f *Fault) {
+			w.auth.loseLeaders(f)
+			n := w.nodes[f.nodes[0]]
+			if !f.CutOff {
+				n.kill(true)
+				f.undone(n.start)
+			} else {
+				w.cutWhere(f, func(a, b *node) bool { return a == n || b == n })
+			}
+			f.later(w, between(f.rand(), 0, f.For/2), func() { w.auth.rebalance(f, n) })
+		},
+	},
 }
 
 // loseLeaders enables maybeLoseLeader for the duration of f.
@@ -103,12 +150,20 @@ func (a *authority) maybeLoseLeader() {
 // movePlace starts a move to a random store, or aborts the current move.
 func (a *authority) movePlace(r *rand.Rand, p uint32) {
 	part := &a.state.Partitions[p]
-	c := hashring.PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: hashring.PlaceCopy, From: part.Replicas[r.IntN(len(part.Replicas))], To: a.w.nodes[r.IntN(len(a.w.nodes))].sid}
+	c := hashring.PlaceChange{
+		Partition: p,
+		Epoch:     part.PlanEpoch(),
+		Kind:      hashring.PlaceCopy,
+		From:      part.Replicas[r.IntN(len(part.Replicas))],
+		To:        a.w.nodes[r.IntN(len(a.w.nodes))].sid,
+	}
 	if m := part.Moving; m != nil {
 		if r.IntN(3) > 0 {
 			return
 		}
-		c.Kind, c.From, c.To = hashring.PlaceAbort, m.From, m.To
+		c.Kind = hashring.PlaceAbort
+		c.From = m.From
+		c.To = m.To
 	}
 	a.place(c)
 }
@@ -138,7 +193,10 @@ func (a *authority) remove(n *node) {
 	if a.outage > 0 || !a.w.canLose(n) {
 		return
 	}
-	if a.apply(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: n.sid, State: hashring.StoreRetired}}) == nil {
+	if a.apply(hashring.Command{
+		Kind:          hashring.KindSetStoreState,
+		SetStoreState: &hashring.SetStoreState{SID: n.sid, State: hashring.StoreRetired},
+	}) == nil {
 		a.w.probe.hit(pRemoved)
 		n.loseStore("removed")
 		n.start()

@@ -16,48 +16,85 @@ import (
 
 // strongFaults affect strong partitions. They do nothing in runs without a strong bucket.
 var strongFaults = []class{
-	{name: "move_primary", about: "primaries of strong partitions move, with or without a hand-over", draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.For, f.X = between(r, 100*time.Millisecond, 4*time.Second), float64(1+r.IntN(6))
-	}, begin: func(w *World, f *Fault) {
-		r := f.rand()
-		for i := range int(f.X) {
-			f.later(w, time.Duration(i)*f.For/time.Duration(f.X+1), func() { w.auth.movePrimary(r, uint32(r.IntN(w.draw.Partitions))) })
-		}
-		f.undone(func() {})
-	}},
-	{name: "reconfigure", about: "the member sets of strong partitions change or are resized, and some changes are aborted", least: 3, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.For, f.X = between(r, time.Second, 8*time.Second), float64(r.IntN(d.Partitions))
-	}, begin: func(w *World, f *Fault) {
-		r := f.rand()
-		var again func()
-		again = func() {
-			w.auth.reconfigure(r, uint32(f.X))
-			f.later(w, between(r, 50*time.Millisecond, time.Second), again)
-		}
-		again()
-		f.undone(func() {})
-	}},
-	{name: "leader_churn", about: "the Raft leader changes, and the old leader finds out late", draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.For = between(r, time.Second, 10*time.Second)
-	}, begin: func(w *World, f *Fault) {
-		r := f.rand()
-		var again func()
-		again = func() {
-			w.auth.depose()
-			f.later(w, between(r, 300*time.Millisecond, 3*time.Second), again)
-		}
-		again()
-		f.undone(func() {})
-	}},
-	{name: "value_rot", about: "a value of a strong partition fails its checksum (D5)", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.nodes = some(r, d, 1)
-	}, begin: func(w *World, f *Fault) { w.nodes[f.nodes[0]].rotValue(f.rand()) }},
-	{name: "value_drift", about: "a value of a strong partition changes at one store, with a matching checksum (D5)", off: true, least: 3, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.nodes = some(r, d, 1)
-	}, begin: func(w *World, f *Fault) { w.strong.drifts(w.nodes[f.nodes[0]], f.rand()) }},
-	{name: "intruder", about: "a store receives an eventual write or hint for a strong key (S15)", least: 2, draw: func(f *Fault, r *rand.Rand, d *Draw) {
-		f.nodes = some(r, d, 2)
-	}, begin: func(w *World, f *Fault) { w.intrude(f.rand(), w.nodes[f.nodes[0]], w.nodes[f.nodes[1]]) }},
+	{
+		name:  "move_primary",
+		about: "primaries of strong partitions move, with or without a hand-over",
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.For = between(r, 100*time.Millisecond, 4*time.Second)
+			f.Moves = 1 + r.IntN(6)
+		},
+		begin: func(w *World, f *Fault) {
+			r := f.rand()
+			for i := range f.Moves {
+				f.later(w, time.Duration(i)*f.For/time.Duration(f.Moves+1), func() { w.auth.movePrimary(r, uint32(r.IntN(w.draw.Partitions))) })
+			}
+			f.undone(func() {})
+		},
+	},
+	{
+		name:  "reconfigure",
+		about: "the member sets of strong partitions change or are resized, and some changes are aborted",
+		least: 3,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.For = between(r, time.Second, 8*time.Second)
+			f.Partition = r.IntN(d.Partitions)
+		},
+		begin: func(w *World, f *Fault) {
+			r := f.rand()
+			var again func()
+			again = func() {
+				w.auth.reconfigure(r, uint32(f.Partition))
+				f.later(w, between(r, 50*time.Millisecond, time.Second), again)
+			}
+			again()
+			f.undone(func() {})
+		},
+	},
+	{
+		name:  "leader_churn",
+		about: "the Raft leader changes, and the old leader finds out late",
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.For = between(r, time.Second, 10*time.Second)
+		},
+		begin: func(w *World, f *Fault) {
+			r := f.rand()
+			var again func()
+			again = func() {
+				w.auth.depose()
+				f.later(w, between(r, 300*time.Millisecond, 3*time.Second), again)
+			}
+			again()
+			f.undone(func() {})
+		},
+	},
+	{
+		name:  "value_rot",
+		about: "a value of a strong partition fails its checksum (D5)",
+		least: 2,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.nodes = some(r, d, 1)
+		},
+		begin: func(w *World, f *Fault) { w.nodes[f.nodes[0]].rotValue(f.rand()) },
+	},
+	{
+		name:  "value_drift",
+		about: "a value of a strong partition changes at one store, with a matching checksum (D5)",
+		off:   true,
+		least: 3,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.nodes = some(r, d, 1)
+		},
+		begin: func(w *World, f *Fault) { w.strong.drifts(w.nodes[f.nodes[0]], f.rand()) },
+	},
+	{
+		name:  "intruder",
+		about: "a store receives an eventual write or hint for a strong key (S15)",
+		least: 2,
+		draw: func(f *Fault, r *rand.Rand, d *Draw) {
+			f.nodes = some(r, d, 2)
+		},
+		begin: func(w *World, f *Fault) { w.intrude(f.rand(), w.nodes[f.nodes[0]], w.nodes[f.nodes[1]]) },
+	},
 }
 
 // intrude sends an eventual write or hint of a strong key, as a broken coordinator might.
@@ -70,9 +107,22 @@ func (w *World) intrude(r *rand.Rand, from, to *node) {
 	key := fmt.Appendf(nil, "R%d.%d", w.now/era, r.IntN(w.draw.Keys))
 	p := ring.PartitionOf(protocol.Hash(strongBucket, key))
 	dot := version.Dot{Actor: version.Actor(r.Uint64() | 1), Counter: 1}
-	o := &version.Object{Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: []byte("intruder"), HLC: version.HLC(uint64(w.now.Milliseconds()+epochMS) << 16)}}}
-	m := &step.Message{Kind: step.MsgWrite, From: from.sid, To: to.sid, ID: r.Uint64() >> 16, Partition: p, Bucket: w.strong.bucket, Key: key, Object: o,
-		Epoch: from.ring.Partitions[p].PlanEpoch(), RingVersion: from.ring.Version}
+	o := &version.Object{
+		Context:  version.Vector{dot},
+		Siblings: []version.Sibling{{Dot: dot, Value: []byte("intruder"), HLC: version.HLC(uint64(w.now.Milliseconds()+epochMS) << 16)}},
+	}
+	m := &step.Message{
+		Kind:        step.MsgWrite,
+		From:        from.sid,
+		To:          to.sid,
+		ID:          r.Uint64() >> 16,
+		Partition:   p,
+		Bucket:      w.strong.bucket,
+		Key:         key,
+		Object:      o,
+		Epoch:       from.ring.Partitions[p].PlanEpoch(),
+		RingVersion: from.ring.Version,
+	}
 	if r.IntN(2) == 0 {
 		m.Kind, m.Target = step.MsgHint, w.nodes[r.IntN(len(w.nodes))].sid
 	}
@@ -86,12 +136,24 @@ func (w *World) intruded() {
 			rows := &n.eng.parts[p]
 			for k := range rows.records { // order-free: any of them
 				if k.bucket == w.strong.bucket {
-					w.violate(Violation{Check: "strong", Kind: "S15", Bucket: strongBucket, Key: k.key, Detail: n.name + " holds an eventual record for this key"})
+					w.violate(Violation{
+						Check:  "strong",
+						Kind:   "S15",
+						Bucket: strongBucket,
+						Key:    k.key,
+						Detail: n.name + " holds an eventual record for this key",
+					})
 				}
 			}
 			for k := range rows.hints { // order-free: any of them
 				if k.bucket == w.strong.bucket {
-					w.violate(Violation{Check: "strong", Kind: "S15", Bucket: strongBucket, Key: k.key, Detail: n.name + " holds a hint for this key"})
+					w.violate(Violation{
+						Check:  "strong",
+						Kind:   "S15",
+						Bucket: strongBucket,
+						Key:    k.key,
+						Detail: n.name + " holds a hint for this key",
+					})
 				}
 			}
 		}
@@ -153,7 +215,9 @@ func (a *authority) otherSet(r *rand.Rand, c *hashring.StrongConfig) (out []hash
 	for _, i := range r.Perm(len(a.w.nodes)) {
 		n := a.w.nodes[i]
 		st, ok := a.ringAt(a.state.Version).Store(n.sid)
-		if ok && st.State == hashring.StoreUp && !n.suspect && !n.rolledBack && n.original == nil && n.eng.damaged() == 0 && len(out) < size {
+		up := ok && st.State == hashring.StoreUp
+		genuine := !n.suspect && !n.rolledBack && n.original == nil
+		if up && genuine && n.eng.damaged() == 0 && len(out) < size {
 			out = append(out, n.sid)
 		}
 	}
@@ -173,7 +237,8 @@ func (w *World) canLoseStrong(n *node) bool {
 		if c == nil {
 			continue
 		}
-		if s := w.auth.state; min(len(s.Partitions[p].Replicas), cmp.Or(s.Fewer, s.Replicas)) < survivingSet { // the set will shrink to match the list
+		// the set will shrink to match the list
+		if s := w.auth.state; min(len(s.Partitions[p].Replicas), cmp.Or(s.Fewer, s.Replicas)) < survivingSet {
 			return false
 		}
 		for _, set := range c.Sets {

@@ -103,8 +103,12 @@ func (n *node) sendReports(reports []strong.Report) {
 		if old := a.leaders.old; old != nil && (l == nil || w.ctlRand.IntN(4) == 0) {
 			l = old
 		}
-		if l == nil || n.inc != inc || a.outage > 0 || l.n != n && !w.talks(n, l.n) || !l.n.running() || l.n.inc != l.inc {
+		if l == nil || n.inc != inc || a.outage > 0 {
 			return // stores repeat their reports
+		}
+		reachable := l.n == n || w.talks(n, l.n)
+		if !reachable || !l.n.running() || l.n.inc != l.inc {
+			return
 		}
 		for _, report := range reports {
 			l.controller.Take(w.now-l.began, report)

@@ -93,9 +93,13 @@ type call struct {
 func (l *load) ids() int { l.idSeq++; return l.idSeq }
 
 func (l *load) start(w *World) {
-	l.rand, l.open, l.boost = stream(w.opt.Seed, forClients), map[*call]bool{}, 1
+	l.rand = stream(w.opt.Seed, forClients)
+	l.open = map[*call]bool{}
+	l.boost = 1
 	l.burstRand = stream(w.opt.Seed, forBursts)
-	l.adds, l.locks, l.keyTexts = map[string]int{}, map[string]*lockOrder{}, map[strong.RequestID]string{}
+	l.adds = map[string]int{}
+	l.locks = map[string]*lockOrder{}
+	l.keyTexts = map[strong.RequestID]string{}
 	for i := range w.draw.Clients {
 		l.clients = append(l.clients, &client{id: i, tokens: map[*keyTruth]*token{}})
 	}
@@ -195,7 +199,9 @@ func (l *load) ask(w *World, n *node, by *client, req *step.Request, with *token
 
 // openOp records a single-key operation before it is sent.
 func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring) {
-	req, kt, n := c.req, c.key, c.node
+	req := c.req
+	kt := c.key
+	n := c.node
 	owners := ring.Counted(b, kt.partition)
 	rq, wq := ring.Quorum(kt.partition, owners)
 	full := len(ring.Full(kt.partition, owners))
@@ -229,7 +235,9 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 		// While owners are missing, only the default R is sure to overlap earlier acked writes. A minority
 		// may consist entirely of stores that do not know they were replaced.
 		majority := 2*r > owners && (req.R <= 0 || 2*r > n.ownersKnown(b.Name, kt.partition))
-		c.strict = !sloppy && r+need(0, b.W) > full && (full == owners || r >= rq) && (majority || n.knowsStage(ring, kt.partition))
+		quorumsOverlap := !sloppy && r+need(0, b.W) > full
+		coversAllOwners := full == owners || r >= rq
+		c.strict = quorumsOverlap && coversAllOwners && (majority || n.knowsStage(ring, kt.partition))
 		oneOfSeveral := func(a *attempt) bool { return a.need == 1 && max(owners, a.owners) > 1 }
 		if len(ring.Partitions[kt.partition].Absent) > 0 && slices.ContainsFunc(kt.attempts, oneOfSeveral) {
 			c.strict = false // V14: the absent store may be the only one that acknowledged a write
@@ -249,8 +257,21 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 			binary.BigEndian.PutUint64(req.ID[:], w.opt.Seed)
 			binary.BigEndian.PutUint64(req.ID[8:], l.reqSeq)
 		}
-		a := &attempt{key: kt, id: req.ID, asked: w.now, op: len(l.history), value: valueName(req.Value), deletes: req.Op == protocol.OpDelete, has: req.HasContext,
-			epoch: w.auth.agreed(kt.partition), need: wr, owners: n.ownersKnown(b.Name, kt.partition), sloppy: sloppy, pw: max(0, int(req.PW)), ttl: cmp.Or(req.TTL, b.TTL)}
+		a := &attempt{
+			key:     kt,
+			id:      req.ID,
+			asked:   w.now,
+			op:      len(l.history),
+			value:   valueName(req.Value),
+			deletes: req.Op == protocol.OpDelete,
+			has:     req.HasContext,
+			epoch:   w.auth.agreed(kt.partition),
+			need:    wr,
+			owners:  n.ownersKnown(b.Name, kt.partition),
+			sloppy:  sloppy,
+			pw:      max(0, int(req.PW)),
+			ttl:     cmp.Or(req.TTL, b.TTL),
+		}
 		if c.token != nil && req.HasContext {
 			a.knows = c.token.knows
 			op.HasContext, op.Context = true, c.token.values
@@ -264,7 +285,9 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 			kt.strict = false
 		}
 		op.Outcome = check.Unknown
-		op.Kind, op.Value, op.Level = check.Write, a.value, level(wr, full, !sloppy && r+wr > full)
+		op.Kind = check.Write
+		op.Value = a.value
+		op.Level = level(wr, full, !sloppy && r+wr > full)
 		if a.deletes {
 			op.Kind = check.Delete
 		}
@@ -378,7 +401,11 @@ func (l *load) replied(w *World, n *node, c *call, r *step.Reply) {
 	}
 	w.probe.reply(w, c, r)
 	if c.reply != nil {
-		w.violate(Violation{Check: "answers", Kind: "TWICE", Detail: fmt.Sprintf("%s answered one request twice: %v, then %v", n.name, c.reply.Code, r.Code)})
+		w.violate(Violation{
+			Check:  "answers",
+			Kind:   "TWICE",
+			Detail: fmt.Sprintf("%s answered one request twice: %v, then %v", n.name, c.reply.Code, r.Code),
+		})
 	}
 	l.carryBack(w, n, c, r)
 	c.reply = r
@@ -404,14 +431,28 @@ func (l *load) replied(w *World, n *node, c *call, r *step.Reply) {
 func (l *load) fits(w *World, c *call, r *step.Reply) {
 	isWrite := c.req.IsWrite()
 	if isWrite != (r.Outcome != protocol.OutcomeNone) || isWrite && (r.Code == protocol.OK) != (r.Outcome == protocol.Applied) {
-		w.violate(Violation{Check: "answers", Kind: "FORM", Detail: fmt.Sprintf("op %d returned %v with outcome %q", c.req.Op, r.Code, r.Outcome)})
+		w.violate(Violation{
+			Check:  "answers",
+			Kind:   "FORM",
+			Detail: fmt.Sprintf("op %d returned %v with outcome %q", c.req.Op, r.Code, r.Outcome),
+		})
 	}
 	if r.List != nil && !pageFits(&c.req.List, r.List.Rows) {
-		w.violate(Violation{Check: "answers", Kind: "LIST", Detail: fmt.Sprintf("a page of %d keys is too long, out of order or outside its range", len(r.List.Rows))})
+		w.violate(Violation{
+			Check:  "answers",
+			Kind:   "LIST",
+			Detail: fmt.Sprintf("a page of %d keys is too long, out of order or outside its range", len(r.List.Rows)),
+		})
 	}
 	shows := isWrite || c.req.Op == protocol.OpGet
-	if c.key != nil && shows && (r.Code == protocol.OK || r.Code == protocol.KeyNotFound) && r.Context.IsZero() {
-		w.violate(Violation{Check: "answers", Kind: "BLIND", Detail: fmt.Sprintf("op %d returned %v without a context, so the client's next write would overwrite concurrent writes", c.req.Op, r.Code)})
+	answered := r.Code == protocol.OK || r.Code == protocol.KeyNotFound
+	if c.key != nil && shows && answered && r.Context.IsZero() {
+		w.violate(Violation{
+			Check: "answers",
+			Kind:  "BLIND",
+			Detail: fmt.Sprintf("op %d returned %v without a context, so the client's next write would overwrite concurrent writes",
+				c.req.Op, r.Code),
+		})
 	}
 }
 
@@ -460,8 +501,16 @@ func (l *load) overdue(w *World, c *call) {
 	if c.req.Timeout == 0 && n.farthestSince >= c.began {
 		return // the default deadline has changed meanwhile
 	}
-	if n.slow != 1 || n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began || n.busy > w.now || n.lagged > c.began || w.now-n.overloadEnd < 10*time.Second && n.overloadEnd > 0 || w.now-n.woke < 2*replyGrace+c.req.Timeout+step.DeadlineAt(n.farthest) || n.disk.stalled > c.began {
+	slowClock := n.clock.rate < 1 || n.clock.halted || n.clock.true0 > c.began
+	slowProcess := n.slow != 1 || n.busy > w.now || n.lagged > c.began
+	justOverloaded := n.overloadEnd > 0 && w.now-n.overloadEnd < 10*time.Second
+	justWoke := w.now-n.woke < 2*replyGrace+c.req.Timeout+step.DeadlineAt(n.farthest)
+	if slowClock || slowProcess || justOverloaded || justWoke || n.disk.stalled > c.began {
 		return
 	}
-	w.violate(Violation{Check: "answers", Kind: "OVERDUE", Detail: fmt.Sprintf("%s has not answered %s, sent at %v", n.name, formatRequest(c), c.began)})
+	w.violate(Violation{
+		Check:  "answers",
+		Kind:   "OVERDUE",
+		Detail: fmt.Sprintf("%s has not answered %s, sent at %v", n.name, formatRequest(c), c.began),
+	})
 }

@@ -34,7 +34,8 @@ func (l *load) wrote(w *World, c *call, r *step.Reply) {
 		l.okOps++
 		w.truth.answered(a, r, c.began)
 	case protocol.NotApplied:
-		if op.Outcome = check.NotApplied; c.tries > 1 || a.unsure {
+		op.Outcome = check.NotApplied
+		if c.tries > 1 || a.unsure {
 			op.Outcome = check.Unknown // an earlier copy may have been applied
 		} else {
 			w.truth.answered(a, r, c.began)
@@ -128,8 +129,13 @@ func pageFits(l *step.ListRequest, rows []step.ListRow) bool {
 	last := string(l.After)
 	for i := range rows {
 		key := string(rows[i].Key)
-		follows := last == "" || l.Reverse && key < last || !l.Reverse && key > last
-		if !follows || key < string(l.Start) || len(l.End) > 0 && key >= string(l.End) {
+		follows := key > last
+		if l.Reverse {
+			follows = key < last
+		}
+		inOrder := last == "" || follows
+		inRange := key >= string(l.Start) && (len(l.End) == 0 || key < string(l.End))
+		if !inOrder || !inRange {
 			return false
 		}
 		last = key

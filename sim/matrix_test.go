@@ -22,7 +22,9 @@ func TestMatrix(t *testing.T) {
 		return
 	}
 	names, bugs := regexp.MustCompile(os.Getenv("SIM_MATRIX")), regexp.MustCompile(os.Getenv("SIM_BUGS"))
-	planted := slices.DeleteFunc(slices.Concat(plant.All(), plant.Core(), plant.Strong()), func(b plant.Bug) bool { return !bugs.MatchString(string(b)) })
+	planted := slices.DeleteFunc(slices.Concat(plant.All(), plant.Core(), plant.Strong()), func(b plant.Bug) bool {
+		return !bugs.MatchString(string(b))
+	})
 	defer plant.Set(plant.None)
 	seen := map[plant.Bug][]string{}
 	for i := range scripted {

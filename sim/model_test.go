@@ -77,7 +77,14 @@ func TestEngineLoads(t *testing.T) {
 	b := &step.Batch{}
 	for i, k := range []string{"c", "a", "b", "ab"} {
 		b.Records = append(b.Records, step.RecordWrite{Partition: 1, Bucket: 7, Key: []byte(k), Object: object(uint64(i+1), k)})
-		b.Hints = append(b.Hints, step.HintWrite{Partition: 1, Bucket: 7, Key: []byte(k), Target: target, Gen: uint64(i), Object: object(uint64(i+1), k)})
+		b.Hints = append(b.Hints, step.HintWrite{
+			Partition: 1,
+			Bucket:    7,
+			Key:       []byte(k),
+			Target:    target,
+			Gen:       uint64(i),
+			Object:    object(uint64(i+1), k),
+		})
 	}
 	b.Records = append(b.Records, step.RecordWrite{Partition: 1, Bucket: 8, Key: []byte("z"), Object: object(9, "z")})
 	b.Hints = append(b.Hints, step.HintWrite{Partition: 1, Bucket: 7, Key: []byte("no"), Target: hashring.SID{2}, Object: object(9, "z")})
@@ -94,8 +101,20 @@ func TestEngineLoads(t *testing.T) {
 			l.After = next(page.Rows[len(page.Rows)-1])
 		}
 	}
-	records := walk(step.Load{Kind: step.LoadRecords, Partition: 1, Bucket: 7, MaxRows: 3, MaxBytes: 1 << 20}, func(r step.Row) []byte { return r.Key })
-	hints := walk(step.Load{Kind: step.LoadHints, Partition: 1, Target: target, MaxRows: 1, MaxBytes: 1}, func(r step.Row) []byte { return r.Cursor })
+	records := walk(step.Load{
+		Kind:      step.LoadRecords,
+		Partition: 1,
+		Bucket:    7,
+		MaxRows:   3,
+		MaxBytes:  1 << 20,
+	}, func(r step.Row) []byte { return r.Key })
+	hints := walk(step.Load{
+		Kind:      step.LoadHints,
+		Partition: 1,
+		Target:    target,
+		MaxRows:   1,
+		MaxBytes:  1,
+	}, func(r step.Row) []byte { return r.Cursor })
 	if got := strings.Join(records, " "); got != "a ab b c" {
 		t.Errorf("records %s", got)
 	}
@@ -174,7 +193,11 @@ func TestEachFaultClass(t *testing.T) {
 			}
 		})
 	}
-	if r, err := Run(Options{Seed: 77, Duration: time.Minute, Faults: []string{none}}); err != nil || r.Faults != 0 || !r.OK() || r.Outcomes.Unknown > 0 {
+	if r, err := Run(Options{
+		Seed:     77,
+		Duration: time.Minute,
+		Faults:   []string{none},
+	}); err != nil || r.Faults != 0 || !r.OK() || r.Outcomes.Unknown > 0 {
 		t.Errorf("without faults: %d faults, %+v, %v %v", r.Faults, r.Outcomes, r.Violations, err)
 	}
 }
@@ -182,14 +205,16 @@ func TestEachFaultClass(t *testing.T) {
 func TestEachWorkload(t *testing.T) {
 	for _, name := range Workloads() {
 		r, err := Run(Options{Seed: 5, Duration: time.Minute, Workloads: []string{name}})
-		if err != nil || !r.OK() || r.Operations < 600 || len(r.Options.Workloads) != 1 && name != watchWorkload.name { // watchers need writers
+		// watchers need writers
+		if err != nil || !r.OK() || r.Operations < 600 || len(r.Options.Workloads) != 1 && name != watchWorkload.name {
 			t.Errorf("%s: %d operations, %v %v\n%s", name, r.Operations, err, r.Violations, r.Replay)
 		}
 	}
 }
 
 func TestOptionsThatCannotWork(t *testing.T) {
-	for _, o := range []Options{{Nodes: 65}, {Nodes: -1}, {Duration: time.Millisecond}, {MaxOps: -1}, {Faults: []string{"?"}}, {Workloads: []string{"?"}}} {
+	for _, o := range []Options{{Nodes: 65}, {Nodes: -1}, {Duration: time.Millisecond}, {MaxOps: -1},
+		{Faults: []string{"?"}}, {Workloads: []string{"?"}}} {
 		var usage *UsageError
 		if _, err := Run(o); !errors.As(err, &usage) {
 			t.Errorf("%+v: %v", o, err)
@@ -231,8 +256,10 @@ func TestShrink(t *testing.T) {
 		t.Fatalf("%v, %v", r.Violations, err)
 	}
 	s := Shrink(o, r, 30)
-	if s.Result.OK() || s.Result.Violations[0].Kind != r.Violations[0].Kind || s.Result.Faults > r.Faults || s.Result.Operations > r.Operations || s.Tries > 30 {
-		t.Fatalf("%d faults and %d operations became %d and %d: %v", r.Faults, r.Operations, s.Result.Faults, s.Result.Operations, s.Result.Violations)
+	if s.Result.OK() || s.Result.Violations[0].Kind != r.Violations[0].Kind || s.Result.Faults > r.Faults ||
+		s.Result.Operations > r.Operations || s.Tries > 30 {
+		t.Fatalf("%d faults and %d operations became %d and %d: %v",
+			r.Faults, r.Operations, s.Result.Faults, s.Result.Operations, s.Result.Violations)
 	}
 	if len(s.Result.FaultList) != 1 || s.Result.FaultList[0].Class != "gone" {
 		t.Errorf("left are %v", s.Result.FaultList)
@@ -246,7 +273,9 @@ func TestShrink(t *testing.T) {
 // Porcupine detects that an eventual bucket is not linearizable, except on a single node.
 func TestEventualIsNotLinearizable(t *testing.T) {
 	violations := func(o Options) (n int) {
-		o.Duration, o.Workloads, o.KeepHistory = 2*time.Minute, []string{"register"}, true
+		o.Duration = 2 * time.Minute
+		o.Workloads = []string{"register"}
+		o.KeepHistory = true
 		for o.Seed = 1; o.Seed <= 8; o.Seed++ {
 			r, err := Run(o)
 			if err != nil || !r.OK() {
@@ -277,7 +306,10 @@ func TestRepairLoads(t *testing.T) {
 	var keys []step.Row
 	for i := range 50 {
 		key := fmt.Appendf(nil, "k%02d", i)
-		o := &version.Object{Context: version.Vector{{Actor: 1, Counter: uint64(i + 1)}}, Siblings: []version.Sibling{{Dot: version.Dot{Actor: 1, Counter: uint64(i + 1)}, Tombstone: i%10 == 0}}}
+		o := &version.Object{
+			Context:  version.Vector{{Actor: 1, Counter: uint64(i + 1)}},
+			Siblings: []version.Sibling{{Dot: version.Dot{Actor: 1, Counter: uint64(i + 1)}, Tombstone: i%10 == 0}},
+		}
 		batch.Records = append(batch.Records, step.RecordWrite{Bucket: 1, Key: key, Leaf: uint16(i * 7 % 5), Version: o.Hash(), Object: o})
 		keys = append(keys, step.Row{Bucket: 1, Key: key})
 	}

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -16,13 +18,51 @@ type Fault struct {
 	For   time.Duration // 0: instantaneous
 	Class string
 	Nodes []string
-	X     float64 // rate or factor
+	Params
 
 	nodes  []int
 	seed   uint64 // for random choices while the fault is active
 	undo   []func()
 	active bool
 }
+
+// Params says how hard a fault strikes. A class sets those that it needs, mostly one.
+type Params struct {
+	Probability  float64 `json:"probability,omitzero"` // with which each message is hit
+	DelaySeconds float64 `json:"delay_seconds,omitzero"`
+	Factor       float64 `json:"factor,omitzero"`    // of the load, or of a clock's rate
+	OffsetMS     int64   `json:"offset_ms,omitzero"` // of a wall clock
+	Moves        int     `json:"moves,omitzero"`     // how often something moves while the fault lasts
+	Partition    int     `json:"partition,omitzero"`
+	Replicas     int     `json:"replicas,omitzero"`
+
+	PowerLost bool `json:"power_lost,omitzero"` // the machine goes down, not only the process
+	Suspends  bool `json:"suspends,omitzero"`   // a paused process's clocks stop too
+	CutOff    bool `json:"cut_off,omitzero"`    // a silent machine keeps running
+	Inbound   bool `json:"inbound,omitzero"`    // the cut links lead to the node, not from it
+	Drains    bool `json:"drains,omitzero"`
+	Updates   bool `json:"updates,omitzero"` // a bucket is changed instead of created
+}
+
+// String lists the parameters that are set, such as "probability=0.25" or "drains".
+func (p Params) String() string {
+	var set []string
+	for field, value := range reflect.ValueOf(p).Fields() {
+		name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+		switch {
+		case value.IsZero():
+		case value.Kind() == reflect.Bool:
+			set = append(set, name)
+		case value.CanFloat():
+			set = append(set, fmt.Sprintf("%s=%.3g", name, value.Float()))
+		default:
+			set = append(set, fmt.Sprintf("%s=%d", name, value.Int()))
+		}
+	}
+	return strings.Join(set, " ")
+}
+
+func (p Params) delay() time.Duration { return time.Duration(p.DelaySeconds * float64(time.Second)) }
 
 // MarshalJSON encodes times in seconds.
 func (f Fault) MarshalJSON() ([]byte, error) {
@@ -32,16 +72,13 @@ func (f Fault) MarshalJSON() ([]byte, error) {
 		For   float64  `json:"for_seconds"`
 		Class string   `json:"class"`
 		Nodes []string `json:"nodes,omitempty"`
-		X     float64  `json:"x,omitempty"`
-	}{f.ID, f.At.Seconds(), f.For.Seconds(), f.Class, f.Nodes, f.X})
+		Params
+	}{f.ID, f.At.Seconds(), f.For.Seconds(), f.Class, f.Nodes, f.Params})
 }
 
 func (f *Fault) String() string {
 	s := fmt.Sprintf("#%d at %v for %v: %s %v", f.ID, f.At.Round(time.Millisecond), f.For.Round(time.Millisecond), f.Class, f.Nodes)
-	if f.X != 0 {
-		s += fmt.Sprintf(" %.3g", f.X)
-	}
-	return s
+	return strings.TrimSpace(s + " " + f.Params.String())
 }
 
 // class is a kind of fault.
@@ -92,7 +129,8 @@ func (s *nemesis) plan(w *World) {
 		return
 	}
 	r := stream(w.opt.Seed, forFaults)
-	for at := between(r, 2*time.Second, d.FaultEvery+2*time.Second); at < w.opt.Duration; at += between(r, d.FaultEvery/2, d.FaultEvery*3/2) {
+	for at := between(r, 2*time.Second,
+		d.FaultEvery+2*time.Second); at < w.opt.Duration; at += between(r, d.FaultEvery/2, d.FaultEvery*3/2) {
 		f := &Fault{ID: len(s.faults) + 1, At: at, Class: d.Faults[r.IntN(len(d.Faults))], seed: r.Uint64()}
 		own := rand.New(rand.NewPCG(f.seed, 1)) // separate, so that changing one class does not affect the others
 		s.byName[f.Class].draw(f, own, d)
@@ -157,7 +195,10 @@ func (w *World) heal() {
 	}
 	w.wire = wireFaults{}
 	w.endDelays()
-	w.load.boost, w.load.requestLost, w.load.replyLost, w.load.hasty = 1, 0, 0, false
+	w.load.boost = 1
+	w.load.requestLost = 0
+	w.load.replyLost = 0
+	w.load.hasty = false
 	for _, n := range w.nodes {
 		for n.paused > 0 {
 			n.resume()
@@ -166,7 +207,11 @@ func (w *World) heal() {
 			n.clock.setHalted(w.now, false)
 		}
 		n.clock.setRate(w.now, 1)
-		n.slow, n.tiny, n.disk.stalled, n.disk.eio, n.disk.noticeDelay = 1, false, 0, false, 0
+		n.slow = 1
+		n.tiny = false
+		n.disk.stalled = 0
+		n.disk.eio = false
+		n.disk.noticeDelay = 0
 		n.view.lies = nil
 		n.start()
 	}

@@ -65,7 +65,10 @@ func (w *World) link(a, b *node) *pair {
 	}
 	p := &w.pairs[a.idx*len(w.nodes)+b.idx]
 	if p.lo == nil {
-		p.lo, p.hi, p.up, p.epoch = a, b, true, 1
+		p.lo = a
+		p.hi = b
+		p.up = true
+		p.epoch = 1
 	}
 	return p
 }
@@ -106,7 +109,8 @@ func (w *World) send(n *node, m *step.Message) {
 	w.buf = wire.AppendMessage(w.buf[:0], m)
 	b := append(make([]byte, 0, len(w.buf)), w.buf...)
 	if w.logging() {
-		w.note("%s -> %s %s p%d #%x %v%s", n.name, to.name, m.Kind, m.Partition, m.ID&0xffff, m.Reason, formatObject(m.Object)+formatStrong(m))
+		w.note("%s -> %s %s p%d #%x %v%s",
+			n.name, to.name, m.Kind, m.Partition, m.ID&0xffff, m.Reason, formatObject(m.Object)+formatStrong(m))
 	}
 	p := w.link(n, to)
 	d := p.dir(n)
@@ -146,7 +150,13 @@ func (w *World) carry(p *pair, d int, b []byte) {
 		}
 		if chance(r, f.dup[i]) && !once(b) {
 			w.probe.hit(pMessageTwice)
-			w.queue.put(event{at: at + between(r, 0, 200*time.Millisecond), kind: evArrive, n: to, inc: to.inc, p: &packet{from.sid, p, epoch, b}})
+			w.queue.put(event{
+				at:   at + between(r, 0, 200*time.Millisecond),
+				kind: evArrive,
+				n:    to,
+				inc:  to.inc,
+				p:    &packet{from.sid, p, epoch, b},
+			})
 		}
 		if chance(r, f.ghost[i]) && !once(b) {
 			w.probe.hit(pGhost)
@@ -154,7 +164,13 @@ func (w *World) carry(p *pair, d int, b []byte) {
 		}
 		if chance(r, f.reorder[i]) { // later messages may overtake it
 			w.probe.hit(pMessageReordered)
-			w.queue.put(event{at: at + between(r, 0, 500*time.Millisecond), kind: evArrive, n: to, inc: to.inc, p: &packet{from.sid, p, 0, b}})
+			w.queue.put(event{
+				at:   at + between(r, 0, 500*time.Millisecond),
+				kind: evArrive,
+				n:    to,
+				inc:  to.inc,
+				p:    &packet{from.sid, p, 0, b},
+			})
 			return
 		}
 	}
@@ -168,7 +184,11 @@ func once(b []byte) bool { return step.Kind(b[1]) == step.MsgForward }
 
 // arrive delivers a message to n, unless its connection broke in the meantime.
 func (w *World) arrive(n *node, c *packet) {
-	if !n.up || c.epoch != 0 && c.epoch != c.pair.epoch && (w.wire.late == 0 || w.netRand.IntN(2) == 0) {
+	if !n.up {
+		return
+	}
+	connectionBroke := c.epoch != 0 && c.epoch != c.pair.epoch
+	if connectionBroke && (w.wire.late == 0 || w.netRand.IntN(2) == 0) {
 		return
 	}
 	m, err := wire.DecodeMessage(c.bytes)
@@ -188,7 +208,9 @@ func (w *World) breakPair(p *pair) {
 	}
 	w.note("connection %s - %s breaks", p.lo.name, p.hi.name)
 	w.probe.hit(pConnectionBroken)
-	p.up, p.held, p.tries = false, [2][][]byte{}, 0
+	p.up = false
+	p.held = [2][][]byte{}
+	p.tries = 0
 	p.epoch++
 	for _, n := range [2]*node{p.lo, p.hi} {
 		w.tellDown(n, p.other(n), between(w.netRand, 0, 5*time.Millisecond))

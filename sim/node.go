@@ -77,7 +77,13 @@ func (w *World) newNode(i int) *node {
 func (n *node) running() bool { return n.up && n.paused == 0 }
 
 func (n *node) time() step.Now {
-	return step.Now{Mono: n.clock.mono(n.w.now), WallMS: n.wall(), Cluster: n.clusterTime(), Boot: n.clock.bootTime(n.w.now), RoundTrip: n.farthest}
+	return step.Now{
+		Mono:      n.clock.mono(n.w.now),
+		WallMS:    n.wall(),
+		Cluster:   n.clusterTime(),
+		Boot:      n.clock.bootTime(n.w.now),
+		RoundTrip: n.farthest,
+	}
 }
 
 func (n *node) wall() int64 { return n.clock.wallMS(n.w.now) }
@@ -99,17 +105,34 @@ func (n *node) start() {
 	n.eng.starts = append(n.eng.starts, n.nonce)
 	n.seen = map[hashring.SID]introduced{}
 	n.forgetClocks()
-	n.up, n.confirmed, n.registered, n.busy, n.woke, n.born = true, false, false, w.now, w.now, w.now
+	n.up = true
+	n.confirmed = false
+	n.registered = false
+	n.busy = w.now
+	n.woke = w.now
+	n.born = w.now
 	n.shards = n.shards[:0]
 	n.view, n.cacheable = viewOf{}, map[*keyTruth]*cacheable{}
 	n.ring = nil
 	w.note("%s starts, boot %d", n.name, n.eng.boots)
 	w.mix(uint64(n.idx)<<32 | n.eng.boots)
 	for i := range w.draw.Shards {
-		cfg := step.Config{Self: n.sid, Shard: i, Shards: w.draw.Shards, Rand: rand.New(rand.NewPCG(w.coreRand.Uint64(), w.coreRand.Uint64())),
-			HLCBound: n.eng.bound, HintBytes: w.draw.HintBytes / int64(w.draw.Shards), Starts: n.eng.boots, Nonce: n.nonce,
-			PurgeEvery: w.draw.PurgeEvery, RetryWindow: retryWindow, ScrubEvery: w.draw.ScrubEvery, Strong: w.draw.Strong.options(),
-			KeyWrites: w.draw.KeyWrites, HotRate: w.draw.HotRate}
+		cfg := step.Config{
+			Self:        n.sid,
+			Shard:       i,
+			Shards:      w.draw.Shards,
+			Rand:        rand.New(rand.NewPCG(w.coreRand.Uint64(), w.coreRand.Uint64())),
+			HLCBound:    n.eng.bound,
+			HintBytes:   w.draw.HintBytes / int64(w.draw.Shards),
+			Starts:      n.eng.boots,
+			Nonce:       n.nonce,
+			PurgeEvery:  w.draw.PurgeEvery,
+			RetryWindow: retryWindow,
+			ScrubEvery:  w.draw.ScrubEvery,
+			Strong:      w.draw.Strong.options(),
+			KeyWrites:   w.draw.KeyWrites,
+			HotRate:     w.draw.HotRate,
+		}
 		n.shards = append(n.shards, &shard{n: n, idx: i, core: core.New(cfg, n.eng), lines: map[uint32][]antientropy.HintLine{}})
 	}
 	w.truth.started(n)
@@ -163,7 +186,9 @@ func (n *node) kill(power bool) {
 			w.probe.hit(pLostBatches)
 		}
 	}
-	n.up, n.paused, n.confirmed = false, 0, false
+	n.up = false
+	n.paused = 0
+	n.confirmed = false
 	if n.clock.halted {
 		n.clock.setHalted(w.now, false)
 	}
@@ -192,7 +217,9 @@ func (n *node) kill(power bool) {
 			continue
 		}
 		// The kernel sends what the process had written, then closes the connection.
-		p.up, p.held, p.tries = false, [2][][]byte{}, 0
+		p.up = false
+		p.held = [2][][]byte{}
+		p.tries = 0
 		w.tellDown(o, n, max(p.last[p.dir(n)]-w.now, 0)+between(w.netRand, 0, 2*time.Millisecond))
 		if w.netRand.IntN(3) == 0 { // sometimes that data is lost
 			p.epoch++
@@ -206,7 +233,8 @@ func (n *node) pause(suspend bool) {
 		return
 	}
 	n.w.note("%s is paused", n.name)
-	if n.paused++; n.paused == 1 {
+	n.paused++
+	if n.paused == 1 {
 		n.stopped = n.w.now
 	}
 	if suspend && n.paused == 1 {
@@ -222,7 +250,8 @@ func (n *node) resume() {
 	if !n.up || n.paused == 0 {
 		return
 	}
-	if n.paused--; n.paused > 0 {
+	n.paused--
+	if n.paused > 0 {
 		return
 	}
 	n.w.note("%s resumes", n.name)

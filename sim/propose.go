@@ -12,7 +12,9 @@ import (
 // or be unreachable, and the reply may be lost although the command was applied. A shard that has crashed
 // in the meantime gets no reply.
 func (s *shard) propose(p step.Proposal) {
-	n, w, inc := s.n, s.n.w, s.n.inc
+	n := s.n
+	w := s.n.w
+	inc := s.n.inc
 	answer := func(applied bool) {
 		w.do(w.toMajority(n)/2+between(w.ctlRand, time.Millisecond, 50*time.Millisecond), func() {
 			if n.inc == inc {
@@ -34,7 +36,8 @@ func (s *shard) propose(p step.Proposal) {
 			return
 		}
 		err := a.apply(command(&p))
-		if err != nil && !errors.Is(err, hashring.ErrStaleEpoch) && !errors.Is(err, hashring.ErrUnsettled) && !errors.Is(err, hashring.ErrSame) {
+		if err != nil && !errors.Is(err, hashring.ErrStaleEpoch) && !errors.Is(err, hashring.ErrUnsettled) &&
+			!errors.Is(err, hashring.ErrSame) {
 			w.note("%s: proposal refused: %v", n.name, err)
 			w.probe.hit(pProposalRefused)
 		}

@@ -77,7 +77,11 @@ func (w *World) settle() {
 			return
 		}
 		if w.now >= end {
-			w.violate(Violation{Check: "liveness", Kind: "STUCK", Detail: fmt.Sprintf("still pending %v after healing: %s", settleBound, pending)})
+			w.violate(Violation{
+				Check:  "liveness",
+				Kind:   "STUCK",
+				Detail: fmt.Sprintf("still pending %v after healing: %s", settleBound, pending),
+			})
 			return
 		}
 	}
@@ -108,7 +112,12 @@ func (w *World) readAll(times int) {
 					continue
 				}
 				n := serving[w.load.rand.IntN(len(serving))]
-				calls = append(calls, w.load.ask(w, n, reader, &step.Request{Op: protocol.OpGet, Bucket: b.Name, Key: []byte(kt.key), R: protocol.All}, nil))
+				calls = append(calls, w.load.ask(w, n, reader, &step.Request{
+					Op:     protocol.OpGet,
+					Bucket: b.Name,
+					Key:    []byte(kt.key),
+					R:      protocol.All,
+				}, nil))
 			}
 			w.runUntil(w.now+5*time.Second, func() bool { return !slices.ContainsFunc(calls, func(c *call) bool { return !c.done }) })
 			for _, c := range calls {
@@ -121,7 +130,8 @@ func (w *World) readAll(times int) {
 			}
 			left = append(again, left[min(len(left), 200):]...)
 			if w.now >= end && len(left) > 0 {
-				w.violate(w.truth.wrong(left[0], "liveness", "UNREADABLE", "%d keys cannot be read from all owners %v after healing", len(left), readBound))
+				w.violate(w.truth.wrong(left[0], "liveness", "UNREADABLE", "%d keys cannot be read from all owners %v after healing",
+					len(left), readBound))
 			}
 		}
 	}
@@ -164,8 +174,17 @@ func (w *World) verify() {
 }
 
 func (w *World) result() Result {
-	r := Result{Seed: w.opt.Seed, TraceHash: fmt.Sprintf("%016x", w.trace), VirtualSeconds: w.now.Seconds(), Operations: w.load.made,
-		Faults: w.nemesis.begun, Violations: w.violations, Options: w.draw, Outcomes: w.load.counts, Probes: map[string]uint64{}}
+	r := Result{
+		Seed:           w.opt.Seed,
+		TraceHash:      fmt.Sprintf("%016x", w.trace),
+		VirtualSeconds: w.now.Seconds(),
+		Operations:     w.load.made,
+		Faults:         w.nemesis.begun,
+		Violations:     w.violations,
+		Options:        w.draw,
+		Outcomes:       w.load.counts,
+		Probes:         map[string]uint64{},
+	}
 	if r.Violations == nil {
 		r.Violations = []Violation{}
 	}

@@ -35,18 +35,27 @@ func (s *script) balances(n *node, want ...int64) {
 }
 
 var atomicScenarios = []scenario{
-	{name: "two transfers into one account", about: "the second is refused as a whole, although the first is not committed yet", draw: strongly,
-		bugs: []plant.Bug{plant.AtomicChecksFirst, plant.AtomicHalfPending}, steps: func(s *script) {
+	{
+		name:  "two transfers into one account",
+		about: "the second is refused as a whole, although the first is not committed yet",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.AtomicChecksFirst, plant.AtomicHalfPending},
+		steps: func(s *script) {
 			s.served()
 			s.hang(100*time.Millisecond, s.follow()...)
 			one, two := s.batch(s.lead(), s.key(), s.pay(0, 1, 5)...), s.batch(s.lead(), s.key(), s.pay(2, 1, 3)...)
 			s.expect(s.wait(one), "applied")
-			if s.expect(s.wait(two), "precondition_failed not_applied"); s.wrong == "" && two.reply.Strong.Count != 1 {
+			s.expect(s.wait(two), "precondition_failed not_applied")
+			if s.wrong == "" && two.reply.Strong.Count != 1 {
 				s.fail("step %d is blamed", two.reply.Strong.Count)
 			}
 			s.balances(s.away(), -5, 5, 0)
-		}},
-	{name: "a batch with gets is repeated", about: "the next primary returns what it read if that is unchanged, and never a later value", draw: strongly,
+		},
+	},
+	{
+		name:  "a batch with gets is repeated",
+		about: "the next primary returns what it read if that is unchanged, and never a later value",
+		draw:  strongly,
 		steps: func(s *script) {
 			s.served()
 			s.expect(s.wait(s.batch(s.away(), s.key(), s.pay(2, 3, 7)...)), "applied")
@@ -55,11 +64,13 @@ var atomicScenarios = []scenario{
 			s.expect(s.wait(s.batch(s.away(), s.key(), s.pay(3, 0, 1)...)), "applied")
 			s.moved(s.follow()[0])
 			r := s.wait(s.batch(s.away(), id, steps...))
-			if s.expect(r, "applied"); s.wrong == "" && (!r.Strong.Again || balanceOf(r.Strong.Values[2]) != -7 || r.Strong.Values[3] != nil) {
+			s.expect(r, "applied")
+			if s.wrong == "" && (!r.Strong.Again || balanceOf(r.Strong.Values[2]) != -7 || r.Strong.Values[3] != nil) {
 				s.fail("the retry returns %+v", r.Strong)
 			}
 			s.balances(s.away(), -4, 5, -7, 6)
-		}},
+		},
+	},
 	{name: "batches reach a store by a snapshot", about: "its values and their sum are right, although transfers go on meanwhile",
 		draw: func(d *Draw) { strongly(d); d.Strong.LogEntries, d.Strong.SliceRows = 12, 1 }, steps: func(s *script) {
 			s.served()

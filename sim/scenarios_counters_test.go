@@ -54,7 +54,10 @@ var counterScenarios = []scenario{
 			s.cut(s.a, s.b, s.c)
 			s.add(s.a, "strict", wOf(1))
 			for _, n := range []*node{s.b, s.c} { // twice, which must not subtract twice
-				s.expect(s.wait(s.onCounter(n, protocol.OpDelete, "strict", func(r *step.Request) { r.HasContext, r.Context = true, seen.Context })), "applied")
+				s.expect(s.wait(s.onCounter(n, protocol.OpDelete, "strict", func(r *step.Request) {
+					r.HasContext = true
+					r.Context = seen.Context
+				})), "applied")
 			}
 			s.reconnect(s.a, s.b, s.c)
 			s.run(10 * time.Second)
@@ -72,8 +75,11 @@ var counterScenarios = []scenario{
 		s.add(s.c, "sloppy", s.withID)
 		s.expect(s.sum(s.y, "sloppy"), "5")
 	}},
-	{name: "F69 an increment's actor is gone", about: "only a dead node has it: the retry is unknown, also after that node's restart, and new increments go on",
-		bugs: []plant.Bug{plant.CounterUnclaimed}, steps: func(s *script) {
+	{
+		name:  "F69 an increment's actor is gone",
+		about: "only a dead node has it: the retry is unknown, also after that node's restart, and new increments go on",
+		bugs:  []plant.Bug{plant.CounterUnclaimed},
+		steps: func(s *script) {
 			s.w.onSend = func(from, _ *node, m *step.Message) verdict {
 				if from == s.a && m.Object.Counter().Exists() {
 					return drop
@@ -90,7 +96,8 @@ var counterScenarios = []scenario{
 			s.run(5 * time.Second)
 			s.expect(s.addAgain(s.a, first), "idempotency_expired unknown")
 			s.expect(s.sum(s.y, "strict"), "5")
-		}},
+		},
+	},
 	{name: "F69 an increment without an id loses its answer", about: "the forwarder reports unknown and does not try another owner",
 		bugs: []plant.Bug{plant.CounterResent}, steps: func(s *script) {
 			s.add(s.x, "sloppy")
@@ -100,39 +107,53 @@ var counterScenarios = []scenario{
 			s.down(s.a)
 			s.expect(s.wait(c), "replica_failure unknown")
 		}},
-	{name: "F70 a counter's owner loses its disk", about: "its new store counts under a new actor, and the counter does not go back", steps: func(s *script) {
-		s.add(s.a, "strict", wOf(3), s.withID)
-		s.add(s.a, "strict", wOf(3))
-		s.a.loseStore("wiped")
-		s.a.start()
-		s.run(time.Minute)
-		s.add(s.a, "strict", s.withID)
-		s.add(s.a, "strict")
-		s.expect(s.sum(s.b, "strict"), "85")
-	}},
-	{name: "F70 a counter's owner loses power before its sync", about: "the others keep what it sent, and its next increment adds to that", steps: func(s *script) {
-		s.add(s.a, "strict", wOf(3))
-		s.hang(time.Second, s.a)
-		s.add(s.a, "strict")
-		s.cutPower(s.a)
-		s.a.start()
-		s.run(time.Second)
-		s.add(s.a, "strict")
-		s.expect(s.sum(s.b, "strict"), "21")
-	}},
-	{name: "W11 a deleted counter is purged", about: "its record goes after a minute, and a late retry does not count again", steps: func(s *script) {
-		first := s.onCounter(s.b, protocol.OpIncrement, "strict", s.withID)
-		s.wait(first)
-		s.expect(s.wait(s.onCounter(s.x, protocol.OpDelete, "strict")), "applied")
-		s.down(s.a)
-		s.a.start()
-		s.run(30 * time.Second)
-		s.expect(s.addAgain(s.a, first), "idempotency_expired unknown")
-		if ct := first.counter.of; !s.until(10*time.Minute, func() bool { return ct.record(s.a) == nil && ct.record(s.b) == nil && ct.record(s.c) == nil }) {
-			s.fail("not purged: %v", ct.record(s.a))
-		}
-		s.expect(s.addAgain(s.a, first), "idempotency_expired unknown")
-		s.add(s.a, "strict", s.withID)
-		s.expect(s.sum(s.b, "strict"), "4")
-	}},
+	{
+		name:  "F70 a counter's owner loses its disk",
+		about: "its new store counts under a new actor, and the counter does not go back",
+		steps: func(s *script) {
+			s.add(s.a, "strict", wOf(3), s.withID)
+			s.add(s.a, "strict", wOf(3))
+			s.a.loseStore("wiped")
+			s.a.start()
+			s.run(time.Minute)
+			s.add(s.a, "strict", s.withID)
+			s.add(s.a, "strict")
+			s.expect(s.sum(s.b, "strict"), "85")
+		},
+	},
+	{
+		name:  "F70 a counter's owner loses power before its sync",
+		about: "the others keep what it sent, and its next increment adds to that",
+		steps: func(s *script) {
+			s.add(s.a, "strict", wOf(3))
+			s.hang(time.Second, s.a)
+			s.add(s.a, "strict")
+			s.cutPower(s.a)
+			s.a.start()
+			s.run(time.Second)
+			s.add(s.a, "strict")
+			s.expect(s.sum(s.b, "strict"), "21")
+		},
+	},
+	{
+		name:  "W11 a deleted counter is purged",
+		about: "its record goes after a minute, and a late retry does not count again",
+		steps: func(s *script) {
+			first := s.onCounter(s.b, protocol.OpIncrement, "strict", s.withID)
+			s.wait(first)
+			s.expect(s.wait(s.onCounter(s.x, protocol.OpDelete, "strict")), "applied")
+			s.down(s.a)
+			s.a.start()
+			s.run(30 * time.Second)
+			s.expect(s.addAgain(s.a, first), "idempotency_expired unknown")
+			if ct := first.counter.of; !s.until(10*time.Minute, func() bool {
+				return ct.record(s.a) == nil && ct.record(s.b) == nil && ct.record(s.c) == nil
+			}) {
+				s.fail("not purged: %v", ct.record(s.a))
+			}
+			s.expect(s.addAgain(s.a, first), "idempotency_expired unknown")
+			s.add(s.a, "strict", s.withID)
+			s.expect(s.sum(s.b, "strict"), "4")
+		},
+	},
 }

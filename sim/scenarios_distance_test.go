@@ -25,7 +25,9 @@ func busyApart(trip time.Duration) func(*Draw) {
 		apart(trip)(d)
 		d.Strong.Lease = time.Second
 		d.Partitions = 4
-		d.Rate, d.Clients, d.Keys = 40, 6, 4
+		d.Rate = 40
+		d.Clients = 6
+		d.Keys = 4
 		d.HotRate, d.Bursts = 0.5, 0.015
 		for _, w := range workloads {
 			if w.name != watchWorkload.name && w.name != "late" { // "late" names buckets that do not exist
@@ -90,7 +92,9 @@ var distanceScenarios = []scenario{
 			primary := s.w.bySID[s.w.auth.state.Partitions[0].Primary]
 			for range 50 {
 				began := s.w.now
-				s.expect(s.get(primary, strongBucket, func(r *step.Request) { r.Level = protocol.LevelLease }), protocol.KeyNotFound.String())
+				s.expect(s.get(primary, strongBucket, func(r *step.Request) {
+					r.Level = protocol.LevelLease
+				}), protocol.KeyNotFound.String())
 				if took := s.w.now - began; took > 10*time.Millisecond {
 					s.fail("a lease read took %v", took)
 				}
@@ -106,7 +110,10 @@ var distanceScenarios = []scenario{
 			s.run(10 * time.Second)
 			s.putMany(strongBucket, keys, func(i int) string { return fmt.Sprintf("{tag}%03d", i) })
 			for _, n := range s.w.nodes {
-				r := s.wait(s.ask(n, protocol.OpList, strongBucket, "", func(r *step.Request) { r.Key, r.List.Limit = nil, keys }))
+				r := s.wait(s.ask(n, protocol.OpList, strongBucket, "", func(r *step.Request) {
+					r.Key = nil
+					r.List.Limit = keys
+				}))
 				if r == nil || r.List == nil || len(r.List.Rows) != keys {
 					s.fail("the listing at %s lacks some of the %d keys", n.name, keys)
 				}
@@ -117,7 +124,9 @@ var distanceScenarios = []scenario{
 			s.run(10 * time.Second)
 			before := s.w.auth.state.Partitions[0]
 			s.down(s.w.bySID[before.Primary])
-			s.expect(s.put(s.x, strongBucket, "v1", within(10*time.Second), func(r *step.Request) { r.StrongID = s.w.load.newID(s.w, s.x) }), "applied")
+			s.expect(s.put(s.x, strongBucket, "v1", within(10*time.Second), func(r *step.Request) {
+				r.StrongID = s.w.load.newID(s.w, s.x)
+			}), "applied")
 			s.run(20 * time.Second)
 			if changes := s.w.auth.state.Partitions[0].Strong.Epoch - before.Strong.Epoch; changes != 1 {
 				s.fail("got %d changes of primary, want 1", changes)

@@ -10,8 +10,12 @@ import (
 
 // driftScenarios cover silent divergence (D5).
 var driftScenarios = []scenario{
-	{name: "a value that differs from the log", about: "a scrub finds it; the store then neither answers nor leads until it is repaired (D5)", draw: strongly,
-		bugs: []plant.Bug{plant.StrongScrubBlind, plant.StrongSumIgnored, plant.StrongDivergedServes, plant.StrongDivergedLeads}, steps: func(s *script) {
+	{
+		name:  "a value that differs from the log",
+		about: "a scrub finds it; the store then neither answers nor leads until it is repaired (D5)",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongScrubBlind, plant.StrongSumIgnored, plant.StrongDivergedServes, plant.StrongDivergedLeads},
+		steps: func(s *script) {
 			s.activateOnly()
 			bad := s.follow()[0]
 			s.made(s.lead(), "v1")
@@ -41,17 +45,27 @@ var driftScenarios = []scenario{
 			s.name(s.follow()[0])
 			s.run(10 * time.Second)
 			s.shows(bad, "v2")
-		}},
-	{name: "a snapshot of diverged values", about: "a primary verifies its sum before completing a snapshot, since two wrong copies would outvote the third (D5)",
-		draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 }, bugs: []plant.Bug{plant.StrongSnapshotUnproven}, steps: func(s *script) {
+		},
+	},
+	{
+		name:  "a snapshot of diverged values",
+		about: "a primary verifies its sum before completing a snapshot, since two wrong copies would outvote the third (D5)",
+		draw:  func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
+		bugs:  []plant.Bug{plant.StrongSnapshotUnproven},
+		steps: func(s *script) {
 			right, bad, lag := s.wrongWhileOneLags()
 			s.rejoin(lag)
 			s.run(5 * time.Second) // lag catches up, if it is allowed to
 			s.moved(right)
 			s.rightAgain(right, bad, lag)
-		}},
-	{name: "a primary that was wrong leads again", about: "it remembers the mismatch and does not serve as the source for others (D5)",
-		draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 }, bugs: []plant.Bug{plant.StrongStrayForgotten}, steps: func(s *script) {
+		},
+	},
+	{
+		name:  "a primary that was wrong leads again",
+		about: "it remembers the mismatch and does not serve as the source for others (D5)",
+		draw:  func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
+		bugs:  []plant.Bug{plant.StrongStrayForgotten},
+		steps: func(s *script) {
 			right, bad, lag := s.wrongWhileOneLags()
 			s.run(time.Minute) // its scrub finds it, and it gives up
 			if r := s.sget(bad, within(time.Second)); r != nil && r.Code == protocol.OK {
@@ -62,7 +76,8 @@ var driftScenarios = []scenario{
 			s.run(50 * time.Second)
 			s.moved(right)
 			s.rightAgain(right, bad, lag)
-		}},
+		},
+	},
 }
 
 // valueOf returns the key's value on a store's disk. putBack silently replaces it.
@@ -78,7 +93,9 @@ func (s *script) putBack(n *node, v *strong.Value) {
 // wrongWhileOneLags sets up a primary with a drifted value and a follower that needs a snapshot.
 func (s *script) wrongWhileOneLags() (right, bad, lag *node) {
 	s.activateOnly()
-	right, bad, lag = s.lead(), s.follow()[0], s.follow()[1]
+	right = s.lead()
+	bad = s.follow()[0]
+	lag = s.follow()[1]
 	s.made(right, "v1")
 	s.run(3 * time.Second) // values are written lazily
 	old := s.valueOf(bad)

@@ -25,8 +25,12 @@ func (s *script) locked(n *node, held bool) {
 
 // strongExpiries cover expiry in strong buckets.
 var strongExpiries = []scenario{
-	{name: "W18 an overdue key is read before the sweep", about: "at every linearizable level, the primary commits the expiry and then reports the key absent", draw: strongly,
-		bugs: []plant.Bug{plant.StrongExpiryUnlogged, plant.StrongExpiryUncommitted, plant.StrongOverdueServed}, steps: func(s *script) {
+	{
+		name:  "W18 an overdue key is read before the sweep",
+		about: "at every linearizable level, the primary commits the expiry and then reports the key absent",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongExpiryUnlogged, plant.StrongExpiryUncommitted, plant.StrongOverdueServed},
+		steps: func(s *script) {
 			s.served()
 			for _, l := range []protocol.Level{protocol.LevelLeader, protocol.LevelReplica, protocol.LevelQuorum} {
 				s.overdue()
@@ -36,9 +40,14 @@ var strongExpiries = []scenario{
 			}
 			s.overdue()
 			s.locked(s.away(), false)
-		}},
-	{name: "W18 a lock is the first write of a new primary", about: "its ttl counts from the cluster time, although the log's time is a minute old", draw: strongly,
-		bugs: []plant.Bug{plant.StrongTTLFromLog}, steps: func(s *script) {
+		},
+	},
+	{
+		name:  "W18 a lock is the first write of a new primary",
+		about: "its ttl counts from the cluster time, although the log's time is a minute old",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongTTLFromLog},
+		steps: func(s *script) {
 			s.served()
 			s.activateOnly()
 			s.run(time.Minute)
@@ -56,14 +65,16 @@ var strongExpiries = []scenario{
 			s.locked(next, true)
 			s.run(2 * time.Second)
 			s.locked(next, false)
-		}},
+		},
+	},
 	{name: "W18 the primary's clock jumps a day ahead", about: "a renewed lock lasts as long as it should", draw: strongly,
 		bugs: []plant.Bug{plant.StrongExpiryOwnClock}, steps: func(s *script) {
 			s.served()
 			v := s.made(s.lead(), "a", ifNone, ttlOf(5*time.Second))
 			s.lead().clock.offMS += 86_400_000
 			s.run(4 * time.Second)
-			if r := s.wait(s.ask(s.away(), protocol.OpExpire, strongBucket, "", ifMatch(v), ttlOf(10*time.Second), keyed(s.w.load.newID(s.w, s.away())))); r == nil || r.Code != protocol.OK {
+			if r := s.wait(s.ask(s.away(), protocol.OpExpire, strongBucket, "", ifMatch(v), ttlOf(10*time.Second),
+				keyed(s.w.load.newID(s.w, s.away())))); r == nil || r.Code != protocol.OK {
 				s.fail("the renewal: %s", show(r))
 			}
 			s.run(9 * time.Second)
@@ -73,8 +84,12 @@ var strongExpiries = []scenario{
 				s.fail("after the ttl a read shows %q", show(r))
 			}
 		}},
-	{name: "W18 the primary dies and nobody touches a key", about: "the next primary expires it; a retry of its write gets the first answer and does not bring it back", draw: strongly,
-		bugs: []plant.Bug{plant.StrongNoSweep}, steps: func(s *script) {
+	{
+		name:  "W18 the primary dies and nobody touches a key",
+		about: "the next primary expires it; a retry of its write gets the first answer and does not bring it back",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongNoSweep},
+		steps: func(s *script) {
 			s.served()
 			old, id := s.lead(), s.key()
 			v := s.made(old, "a", ifNone, ttlOf(10*time.Second), keyed(id))
@@ -87,5 +102,6 @@ var strongExpiries = []scenario{
 			}
 			s.locked(s.lead(), false)
 			old.start()
-		}},
+		},
+	},
 }

@@ -41,7 +41,8 @@ func (s *script) crowd(bucket string, nodes []*node, more func() bool) {
 		s.ask(nodes[i%len(nodes)], protocol.OpPut, bucket, s.value())
 		for range 2 {
 			for _, n := range nodes {
-				reads = append(reads, s.ask(n, protocol.OpGet, bucket, "", within(20*time.Second)), s.ask(n, protocol.OpGet, bucket, "", within(20*time.Second)))
+				reads = append(reads, s.ask(n, protocol.OpGet, bucket, "", within(20*time.Second)),
+					s.ask(n, protocol.OpGet, bucket, "", within(20*time.Second)))
 			}
 			s.run(12 * time.Millisecond)
 		}
@@ -82,8 +83,12 @@ var hotReads = []scenario{
 			s.expect(s.wait(plain), "v1")
 			s.expect(s.wait(session), "v2")
 		}},
-	{name: "a hot key at a replica that lags", about: "the replica answers leader reads while it keeps up, and the primary when it does not", draw: hotStrongly,
-		bugs: []plant.Bug{plant.HotReplicaStale}, steps: func(s *script) {
+	{
+		name:  "a hot key at a replica that lags",
+		about: "the replica answers leader reads while it keeps up, and the primary when it does not",
+		draw:  hotStrongly,
+		bugs:  []plant.Bug{plant.HotReplicaStale},
+		steps: func(s *script) {
 			s.activateOnly()
 			p, lag := s.lead(), s.follow()[0]
 			s.made(p, "v1")
@@ -100,42 +105,64 @@ var hotReads = []scenario{
 			s.made(p, "v2")
 			s.expect(s.sget(lag, within(200*time.Millisecond)), "v2")
 			began := s.w.now
-			if s.expect(s.sget(lag), "v2"); s.w.now-began > 20*time.Millisecond {
+			s.expect(s.sget(lag), "v2")
+			if s.w.now-began > 20*time.Millisecond {
 				s.fail("the next read waited for the replica again: %v", s.w.now-began)
 			}
-		}},
-	{name: "a hot key at a node without a replica", about: "the members answer its leader reads in turn", draw: hotStrongly, steps: func(s *script) {
-		s.made(s.lead(), "v1")
-		s.heat(strongBucket, s.away())
-		by := map[*node]bool{}
-		for range 12 {
-			by[s.w.bySID[s.sget(s.away()).ServedBy]] = true
-		}
-		if s.relieves(s.away(), step.ReliefReplicaReads); len(by) != 3 {
-			s.fail("%d members have answered", len(by))
-		}
-	}},
-	{name: "a hot key during a failover", about: "its reads wait for the next primary and stay linearizable", draw: hotStrongly, steps: func(s *script) {
-		old, nodes := s.lead(), append(s.follow(), s.away())
-		s.made(old, "v1")
-		s.heat(strongBucket, nodes...)
-		s.w.do(time.Second+time.Millisecond, func() { old.kill(true) })
-		until := s.w.now + 10*time.Second
-		s.crowd(strongBucket, nodes, func() bool { return s.w.now < until })
-		s.met(pHotFailover)
-	}},
-	{name: "a hot key during a move", about: "its reads succeed and see every acked write, in both modes", draw: hotStrongly, steps: func(s *script) {
-		nodes := []*node{s.a, s.x, s.y}
-		s.acked(s.a, "lwwstrict", "v1")
-		s.made(s.lead(), "v2")
-		for _, bucket := range []string{"lwwstrict", strongBucket} {
-			s.heat(bucket, nodes...)
-			s.begin(0)
-			s.crowd(bucket, nodes, s.moving)
-		}
-	}},
-	{name: "a cache and writes", about: "a write drops the cache of its coordinator, of the owners, and of the node that forwards it", draw: hotCached,
-		bugs: []plant.Bug{plant.CacheOutlivesWrite}, steps: func(s *script) {
+		},
+	},
+	{
+		name:  "a hot key at a node without a replica",
+		about: "the members answer its leader reads in turn",
+		draw:  hotStrongly,
+		steps: func(s *script) {
+			s.made(s.lead(), "v1")
+			s.heat(strongBucket, s.away())
+			by := map[*node]bool{}
+			for range 12 {
+				by[s.w.bySID[s.sget(s.away()).ServedBy]] = true
+			}
+			s.relieves(s.away(), step.ReliefReplicaReads)
+			if len(by) != 3 {
+				s.fail("%d members have answered", len(by))
+			}
+		},
+	},
+	{
+		name:  "a hot key during a failover",
+		about: "its reads wait for the next primary and stay linearizable",
+		draw:  hotStrongly,
+		steps: func(s *script) {
+			old, nodes := s.lead(), append(s.follow(), s.away())
+			s.made(old, "v1")
+			s.heat(strongBucket, nodes...)
+			s.w.do(time.Second+time.Millisecond, func() { old.kill(true) })
+			until := s.w.now + 10*time.Second
+			s.crowd(strongBucket, nodes, func() bool { return s.w.now < until })
+			s.met(pHotFailover)
+		},
+	},
+	{
+		name:  "a hot key during a move",
+		about: "its reads succeed and see every acked write, in both modes",
+		draw:  hotStrongly,
+		steps: func(s *script) {
+			nodes := []*node{s.a, s.x, s.y}
+			s.acked(s.a, "lwwstrict", "v1")
+			s.made(s.lead(), "v2")
+			for _, bucket := range []string{"lwwstrict", strongBucket} {
+				s.heat(bucket, nodes...)
+				s.begin(0)
+				s.crowd(bucket, nodes, s.moving)
+			}
+		},
+	},
+	{
+		name:  "a cache and writes",
+		about: "a write drops the cache of its coordinator, of the owners, and of the node that forwards it",
+		draw:  hotCached,
+		bugs:  []plant.Bug{plant.CacheOutlivesWrite},
+		steps: func(s *script) {
 			s.acked(s.a, "one", "v1", wOf(3))
 			s.heat("one", s.a, s.b, s.x)
 			for _, c := range []struct{ writer, reader *node }{{s.a, s.a}, {s.a, s.b}, {s.x, s.x}} {
@@ -146,7 +173,8 @@ var hotReads = []scenario{
 				s.acked(c.writer, "one", s.value(), wOf(3))
 				s.expect(s.get(c.reader, "one"), s.last)
 			}
-		}},
+		},
+	},
 	{name: "a cache and a slow read", about: "a read that a write has overtaken does not fill the cache", draw: hotCached,
 		bugs: []plant.Bug{plant.CacheFilledLate}, steps: func(s *script) {
 			s.acked(s.a, "one", "v1", wOf(3))

@@ -28,8 +28,12 @@ func (s *script) leased() *node {
 
 // strongLeases cover lease reads.
 var strongLeases = []scenario{
-	{name: "F03 a primary with a lease is cut off and suspended", about: "the new primary waits for the lease to expire; the old one sees the expiry when it wakes", draw: lending,
-		bugs: []plant.Bug{plant.StrongLeaseMono}, steps: func(s *script) {
+	{
+		name:  "F03 a primary with a lease is cut off and suspended",
+		about: "the new primary waits for the lease to expire; the old one sees the expiry when it wakes",
+		draw:  lending,
+		bugs:  []plant.Bug{plant.StrongLeaseMono},
+		steps: func(s *script) {
 			old, next := s.leased(), s.follow()[0]
 			s.cutOff(old)
 			s.name(next)
@@ -44,7 +48,8 @@ var strongLeases = []scenario{
 			if r := s.wait(c); show(r) == "a" {
 				s.fail("a read shows the past")
 			}
-		}},
+		},
+	},
 	{name: "F32 a store that granted a lease restarts", about: "it still honours the lease, so the new primary waits", draw: lending,
 		bugs: []plant.Bug{plant.StrongLeaseForgotten}, steps: func(s *script) {
 			old, next := s.leased(), s.follow()
@@ -66,8 +71,12 @@ var strongLeases = []scenario{
 			s.served()
 			s.rejoin(old)
 		}},
-	{name: "F40 a primary with a lease is moved", about: "the old primary releases its lease and stops answering, so the new one need not wait", draw: lending,
-		bugs: []plant.Bug{plant.StrongLeaseKept}, steps: func(s *script) {
+	{
+		name:  "F40 a primary with a lease is moved",
+		about: "the old primary releases its lease and stops answering, so the new one need not wait",
+		draw:  lending,
+		bugs:  []plant.Bug{plant.StrongLeaseKept},
+		steps: func(s *script) {
 			old, away := s.leased(), s.away()
 			next := s.follow()
 			old.ringBlocked++
@@ -90,5 +99,6 @@ var strongLeases = []scenario{
 			if got := show(s.sget(away, at(protocol.LevelLease), within(300*time.Millisecond))); got == "a" {
 				s.fail("the old primary shows the past")
 			}
-		}},
+		},
+	},
 }

@@ -10,9 +10,15 @@ import (
 
 // lossScenarios cover real loss: unreadable rows, and more lost stores than a partition tolerates.
 var lossScenarios = []scenario{
-	{name: "F31 a promise that cannot be read", about: "the store stops answering for the partition and is replaced when possible", draw: strongly,
-		bugs: []plant.Bug{plant.StrongDamageIsBlank}, steps: func(s *script) {
-			old, lag, bad := s.lead(), s.follow()[0], s.follow()[1]
+	{
+		name:  "F31 a promise that cannot be read",
+		about: "the store stops answering for the partition and is replaced when possible",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongDamageIsBlank},
+		steps: func(s *script) {
+			old := s.lead()
+			lag := s.follow()[0]
+			bad := s.follow()[1]
 			s.made(old, "v1")
 			s.run(time.Second)
 			s.cut(lag, old)
@@ -26,7 +32,8 @@ var lossScenarios = []scenario{
 			bad.start()
 			s.run(10 * time.Second)
 			s.expect(s.sget(lag, within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
-			s.expect(s.sget(lag, at(protocol.LevelQuorum), within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
+			s.expect(s.sget(lag, at(protocol.LevelQuorum), within(time.Second)), "primary_unavailable",
+				"read_quorum_timeout", "quorum_unavailable")
 			old.start()
 			s.served()
 			s.shows(s.away(), "v2")
@@ -35,8 +42,12 @@ var lossScenarios = []scenario{
 			}
 			s.served()
 			s.shows(s.away(), "v2")
-		}},
-	{name: "T5 two of three are gone", about: "an operator recovers from the third under a new incarnation; the others return as new stores", draw: strongly,
+		},
+	},
+	{
+		name:  "T5 two of three are gone",
+		about: "an operator recovers from the third under a new incarnation; the others return as new stores",
+		draw:  strongly,
 		steps: func(s *script) {
 			old, gone := s.lead(), s.follow()
 			first := s.made(old, "v1")
@@ -46,7 +57,13 @@ var lossScenarios = []scenario{
 			}
 			s.run(5 * time.Second)
 			s.expect(s.sget(old, within(time.Second)), "primary_unavailable", "read_quorum_timeout", "quorum_unavailable")
-			s.w.auth.change([]hashring.StrongChange{{Partition: 0, Epoch: s.epoch(), Kind: hashring.StrongRecover, Primary: old.sid, Stores: []hashring.SID{old.sid}}})
+			s.w.auth.change([]hashring.StrongChange{{
+				Partition: 0,
+				Epoch:     s.epoch(),
+				Kind:      hashring.StrongRecover,
+				Primary:   old.sid,
+				Stores:    []hashring.SID{old.sid},
+			}})
 			s.served()
 			s.shows(s.away(), "v1")
 			if next := s.made(old, "v2"); next.Incarnation <= first.Incarnation {
@@ -66,5 +83,6 @@ var lossScenarios = []scenario{
 			if c := s.w.auth.state.Partitions[0].Strong; !c.PossibleLoss {
 				s.fail("%s", s.w.auth.formatConfig(0))
 			}
-		}},
+		},
+	},
 }

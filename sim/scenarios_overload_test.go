@@ -10,8 +10,12 @@ import (
 
 // overloadScenarios cover stores that are alive but too slow.
 var overloadScenarios = []scenario{
-	{name: "all restart under more load than they can serve", about: "repeated failovers do not worsen the overload, and service resumes when the load ends",
-		draw: func(d *Draw) { strongly(d); d.Partitions = 64 }, bugs: []plant.Bug{plant.FailoverCalmAlways}, steps: func(s *script) {
+	{
+		name:  "all restart under more load than they can serve",
+		about: "repeated failovers do not worsen the overload, and service resumes when the load ends",
+		draw:  func(d *Draw) { strongly(d); d.Partitions = 64 },
+		bugs:  []plant.Bug{plant.FailoverCalmAlways},
+		steps: func(s *script) {
 			for _, n := range s.w.nodes {
 				n.kill(false)
 			}
@@ -35,7 +39,8 @@ var overloadScenarios = []scenario{
 			if n := s.epochs() - from; n > 2*s.w.draw.Partitions {
 				s.fail("%d more changes of %d partitions after the load has gone", n, s.w.draw.Partitions)
 			}
-		}},
+		},
+	},
 }
 
 // epochs returns the sum of all partitions' epochs.

@@ -88,7 +88,10 @@ func (s *script) until(within time.Duration, done func() bool) bool {
 }
 
 // scripted lists all scripted scenarios.
-var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, purgeScenarios, strongScenarios, strongMoves, strongClients, strongSmall, strongLeases, strongExpiries, delayedClocks, strongReads, hotPrimaries, strongLogs, driftScenarios, overloadScenarios, lossScenarios, rollbackScenarios, counterScenarios, atomicScenarios, moveScenarios, hotReads, distanceScenarios, watchScenarios)
+var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, purgeScenarios, strongScenarios,
+	strongMoves, strongClients, strongSmall, strongLeases, strongExpiries, delayedClocks, strongReads, hotPrimaries,
+	strongLogs, driftScenarios, overloadScenarios, lossScenarios, rollbackScenarios, counterScenarios, atomicScenarios,
+	moveScenarios, hotReads, distanceScenarios, watchScenarios)
 
 var repairScenarios = []scenario{
 	{name: "a store that is being built", about: "its acks and replies do not count until it is full",
@@ -99,7 +102,8 @@ var repairScenarios = []scenario{
 			s.wipe(s.b)
 			s.expect(s.get(s.b, "strict", rOf(1)), "v1")
 			s.down(s.c)
-			s.expect(s.put(s.a, "strict", "v2"), "write_quorum_timeout unknown", "replica_failure unknown", "quorum_unavailable not_applied")
+			s.expect(s.put(s.a, "strict", "v2"), "write_quorum_timeout unknown",
+				"replica_failure unknown", "quorum_unavailable not_applied")
 			also()
 			undo()
 		}},
@@ -217,20 +221,24 @@ var repairScenarios = []scenario{
 			s.fail("it is not full two minutes later")
 		}
 	}},
-	{name: "F61 exchange during heavy writes", about: "writes in flight do not count as differences, so little data is sent (E12)", steps: func(s *script) {
-		for i := range 1500 {
-			s.ask(s.a, protocol.OpPut, "sloppy", fmt.Sprint("v", i), wOf(3), onKey(fmt.Sprint("k", i%20)))
-			s.run(10 * time.Millisecond)
-		}
-		shipped, led := uint64(0), uint64(0)
-		for _, n := range s.w.nodes {
-			st := n.shards[0].core.Stats().Repair
-			shipped, led = shipped+st.Sent+st.Received, led+st.Led
-		}
-		if led < 3 || shipped > 20 {
-			s.fail("%d exchanges shipped %d objects of 1500 writes", led, shipped)
-		}
-	}},
+	{
+		name:  "F61 exchange during heavy writes",
+		about: "writes in flight do not count as differences, so little data is sent (E12)",
+		steps: func(s *script) {
+			for i := range 1500 {
+				s.ask(s.a, protocol.OpPut, "sloppy", fmt.Sprint("v", i), wOf(3), onKey(fmt.Sprint("k", i%20)))
+				s.run(10 * time.Millisecond)
+			}
+			shipped, led := uint64(0), uint64(0)
+			for _, n := range s.w.nodes {
+				st := n.shards[0].core.Stats().Repair
+				shipped, led = shipped+st.Sent+st.Received, led+st.Led
+			}
+			if led < 3 || shipped > 20 {
+				s.fail("%d exchanges shipped %d objects of 1500 writes", led, shipped)
+			}
+		},
+	},
 	{name: "hints over their budget", about: "the oldest are dropped once the other owners have them and the target is marked (E3)",
 		bugs: []plant.Bug{plant.DroppedUnmarked, plant.SweptUnheld}, draw: func(d *Draw) { d.HintBytes = 2000 }, steps: func(s *script) {
 			s.down(s.b)
@@ -245,15 +253,26 @@ var repairScenarios = []scenario{
 			}
 			s.b.start()
 		}},
-	{name: "F57 a stamp far ahead", about: "a last-write-wins bucket refuses a write far ahead of its owners' clocks (E9)", bugs: []plant.Bug{plant.SkewTaken}, steps: func(s *script) {
-		s.cut(s.a, s.c, s.x, s.y)
-		s.a.forgetClocks() // as after a restart: it knows two clocks, and goes by its own
-		s.a.clock.offMS += 3_600_000
-		s.expect(s.put(s.a, "lwwstrict", "v1"), "replica_failure unknown", "write_quorum_timeout unknown", "quorum_unavailable unknown", "clock_skew unknown")
-	}},
-	{name: "a delete goes to a fallback after its owner has staged it", about: "both copies replace what it has read, and the owner's may be lost",
+	{
+		name:  "F57 a stamp far ahead",
+		about: "a last-write-wins bucket refuses a write far ahead of its owners' clocks (E9)",
+		bugs:  []plant.Bug{plant.SkewTaken},
 		steps: func(s *script) {
-			s.w.auth.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "solo", Sloppy: true, N: 1}})
+			s.cut(s.a, s.c, s.x, s.y)
+			s.a.forgetClocks() // as after a restart: it knows two clocks, and goes by its own
+			s.a.clock.offMS += 3_600_000
+			s.expect(s.put(s.a, "lwwstrict", "v1"), "replica_failure unknown", "write_quorum_timeout unknown",
+				"quorum_unavailable unknown", "clock_skew unknown")
+		},
+	},
+	{
+		name:  "a delete goes to a fallback after its owner has staged it",
+		about: "both copies replace what it has read, and the owner's may be lost",
+		steps: func(s *script) {
+			s.w.auth.must(hashring.Command{
+				Kind:         hashring.KindCreateBucket,
+				CreateBucket: &hashring.Bucket{Name: "solo", Sloppy: true, N: 1},
+			})
 			s.run(time.Second)
 			s.acked(s.x, "solo", "v0")
 			s.hang(time.Minute, s.a)
@@ -266,22 +285,30 @@ var repairScenarios = []scenario{
 			s.a.start()
 			s.run(20 * time.Second)
 			s.expectMissing(s.get(s.a, "solo"))
-		}},
-	{name: "a write planned before its owner was lost", about: "it uses the quorum of its plan, not that of a newer ring", steps: func(s *script) {
-		s.w.auth.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "solo", Sloppy: true, N: 1}})
-		s.run(time.Second)
-		s.acked(s.x, "solo", "v0") // x has heard the owner's clock
-		s.cut(s.x, s.a)
-		s.run(1500 * time.Millisecond) // x tries again
-		s.hush()
-		s.ask(s.x, protocol.OpPut, "solo", "v1", within(8*time.Second))
-		s.run(10 * time.Millisecond)
-		s.a.loseStore("wiped")
-		s.a.start()
-		s.run(10 * time.Second)
-		s.reconnect(s.x, s.a)
-		s.w.onSend = nil
-	}},
+		},
+	},
+	{
+		name:  "a write planned before its owner was lost",
+		about: "it uses the quorum of its plan, not that of a newer ring",
+		steps: func(s *script) {
+			s.w.auth.must(hashring.Command{
+				Kind:         hashring.KindCreateBucket,
+				CreateBucket: &hashring.Bucket{Name: "solo", Sloppy: true, N: 1},
+			})
+			s.run(time.Second)
+			s.acked(s.x, "solo", "v0") // x has heard the owner's clock
+			s.cut(s.x, s.a)
+			s.run(1500 * time.Millisecond) // x tries again
+			s.hush()
+			s.ask(s.x, protocol.OpPut, "solo", "v1", within(8*time.Second))
+			s.run(10 * time.Millisecond)
+			s.a.loseStore("wiped")
+			s.a.start()
+			s.run(10 * time.Second)
+			s.reconnect(s.x, s.a)
+			s.w.onSend = nil
+		},
+	},
 	{name: "a wiped owner's hints", about: "hints for the old store go to its successor (E3)", steps: func(s *script) {
 		s.down(s.b)
 		s.acked(s.a, "sloppy", "v1", wOf(3))

@@ -14,7 +14,9 @@ var strongLogs = []scenario{
 	{name: "a promise and a power cut", about: "a promise is on disk before it is attested", draw: strongly,
 		bugs: []plant.Bug{plant.StrongSealUnsynced}, steps: func(s *script) {
 			s.activateOnly()
-			old, next, both := s.lead(), s.follow()[0], s.follow()[1]
+			old := s.lead()
+			next := s.follow()[0]
+			both := s.follow()[1]
 			s.made(old, "v1")
 			s.run(time.Second)
 			s.untold(old)
@@ -38,7 +40,9 @@ var strongLogs = []scenario{
 	{name: "a duplicate append", about: "it does not truncate later entries", draw: strongly,
 		bugs: []plant.Bug{plant.StrongShortTruncates}, steps: func(s *script) {
 			s.activateOnly()
-			p, has, lag := s.lead(), s.follow()[0], s.follow()[1]
+			p := s.lead()
+			has := s.follow()[0]
+			lag := s.follow()[1]
 			s.made(p, "v1")
 			s.run(time.Second)
 			s.cutOff(lag)
@@ -59,8 +63,13 @@ var strongLogs = []scenario{
 			s.moved(has)
 			s.shows(s.away(), "v3")
 		}},
-	{name: "a tail that nobody committed", about: "a follower commits only what an append covers, and accepts only entries that extend its log", draw: strongly,
-		bugs: []plant.Bug{plant.StrongCommitUnmatched}, steps: func(s *script) { s.tail(func(m *strong.Message) { m.Entries = nil }) }},
+	{
+		name:  "a tail that nobody committed",
+		about: "a follower commits only what an append covers, and accepts only entries that extend its log",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongCommitUnmatched},
+		steps: func(s *script) { s.tail(func(m *strong.Message) { m.Entries = nil }) },
+	},
 	{name: "an append that does not follow", about: "entries whose predecessor does not match are refused", draw: strongly,
 		bugs: []plant.Bug{plant.StrongNoPrevCheck}, steps: func(s *script) {
 			s.tail(func(m *strong.Message) {

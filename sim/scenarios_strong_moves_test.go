@@ -13,8 +13,12 @@ import (
 
 // strongMoves cover membership changes.
 var strongMoves = []scenario{
-	{name: "F09 two replicas changed at once", about: "a set changes through a joint configuration, so there are never two disjoint majorities", draw: strongly,
-		bugs: []plant.Bug{plant.StrongSubstitutes, plant.StrongOneSetCommits, plant.StrongOneSetSeals}, steps: func(s *script) {
+	{
+		name:  "F09 two replicas changed at once",
+		about: "a set changes through a joint configuration, so there are never two disjoint majorities",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongSubstitutes, plant.StrongOneSetCommits, plant.StrongOneSetSeals},
+		steps: func(s *script) {
 			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v1")
@@ -38,7 +42,8 @@ var strongMoves = []scenario{
 			s.rejoin(ms[0], ms[1])
 			s.served()
 			s.sget(s.x)
-		}},
+		},
+	},
 	{name: "F10 a joint configuration without activation", about: "it can be aborted but not completed", draw: strongly,
 		bugs: []plant.Bug{plant.StrongJointUnactivated, plant.StrongAbortForward}, steps: func(s *script) {
 			s.activateOnly()
@@ -55,38 +60,60 @@ var strongMoves = []scenario{
 			ms[2].start()
 			s.shows(s.away(), "v1")
 		}},
-	{name: "F11 a learner", about: "it receives the log but does not vote", draw: strongly, bugs: []plant.Bug{plant.StrongLearnerCounts}, steps: func(s *script) {
-		s.activateOnly()
-		old := s.lead()
-		s.made(old, "v1")
-		s.w.auth.change([]hashring.StrongChange{{Partition: 0, Epoch: s.epoch(), Kind: hashring.StrongLearners, Stores: []hashring.SID{s.away().sid}}})
-		s.run(2 * time.Second)
-		for _, n := range s.follow() {
-			n.kill(true)
-		}
-		s.expect(s.sput(old, "v2", within(2*time.Second)), "write_quorum_timeout unknown", "primary_changed unknown")
-		for _, n := range s.follow() {
-			n.start()
-		}
-	}},
-	{name: "F12 removed replicas", about: "a coordinator that knows only the old set reads nothing stale", draw: strongly, bugs: []plant.Bug{plant.StrongPeekOldEpoch}, steps: func(s *script) {
-		s.activateOnly()
-		ms := append([]*node{s.lead()}, s.follow()...)
-		s.made(ms[0], "v1")
-		s.run(time.Second)
-		ms[1].ringBlocked, ms[2].ringBlocked = 1, 1
-		s.cut(ms[1], ms[0], s.x, s.y)
-		s.joins(ms[0], s.x, s.y)
-		s.served()
-		s.leaves(hashring.StrongSettle, ms[0])
-		s.served()
-		s.made(ms[0], "v2")
-		s.expect(s.sget(ms[1], at(protocol.LevelQuorum), within(2*time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable", "v2")
-		ms[1].ringBlocked, ms[2].ringBlocked = 0, 0
-		s.reconnect(ms[1], ms[0], s.x, s.y)
-	}},
-	{name: "F24 a request id after a move", about: "stores that joined later recognize the retry", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
-		bugs: []plant.Bug{plant.StrongNoCompletion, plant.StrongNoDedupe, plant.StrongSnapshotForgets}, steps: func(s *script) {
+	{
+		name:  "F11 a learner",
+		about: "it receives the log but does not vote",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongLearnerCounts},
+		steps: func(s *script) {
+			s.activateOnly()
+			old := s.lead()
+			s.made(old, "v1")
+			s.w.auth.change([]hashring.StrongChange{{
+				Partition: 0,
+				Epoch:     s.epoch(),
+				Kind:      hashring.StrongLearners,
+				Stores:    []hashring.SID{s.away().sid},
+			}})
+			s.run(2 * time.Second)
+			for _, n := range s.follow() {
+				n.kill(true)
+			}
+			s.expect(s.sput(old, "v2", within(2*time.Second)), "write_quorum_timeout unknown", "primary_changed unknown")
+			for _, n := range s.follow() {
+				n.start()
+			}
+		},
+	},
+	{
+		name:  "F12 removed replicas",
+		about: "a coordinator that knows only the old set reads nothing stale",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongPeekOldEpoch},
+		steps: func(s *script) {
+			s.activateOnly()
+			ms := append([]*node{s.lead()}, s.follow()...)
+			s.made(ms[0], "v1")
+			s.run(time.Second)
+			ms[1].ringBlocked, ms[2].ringBlocked = 1, 1
+			s.cut(ms[1], ms[0], s.x, s.y)
+			s.joins(ms[0], s.x, s.y)
+			s.served()
+			s.leaves(hashring.StrongSettle, ms[0])
+			s.served()
+			s.made(ms[0], "v2")
+			s.expect(s.sget(ms[1], at(protocol.LevelQuorum), within(2*time.Second)), "read_quorum_timeout",
+				"primary_unavailable", "quorum_unavailable", "v2")
+			ms[1].ringBlocked, ms[2].ringBlocked = 0, 0
+			s.reconnect(ms[1], ms[0], s.x, s.y)
+		},
+	},
+	{
+		name:  "F24 a request id after a move",
+		about: "stores that joined later recognize the retry",
+		draw:  func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
+		bugs:  []plant.Bug{plant.StrongNoCompletion, plant.StrongNoDedupe, plant.StrongSnapshotForgets},
+		steps: func(s *script) {
 			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			id := s.key()
@@ -104,7 +131,8 @@ var strongMoves = []scenario{
 				s.fail("the repeat is answered %s, the first try made %v", show(r), first)
 			}
 			s.shows(s.away(), "w59")
-		}},
+		},
+	},
 	{name: "F29 a wiped store", about: "it returns as a new store: first a learner, then a member", draw: strongly, steps: func(s *script) {
 		old := s.lead()
 		s.made(old, "v1")
@@ -118,7 +146,11 @@ var strongMoves = []scenario{
 		}
 		s.shows(s.away(), "v1")
 	}},
-	{name: "F38 a crash inside a snapshot", about: "the old state remains until the new one is complete", draw: func(d *Draw) { strongly(d); d.Strong.LogEntries, d.Strong.SliceRows = 8, 1 }, steps: func(s *script) {
+	{name: "F38 a crash inside a snapshot", about: "the old state remains until the new one is complete", draw: func(d *Draw) {
+		strongly(d)
+		d.Strong.LogEntries = 8
+		d.Strong.SliceRows = 1
+	}, steps: func(s *script) {
 		s.activateOnly()
 		lag := s.follow()[1]
 		for i, v := range values(6) {
@@ -155,116 +187,142 @@ var strongMoves = []scenario{
 			s.expect(s.sget(lag, at(protocol.LevelReplica), onKey("k"+string(rune('a'+i%7)))), fmt.Sprintf("w%drh", i))
 		}
 	}},
-	{name: "F39 RF 5, 3 and 5 again during partitions", about: "majorities are counted correctly throughout", draw: func(d *Draw) { strongly(d); d.Replicas = 5 }, steps: func(s *script) {
-		s.activateOnly()
-		ms := append([]*node{s.lead()}, s.follow()...)
-		s.made(ms[0], "v0")
-		s.cutOff(ms[4])
-		s.joins(ms[0], ms[1], ms[2])
-		s.served()
-		s.leaves(hashring.StrongSettle, ms[0])
-		s.served()
-		s.cutOff(ms[1])
-		s.made(ms[0], "v1") // two of three
-		s.rejoin(ms[1])
-		s.rejoin(ms[4])
-		s.joins(ms...)
-		s.served()
-		s.leaves(hashring.StrongSettle, ms[0])
-		s.served()
-		if c := s.w.auth.state.Partitions[0].Strong; len(c.Sets) != 1 || len(c.Sets[0]) != 5 {
-			s.fail("%s", s.w.auth.formatConfig(0))
-		}
-		s.cutOff(ms[1], ms[2])
-		s.made(ms[0], "v2") // three of five
-		s.cutOff(ms[3])
-		s.expect(s.sput(ms[0], "v3", within(2*time.Second)), "write_quorum_timeout unknown", "primary_changed unknown")
-		s.rejoin(ms[3])
-		s.rejoin(ms[1], ms[2])
-		s.moved(ms[4])
-		if got := show(s.sget(ms[1])); got != "v2" && got != "v3" {
-			s.fail("a read shows %s", got)
-		}
-	}},
-	{name: "F39 RF 3, 1 and 3 again during partitions", about: "majorities are counted correctly throughout", draw: strongly, steps: func(s *script) {
-		s.activateOnly()
-		ms := append([]*node{s.lead()}, s.follow()...)
-		s.made(ms[0], "v1")
-		s.cutOff(ms[1])
-		s.joins(ms[0])
-		s.served()
-		s.leaves(hashring.StrongSettle, ms[0])
-		s.served()
-		s.made(ms[0], "v2")
-		s.rejoin(ms[1])
-		s.joins(ms[0], ms[1], ms[2])
-		s.cutOff(ms[2])
-		s.served()
-		s.leaves(hashring.StrongSettle, ms[1])
-		s.served()
-		s.made(ms[1], "v3")
-		s.rejoin(ms[2])
-		s.shows(s.away(), "v3")
-	}},
-	{name: "F40 a primary moved under load", about: "the old one answers nothing after the hand-over", draw: strongly, steps: func(s *script) {
-		for i := range 8 {
-			old := s.lead()
-			var calls []*call
-			for range 10 {
-				calls = append(calls, s.ask(old, protocol.OpPut, strongBucket, s.value()), s.ask(s.away(), protocol.OpGet, strongBucket, ""))
+	{
+		name:  "F39 RF 5, 3 and 5 again during partitions",
+		about: "majorities are counted correctly throughout",
+		draw:  func(d *Draw) { strongly(d); d.Replicas = 5 },
+		steps: func(s *script) {
+			s.activateOnly()
+			ms := append([]*node{s.lead()}, s.follow()...)
+			s.made(ms[0], "v0")
+			s.cutOff(ms[4])
+			s.joins(ms[0], ms[1], ms[2])
+			s.served()
+			s.leaves(hashring.StrongSettle, ms[0])
+			s.served()
+			s.cutOff(ms[1])
+			s.made(ms[0], "v1") // two of three
+			s.rejoin(ms[1])
+			s.rejoin(ms[4])
+			s.joins(ms...)
+			s.served()
+			s.leaves(hashring.StrongSettle, ms[0])
+			s.served()
+			if c := s.w.auth.state.Partitions[0].Strong; len(c.Sets) != 1 || len(c.Sets[0]) != 5 {
+				s.fail("%s", s.w.auth.formatConfig(0))
 			}
-			s.run(time.Duration(i) * 3 * time.Millisecond)
-			s.name(s.follow()[i%2])
-			for _, c := range calls {
-				s.wait(c)
+			s.cutOff(ms[1], ms[2])
+			s.made(ms[0], "v2") // three of five
+			s.cutOff(ms[3])
+			s.expect(s.sput(ms[0], "v3", within(2*time.Second)), "write_quorum_timeout unknown", "primary_changed unknown")
+			s.rejoin(ms[3])
+			s.rejoin(ms[1], ms[2])
+			s.moved(ms[4])
+			if got := show(s.sget(ms[1])); got != "v2" && got != "v3" {
+				s.fail("a read shows %s", got)
+			}
+		},
+	},
+	{
+		name:  "F39 RF 3, 1 and 3 again during partitions",
+		about: "majorities are counted correctly throughout",
+		draw:  strongly,
+		steps: func(s *script) {
+			s.activateOnly()
+			ms := append([]*node{s.lead()}, s.follow()...)
+			s.made(ms[0], "v1")
+			s.cutOff(ms[1])
+			s.joins(ms[0])
+			s.served()
+			s.leaves(hashring.StrongSettle, ms[0])
+			s.served()
+			s.made(ms[0], "v2")
+			s.rejoin(ms[1])
+			s.joins(ms[0], ms[1], ms[2])
+			s.cutOff(ms[2])
+			s.served()
+			s.leaves(hashring.StrongSettle, ms[1])
+			s.served()
+			s.made(ms[1], "v3")
+			s.rejoin(ms[2])
+			s.shows(s.away(), "v3")
+		},
+	},
+	{
+		name:  "F40 a primary moved under load",
+		about: "the old one answers nothing after the hand-over",
+		draw:  strongly,
+		steps: func(s *script) {
+			for i := range 8 {
+				old := s.lead()
+				var calls []*call
+				for range 10 {
+					calls = append(calls, s.ask(old, protocol.OpPut, strongBucket, s.value()),
+						s.ask(s.away(), protocol.OpGet, strongBucket, ""))
+				}
+				s.run(time.Duration(i) * 3 * time.Millisecond)
+				s.name(s.follow()[i%2])
+				for _, c := range calls {
+					s.wait(c)
+				}
+				s.served()
+			}
+		},
+	},
+	{
+		name:  "primaries after a rolling restart",
+		about: "they come back to the nodes that were restarted",
+		draw:  func(d *Draw) { strongly(d); d.Partitions = 12 },
+		steps: func(s *script) {
+			led := func() (least, most int) {
+				by := map[*node]int{}
+				for p := range s.w.auth.state.Partitions {
+					by[s.w.bySID[s.w.auth.state.Partitions[p].Primary]]++
+				}
+				least = len(s.w.auth.state.Partitions)
+				for _, n := range s.w.nodes {
+					least, most = min(least, by[n]), max(most, by[n])
+				}
+				return least, most
+			}
+			for _, n := range s.w.nodes {
+				n.kill(false)
+				s.run(5 * time.Second)
+				n.start()
+				s.run(5 * time.Second)
+			}
+			if least, most := led(); least > 0 {
+				s.fail("the node that was last leads %d, another %d", least, most)
+			}
+			s.run(90 * time.Second)
+			if least, most := led(); most > least+1 {
+				s.fail("after a while one node leads %d, another %d", least, most)
 			}
 			s.served()
-		}
-	}},
-	{name: "primaries after a rolling restart", about: "they come back to the nodes that were restarted", draw: func(d *Draw) { strongly(d); d.Partitions = 12 }, steps: func(s *script) {
-		led := func() (least, most int) {
-			by := map[*node]int{}
-			for p := range s.w.auth.state.Partitions {
-				by[s.w.bySID[s.w.auth.state.Partitions[p].Primary]]++
-			}
-			least = len(s.w.auth.state.Partitions)
-			for _, n := range s.w.nodes {
-				least, most = min(least, by[n]), max(most, by[n])
-			}
-			return least, most
-		}
-		for _, n := range s.w.nodes {
-			n.kill(false)
-			s.run(5 * time.Second)
-			n.start()
-			s.run(5 * time.Second)
-		}
-		if least, most := led(); least > 0 {
-			s.fail("the node that was last leads %d, another %d", least, most)
-		}
-		s.run(90 * time.Second)
-		if least, most := led(); most > least+1 {
-			s.fail("after a while one node leads %d, another %d", least, most)
-		}
-		s.served()
-		s.made(s.a, "on")
-	}},
-	{name: "F41 a node with many primaries dies", about: "all of its partitions serve again within a bounded time", draw: func(d *Draw) { strongly(d); d.Partitions = 300 }, steps: func(s *script) {
-		old := s.w.nodes[0]
-		old.kill(true)
-		from := s.w.now
-		behind := func() (n int) {
-			for p := range s.w.auth.state.Partitions {
-				part := &s.w.auth.state.Partitions[p]
-				if part.Primary == old.sid || !part.Strong.Activated {
-					n++
+			s.made(s.a, "on")
+		},
+	},
+	{
+		name:  "F41 a node with many primaries dies",
+		about: "all of its partitions serve again within a bounded time",
+		draw:  func(d *Draw) { strongly(d); d.Partitions = 300 },
+		steps: func(s *script) {
+			old := s.w.nodes[0]
+			old.kill(true)
+			from := s.w.now
+			behind := func() (n int) {
+				for p := range s.w.auth.state.Partitions {
+					part := &s.w.auth.state.Partitions[p]
+					if part.Primary == old.sid || !part.Strong.Activated {
+						n++
+					}
 				}
+				return n
 			}
-			return n
-		}
-		s.w.runUntil(from+30*time.Second, func() bool { return behind() == 0 })
-		if n := behind(); n > 0 || s.w.now-from > 15*time.Second {
-			s.fail("%d partitions without an active primary %v later", n, s.w.now-from)
-		}
-	}},
+			s.w.runUntil(from+30*time.Second, func() bool { return behind() == 0 })
+			if n := behind(); n > 0 || s.w.now-from > 15*time.Second {
+				s.fail("%d partitions without an active primary %v later", n, s.w.now-from)
+			}
+		},
+	},
 }

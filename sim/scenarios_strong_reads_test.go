@@ -28,8 +28,12 @@ var strongReads = []scenario{
 			s.made(p, "v2")
 			s.expect(s.sget(lag, at(protocol.LevelReplica), within(time.Second)), "v2", "read_quorum_timeout", "primary_unavailable")
 		}},
-	{name: "an index of an old primary", about: "a primary confirms its role before it gives a replica a read index", draw: func(d *Draw) { strongly(d); d.Replicas = 5 },
-		bugs: []plant.Bug{plant.StrongIndexUnconfirmed}, steps: func(s *script) {
+	{
+		name:  "an index of an old primary",
+		about: "a primary confirms its role before it gives a replica a read index",
+		draw:  func(d *Draw) { strongly(d); d.Replicas = 5 },
+		bugs:  []plant.Bug{plant.StrongIndexUnconfirmed},
+		steps: func(s *script) {
 			s.activateOnly()
 			old, with := s.lead(), s.follow()[0]
 			s.made(old, "v1")
@@ -39,26 +43,41 @@ var strongReads = []scenario{
 			with.ringBlocked++
 			s.moved(s.follow()[1])
 			s.made(s.lead(), "v2")
-			s.expect(s.sget(with, at(protocol.LevelReplica), within(time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
+			s.expect(s.sget(with, at(protocol.LevelReplica), within(time.Second)), "read_quorum_timeout",
+				"primary_unavailable", "quorum_unavailable")
 			old.ringBlocked--
 			with.ringBlocked--
 			s.rejoin(old, with)
-		}},
-	{name: "two index requests of a replica", about: "a read does not share an index request that was sent before it arrived", draw: strongly,
-		bugs: []plant.Bug{plant.StrongIndexShared}, steps: func(s *script) { s.oldIndex(false) }},
-	{name: "an index request from before a restart", about: "a restarted replica ignores replies meant for its previous process", draw: strongly,
-		bugs: []plant.Bug{plant.StrongIDsRepeat}, steps: func(s *script) { s.oldIndex(true) }},
+		},
+	},
+	{
+		name:  "two index requests of a replica",
+		about: "a read does not share an index request that was sent before it arrived",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongIndexShared},
+		steps: func(s *script) { s.oldIndex(false) },
+	},
+	{
+		name:  "an index request from before a restart",
+		about: "a restarted replica ignores replies meant for its previous process",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongIDsRepeat},
+		steps: func(s *script) { s.oldIndex(true) },
+	},
 	{name: "a quorum read and an open entry", about: "an entry that may be uncommitted is not returned", draw: strongly,
 		bugs: []plant.Bug{plant.StrongPeekOpen}, steps: func(s *script) {
 			s.activateOnly()
-			p, has, lag := s.lead(), s.follow()[0], s.follow()[1]
+			p := s.lead()
+			has := s.follow()[0]
+			lag := s.follow()[1]
 			s.made(p, "v1")
 			s.run(time.Second)
 			s.cutOff(lag)
 			s.strongLost(has, strong.MsgAppendAck)
 			put := s.ask(p, protocol.OpPut, strongBucket, "v2", within(2*time.Second))
 			s.run(100 * time.Millisecond)
-			s.expect(s.sget(has, at(protocol.LevelQuorum), within(500*time.Millisecond)), "v1", "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
+			s.expect(s.sget(has, at(protocol.LevelQuorum), within(500*time.Millisecond)), "v1", "read_quorum_timeout",
+				"primary_unavailable", "quorum_unavailable")
 			s.w.onSend = nil
 			s.rejoin(lag)
 			s.wait(put)
@@ -71,7 +90,8 @@ var strongReads = []scenario{
 			s.run(time.Second)
 			s.cutOff(lag)
 			s.made(s.lead(), "v2")
-			s.expect(s.sget(lag, at(protocol.LevelQuorum), within(time.Second)), "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
+			s.expect(s.sget(lag, at(protocol.LevelQuorum), within(time.Second)), "read_quorum_timeout",
+				"primary_unavailable", "quorum_unavailable")
 			s.rejoin(lag)
 		}},
 	{name: "a read and the round under way", about: "a read is confirmed by a round that began after it came", draw: strongly,
@@ -137,7 +157,8 @@ var strongReads = []scenario{
 		bugs: []plant.Bug{plant.StrongNoOverlay}, steps: func(s *script) {
 			v := s.made(s.lead(), "v1")
 			s.hang(100*time.Millisecond, s.follow()...)
-			one, two := s.ask(s.lead(), protocol.OpPut, strongBucket, "v2", ifMatch(v)), s.ask(s.lead(), protocol.OpPut, strongBucket, "v3", ifMatch(v))
+			one := s.ask(s.lead(), protocol.OpPut, strongBucket, "v2", ifMatch(v))
+			two := s.ask(s.lead(), protocol.OpPut, strongBucket, "v3", ifMatch(v))
 			s.expect(s.wait(one), "applied")
 			s.expect(s.wait(two), "precondition_failed not_applied")
 			s.shows(s.away(), "v2")
@@ -150,8 +171,12 @@ var strongReads = []scenario{
 			s.expect(s.wait(s.ask(s.lead(), protocol.OpDelete, strongBucket, "")), "applied")
 			s.expect(s.sput(s.lead(), "v2", ifNone, keyed(id)), "precondition_failed not_applied")
 		}},
-	{name: "a retry within its window", about: "it is recognized until the window ends", draw: func(d *Draw) { strongly(d); d.Strong.Window = time.Minute },
-		bugs: []plant.Bug{plant.StrongExpiresEarly}, steps: func(s *script) {
+	{
+		name:  "a retry within its window",
+		about: "it is recognized until the window ends",
+		draw:  func(d *Draw) { strongly(d); d.Strong.Window = time.Minute },
+		bugs:  []plant.Bug{plant.StrongExpiresEarly},
+		steps: func(s *script) {
 			id := s.key()
 			s.made(s.lead(), "v1", keyed(id))
 			s.run(20 * time.Second)
@@ -161,7 +186,8 @@ var strongReads = []scenario{
 			}
 			s.expect(s.sput(s.lead(), "v1", keyed(id)), "applied")
 			s.shows(s.away(), "w4")
-		}},
+		},
+	},
 	{name: "a value that fails its checksum", about: "the store repairs it instead of serving it", draw: strongly,
 		steps: func(s *script) {
 			s.activateOnly()
@@ -169,7 +195,8 @@ var strongReads = []scenario{
 			s.made(s.lead(), "v1")
 			s.run(time.Second)
 			bad.rotValue(s.w.load.rand)
-			s.expect(s.sget(bad, at(protocol.LevelReplica), within(time.Second)), "v1", "read_quorum_timeout", "primary_unavailable", "quorum_unavailable")
+			s.expect(s.sget(bad, at(protocol.LevelReplica), within(time.Second)), "v1", "read_quorum_timeout",
+				"primary_unavailable", "quorum_unavailable")
 			s.run(5 * time.Second)
 			if n := bad.eng.damaged(); n > 0 {
 				s.fail("%d values are damaged five seconds after a read", n)

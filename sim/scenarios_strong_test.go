@@ -32,29 +32,40 @@ var strongScenarios = []scenario{
 			s.w.onSend = nil
 			s.wait(put)
 		}},
-	{name: "F02 a primary that hears nothing", about: "it can send but not receive: it stops serving, and another store takes over in bounded time", draw: strongly, steps: func(s *script) {
-		old := s.lead()
-		s.made(old, "v1")
-		for _, n := range s.w.nodes {
-			s.w.cutLink(n, old, 1)
-		}
-		s.failsOver(old, 15*time.Second)
-		s.made(s.lead(), "v2")
-		s.shows(s.away(), "v2")
-		get := s.sget(old, within(time.Second))
-		s.expect(get, "primary_unavailable", "read_quorum_timeout", "no answer")
-	}},
-	{name: "F04 a ring of majorities", about: "every node sees a different majority, but only one primary commits", draw: strongly, steps: func(s *script) {
-		ms := append([]*node{s.lead()}, s.follow()...)
-		s.made(ms[0], "v1")
-		s.cut(ms[0], ms[1])
-		s.name(ms[1])
-		one, two := s.ask(ms[0], protocol.OpPut, strongBucket, "v2", within(3*time.Second)), s.ask(ms[1], protocol.OpPut, strongBucket, "v3", within(3*time.Second))
-		s.wait(one)
-		s.wait(two)
-		s.reconnect(ms[0], ms[1])
-		s.served()
-	}},
+	{
+		name:  "F02 a primary that hears nothing",
+		about: "it can send but not receive: it stops serving, and another store takes over in bounded time",
+		draw:  strongly,
+		steps: func(s *script) {
+			old := s.lead()
+			s.made(old, "v1")
+			for _, n := range s.w.nodes {
+				s.w.cutLink(n, old, 1)
+			}
+			s.failsOver(old, 15*time.Second)
+			s.made(s.lead(), "v2")
+			s.shows(s.away(), "v2")
+			get := s.sget(old, within(time.Second))
+			s.expect(get, "primary_unavailable", "read_quorum_timeout", "no answer")
+		},
+	},
+	{
+		name:  "F04 a ring of majorities",
+		about: "every node sees a different majority, but only one primary commits",
+		draw:  strongly,
+		steps: func(s *script) {
+			ms := append([]*node{s.lead()}, s.follow()...)
+			s.made(ms[0], "v1")
+			s.cut(ms[0], ms[1])
+			s.name(ms[1])
+			one := s.ask(ms[0], protocol.OpPut, strongBucket, "v2", within(3*time.Second))
+			two := s.ask(ms[1], protocol.OpPut, strongBucket, "v3", within(3*time.Second))
+			s.wait(one)
+			s.wait(two)
+			s.reconnect(ms[0], ms[1])
+			s.served()
+		},
+	},
 	{name: "F05 only a lagging store looks alive", about: "a lagging store leads only after it has every acked write", draw: strongly,
 		bugs: []plant.Bug{plant.StrongNoPull, plant.StrongNoBarrier}, steps: func(s *script) {
 			old, lag := s.lead(), s.follow()[1]
@@ -91,8 +102,12 @@ var strongScenarios = []scenario{
 				s.wait(c)
 			}
 		}},
-	{name: "F07 an old entry replicated again", about: "an entry of an older epoch commits only through one of the current epoch", draw: strongly,
-		bugs: []plant.Bug{plant.StrongOldEpochCommits, plant.StrongNoPrevCheck}, steps: func(s *script) {
+	{
+		name:  "F07 an old entry replicated again",
+		about: "an entry of an older epoch commits only through one of the current epoch",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongOldEpochCommits, plant.StrongNoPrevCheck},
+		steps: func(s *script) {
 			s.activateOnly()
 			ms := append([]*node{s.lead()}, s.follow()...)
 			s.made(ms[0], "v0")
@@ -128,9 +143,14 @@ var strongScenarios = []scenario{
 			s.wait(lost)
 			s.wait(other)
 			ms[0].start()
-		}},
-	{name: "F08 a primary loses its unsynced entries", about: "after losing entries it had sent, it never reuses an index of that epoch", draw: strongly,
-		bugs: []plant.Bug{plant.StrongOwnUnsynced, plant.StrongRestartLeads}, steps: func(s *script) {
+		},
+	},
+	{
+		name:  "F08 a primary loses its unsynced entries",
+		about: "after losing entries it had sent, it never reuses an index of that epoch",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongOwnUnsynced, plant.StrongRestartLeads},
+		steps: func(s *script) {
 			s.activateOnly()
 			old := s.lead()
 			s.made(old, "v0")
@@ -150,7 +170,8 @@ var strongScenarios = []scenario{
 			s.reconnect(old, has)
 			s.wait(put)
 			s.moved(s.follow()[0])
-		}},
+		},
+	},
 	{name: "F13 an append below the promised epoch", about: "it is refused, however late it comes", draw: strongly,
 		bugs: []plant.Bug{plant.StrongOldEpoch}, steps: func(s *script) {
 			s.activateOnly()
@@ -188,8 +209,12 @@ var strongScenarios = []scenario{
 			s.moved(ms[1])
 			s.shows(s.away(), "v1")
 		}},
-	{name: "F16 two failover controllers", about: "two Raft leaders name a primary for one epoch, and only the first succeeds", draw: strongly,
-		bugs: []plant.Bug{plant.StrongNoSwap, plant.StrongEpochKept}, steps: func(s *script) {
+	{
+		name:  "F16 two failover controllers",
+		about: "two Raft leaders name a primary for one epoch, and only the first succeeds",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.StrongNoSwap, plant.StrongEpochKept},
+		steps: func(s *script) {
 			ms := s.follow()
 			s.made(s.lead(), "v1")
 			epoch := s.epoch()
@@ -201,7 +226,8 @@ var strongScenarios = []scenario{
 			}
 			s.served()
 			s.made(s.away(), "v2")
-		}},
+		},
+	},
 	{name: "F17 ten minutes without Raft", about: "reads and writes continue", draw: strongly, steps: func(s *script) {
 		s.made(s.lead(), "v1")
 		s.w.auth.outage++

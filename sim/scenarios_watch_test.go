@@ -79,7 +79,8 @@ func (s *script) delayAll(by time.Duration) {
 // floods writes n other keys at once.
 func (s *script) floods(at *node, bucket string, n int) {
 	for i := range n {
-		if s.ask(at, protocol.OpPut, bucket, s.value(), onKey(fmt.Sprint("flood", i))); i%100 == 99 {
+		s.ask(at, protocol.OpPut, bucket, s.value(), onKey(fmt.Sprint("flood", i)))
+		if i%100 == 99 {
 			s.run(100 * time.Millisecond)
 		}
 	}
@@ -110,14 +111,18 @@ var watchScenarios = []scenario{
 			s.counts(x, 1)
 			s.rejoin(s.a)
 		}},
-	{name: "W19 a source that hears no other owner", about: "the watcher, which it still reaches, changes to another owner", steps: func(s *script) {
-		x := s.watching(s.x, "strict")
-		s.w.cutLink(s.b, s.a, 1)
-		s.w.cutLink(s.c, s.a, 1)
-		s.acked(s.b, "strict", "v1")
-		s.sees(x, "v1", 0)
-		s.sees(s.watching(s.y, "strict"), "v1", 0)
-	}},
+	{
+		name:  "W19 a source that hears no other owner",
+		about: "the watcher, which it still reaches, changes to another owner",
+		steps: func(s *script) {
+			x := s.watching(s.x, "strict")
+			s.w.cutLink(s.b, s.a, 1)
+			s.w.cutLink(s.c, s.a, 1)
+			s.acked(s.b, "strict", "v1")
+			s.sees(x, "v1", 0)
+			s.sees(s.watching(s.y, "strict"), "v1", 0)
+		},
+	},
 	{name: "W19 a source that one owner cannot reach", about: "it fetches that owner's writes from the third within seconds",
 		bugs: []plant.Bug{plant.WatchWaitsForRepair}, steps: func(s *script) {
 			x := s.watching(s.x, "strict")
@@ -146,8 +151,11 @@ var watchScenarios = []scenario{
 			s.reconnect(s.x, s.a, s.b, s.c)
 			s.reconnect(s.y, s.a, s.b, s.c)
 		}},
-	{name: "W19 a source that has returned", about: "a new watch passes it over, and one that it served does not say synced until it has caught up",
-		bugs: []plant.Bug{plant.WatchIgnoresLag}, steps: func(s *script) {
+	{
+		name:  "W19 a source that has returned",
+		about: "a new watch passes it over, and one that it served does not say synced until it has caught up",
+		bugs:  []plant.Bug{plant.WatchIgnoresLag},
+		steps: func(s *script) {
 			old := s.watching(s.x, "strict")
 			old.leave()
 			s.cutOff(s.a)
@@ -174,7 +182,8 @@ var watchScenarios = []scenario{
 			s.until(time.Minute, func() bool { return old.synced })
 			s.sees(old, "v1", 0)
 			s.counts(old, 0)
-		}},
+		},
+	},
 	{name: "W19 a source without space", about: "it misses writes, so the watcher changes to another owner", steps: func(s *script) {
 		x := s.watching(s.x, "strict")
 		s.a.space(+1)
@@ -205,8 +214,11 @@ var watchScenarios = []scenario{
 				}
 			}
 		}},
-	{name: "W19 an old cursor and new credentials", about: "the watch continues over a value that is still current, and is reset at one that is not",
-		draw: strongly, steps: func(s *script) {
+	{
+		name:  "W19 an old cursor and new credentials",
+		about: "the watch continues over a value that is still current, and is reset at one that is not",
+		draw:  strongly,
+		steps: func(s *script) {
 			x := s.watching(s.away(), strongBucket)
 			old := x.cursor
 			resumeWithNewToken := func() {
@@ -228,18 +240,24 @@ var watchScenarios = []scenario{
 			if x.events != before {
 				s.fail("%d events from before the token were shown", x.events-before)
 			}
-		}},
-	{name: "W19 a watch and an uncommitted write", about: "it never shows the write, and continues at the next primary", draw: strongly, steps: func(s *script) {
-		old, x := s.lead(), s.watching(s.lead(), strongBucket)
-		s.made(old, "v1")
-		s.cutOff(old)
-		s.ask(old, protocol.OpPut, strongBucket, "v2")
-		s.failsOver(old, 20*time.Second)
-		s.made(s.lead(), "v3")
-		s.sees(x, "v1", 0)
-		s.rejoin(old)
-		s.sees(x, "v3", 0)
-	}},
+		},
+	},
+	{
+		name:  "W19 a watch and an uncommitted write",
+		about: "it never shows the write, and continues at the next primary",
+		draw:  strongly,
+		steps: func(s *script) {
+			old, x := s.lead(), s.watching(s.lead(), strongBucket)
+			s.made(old, "v1")
+			s.cutOff(old)
+			s.ask(old, protocol.OpPut, strongBucket, "v2")
+			s.failsOver(old, 20*time.Second)
+			s.made(s.lead(), "v3")
+			s.sees(x, "v1", 0)
+			s.rejoin(old)
+			s.sees(x, "v3", 0)
+		},
+	},
 	{name: "W19 a watcher is away during a failover", about: "all members have retained the log", draw: strongly, steps: func(s *script) {
 		old, x := s.lead(), s.watching(s.away(), strongBucket)
 		s.made(old, "v1")
@@ -253,54 +271,79 @@ var watchScenarios = []scenario{
 		s.resumes(x, s.away())
 		s.sees(x, "", 0)
 	}},
-	{name: "W19 a watcher falls behind the log", about: "it is reset; a watched log is cut too, and soon if it is idle", draw: strongly, steps: func(s *script) {
-		x := s.watching(s.away(), strongBucket)
-		s.made(s.lead(), "v1")
-		s.sees(x, "v1", 0)
-		x.leave()
-		s.del(s.lead(), strongBucket)
-		s.floods(s.lead(), strongBucket, strong.RetainEntries+600)
-		s.resumes(x, s.away())
-		s.sees(x, "", 1)
-		s.run(2*strong.RetainFor + 30*time.Second)
-		if h := s.primaryLog(); h.Applied-h.Base.Index >= 256 {
-			s.fail("the log still has the entries from %d to %d", h.Base.Index, h.Applied)
-		}
-	}},
-	{name: "W19 writes during the initial scan", about: "the log reports them, in order", draw: strongly, bugs: []plant.Bug{plant.WatchScansAhead}, steps: func(s *script) {
-		s.made(s.lead(), "v1")
-		x := s.w.newWatcher(stream(1, forWatchers), strongBucket, "")
-		x.req.Initial = true
-		s.w.onSend = func(a, _ *node, m *step.Message) verdict {
-			if m.Kind != step.MsgPoll || m.Poll != step.PollScan {
-				return deliver
+	{
+		name:  "W19 a watcher falls behind the log",
+		about: "it is reset; a watched log is cut too, and soon if it is idle",
+		draw:  strongly,
+		steps: func(s *script) {
+			x := s.watching(s.away(), strongBucket)
+			s.made(s.lead(), "v1")
+			s.sees(x, "v1", 0)
+			x.leave()
+			s.del(s.lead(), strongBucket)
+			s.floods(s.lead(), strongBucket, strong.RetainEntries+600)
+			s.resumes(x, s.away())
+			s.sees(x, "", 1)
+			s.run(2*strong.RetainFor + 30*time.Second)
+			if h := s.primaryLog(); h.Applied-h.Base.Index >= 256 {
+				s.fail("the log still has the entries from %d to %d", h.Base.Index, h.Applied)
 			}
-			c := *m
-			s.kept = append(s.kept, kept{a, &c})
-			return hold
-		}
-		x.connect(s.away())
-		s.until(time.Second, func() bool { return len(s.kept) > 0 })
-		s.made(s.lead(), "v2")
-		s.made(s.lead(), "v3")
-		s.letGo()
-		s.sees(x, "v3", 0)
-	}},
-	{name: "W19 a watch and a forced recovery", about: "it is reset, although its index is still in the log", draw: strongly, bugs: []plant.Bug{plant.WatchMissesRecovery}, steps: func(s *script) {
-		old, gone, x := s.lead(), s.follow(), s.watching(s.away(), strongBucket)
-		s.made(old, "v1")
-		s.sees(x, "v1", 0)
-		s.down(gone...)
-		s.run(5 * time.Second)
-		s.w.auth.change([]hashring.StrongChange{{Partition: 0, Epoch: s.epoch(), Kind: hashring.StrongRecover, Primary: old.sid, Stores: []hashring.SID{old.sid}}})
-		s.served()
-		s.made(old, "v2")
-		s.sees(x, "v2", 1)
-		for _, n := range gone {
-			n.loseStore("wiped")
-			n.start()
-		}
-	}},
+		},
+	},
+	{
+		name:  "W19 writes during the initial scan",
+		about: "the log reports them, in order",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.WatchScansAhead},
+		steps: func(s *script) {
+			s.made(s.lead(), "v1")
+			x := s.w.newWatcher(stream(1, forWatchers), strongBucket, "")
+			x.req.Initial = true
+			s.w.onSend = func(a, _ *node, m *step.Message) verdict {
+				if m.Kind != step.MsgPoll || m.Poll != step.PollScan {
+					return deliver
+				}
+				c := *m
+				s.kept = append(s.kept, kept{a, &c})
+				return hold
+			}
+			x.connect(s.away())
+			s.until(time.Second, func() bool { return len(s.kept) > 0 })
+			s.made(s.lead(), "v2")
+			s.made(s.lead(), "v3")
+			s.letGo()
+			s.sees(x, "v3", 0)
+		},
+	},
+	{
+		name:  "W19 a watch and a forced recovery",
+		about: "it is reset, although its index is still in the log",
+		draw:  strongly,
+		bugs:  []plant.Bug{plant.WatchMissesRecovery},
+		steps: func(s *script) {
+			old := s.lead()
+			gone := s.follow()
+			x := s.watching(s.away(), strongBucket)
+			s.made(old, "v1")
+			s.sees(x, "v1", 0)
+			s.down(gone...)
+			s.run(5 * time.Second)
+			s.w.auth.change([]hashring.StrongChange{{
+				Partition: 0,
+				Epoch:     s.epoch(),
+				Kind:      hashring.StrongRecover,
+				Primary:   old.sid,
+				Stores:    []hashring.SID{old.sid},
+			}})
+			s.served()
+			s.made(old, "v2")
+			s.sees(x, "v2", 1)
+			for _, n := range gone {
+				n.loseStore("wiped")
+				n.start()
+			}
+		},
+	},
 	{name: "W19 a watch changes to an owner that is behind", about: "the key does not go back, and a delete in the gap is reported",
 		bugs: []plant.Bug{plant.WatchReadsOneCopy, plant.WatchSkipsGap}, steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(3))
@@ -326,62 +369,80 @@ var watchScenarios = []scenario{
 				s.fail("the watcher has missed a delete")
 			}
 		}},
-	{name: "W19 a watcher misses a purge", about: "it continues from the journal if there is one, and is reset otherwise", bugs: []plant.Bug{plant.WatchMissesPurge}, steps: func(s *script) {
-		x := s.watching(s.x, "strict")
-		for resets, value := range []string{"v1", "v2"} {
-			s.acked(s.a, "strict", value, wOf(3))
-			s.sees(x, value, 0)
+	{
+		name:  "W19 a watcher misses a purge",
+		about: "it continues from the journal if there is one, and is reset otherwise",
+		bugs:  []plant.Bug{plant.WatchMissesPurge},
+		steps: func(s *script) {
+			x := s.watching(s.x, "strict")
+			for resets, value := range []string{"v1", "v2"} {
+				s.acked(s.a, "strict", value, wOf(3))
+				s.sees(x, value, 0)
+				x.leave()
+				s.expect(s.del(s.a, "strict"), "applied")
+				if !s.until(time.Minute, func() bool { return len(s.a.eng.parts[0].records) == 0 }) {
+					s.fail("the tombstone is not purged")
+				}
+				if resets > 0 {
+					s.down(s.a)
+					s.a.start()
+				}
+				s.resumes(x, s.y)
+				s.sees(x, "", resets)
+			}
+		},
+	},
+	{
+		name:  "W19 the source restarts after a purge",
+		about: "a connected watcher is not reset, and is not sent what the purge clock covers",
+		steps: func(s *script) {
+			x := s.watching(s.x, "strict")
+			s.acked(s.a, "strict", "v1", wOf(3))
+			s.acked(s.a, "strict", "other", wOf(3), onKey("gone"))
+			s.expect(s.del(s.a, "strict", onKey("gone")), "applied")
+			s.until(time.Minute, func() bool { return len(s.a.eng.parts[0].records) == 1 })
+			s.run(3 * time.Second)
+			before := x.events
+			s.down(s.a)
+			s.run(10 * time.Second)
+			if x.events != before {
+				s.fail("%d events were repeated", x.events-before)
+			}
+			s.acked(s.b, "strict", "v2")
+			s.sees(x, "v2", 0)
+		},
+	},
+	{
+		name:  "W19 a watcher falls behind the journal",
+		about: "a scan closes the gap, and the source's place moves meanwhile",
+		steps: func(s *script) {
+			x := s.watching(s.y, "strict")
 			x.leave()
-			s.expect(s.del(s.a, "strict"), "applied")
-			if !s.until(time.Minute, func() bool { return len(s.a.eng.parts[0].records) == 0 }) {
-				s.fail("the tombstone is not purged")
-			}
-			if resets > 0 {
-				s.down(s.a)
-				s.a.start()
-			}
+			s.acked(s.a, "strict", "v1")
+			s.floods(s.a, "strict", 1100)
 			s.resumes(x, s.y)
-			s.sees(x, "", resets)
-		}
-	}},
-	{name: "W19 the source restarts after a purge", about: "a connected watcher is not reset, and is not sent what the purge clock covers", steps: func(s *script) {
-		x := s.watching(s.x, "strict")
-		s.acked(s.a, "strict", "v1", wOf(3))
-		s.acked(s.a, "strict", "other", wOf(3), onKey("gone"))
-		s.expect(s.del(s.a, "strict", onKey("gone")), "applied")
-		s.until(time.Minute, func() bool { return len(s.a.eng.parts[0].records) == 1 })
-		s.run(3 * time.Second)
-		before := x.events
-		s.down(s.a)
-		if s.run(10 * time.Second); x.events != before {
-			s.fail("%d events were repeated", x.events-before)
-		}
-		s.acked(s.b, "strict", "v2")
-		s.sees(x, "v2", 0)
-	}},
-	{name: "W19 a watcher falls behind the journal", about: "a scan closes the gap, and the source's place moves meanwhile", steps: func(s *script) {
-		x := s.watching(s.y, "strict")
-		x.leave()
-		s.acked(s.a, "strict", "v1")
-		s.floods(s.a, "strict", 1100)
-		s.resumes(x, s.y)
-		s.sees(x, "v1", 0)
-		s.gives(0, s.a, s.x)
-		s.acked(s.b, "strict", "v2")
-		s.sees(x, "v2", 0)
-	}},
-	{name: "W19 the source's disk is lost", about: "the watcher is reset, because its keys may have had no other copy", steps: func(s *script) {
-		x := s.watching(s.y, "strict")
-		s.acked(s.a, "strict", "v1", wOf(3))
-		s.sees(x, "v1", 0)
-		x.leave()
-		s.down(s.a)
-		s.a.loseStore("wiped")
-		s.a.start()
-		s.run(20 * time.Second)
-		s.resumes(x, s.y)
-		s.sees(x, "v1", 1)
-	}},
+			s.sees(x, "v1", 0)
+			s.gives(0, s.a, s.x)
+			s.acked(s.b, "strict", "v2")
+			s.sees(x, "v2", 0)
+		},
+	},
+	{
+		name:  "W19 the source's disk is lost",
+		about: "the watcher is reset, because its keys may have had no other copy",
+		steps: func(s *script) {
+			x := s.watching(s.y, "strict")
+			s.acked(s.a, "strict", "v1", wOf(3))
+			s.sees(x, "v1", 0)
+			x.leave()
+			s.down(s.a)
+			s.a.loseStore("wiped")
+			s.a.start()
+			s.run(20 * time.Second)
+			s.resumes(x, s.y)
+			s.sees(x, "v1", 1)
+		},
+	},
 	{name: "W19 the only owner changes", about: "the watcher is reset, because it cannot tell a move from a loss", steps: func(s *script) {
 		one := 1
 		s.w.auth.must(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: "strict", N: &one}})
@@ -394,29 +455,36 @@ var watchScenarios = []scenario{
 		s.acked(s.x, "strict", "v2")
 		s.sees(x, "v2", 1)
 	}},
-	{name: "W19 a watcher that does not read", about: "its node stops polling, and forgets it; an idle one causes few messages", draw: strongly, steps: func(s *script) {
-		x, polls := s.watching(s.away(), strongBucket), 0
-		s.w.onSend = func(from, _ *node, m *step.Message) verdict {
-			if m.Kind == step.MsgPoll && from == x.node {
-				polls++
+	{
+		name:  "W19 a watcher that does not read",
+		about: "its node stops polling, and forgets it; an idle one causes few messages",
+		draw:  strongly,
+		steps: func(s *script) {
+			x, polls := s.watching(s.away(), strongBucket), 0
+			s.w.onSend = func(from, _ *node, m *step.Message) verdict {
+				if m.Kind == step.MsgPoll && from == x.node {
+					polls++
+				}
+				return deliver
 			}
-			return deliver
-		}
-		if s.run(time.Minute); polls > 7 {
-			s.fail("an idle watcher has polled %d times in a minute", polls)
-		}
-		x.leave()
-		s.run(3 * time.Second)
-		polls = 0
-		for range 20 {
-			s.made(s.lead(), s.value()+strings.Repeat(" ", 100<<10))
-		}
-		if s.run(time.Minute); polls > 8 {
-			s.fail("%d polls for a watcher that does not read", polls)
-		}
-		s.made(s.lead(), "last")
-		x.stopped = false
-		x.next() // on the same connection
-		s.sees(x, "last", 0)
-	}},
+			s.run(time.Minute)
+			if polls > 7 {
+				s.fail("an idle watcher has polled %d times in a minute", polls)
+			}
+			x.leave()
+			s.run(3 * time.Second)
+			polls = 0
+			for range 20 {
+				s.made(s.lead(), s.value()+strings.Repeat(" ", 100<<10))
+			}
+			s.run(time.Minute)
+			if polls > 8 {
+				s.fail("%d polls for a watcher that does not read", polls)
+			}
+			s.made(s.lead(), "last")
+			x.stopped = false
+			x.next() // on the same connection
+			s.sees(x, "last", 0)
+		},
+	},
 }

@@ -151,11 +151,13 @@ func (s *script) strongEdited(f func(a, b *node, m *strong.Message) *strong.Mess
 		}
 		var out []*strong.Message
 		for _, sm := range m.Strong {
-			if sm = f(a, b, sm); sm != nil {
+			sm = f(a, b, sm)
+			if sm != nil {
 				out = append(out, sm)
 			}
 		}
-		if m.Strong = out; len(out) == 0 && m.Kind >= step.MsgStrong {
+		m.Strong = out
+		if len(out) == 0 && m.Kind >= step.MsgStrong {
 			return drop
 		}
 		return deliver

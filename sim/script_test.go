@@ -31,8 +31,19 @@ type kept struct {
 
 // quiet returns the default configuration of scenarios.
 func quiet() Draw {
-	return Draw{Nodes: 5, Shards: 1, Partitions: 1, Replicas: 3, NetDelay: time.Millisecond, SyncTime: 10 * time.Millisecond,
-		StepTime: time.Microsecond, DeadAfter: 5 * time.Second, PurgeEvery: 5 * time.Second, ScrubEvery: 30 * time.Second, Workloads: map[string]int{}}
+	return Draw{
+		Nodes:      5,
+		Shards:     1,
+		Partitions: 1,
+		Replicas:   3,
+		NetDelay:   time.Millisecond,
+		SyncTime:   10 * time.Millisecond,
+		StepTime:   time.Microsecond,
+		DeadAfter:  5 * time.Second,
+		PurgeEvery: 5 * time.Second,
+		ScrubEvery: 30 * time.Second,
+		Workloads:  map[string]int{},
+	}
 }
 
 func newScript(d Draw, o Options) *script {
@@ -47,7 +58,9 @@ func newScript(d Draw, o Options) *script {
 	ring := s.w.auth.ringAt(s.w.auth.state.Version)
 	owners := ring.Owners(0, 3)
 	others := ring.Fallbacks(0, 3)
-	s.a, s.b, s.c = s.w.bySID[owners[0]], s.w.bySID[owners[1]], s.w.bySID[owners[2]]
+	s.a = s.w.bySID[owners[0]]
+	s.b = s.w.bySID[owners[1]]
+	s.c = s.w.bySID[owners[2]]
 	s.x, s.y = s.w.bySID[others[0]], s.w.bySID[others[1]]
 	s.run(3 * time.Second)
 	return s

@@ -26,7 +26,9 @@ func TestSeeds(t *testing.T) {
 		o.Seed, _ = strconv.ParseUint(s, 10, 64)
 	}
 	reached, met := map[string]int{}, map[string]uint64{}
-	virtual, ops, bad := 0.0, 0, 0
+	virtual := 0.0
+	ops := 0
+	bad := 0
 	err := Campaign(context.Background(), o, n, func(r Result) bool {
 		virtual += r.VirtualSeconds
 		ops += r.Operations
@@ -58,7 +60,8 @@ func TestSeeds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("%d seeds from %d: %d with violations, %.0f virtual s, %d operations, scenarios %v, probes %v", n, o.Seed, bad, virtual, ops, reached, met)
+	t.Logf("%d seeds from %d: %d with violations, %.0f virtual s, %d operations, scenarios %v, probes %v",
+		n, o.Seed, bad, virtual, ops, reached, met)
 	if n < 100 {
 		return
 	}

@@ -76,14 +76,18 @@ func (n *node) pendingWork() (out []string) {
 // divergent describes keys that differ between owners, and unpurged tombstones. It ignores a value that
 // has expired at some owners but, because clocks were set back, not yet at others.
 func (w *World) divergent(ring *hashring.Ring) []string {
-	differ, tombs, first := 0, 0, ""
+	differ := 0
+	tombs := 0
+	first := ""
 	for _, kt := range w.truth.order {
 		b, ok := ring.BucketByID(kt.bucket)
 		if !ok {
 			continue
 		}
 		var one *version.Object
-		same, dead, waits := true, false, false
+		same := true
+		dead := false
+		waits := false
 		for i, sid := range ring.Owners(kt.partition, ring.N(b, kt.partition)) {
 			n := w.holder(sid)
 			if n == nil {
@@ -133,7 +137,8 @@ func (w *World) formatRounds() string {
 		for _, s := range n.shards {
 			for _, r := range s.core.PurgeStatus().Rows {
 				if r.Tombstones > 0 {
-					fmt.Fprintf(&b, "; %s leads p%d: %d tombstones, phase %q, %v %s %d", n.name, r.Partition, r.Tombstones, r.Phase, r.Block.Why, w.name(r.Block.Store), r.Block.Count)
+					fmt.Fprintf(&b, "; %s leads p%d: %d tombstones, phase %q, %v %s %d",
+						n.name, r.Partition, r.Tombstones, r.Phase, r.Block.Why, w.name(r.Block.Store), r.Block.Count)
 				}
 			}
 		}
@@ -147,8 +152,14 @@ func (w *World) watch(s *shard) {
 	w.probe.n[pGuarded] += st.Guarded
 	w.probe.n[pRepaired] += st.Repair.Repaired
 	w.probe.hitIf(st.Purge.Waits() > 0 || st.Purge.Begun > st.Purge.Committed+uint64(st.Purge.Running), pPurgeWaits)
-	if damaged := w.probe.n[pFlipped] + w.probe.n[pLeafRot]; damaged == 0 && st.Repair.Recounted+st.Repair.Drift+st.Repair.Mismatched+st.Repair.Damaged > 0 {
-		w.violate(Violation{Check: "scrub", Kind: "D5", Detail: fmt.Sprintf("%s: the scrub found %d wrong counters, %d drifted leaves, %d misplaced leaf rows and %d damaged records, but no damage was injected",
-			s.n.name, st.Repair.Recounted, st.Repair.Drift, st.Repair.Mismatched, st.Repair.Damaged)})
+	if damaged := w.probe.n[pFlipped] +
+		w.probe.n[pLeafRot]; damaged == 0 && st.Repair.Recounted+st.Repair.Drift+st.Repair.Mismatched+st.Repair.Damaged > 0 {
+		w.violate(Violation{
+			Check: "scrub",
+			Kind:  "D5",
+			Detail: fmt.Sprintf("%s: the scrub found %d wrong counters, %d drifted leaves, "+
+				"%d misplaced leaf rows and %d damaged records, but no damage was injected",
+				s.n.name, st.Repair.Recounted, st.Repair.Drift, st.Repair.Mismatched, st.Repair.Damaged),
+		})
 	}
 }

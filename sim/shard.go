@@ -125,7 +125,13 @@ func (s *shard) step(events []step.Event) {
 	}
 	for i := range r.Loads {
 		l := r.Loads[i]
-		w.after(between(w.diskRand, 20*time.Microsecond, 2*w.draw.SyncTime), event{kind: evLoaded, n: n, inc: n.inc, x: uint32(s.idx), p: &l})
+		w.after(between(w.diskRand, 20*time.Microsecond, 2*w.draw.SyncTime), event{
+			kind: evLoaded,
+			n:    n,
+			inc:  n.inc,
+			x:    uint32(s.idx),
+			p:    &l,
+		})
 	}
 	for i := range r.Proposals {
 		s.propose(r.Proposals[i])

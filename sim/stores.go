@@ -18,7 +18,9 @@ const maxStores = 64
 func (w *World) newStore(n *node) {
 	binary.BigEndian.PutUint64(n.sid[:], w.coreRand.Uint64()|1)
 	binary.BigEndian.PutUint64(n.sid[8:], uint64(len(w.sids)+1))
-	n.eng, n.store, n.suspect = newEngine(w.draw.Partitions), len(w.sids), false
+	n.eng = newEngine(w.draw.Partitions)
+	n.store = len(w.sids)
+	n.suspect = false
 	n.eng.since, n.rolledBack = w.now, false
 	n.nonce = w.ctlRand.Uint64() | 1 // of its first start
 	w.sids = append(w.sids, n.sid)
@@ -70,7 +72,10 @@ func (n *node) takePlace() {
 		n.confirm()
 		return
 	}
-	err := a.apply(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: n.registration()}})
+	err := a.apply(hashring.Command{
+		Kind:         hashring.KindReplaceStore,
+		ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: n.registration()},
+	})
 	switch {
 	case err == nil:
 		w.note("%s: store %s replaces %s", n.name, n.sid.Short(), old.SID.Short())
@@ -123,7 +128,10 @@ func (n *node) setAside() {
 		return
 	}
 	if st, ok := a.ringAt(a.state.Version).Store(n.sid); ok && st.State != hashring.StoreSuspect {
-		a.must(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: n.sid, State: hashring.StoreSuspect}})
+		a.must(hashring.Command{
+			Kind:          hashring.KindSetStoreState,
+			SetStoreState: &hashring.SetStoreState{SID: n.sid, State: hashring.StoreSuspect},
+		})
 		w.probe.hit(pSuspect)
 		again()
 		return

@@ -21,7 +21,8 @@ var leaseWorkload = workload{"leases", "W18", "strong: locks with a ttl, which a
 // drawLeases adds the workload to half of the runs that have a strong bucket. It has its own stream, so that
 // the other choices of recorded seeds stay as they are.
 func (d *Draw) drawLeases(o *Options) {
-	if slices.Contains(o.Workloads, leaseWorkload.name) || o.Workloads == nil && d.hasStrong() && stream(o.Seed, forLeases).IntN(2) == 0 {
+	drawn := o.Workloads == nil && d.hasStrong() && stream(o.Seed, forLeases).IntN(2) == 0
+	if drawn || slices.Contains(o.Workloads, leaseWorkload.name) {
 		d.Workloads[leaseWorkload.name] = 4
 	}
 }
@@ -75,7 +76,8 @@ func (t *strongTruth) expiry(p uint32, sp *strongPart, e *strong.Entry, try *str
 		t.w.probe.hit(pStrongExpired)
 		op := &t.w.load.history[writer.op]
 		t.lastedItsTTL(p, e, op.Call, writer.ttl)
-		if op.TTL = max(op.TTL-t.w.clockDrift, 1); sp.alone || t.w.clocksWrong >= op.Call || t.w.secondFastest() > clockRight.Milliseconds() {
+		op.TTL = max(op.TTL-t.w.clockDrift, 1)
+		if sp.alone || t.w.clocksWrong >= op.Call || t.w.secondFastest() > clockRight.Milliseconds() {
 			op.TTL = 1 // too many clocks were wrong to promise any duration (Y5)
 		}
 	}

@@ -63,7 +63,13 @@ func (l *load) askStrong(w *World, n *node, by *client, req *step.Request, b *ha
 		l.copyStrong(w, c)
 		return c
 	}
-	s := &strongTry{key: string(req.Key), partition: ring.PartitionOf(b.Placement(req.Key)), level: req.Level, id: req.StrongID, op: len(l.history)}
+	s := &strongTry{
+		key:       string(req.Key),
+		partition: ring.PartitionOf(b.Placement(req.Key)),
+		level:     req.Level,
+		id:        req.StrongID,
+		op:        len(l.history),
+	}
 	if part := &w.auth.state.Partitions[s.partition]; part.Strong != nil && part.Strong.Activated {
 		s.epoch = part.Strong.Epoch
 	}
@@ -81,16 +87,21 @@ func (l *load) askStrong(w *World, n *node, by *client, req *step.Request, b *ha
 	case protocol.OpPut, protocol.OpDelete, protocol.OpExpire:
 		s.name = valueName(req.Value)
 		s.ttl = req.TTL
-		if s.renews = req.Op == protocol.OpExpire; s.renews {
+		s.renews = req.Op == protocol.OpExpire
+		if s.renews {
 			s.name = fmt.Sprint(renewalName, s.op)
 		}
-		op.Kind, op.Value, op.TTL = check.Write, s.name, promisedTTL(req)
+		op.Kind = check.Write
+		op.Value = s.name
+		op.TTL = promisedTTL(req)
 		if req.Op == protocol.OpDelete {
 			op.Kind, s.name = check.Delete, "a deletion"
 		}
 		switch {
 		case !req.If.IfMatch.IsZero():
-			op.Kind, op.HasContext, op.Context = check.CAS, true, []string{w.strong.names[versionOf{s.key, req.If.IfMatch}]}
+			op.Kind = check.CAS
+			op.HasContext = true
+			op.Context = []string{w.strong.names[versionOf{s.key, req.If.IfMatch}]}
 		case req.If.IfNoneMatch:
 			op.Kind, op.HasContext = check.CAS, true
 		}
@@ -125,7 +136,8 @@ func (l *load) strongAnswered(w *World, c *call, r *step.Reply) {
 	s, op := c.strong, &l.history[c.op]
 	s.waiting--
 	if r != nil {
-		if w.strong.answered(c, r); w.failed() {
+		w.strong.answered(c, r)
+		if w.failed() {
 			return
 		}
 		r = c.reply
@@ -140,7 +152,9 @@ func (l *load) strongAnswered(w *World, c *call, r *step.Reply) {
 	}
 	switch {
 	case r != nil && r.Outcome == protocol.Applied:
-		op.Outcome, op.Version, op.Return = check.OK, versionText(r.Strong.Version), w.now
+		op.Outcome = check.OK
+		op.Version = versionText(r.Strong.Version)
+		op.Return = w.now
 		op.Count = r.Strong.Count
 		s.decided, s.code = true, protocol.OK
 		l.counts.Acked++
@@ -159,7 +173,8 @@ func (l *load) strongAnswered(w *World, c *call, r *step.Reply) {
 		w.probe.hit(pMismatch)
 		delete(c.client.strong, s.key)
 	case r != nil && r.Outcome == protocol.NotApplied:
-		if s.refused++; s.refused == s.copies {
+		s.refused++
+		if s.refused == s.copies {
 			op.Outcome, op.Return = check.NotApplied, w.now
 			s.code = r.Code
 			s.decided = s.waiting == 0
@@ -198,7 +213,9 @@ const strongTries = 5
 // without an id are not retried.
 func (l *load) againStrong(w *World, c *call, open bool) {
 	s := c.strong
-	if s.id.IsZero() || s.copies >= strongTries || l.stopped || !open && !chance(l.rand, 0.5) {
+	mayRetry := !s.id.IsZero() && s.copies < strongTries && !l.stopped
+	retries := mayRetry && (open || chance(l.rand, 0.5))
+	if !retries {
 		if s.waiting == 0 && s.refused == s.copies {
 			s.decided = true
 		}

@@ -95,13 +95,25 @@ func (w *World) sameAsLog(n *node, p uint32, sp *strongPart, r *strongRows) {
 	for _, key := range keys {
 		want := sp.valueAt(key, r.hard.Applied)
 		if got := values[recordKey{w.strong.bucket, key}]; !sameValue(got, want) {
-			w.violate(Violation{Check: "strong", Kind: "DIVERGED", Bucket: strongBucket, Key: key, Detail: fmt.Sprintf("p%d: %s has %s, the log says %s", p, n.name, formatValue(got), formatValue(want))})
+			w.violate(Violation{
+				Check:  "strong",
+				Kind:   "DIVERGED",
+				Bucket: strongBucket,
+				Key:    key,
+				Detail: fmt.Sprintf("p%d: %s has %s, the log says %s", p, n.name, formatValue(got), formatValue(want)),
+			})
 			return
 		}
 	}
 	for k, v := range values { // order-free: any extra key
 		if sp.valueAt(k.key, r.hard.Applied) == nil && v.Live() {
-			w.violate(Violation{Check: "strong", Kind: "PHANTOM", Bucket: strongBucket, Key: k.key, Detail: fmt.Sprintf("p%d: %s has %s, which is not in the log", p, n.name, formatValue(v))})
+			w.violate(Violation{
+				Check:  "strong",
+				Kind:   "PHANTOM",
+				Bucket: strongBucket,
+				Key:    k.key,
+				Detail: fmt.Sprintf("p%d: %s has %s, which is not in the log", p, n.name, formatValue(v)),
+			})
 			return
 		}
 	}
@@ -132,7 +144,12 @@ func (w *World) readStrong() {
 		batch := keys[:min(len(keys), 200)]
 		for _, key := range batch {
 			n := w.nodes[w.load.rand.IntN(len(w.nodes))]
-			calls = append(calls, w.load.ask(w, n, reader, &step.Request{Op: protocol.OpGet, Bucket: strongBucket, Key: []byte(key[1:]), Level: levels[key[0]-'0']}, nil))
+			calls = append(calls, w.load.ask(w, n, reader, &step.Request{
+				Op:     protocol.OpGet,
+				Bucket: strongBucket,
+				Key:    []byte(key[1:]),
+				Level:  levels[key[0]-'0'],
+			}, nil))
 		}
 		w.runUntil(w.now+5*time.Second, func() bool { return !slices.ContainsFunc(calls, func(c *call) bool { return !c.done }) })
 		for i, c := range calls {
@@ -145,7 +162,13 @@ func (w *World) readStrong() {
 		}
 		keys = append(again, keys[len(batch):]...)
 		if w.now >= end && len(keys) > 0 {
-			w.violate(Violation{Check: "liveness", Kind: "L1", Bucket: strongBucket, Key: keys[0][1:], Detail: fmt.Sprintf("%d keys of the strong bucket cannot be read %v after healing", len(keys), readBound)})
+			w.violate(Violation{
+				Check:  "liveness",
+				Kind:   "L1",
+				Bucket: strongBucket,
+				Key:    keys[0][1:],
+				Detail: fmt.Sprintf("%d keys of the strong bucket cannot be read %v after healing", len(keys), readBound),
+			})
 		}
 	}
 }

@@ -60,14 +60,26 @@ type strongView struct {
 }
 
 func (t *strongTruth) init(w *World) {
-	t.w, t.parts, t.tries, t.byID, t.names = w, map[uint32]*strongPart{}, map[string]*strongTry{}, map[strong.RequestID]*strongTry{}, map[versionOf]string{}
+	t.w = w
+	t.parts = map[uint32]*strongPart{}
+	t.tries = map[string]*strongTry{}
+	t.byID = map[strong.RequestID]*strongTry{}
+	t.names = map[versionOf]string{}
 }
 
 func (t *strongTruth) part(p uint32) *strongPart {
 	s := t.parts[p]
 	if s == nil {
-		s = &strongPart{created: map[strong.Position]*strong.Entry{}, effects: map[string][]*strong.Entry{}, requests: map[strong.RequestID]uint64{},
-			refused: map[strong.RequestID]bool{}, writers: map[string]*strongTry{}, views: map[*node]*strongView{}, configs: map[uint64]*strongConfig{}, lost: map[hashring.SID]uint64{}}
+		s = &strongPart{
+			created:  map[strong.Position]*strong.Entry{},
+			effects:  map[string][]*strong.Entry{},
+			requests: map[strong.RequestID]uint64{},
+			refused:  map[strong.RequestID]bool{},
+			writers:  map[string]*strongTry{},
+			views:    map[*node]*strongView{},
+			configs:  map[uint64]*strongConfig{},
+			lost:     map[hashring.SID]uint64{},
+		}
 		t.parts[p] = s
 	}
 	return s
@@ -91,7 +103,8 @@ func (t *strongTruth) published(s *hashring.State) {
 			sp.alone = sp.alone || slices.ContainsFunc(c.Sets, func(set []hashring.SID) bool { return len(set) == 1 })
 			sp.configs[c.Epoch] = &strongConfig{c, s.Partitions[p].Primary}
 		case old.primary != s.Partitions[p].Primary || !slices.EqualFunc(old.Sets, c.Sets, slices.Equal):
-			t.wrong(uint32(p), "S1", "epoch %d has two configurations: the first had primary %s, the second is %s", c.Epoch, t.w.name(old.primary), t.w.auth.formatConfig(uint32(p)))
+			t.wrong(uint32(p), "S1", "epoch %d has two configurations: the first had primary %s, the second is %s",
+				c.Epoch, t.w.name(old.primary), t.w.auth.formatConfig(uint32(p)))
 		default:
 			old.StrongConfig = c
 		}
@@ -171,7 +184,10 @@ func (t *strongTruth) staged(n *node, p uint32, list []step.StrongWrite) {
 		switch w := &list[i].Write; w.Kind {
 		case strong.PutEntry:
 			t.create(n, p, w.Entry)
-			if c := t.part(p).configs[w.Entry.Epoch]; w.Entry.Kind == strong.Barrier && v.hard.Diverged && c != nil && c.primary == n.sid && v.hard.Promised == w.Entry.Epoch && v.entries[w.Entry.Index] == nil {
+			c := t.part(p).configs[w.Entry.Epoch]
+			leads := c != nil && c.primary == n.sid && v.hard.Promised == w.Entry.Epoch
+			newBarrier := w.Entry.Kind == strong.Barrier && v.entries[w.Entry.Index] == nil
+			if leads && newBarrier && v.hard.Diverged {
 				t.wrong(p, "D5", "%s leads epoch %d although its values have diverged", n.name, w.Entry.Epoch)
 			}
 			v.entries[w.Entry.Index] = w.Entry
@@ -197,7 +213,8 @@ func (t *strongTruth) staged(n *node, p uint32, list []step.StrongWrite) {
 				t.w.probe.hit(pSnapshot)
 				v.seen = w.Hard.Base.Index // the snapshot replaces its log
 			}
-			if r := n.eng.parts[p].strong; r != nil && (w.Hard.Applied < v.hard.Applied || w.Hard.Applied == 0 && cutsTail(list)) { // the store leaves and drops its log
+			// the store leaves and drops its log
+			if r := n.eng.parts[p].strong; r != nil && (w.Hard.Applied < v.hard.Applied || w.Hard.Applied == 0 && cutsTail(list)) {
 				sp := t.part(p)
 				sp.lost[n.sid] = max(sp.lost[n.sid], r.lastIndex(), had) // include entries that are still being synced
 			}
@@ -223,7 +240,12 @@ func cutsTail(list []step.StrongWrite) bool {
 // partition may do that (S8).
 func (t *strongTruth) installs(n *node, p uint32, index uint64, v *strongView, list []step.StrongWrite) {
 	for i := range list {
-		if w := &list[i].Write; w.Kind == strong.PutHard && (w.Hard.Generation != v.hard.Generation || w.Hard.Base.Index >= index || w.Hard.Commit < index && w.Hard.Base.Index == 0) {
+		w := &list[i].Write
+		if w.Kind != strong.PutHard {
+			continue
+		}
+		dropsLog := w.Hard.Commit < index && w.Hard.Base.Index == 0
+		if w.Hard.Generation != v.hard.Generation || w.Hard.Base.Index >= index || dropsLog {
 			return
 		}
 	}
@@ -243,7 +265,8 @@ func (t *strongTruth) create(n *node, p uint32, e *strong.Entry) {
 }
 
 func sameEntry(a, b *strong.Entry) bool {
-	if a.At() != b.At() || a.Kind != b.Kind || a.Bucket != b.Bucket || !bytes.Equal(a.Key, b.Key) || (a.Value == nil) != (b.Value == nil) || (a.Done == nil) != (b.Done == nil) {
+	if a.At() != b.At() || a.Kind != b.Kind || a.Bucket != b.Bucket || !bytes.Equal(a.Key, b.Key) ||
+		(a.Value == nil) != (b.Value == nil) || (a.Done == nil) != (b.Done == nil) {
 		return false
 	}
 	if a.Done != nil && *a.Done != *b.Done || !slices.EqualFunc(a.More, b.More, sameChange) {
@@ -371,7 +394,9 @@ func (t *strongTruth) onDisk(p uint32, sid hashring.SID, at strong.Position) boo
 		return false
 	}
 	e := r.entries[at.Index]
-	return e != nil && e.Epoch == at.Epoch || r.hard.Applied >= at.Index && r.hard.Base.Index >= at.Index
+	inLog := e != nil && e.Epoch == at.Epoch
+	appliedAndCut := r.hard.Applied >= at.Index && r.hard.Base.Index >= at.Index
+	return inLog || appliedAndCut
 }
 
 // valueAt returns the key's value after the log is applied up to index.

@@ -14,7 +14,8 @@ func (t *strongTruth) answered(c *call, r *step.Reply) {
 	s, sp := c.strong, t.part(c.strong.partition)
 	switch {
 	case s.read:
-		if r.Code != protocol.OK && r.Code != protocol.KeyNotFound || r.Strong == nil || r.Strong.Applied == 0 {
+		answered := r.Code == protocol.OK || r.Code == protocol.KeyNotFound
+		if !answered || r.Strong == nil || r.Strong.Applied == 0 {
 			return
 		}
 		at := r.Strong.Applied
@@ -27,7 +28,8 @@ func (t *strongTruth) answered(c *call, r *step.Reply) {
 				c.reply = nil // treat the read as unanswered
 				return
 			}
-			t.w.violate(t.about(s, "S10", "a read (level %d) at index %d returned %s, but the log says %s", s.level, at, formatValue(r.Strong.Value), formatValue(want)))
+			t.w.violate(t.about(s, "S10", "a read (level %d) at index %d returned %s, but the log says %s",
+				s.level, at, formatValue(r.Strong.Value), formatValue(want)))
 		}
 	case r.Outcome == protocol.NotApplied && s.copies == 1 && s.at != (strong.Position{}):
 		t.w.violate(t.about(s, "S14", "it returned %v but took effect at %v", r.Code, s.at))
@@ -61,7 +63,13 @@ func (t *strongTruth) durable(s *strongTry, c *call, r *step.Reply, v strong.Ver
 }
 
 func (t *strongTruth) about(s *strongTry, kind, format string, args ...any) Violation {
-	return Violation{Check: "strong", Kind: kind, Bucket: strongBucket, Key: s.key, Detail: s.name + ": " + fmt.Sprintf(format, args...)}.by(s.op)
+	return Violation{
+		Check:  "strong",
+		Kind:   kind,
+		Bucket: strongBucket,
+		Key:    s.key,
+		Detail: s.name + ": " + fmt.Sprintf(format, args...),
+	}.by(s.op)
 }
 
 func formatValue(v *strong.Value) string {

@@ -50,7 +50,8 @@ func (o *order) onStrong(set string, keys int) strongSeen {
 // strongGet reads at a random level.
 func (o *order) strongGet() {
 	o.req.Op = protocol.OpGet
-	o.req.Level = []protocol.Level{protocol.LevelDefault, protocol.LevelLeader, protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelReplica, protocol.LevelStale}[o.r.IntN(8)]
+	o.req.Level = []protocol.Level{protocol.LevelDefault, protocol.LevelLeader, protocol.LevelLeader,
+		protocol.LevelQuorum, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelReplica, protocol.LevelStale}[o.r.IntN(8)]
 	if o.req.Level == protocol.LevelDefault && o.w.draw.Strong.Lease > 0 {
 		o.req.Level = protocol.LevelLease
 	}
@@ -215,12 +216,24 @@ func (w *World) appended() {
 		names := strings.Split(list, ",")
 		for n, name := range names {
 			if slices.Contains(names[:n], name) {
-				w.violate(Violation{Check: "lists", Kind: "DUPLICATE", Bucket: strongBucket, Key: key, Detail: name + " is in the list twice"})
+				w.violate(Violation{
+					Check:  "lists",
+					Kind:   "DUPLICATE",
+					Bucket: strongBucket,
+					Key:    key,
+					Detail: name + " is in the list twice",
+				})
 			}
 		}
 		for _, i := range acked[key] {
 			if name := w.load.history[i].Value; !slices.Contains(names, name) {
-				w.violate(Violation{Check: "lists", Kind: "LOST", Bucket: strongBucket, Key: key, Detail: name + " was appended, but the list is " + list}.by(i))
+				w.violate(Violation{
+					Check:  "lists",
+					Kind:   "LOST",
+					Bucket: strongBucket,
+					Key:    key,
+					Detail: name + " was appended, but the list is " + list,
+				}.by(i))
 			}
 		}
 	}

@@ -18,7 +18,11 @@ func (l *load) checkSuccess(w *World, c *call) {
 	if c.reply != nil {
 		result = formatReply(c, c.reply, c.reply.AtMS)
 	}
-	w.violate(Violation{Check: "liveness", Kind: "FAILED", Detail: fmt.Sprintf("a healthy cluster failed %s at %s: %s", formatRequest(c), c.node.name, result)})
+	w.violate(Violation{
+		Check:  "liveness",
+		Kind:   "FAILED",
+		Detail: fmt.Sprintf("a healthy cluster failed %s at %s: %s", formatRequest(c), c.node.name, result),
+	})
 }
 
 // succeeded reports whether a request was served, or refused because of what its key holds.

@@ -16,7 +16,8 @@ import (
 // with a balance of 0 is deleted, so the accounts of a bank always sum to 0. The history checkers know only
 // single keys; these requests are checked against the committed log instead.
 
-var transferWorkload = workload{"transfer", "", "strong: move money between accounts in atomic batches, and read all of them at once", transfers}
+var transferWorkload = workload{"transfer", "",
+	"strong: move money between accounts in atomic batches, and read all of them at once", transfers}
 
 // accounts is the number of keys in a bank. They end in one digit.
 const accounts = 4
@@ -24,7 +25,8 @@ const accounts = 4
 // drawTransfers adds transfers to half of the runs that have a strong bucket. Like drawCounters, it has its
 // own stream.
 func (d *Draw) drawTransfers(o *Options) {
-	if o.Workloads == nil && d.hasStrong() && stream(o.Seed, forTransfers).IntN(2) == 0 || slices.Contains(o.Workloads, transferWorkload.name) {
+	drawn := o.Workloads == nil && d.hasStrong() && stream(o.Seed, forTransfers).IntN(2) == 0
+	if drawn || slices.Contains(o.Workloads, transferWorkload.name) {
 		d.Workloads[transferWorkload.name] = 3
 	}
 }
@@ -96,7 +98,10 @@ func (l *load) askAtomic(w *World, c *call, copies int) {
 }
 
 func (b *batchCall) answered() {
-	w, l, r, sp := b.w, &b.w.load, b.reply, b.w.strong.part(b.p)
+	w := b.w
+	l := &b.w.load
+	r := b.reply
+	sp := b.w.strong.part(b.p)
 	id, write := b.req.StrongID, b.req.IsWrite()
 	switch {
 	case r != nil && r.Code == protocol.OK && write:
@@ -109,7 +114,8 @@ func (b *batchCall) answered() {
 		l.counts.ReadsFailed++
 	case r != nil && (r.Code == protocol.PreconditionFailed || r.Outcome == protocol.NotApplied && b.copies == 0):
 		l.counts.NotApplied++
-		if sp.refused[id] = true; sp.requests[id] != 0 {
+		sp.refused[id] = true
+		if sp.requests[id] != 0 {
 			w.strong.wrong(b.p, "S14", "a batch returned %v but took effect at %d", r.Code, sp.requests[id])
 		}
 	default:
@@ -125,7 +131,8 @@ func (b *batchCall) answered() {
 // before that entry.
 func (b *batchCall) applied(sp *strongPart, r *step.StrongReply) {
 	at := r.Version.Index
-	if at == 0 || int(at) > len(sp.log) || !b.req.StrongID.IsZero() && sp.requests[b.req.StrongID] != at {
+	loggedElsewhere := !b.req.StrongID.IsZero() && sp.requests[b.req.StrongID] != at
+	if at == 0 || int(at) > len(sp.log) || loggedElsewhere {
 		b.w.strong.wrong(b.p, "S9", "a batch was acked as %v, which is not its committed entry", r.Version)
 		return
 	}
@@ -136,7 +143,8 @@ func (b *batchCall) applied(sp *strongPart, r *step.StrongReply) {
 		case step.Op != protocol.OpGet:
 			b.saw(key, sp.valueAt(key, at))
 		case !sameValue(r.Values[i], sp.valueAt(key, at-1)) && !(r.Again && r.Values[i] == nil):
-			b.w.strong.wrong(b.p, "A5", "the batch at %d read %s, but the log says %s", at, formatValue(r.Values[i]), formatValue(sp.valueAt(key, at-1)))
+			b.w.strong.wrong(b.p, "A5", "the batch at %d read %s, but the log says %s",
+				at, formatValue(r.Values[i]), formatValue(sp.valueAt(key, at-1)))
 		}
 	}
 }

@@ -110,7 +110,10 @@ type staleKey struct {
 }
 
 func (t *truth) init(w *World) {
-	t.w, t.keys, t.byID, t.stale = w, map[truthKey]*keyTruth{}, map[version.RequestID]*attempt{}, map[staleKey]bool{}
+	t.w = w
+	t.keys = map[truthKey]*keyTruth{}
+	t.byID = map[version.RequestID]*attempt{}
+	t.stale = map[staleKey]bool{}
 	t.vol = make([]map[hintKey]*version.Object, w.draw.Nodes)
 	t.acked = make([][]version.HLC, w.draw.Nodes)
 	for i := range t.vol {
@@ -238,7 +241,8 @@ func (t *truth) stepped(s *shard, r *step.Ready) {
 					t.lookMessages(s, r, kt) // a fallback without room for its own hint may have minted from this one
 					t.handedOff(s, kt, w.Target)
 				} else if old := t.row(s.n, kt, w.Target); old != nil && !w.Object.Context.Dominates(old.Context) {
-					t.w.violate(t.wrong(kt, "hints", "2.3", "%s replaces the hint %v with %v, which does not cover it", s.n.name, old, w.Object))
+					t.w.violate(t.wrong(kt, "hints", "2.3", "%s replaces the hint %v with %v, which does not cover it",
+						s.n.name, old, w.Object))
 				}
 				vol[hintKey{w.Bucket, w.Target, kt.key}] = w.Object
 			}
@@ -282,10 +286,28 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 	w, n := t.w, s.n
 	a := t.byID[sib.Request]
 	if a == nil || a.key != kt {
-		w.violate(Violation{Check: "truth", Kind: "PHANTOM", Bucket: kt.name, Key: kt.key, Detail: fmt.Sprintf("%s holds %v, which no client wrote", n.name, sib.Dot)})
+		w.violate(Violation{
+			Check:  "truth",
+			Kind:   "PHANTOM",
+			Bucket: kt.name,
+			Key:    kt.key,
+			Detail: fmt.Sprintf("%s holds %v, which no client wrote", n.name, sib.Dot),
+		})
 		a = &attempt{key: kt, op: -1}
 	}
-	m := &mint{id: w.load.ids(), born: w.now, ahead: sib.HLC.MS()-n.clusterTime().LatestMS > step.MaxSkew.Milliseconds(), expiry: sib.ExpiryMS, dot: sib.Dot, hlc: sib.HLC, by: a, at: n, store: n.store, copied: n.original != nil, covers: a.knows}
+	m := &mint{
+		id:     w.load.ids(),
+		born:   w.now,
+		ahead:  sib.HLC.MS()-n.clusterTime().LatestMS > step.MaxSkew.Milliseconds(),
+		expiry: sib.ExpiryMS,
+		dot:    sib.Dot,
+		hlc:    sib.HLC,
+		by:     a,
+		at:     n,
+		store:  n.store,
+		copied: n.original != nil,
+		covers: a.knows,
+	}
 	// Exclude versions that arrived later in the same step: the object does not cover them.
 	held := slices.DeleteFunc(t.holding(n, kt, owner), func(old *mint) bool { return !o.Context.Covers(old.dot) })
 	if kt.conflict == hashring.LWW && owner {
@@ -314,11 +336,13 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 	a.mints = append(a.mints, m)
 	w.probe.minted(w, a, m, o, owner)
 	if len(a.mints) > 1 && slices.ContainsFunc(held, func(old *mint) bool { return old.by == a }) {
-		w.violate(t.wrong(kt, "requests", "E16", "%s mints %s again as %v, although it already holds that write", n.name, a.value, m.dot).by(a.op))
+		w.violate(t.wrong(kt, "requests", "E16", "%s mints %s again as %v, although it already holds that write",
+			n.name, a.value, m.dot).by(a.op))
 	}
 	if len(a.clock) > 0 && !m.copied && !n.rolledBack && n.eng.since <= a.asked { // a rolled back image has an old clock bound
 		if was := a.clock[n.idx*w.draw.Shards+s.idx]; sib.HLC <= was {
-			w.violate(t.wrong(kt, "clock", "HLC_BACK", "%s stamps a write with %d, but had acked one with %d before this one was sent", n.name, sib.HLC, was).by(a.op))
+			w.violate(t.wrong(kt, "clock", "HLC_BACK", "%s stamps a write with %d, but had acked one with %d before this one was sent",
+				n.name, sib.HLC, was).by(a.op))
 		}
 	}
 	t.stampedInOrder(n, kt, m)
@@ -326,7 +350,8 @@ func (t *truth) minted(s *shard, kt *keyTruth, o *version.Object, sib *version.S
 		w.note("%s: %v expires at %d", n.name, sib.Dot, sib.ExpiryMS)
 	}
 	if a.answered && a.outcome == protocol.NotApplied {
-		w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s returned not_applied but was then minted as %v", a.value, m.dot).by(a.op))
+		w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s returned not_applied but was then minted as %v",
+			a.value, m.dot).by(a.op))
 	}
 	if a.answered && a.outcome == protocol.Applied {
 		t.mintedLate(n, kt, a, m)

@@ -33,8 +33,10 @@ func (t *truth) checkCache(n *node, c *call, r *step.Reply) {
 		}
 		seen.objects = append(seen.objects, r.Object)
 	case c.req.HasAfter || r.Receipt.Need != 1 || c.req.R > 1 || int64(r.Receipt.AgeMS) > t.w.draw.Cache.Milliseconds():
-		t.w.violate(t.wrong(kt, "reads", "H3", "%s answered %s from its cache, which is not allowed: %v", n.name, formatRequest(c), r.Receipt).by(c.op))
+		t.w.violate(t.wrong(kt, "reads", "H3", "%s answered %s from its cache, which is not allowed: %v",
+			n.name, formatRequest(c), r.Receipt).by(c.op))
 	case seen == nil || seen.ring != r.RingVersion || !slices.Contains(seen.objects, r.Object):
-		t.w.violate(t.wrong(kt, "reads", "H3", "%s answered %v from its cache, but has not read that since the last write or ring change", n.name, r.Object).by(c.op))
+		t.w.violate(t.wrong(kt, "reads", "H3", "%s answered %v from its cache, but has not read that since the last write or ring change",
+			n.name, r.Object).by(c.op))
 	}
 }

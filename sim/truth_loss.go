@@ -162,11 +162,14 @@ func (t *truth) filled(pl hashring.Place) {
 		}
 		read, write := ring.Quorum(kt.partition, n)
 		for _, a := range kt.attempts {
-			if !a.answered || a.outcome != protocol.Applied || a.forfeit || a.nothing || a.sloppy || a.need < write {
+			acked := a.answered && a.outcome == protocol.Applied
+			byQuorum := !a.sloppy && a.need >= write
+			if !acked || !byQuorum || a.forfeit || a.nothing {
 				continue
 			}
 			if t.lacking(kt, a, full) >= read {
-				t.w.violate(t.wrong(kt, "fill", "E13", "%s became full, but of %d full owners %d lack the acked %s, and a read asks only %d",
+				t.w.violate(t.wrong(kt, "fill", "E13",
+					"%s became full, but of %d full owners %d lack the acked %s, and a read asks only %d",
 					t.w.name(pl.SID), len(full), t.lacking(kt, a, full), a.value, read).by(a.op))
 				return
 			}
@@ -232,7 +235,9 @@ func (t *truth) lostWith(kt *keyTruth, n *node, o *version.Object) bool {
 func (t *truth) replaced(kt *keyTruth, d version.Dot, by version.Vector) bool {
 	m := kt.mints[d]
 	purge := t.w.auth.purge(kt.partition)
-	return m == nil || purge.settled(m) || slices.ContainsFunc(m.coveredBy, func(c *mint) bool { return by.Covers(c.dot) || c.owners|c.fallbacks != 0 })
+	return m == nil || purge.settled(m) || slices.ContainsFunc(m.coveredBy, func(c *mint) bool {
+		return by.Covers(c.dot) || c.owners|c.fallbacks != 0
+	})
 }
 
 // skewed checks that no last-write-wins write is accepted over a timestamp far ahead of n's cluster time
@@ -240,7 +245,8 @@ func (t *truth) replaced(kt *keyTruth, d version.Dot, by version.Vector) bool {
 func (t *truth) skewed(n *node, kt *keyTruth, held []*mint, a *attempt) {
 	for _, old := range held {
 		if ahead := old.hlc.MS() - n.clusterTime().LatestMS; ahead > step.MaxSkew.Milliseconds() && old.by != a {
-			t.w.violate(t.wrong(kt, "clock", "E9", "%s accepts %s with a clock %d ms behind the timestamp of %s", n.name, a.value, ahead, old.by.value).by(a.op, old.by.op))
+			t.w.violate(t.wrong(kt, "clock", "E9", "%s accepts %s with a clock %d ms behind the timestamp of %s",
+				n.name, a.value, ahead, old.by.value).by(a.op, old.by.op))
 			return
 		}
 	}

@@ -102,8 +102,10 @@ func (t *truth) gone(c *hashring.PlaceChange) {
 	purge := t.w.auth.purge(c.Partition)
 	for _, m := range t.w.auth.joints[c.Partition].held {
 		kt := m.by.key
-		if o := to.ownDisk().parts[c.Partition].records[recordKey{kt.bucket, kt.key}]; (o == nil || !o.Context.Covers(m.dot)) && !purge.clock.Covers(m.dot) {
-			t.w.violate(t.wrong(kt, "moves", "V2", "%s took over from %s but lacks %s, which predates the joint stage; it has %v", to.name, t.w.name(c.From), m.by.value, o).by(m.by.op))
+		if o := to.ownDisk().parts[c.Partition].records[recordKey{kt.bucket, kt.key}]; (o == nil || !o.Context.Covers(m.dot)) &&
+			!purge.clock.Covers(m.dot) {
+			t.w.violate(t.wrong(kt, "moves", "V2", "%s took over from %s but lacks %s, which predates the joint stage; it has %v",
+				to.name, t.w.name(c.From), m.by.value, o).by(m.by.op))
 			return
 		}
 	}

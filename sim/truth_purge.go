@@ -22,7 +22,8 @@ func (a *authority) purge(p uint32) purgeOf { return a.purges[p] }
 
 // settled reports whether m is a tombstone or expired value that a purge may have dropped.
 func (p *purgeOf) settled(m *mint) bool {
-	return len(p.clock) > 0 && p.clock.Covers(m.dot) && (m.by.deletes || m.expiry != 0 && m.expiry <= p.timeMS)
+	expired := m.expiry != 0 && m.expiry <= p.timeMS
+	return len(p.clock) > 0 && p.clock.Covers(m.dot) && (m.by.deletes || expired)
 }
 
 func vectorOf(c hashring.Clock) version.Vector {
@@ -89,7 +90,8 @@ func (t *truth) everywhere(kt *keyTruth, m *mint, ring *hashring.Ring, n int) {
 		k := recordKey{kt.bucket, kt.key}
 		o := rows.records[k]
 		if o == nil || !o.Context.Covers(m.dot) {
-			t.w.violate(t.wrong(kt, "purge", "2.1", "the purge clock covers %v (%s), which some store holds, but %s has %v", m.dot, m.by.value, holder.name, o).by(m.by.op))
+			t.w.violate(t.wrong(kt, "purge", "2.1", "the purge clock covers %v (%s), which some store holds, but %s has %v",
+				m.dot, m.by.value, holder.name, o).by(m.by.op))
 		}
 	}
 }
@@ -97,7 +99,10 @@ func (t *truth) everywhere(kt *keyTruth, m *mint, ring *hashring.Ring, n int) {
 // purgedBy returns an acked delete that replaced m, is covered by clock and is unknown to o, or nil.
 func (kt *keyTruth) purgedBy(m *mint, o *version.Object, clock hashring.Clock) *mint {
 	for _, d := range m.coveredBy {
-		if d.by.deletes && d.acked && !d.by.forfeit && clock.Covers(hashring.Dot{Actor: uint64(d.dot.Actor), Counter: d.dot.Counter}) && !o.Context.Covers(d.dot) {
+		if d.by.deletes && d.acked && !d.by.forfeit && clock.Covers(hashring.Dot{
+			Actor:   uint64(d.dot.Actor),
+			Counter: d.dot.Counter,
+		}) && !o.Context.Covers(d.dot) {
 			return d
 		}
 	}
@@ -115,7 +120,8 @@ func (t *truth) purgedShown(kt *keyTruth, c *call, r *step.Reply) {
 			continue
 		}
 		if d := kt.purgedBy(m, r.Object, c.ring.PurgeClock(kt.partition)); d != nil {
-			t.w.violate(t.wrong(kt, "reads", "RESURRECTED", "a read returned %s, which the purged delete %v had removed", m.by.value, d.dot).by(c.op, m.by.op, d.by.op))
+			t.w.violate(t.wrong(kt, "reads", "RESURRECTED", "a read returned %s, which the purged delete %v had removed",
+				m.by.value, d.dot).by(c.op, m.by.op, d.by.op))
 		}
 	}
 }
@@ -135,7 +141,8 @@ func (t *truth) checkResurrection(n *node, kt *keyTruth, o *version.Object) {
 			continue
 		}
 		if d := kt.purgedBy(m, o, n.ring.PurgeClock(kt.partition)); d != nil {
-			t.w.violate(t.wrong(kt, "guard", "RESURRECTED", "%s stages %s, which the purged delete %v had removed", n.name, m.by.value, d.dot).by(m.by.op, d.by.op))
+			t.w.violate(t.wrong(kt, "guard", "RESURRECTED", "%s stages %s, which the purged delete %v had removed",
+				n.name, m.by.value, d.dot).by(m.by.op, d.by.op))
 		}
 	}
 }
@@ -159,7 +166,8 @@ func (t *truth) expiredAndPurged(kt *keyTruth, left *version.Object) (ids []stri
 	}
 	for _, a := range kt.attempts {
 		for _, m := range a.mints {
-			if m.acked && !a.forfeit || left != nil && holds(left, m.dot) {
+			remains := left != nil && holds(left, m.dot)
+			if remains || m.acked && !a.forfeit {
 				seen(m)
 			}
 		}
@@ -167,7 +175,8 @@ func (t *truth) expiredAndPurged(kt *keyTruth, left *version.Object) (ids []stri
 	var gone []*mint
 	for _, a := range kt.attempts {
 		for _, m := range a.mints {
-			if m.expiry != 0 && purge.settled(m) && (left == nil || !holds(left, m.dot)) {
+			remains := left != nil && holds(left, m.dot)
+			if m.expiry != 0 && purge.settled(m) && !remains {
 				gone = append(gone, m)
 			}
 		}
@@ -225,7 +234,8 @@ func (t *truth) dropped(n *node, kt *keyTruth, o *version.Object) {
 		case o == nil && !(expired && clock.Dominates(old.Context)):
 			t.w.violate(t.wrong(kt, "purge", "E5", "%s drops %v, but the purge clock is %v at %d", n.name, old, clock, purge.TimeMS))
 			return
-		case o != nil && !s.Tombstone && s.ExpiryMS != 0 && s.ExpiryMS <= t.newest().Purge(kt.partition).TimeMS: // it came from a node with a newer ring
+			// it came from a node with a newer ring
+		case o != nil && !s.Tombstone && s.ExpiryMS != 0 && s.ExpiryMS <= t.newest().Purge(kt.partition).TimeMS:
 		case o != nil && !s.Tombstone && !expired && becameTombstone(o, s.Dot):
 			t.w.violate(t.wrong(kt, "purge", "E8", "%s treats %v as expired, but the purge time is %d", n.name, s.Dot, purge.TimeMS))
 			return

@@ -28,7 +28,8 @@ func (t *truth) read(kt *keyTruth, c *call, r *step.Reply) {
 			case m == nil:
 				t.w.violate(t.wrong(kt, "reads", "PHANTOM", "a read returned %v, which was never minted", d).by(c.op))
 			case m.owners|m.fallbacks == 0:
-				t.w.violate(t.wrong(kt, "reads", "DIRTY", "a read at %s returned %v (%s), which is not on any disk", c.node.name, d, m.by.value).by(c.op, m.by.op))
+				t.w.violate(t.wrong(kt, "reads", "DIRTY", "a read at %s returned %v (%s), which is not on any disk",
+					c.node.name, d, m.by.value).by(c.op, m.by.op))
 			}
 		}
 	}
@@ -36,14 +37,16 @@ func (t *truth) read(kt *keyTruth, c *call, r *step.Reply) {
 	t.midPurge(kt)
 	t.purgedShown(kt, c, r)
 	if r.Code == protocol.OK && !anyLive(r.Object, r.AtMS) {
-		t.w.violate(t.wrong(kt, "reads", "EXPIRED", "a read at %s returned only expired or deleted values: %v", c.node.name, r.Object).by(c.op))
+		t.w.violate(t.wrong(kt, "reads", "EXPIRED", "a read at %s returned only expired or deleted values: %v",
+			c.node.name, r.Object).by(c.op))
 	}
 	t.expiry(kt, c, r.Object, r.AtMS)
 	if c.req.HasAfter && !t.knows(c, r, c.req.After.Seen) {
 		t.w.violate(t.wrong(kt, "session", "SESSION", "a read required %v but covers only %v", c.req.After.Seen, r.Context.Seen).by(c.op))
 	}
 	if c.strict && kt.strict && !t.knows(c, r, c.mustSee) {
-		t.w.violate(t.wrong(kt, "strict", "STALE", "a strict read sent at %v covers %v, but %v was acked or read before", c.began, r.Context.Seen, c.mustSee).by(c.op))
+		t.w.violate(t.wrong(kt, "strict", "STALE", "a strict read sent at %v covers %v, but %v was acked or read before",
+			c.began, r.Context.Seen, c.mustSee).by(c.op))
 	}
 	if c.steady && kt.strict {
 		kt.readSeen = kt.readSeen.Join(r.Context.Seen)
@@ -132,7 +135,9 @@ func (t *truth) account(kt *keyTruth, last *version.Object, when string) {
 			}
 			for _, c := range m.covers {
 				if present(c) && when == "final" {
-					t.w.violate(t.wrong(kt, when, "RESURRECTED", "%v (%s) is present, but the acked %v (%s) overwrote it; the key holds %v", c.dot, c.by.value, m.dot, a.value, last).by(a.op, c.by.op))
+					t.w.violate(t.wrong(kt, when, "RESURRECTED",
+						"%v (%s) is present, but the acked %v (%s) overwrote it; the key holds %v",
+						c.dot, c.by.value, m.dot, a.value, last).by(a.op, c.by.op))
 					return
 				}
 			}
@@ -162,7 +167,8 @@ func (t *truth) accountLWW(kt *keyTruth, last *version.Object, when string) {
 		}
 		for _, m := range a.mints {
 			if m.acked && newer(m, &newest) {
-				t.w.violate(t.wrong(kt, when, "LOST", "%s, acked as %v at %d, is newer than the surviving %v", a.value, m.dot, m.hlc, last).by(a.op))
+				t.w.violate(t.wrong(kt, when, "LOST", "%s, acked as %v at %d, is newer than the surviving %v",
+					a.value, m.dot, m.hlc, last).by(a.op))
 				return
 			}
 		}
@@ -222,7 +228,8 @@ func (t *truth) converged(kt *keyTruth, r *hashring.Ring) (*version.Object, bool
 		if i == 0 {
 			first = o
 		} else if !version.Same(first, o) {
-			t.w.violate(t.wrong(kt, "convergence", "DIVERGED", "%s has %v, %s has %v", t.w.bySID[r.Owners(kt.partition, 1)[0]].name, first, n.name, o))
+			t.w.violate(t.wrong(kt, "convergence", "DIVERGED", "%s has %v, %s has %v",
+				t.w.bySID[r.Owners(kt.partition, 1)[0]].name, first, n.name, o))
 			return nil, false
 		}
 	}

@@ -55,7 +55,8 @@ func (t *truth) delivered(n *node, m *step.Message) {
 // planned reports whether every copy of a request was stale on arrival. A stale duplicate is not enough,
 // because the first copy may have arrived in time.
 func (t *truth) planned(k staleKey) (old, known bool) {
-	if old, known = t.stale[k]; !known {
+	old, known = t.stale[k]
+	if !known {
 		old, known = t.older[k]
 	}
 	return old, known
@@ -75,17 +76,29 @@ func (t *truth) sent(n *node, m *step.Message) {
 	if len(t.stale) > 0 {
 		k := staleKey{n.idx, t.w.bySID[m.To].idx, m.Partition, m.ID, m.Kind, m.Target}
 		if old, _ := t.planned(k); old {
-			t.w.violate(Violation{Check: "epoch", Kind: "OLD_EPOCH", Detail: fmt.Sprintf("%s serves a %s that was planned under an older epoch than it knows", n.name, m.Kind)})
+			t.w.violate(Violation{
+				Check:  "epoch",
+				Kind:   "OLD_EPOCH",
+				Detail: fmt.Sprintf("%s serves a %s that was planned under an older epoch than it knows", n.name, m.Kind),
+			})
 		}
 	}
 	asOwner := m.Kind == step.MsgWriteAck && m.Target.IsZero() || m.Kind == step.MsgReadReply && !m.Fallback
 	if m.Kind == step.MsgReadReply && !m.Fallback && n.ring != nil {
 		if role, ok := n.ring.Role(m.Partition, n.sid); ok && role != hashring.Full && role != hashring.Joining {
-			t.w.violate(Violation{Check: "owner", Kind: "NOT_FULL", Detail: fmt.Sprintf("%s answers a read of p%d, where it is %v", n.name, m.Partition, role)})
+			t.w.violate(Violation{
+				Check:  "owner",
+				Kind:   "NOT_FULL",
+				Detail: fmt.Sprintf("%s answers a read of p%d, where it is %v", n.name, m.Partition, role),
+			})
 		}
 	}
 	if asOwner && !n.confirmed {
-		t.w.violate(Violation{Check: "owner", Kind: "UNCONFIRMED", Detail: fmt.Sprintf("%s replies as an owner (%s) before its start is confirmed", n.name, m.Kind)})
+		t.w.violate(Violation{
+			Check:  "owner",
+			Kind:   "UNCONFIRMED",
+			Detail: fmt.Sprintf("%s replies as an owner (%s) before its start is confirmed", n.name, m.Kind),
+		})
 	}
 }
 
@@ -106,14 +119,18 @@ func (v Violation) by(ops ...int) Violation {
 // answered checks the reply to a write against what is on disk (D1, E2).
 func (t *truth) answered(a *attempt, r *step.Reply, began time.Duration) {
 	first := !a.answered
-	a.answered, a.outcome, a.nothing, a.seen = true, r.Outcome, r.NothingWritten, r.Context.Seen
+	a.answered = true
+	a.outcome = r.Outcome
+	a.nothing = r.NothingWritten
+	a.seen = r.Context.Seen
 	kt := a.key
 	for _, m := range a.mints {
 		m.acked = r.Outcome == protocol.Applied && r.Context.Seen.Covers(m.dot)
 	}
 	switch {
 	case r.Outcome == protocol.NotApplied && len(a.mints) > 0 && first:
-		t.w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s returned not_applied (%v) but was minted as %v", a.value, r.Code, a.mints[0].dot).by(a.op))
+		t.w.violate(t.wrong(kt, "outcome", "NOT_APPLIED_YET_DONE", "%s returned not_applied (%v) but was minted as %v",
+			a.value, r.Code, a.mints[0].dot).by(a.op))
 	case r.Outcome != protocol.Applied || r.NothingWritten:
 	default:
 		t.onDisk(a, r, began)
@@ -130,7 +147,8 @@ func (t *truth) onDisk(a *attempt, r *step.Reply, began time.Duration) {
 		}
 	}
 	if best == nil {
-		t.w.violate(t.wrong(kt, "durability", "ACKED_NOT_MINTED", "%s was acked, but the reply's context covers no version of it", a.value).by(a.op))
+		t.w.violate(t.wrong(kt, "durability", "ACKED_NOT_MINTED", "%s was acked, but the reply's context covers no version of it",
+			a.value).by(a.op))
 		return
 	}
 	owners, all := 0, 0
@@ -151,10 +169,14 @@ func (t *truth) onDisk(a *attempt, r *step.Reply, began time.Duration) {
 		count = owners
 	}
 	if count < need || owners < a.pw || count < r.Receipt.Acks {
-		t.w.violate(t.wrong(kt, "durability", "ACKED_TOO_EARLY", "%s was acked (need %d, %v), but only %d owners and %d stores in total have it on disk", a.value, need, r.Receipt, owners, all).by(a.op))
+		t.w.violate(t.wrong(kt, "durability", "ACKED_TOO_EARLY",
+			"%s was acked (need %d, %v), but only %d owners and %d stores in total have it on disk",
+			a.value, need, r.Receipt, owners, all).by(a.op))
 	}
-	if by := t.w.bySID[r.ServedBy]; by.up && by.born < began && !by.confirmed && r.Receipt.Owners > bits.OnesCount64(best.owners&^by.bit()) {
-		t.w.violate(t.wrong(kt, "owner", "UNCONFIRMED", "%s counts its own copy of %s before its start is confirmed", by.name, a.value).by(a.op))
+	if by := t.w.bySID[r.ServedBy]; by.up && by.born < began && !by.confirmed &&
+		r.Receipt.Owners > bits.OnesCount64(best.owners&^by.bit()) {
+		t.w.violate(t.wrong(kt, "owner", "UNCONFIRMED", "%s counts its own copy of %s before its start is confirmed",
+			by.name, a.value).by(a.op))
 	}
 	i, s := best.at.idx, int(kt.partition)%t.w.draw.Shards
 	if !best.copied && !best.ahead && best.at.store == best.store { // clones and earlier stores have their own clocks

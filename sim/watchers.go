@@ -84,21 +84,29 @@ func (w *World) newWatcher(r *rand.Rand, bucket, prefix string) *watcher {
 
 // forget is what a client does at a reset.
 func (x *watcher) forget() {
-	x.req.From, x.cursor, x.synced = nil, nil, false
-	x.view, x.seen, x.began = map[string]step.Row{}, map[uint32]uint64{}, map[uint32]uint64{}
+	x.req.From = nil
+	x.cursor = nil
+	x.synced = false
+	x.view = map[string]step.Row{}
+	x.seen = map[uint32]uint64{}
+	x.began = map[uint32]uint64{}
 }
 
 // reconnect continues from the client's cursor at a random node.
 func (x *watcher) reconnect() { x.connect(x.w.nodes[x.rand.IntN(len(x.w.nodes))]) }
 
 func (x *watcher) connect(n *node) {
-	x.node, x.req.ID, x.req.From, x.stopped = n, x.rand.Uint64(), nil, false
+	x.node = n
+	x.req.ID = x.rand.Uint64()
+	x.req.From = nil
+	x.stopped = false
 	x.connected = x.w.periodFromNow()
 	x.reading = nil
 	if x.cursor != nil {
 		x.req.History = x.history
 		var err error
-		if x.req.From, err = wire.DecodePositions(x.cursor); err != nil {
+		x.req.From, err = wire.DecodePositions(x.cursor)
+		if err != nil {
 			x.wrong("", "CURSOR", "its cursor cannot be decoded: %v", err)
 		}
 	}
@@ -118,7 +126,12 @@ func (x *watcher) next() {
 		}
 	})
 	if n := x.node; n.up {
-		n.shards[req.ID%uint64(len(n.shards))].take(step.Event{Request: &step.Request{Op: protocol.OpWatch, Bucket: x.bucket.Name, Watch: &req, Waiter: pull}})
+		n.shards[req.ID%uint64(len(n.shards))].take(step.Event{Request: &step.Request{
+			Op:     protocol.OpWatch,
+			Bucket: x.bucket.Name,
+			Watch:  &req,
+			Waiter: pull,
+		}})
 	}
 }
 
@@ -143,7 +156,8 @@ func (p *watchPull) replied(r *step.Reply) {
 	if r.Code != protocol.OK {
 		pause, next = retryPause, x.reconnect
 	} else if !x.w.load.stopped && chance(x.rand, x.restless) {
-		pause, next = between(x.rand, 0, []time.Duration{time.Second, time.Second, 10 * time.Second, time.Minute}[x.rand.IntN(4)]), []func(){x.next, x.reconnect}[x.rand.IntN(2)]
+		pause = between(x.rand, 0, []time.Duration{time.Second, time.Second, 10 * time.Second, time.Minute}[x.rand.IntN(4)])
+		next = []func(){x.next, x.reconnect}[x.rand.IntN(2)]
 	}
 	x.w.do(pause, func() {
 		if x.pull == nil && !x.stopped {

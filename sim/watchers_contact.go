@@ -119,7 +119,9 @@ func (w *World) apartSince(a, b *node, since time.Duration) bool {
 	}
 	link := w.link(a, b)
 	for d, n := range [2]*node{a, b} {
-		if !n.up && n.lastDown <= since || link.cut[d] > 0 && link.cutAt[d] <= since {
+		down := !n.up && n.lastDown <= since
+		cut := link.cut[d] > 0 && link.cutAt[d] <= since
+		if down || cut {
 			return true
 		}
 	}

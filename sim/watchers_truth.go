@@ -14,7 +14,13 @@ import (
 )
 
 func (x *watcher) wrong(key, kind, format string, args ...any) {
-	x.w.violate(Violation{Check: "watch", Kind: kind, Bucket: x.bucket.Name, Key: key, Detail: fmt.Sprintf("the watcher of prefix %q: ", x.req.Prefix) + fmt.Sprintf(format, args...)})
+	x.w.violate(Violation{
+		Check:  "watch",
+		Kind:   kind,
+		Bucket: x.bucket.Name,
+		Key:    key,
+		Detail: fmt.Sprintf("the watcher of prefix %q: ", x.req.Prefix) + fmt.Sprintf(format, args...),
+	})
 }
 
 // event checks a change against the last one of its key, and adds it to the view.
@@ -64,7 +70,9 @@ func (x *watcher) checkEventual(p uint32, old, row *step.Row) {
 	if row.Object != nil {
 		has = has.Join(row.Object.Context)
 	}
-	if slices.ContainsFunc(old.Object.Siblings, func(s version.Sibling) bool { return !has.Covers(s.Dot) && !x.mayBeLost(string(row.Key), s.Dot) }) {
+	if slices.ContainsFunc(old.Object.Siblings, func(s version.Sibling) bool {
+		return !has.Covers(s.Dot) && !x.mayBeLost(string(row.Key), s.Dot)
+	}) {
 		x.wrong(string(row.Key), "N1", "it is shown %s after %s", formatRow(row), formatRow(old))
 	}
 }
@@ -117,7 +125,8 @@ func (x *watcher) difference() (key, what string) {
 	for _, key := range keys {
 		got, want := x.view[key], store[key]
 		nowMS := max(epochMS+x.w.now.Milliseconds(), ring.Purge(ring.PartitionOf(protocol.Hash(x.bucket.Name, []byte(key)))).TimeMS)
-		if !sameValue(got.Strong, want.Strong) || !slices.Equal(liveDots(got.Object, nowMS), liveDots(want.Object, nowMS)) && !x.hasLost(key, want.Object) {
+		if !sameValue(got.Strong, want.Strong) ||
+			!slices.Equal(liveDots(got.Object, nowMS), liveDots(want.Object, nowMS)) && !x.hasLost(key, want.Object) {
 			return key, fmt.Sprintf("it has %s, and the store has %s", formatRow(&got), formatRow(&want))
 		}
 	}
@@ -153,6 +162,7 @@ func (x *watcher) stored() map[string]step.Row {
 			}
 		}
 	}
-	maps.DeleteFunc(rows, func(key string, _ step.Row) bool { return !bytes.HasPrefix([]byte(key), x.req.Prefix) }) // order-free: entries are independent
+	// order-free: entries are independent
+	maps.DeleteFunc(rows, func(key string, _ step.Row) bool { return !bytes.HasPrefix([]byte(key), x.req.Prefix) })
 	return rows
 }

@@ -34,7 +34,8 @@ type order struct {
 	burst   *burst        // if not nil, it decides the bucket and the key
 }
 
-var workloads = slices.Concat(eventualWorkloads, strongWorkloads, []workload{counterWorkload, leaseWorkload, transferWorkload, watchWorkload})
+var workloads = slices.Concat(eventualWorkloads, strongWorkloads,
+	[]workload{counterWorkload, leaseWorkload, transferWorkload, watchWorkload})
 
 var eventualWorkloads = []workload{
 	{"register", "", "read and write, mostly without contexts, on every kind of eventual bucket", register},
@@ -150,7 +151,9 @@ func (o *order) having(t *token) {
 		o.w.violate(Violation{Check: "codec", Kind: "MALFORMED", Detail: "cannot parse a context token that a node issued: " + err.Error()})
 		return
 	}
-	o.req.HasContext, o.req.Context, o.token = true, c, t
+	o.req.HasContext = true
+	o.req.Context = c
+	o.token = t
 }
 
 // fresh attaches an empty context, so that the write replaces no sibling.
@@ -260,7 +263,9 @@ func sessions(o *order) {
 		o.req.R = 1
 		if t := o.client.tokens[kt]; t != nil && t.text != "" {
 			if c, err := version.ParseContext(t.text); err == nil {
-				o.req.HasAfter, o.req.After, o.token = true, c, t
+				o.req.HasAfter = true
+				o.req.After = c
+				o.token = t
 			}
 		}
 	default:
@@ -303,7 +308,8 @@ func late(o *order) {
 		return
 	}
 	o.on(names[max(0, len(names)-1-o.r.IntN(2))], 'l')
-	if o.node = nil; o.r.IntN(2) == 0 {
+	o.node = nil
+	if o.r.IntN(2) == 0 {
 		o.get()
 	} else {
 		o.put()

@@ -56,8 +56,17 @@ type World struct {
 
 // newWorld creates the nodes without starting them.
 func newWorld(o Options, d Draw) *World {
-	w := &World{opt: o, draw: d, eventLog: o.Story, bySID: map[hashring.SID]*node{}, trace: o.Seed | 1,
-		netRand: stream(o.Seed, forNetwork), diskRand: stream(o.Seed, forDisks), coreRand: stream(o.Seed, forCores), ctlRand: stream(o.Seed, forControl)}
+	w := &World{
+		opt:      o,
+		draw:     d,
+		eventLog: o.Story,
+		bySID:    map[hashring.SID]*node{},
+		trace:    o.Seed | 1,
+		netRand:  stream(o.Seed, forNetwork),
+		diskRand: stream(o.Seed, forDisks),
+		coreRand: stream(o.Seed, forCores),
+		ctlRand:  stream(o.Seed, forControl),
+	}
 	w.probe.init()
 	w.truth.init(w)
 	w.counters = counters{keys: map[truthKey]*counterTruth{}, slots: map[string]*counterTruth{}}
@@ -91,7 +100,8 @@ func (w *World) mixBytes(b []byte) { w.mix(uint64(len(b))<<32 | uint64(crc32.Che
 // note writes a line to the event log. Callers with expensive arguments check logging first.
 func (w *World) note(format string, args ...any) {
 	if w.eventLog != nil {
-		_, _ = fmt.Fprintf(w.eventLog, "%12.6f  %s\n", w.now.Seconds(), fmt.Sprintf(format, args...)) // a failing log must not affect the run
+		// a failing log must not affect the run
+		_, _ = fmt.Fprintf(w.eventLog, "%12.6f  %s\n", w.now.Seconds(), fmt.Sprintf(format, args...))
 	}
 }
 

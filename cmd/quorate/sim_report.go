@@ -106,10 +106,7 @@ func reportOf(r *sim.Result, o sim.Options) report.Input {
 		in.Nodes = append(in.Nodes, fmt.Sprintf("n%d", i+1))
 	}
 	for _, f := range r.FaultList {
-		amount := ""
-		if f.X != 0 {
-			amount = strconv.FormatFloat(f.X, 'g', 3, 64)
-		}
+		amount := f.Params.String()
 		in.Faults = append(in.Faults, report.Fault{ID: f.ID, Class: f.Class, About: sim.AboutFault(f.Class), At: f.At, For: f.For, Nodes: f.Nodes, Amount: amount})
 	}
 	for _, v := range r.Violations {

@@ -61,7 +61,9 @@ func (c customer) open(ctx context.Context, deposit int) error {
 // transfer moves n between two accounts, and writes a receipt in the same batch. After an
 // unknown outcome, call it again with the same id: the receipt keeps it from counting twice.
 func (c customer) transfer(ctx context.Context, id, from, to string, n int) error {
-	from, to, receipt := c.key(from), c.key(to), c.key("receipts/"+id)
+	from = c.key(from)
+	to = c.key(to)
+	receipt := c.key("receipts/" + id)
 	for {
 		v, err := c.bucket.GetAtomic(ctx, from, to, receipt)
 		switch {

@@ -52,7 +52,8 @@ func TestExample(t *testing.T) {
 	}
 	for _, h := range former {
 		h.until = time.Now().Add(time.Minute) // as if its clock had stood still
-		if err := h.renew(t.Context()); !errors.Is(err, client.ErrPreconditionFailed) || h.release(t.Context()) != nil || h.token.Compare(last.token) >= 0 {
+		if err := h.renew(t.Context()); !errors.Is(err, client.ErrPreconditionFailed) ||
+			h.release(t.Context()) != nil || h.token.Compare(last.token) >= 0 {
 			t.Errorf("a former holder with token %v renews with %v", h.token, err)
 		}
 	}

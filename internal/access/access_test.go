@@ -60,11 +60,23 @@ func TestAllow(t *testing.T) {
 		bucket, key string
 		want        bool
 	}{
-		{Read, "a", "in/", true}, {Write, "a", "in/k", true}, {Read, "a", "in", false}, {Read, "a", "x/in/", false}, {Read, "ab", "in/k", false},
-		{List, "a", "in/", false}, {List, "z", "pub/x", true}, {List, "z", "", false}, {List, AnyBucket, "", false},
-		{Write, "mine", "k", true}, {Admin, "mine", "", true}, {Admin, "a", "", false}, {Admin, AnyBucket, "", false}, {Metrics, AnyBucket, "", false},
+		{Read, "a", "in/", true},
+		{Write, "a", "in/k", true},
+		{Read, "a", "in", false},
+		{Read, "a", "x/in/", false},
+		{Read, "ab", "in/k", false},
+		{List, "a", "in/", false},
+		{List, "z", "pub/x", true},
+		{List, "z", "", false},
+		{List, AnyBucket, "", false},
+		{Write, "mine", "k", true},
+		{Admin, "mine", "", true},
+		{Admin, "a", "", false},
+		{Admin, AnyBucket, "", false},
+		{Metrics, AnyBucket, "", false},
 	} {
-		if rules.Allow(c.verb, c.bucket, []byte(c.key)) != c.want || Rules(nil).Allow(c.verb, c.bucket, []byte(c.key)) || !Everything.Allow(c.verb, c.bucket, []byte(c.key)) {
+		if rules.Allow(c.verb, c.bucket, []byte(c.key)) != c.want ||
+			Rules(nil).Allow(c.verb, c.bucket, []byte(c.key)) || !Everything.Allow(c.verb, c.bucket, []byte(c.key)) {
 			t.Errorf("%+v", c)
 		}
 	}

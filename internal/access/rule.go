@@ -65,7 +65,8 @@ func ParseRule(text string) (r Rule, err error) {
 	if strings.HasSuffix(prefix, "*") {
 		return r, errors.New("a prefix is not a pattern: leave out the *, or write %2A to match it")
 	}
-	if r.Prefix, err = unescape(prefix); err != nil {
+	r.Prefix, err = unescape(prefix)
+	if err != nil {
 		return r, err
 	}
 	return r, r.check()
@@ -126,7 +127,8 @@ func unescape(text string) (string, error) {
 		c := text[i]
 		if c == '%' {
 			n, err := strconv.ParseUint(text[i+1:min(i+3, len(text))], 16, 8)
-			if i += 2; err != nil || i >= len(text) {
+			i += 2
+			if err != nil || i >= len(text) {
 				return "", errors.New("in a prefix, % must be followed by two hexadecimal digits")
 			}
 			c = byte(n)

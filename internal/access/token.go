@@ -61,7 +61,8 @@ func (t *Token) Check() error {
 
 // Equal reports whether all fields are the same.
 func (t Token) Equal(u Token) bool {
-	return t.Name == u.Name && t.Hash == u.Hash && slices.Equal(t.Rules, u.Rules) && t.Limits == u.Limits && t.CreatedMS == u.CreatedMS && t.ExpiresMS == u.ExpiresMS
+	return t.Name == u.Name && t.Hash == u.Hash && slices.Equal(t.Rules, u.Rules) && t.Limits == u.Limits &&
+		t.CreatedMS == u.CreatedMS && t.ExpiresMS == u.ExpiresMS
 }
 
 // Expired reports whether the token has expired at a time in Unix ms.

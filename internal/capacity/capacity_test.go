@@ -10,8 +10,22 @@ import (
 
 // example is the workload of the command's help.
 func example() (Workload, Cluster) {
-	return Workload{Keys: 1e12 / 1020, KeyBytes: 20, ValueBytes: 1000, Rate: 20e3, Peak: 2, Reads: 0.5, Mode: Eventual, Consistency: Quorum, Replicas: 3},
-		Cluster{Nodes: 5, Partitions: 256, Machine: Machine{Cores: 8, Memory: 32e9, Disk: 2e12, IOPS: 100e3, DiskBandwidth: 1e9, Network: 1.25e9, RoundTrip: 200e-6}}
+	return Workload{
+			Keys:        1e12 / 1020,
+			KeyBytes:    20,
+			ValueBytes:  1000,
+			Rate:        20e3,
+			Peak:        2,
+			Reads:       0.5,
+			Mode:        Eventual,
+			Consistency: Quorum,
+			Replicas:    3,
+		},
+		Cluster{
+			Nodes:      5,
+			Partitions: 256,
+			Machine:    Machine{Cores: 8, Memory: 32e9, Disk: 2e12, IOPS: 100e3, DiskBandwidth: 1e9, Network: 1.25e9, RoundTrip: 200e-6},
+		}
 }
 
 func mustPlan(t *testing.T, w Workload, c Cluster) *Plan {
@@ -64,11 +78,13 @@ func TestEachResourceCanLimit(t *testing.T) {
 		Network:       func(m *Machine) { m.Network = 12.5e6 },
 	} {
 		w, c := example()
-		if c.Machine.Disk = 4e12; !mustPlan(t, w, c).Fits {
+		c.Machine.Disk = 4e12
+		if !mustPlan(t, w, c).Fits {
 			t.Fatal("the unchanged machine is too small")
 		}
 		change(&c.Machine)
-		if p := mustPlan(t, w, c); p.Fits || p.Degraded.Limit.Resource != want || p.SmallestLimit != want || (p.Smallest == 0) != (want == Memory) {
+		if p := mustPlan(t, w, c); p.Fits || p.Degraded.Limit.Resource != want || p.SmallestLimit != want ||
+			(p.Smallest == 0) != (want == Memory) {
 			t.Errorf("%s: fits %v, limit %+v, smallest %d by %s", want, p.Fits, p.Degraded.Limit, p.Smallest, p.SmallestLimit)
 		}
 	}
@@ -90,7 +106,9 @@ func TestLosses(t *testing.T) {
 		{1, 2, 0, 1, 1, 0.5, "loses data"},
 	} {
 		w, c := example()
-		w.Replicas, c.Nodes, c.Zones = x.n, x.nodes, x.zones
+		w.Replicas = x.n
+		c.Nodes = x.nodes
+		c.Zones = x.zones
 		p, received := mustPlan(t, w, c), 0.0
 		if p.Rebuild != nil {
 			received = p.Rebuild.Bytes / (w.Keys * (1020 + RecordBytes))
@@ -114,13 +132,19 @@ func TestARebuildCostsEvenWithoutClients(t *testing.T) {
 func random(r *rand.Rand) (Workload, Cluster) {
 	between := func(lo, hi float64) float64 { return lo * math.Pow(hi/lo, r.Float64()) }
 	w, c := example()
-	w.ValueBytes, w.Rate, w.Reads, w.Deletes, w.Replicas = between(1, 1e5), between(1, 1e6), float64(r.IntN(11))/10, r.Float64()/2, 1+r.IntN(5)
+	w.ValueBytes = between(1, 1e5)
+	w.Rate = between(1, 1e6)
+	w.Reads = float64(r.IntN(11)) / 10
+	w.Deletes = r.Float64() / 2
+	w.Replicas = 1 + r.IntN(5)
 	w.Keys, w.Consistency = between(1e6, 1e13)/(w.KeyBytes+w.ValueBytes), []string{One, Quorum, All}[r.IntN(3)]
 	if r.IntN(2) == 0 {
 		w.Mode, w.Consistency = Strong, []string{Leader, Lease, Stale}[r.IntN(3)]
 	}
 	w.Growth, w.Days = w.Written()*float64(r.IntN(3))/2, float64(r.IntN(30))
-	c.Zones, c.Partitions, c.Machine.Cores = r.IntN(4), 16<<r.IntN(5), between(1, 32)
+	c.Zones = r.IntN(4)
+	c.Partitions = 16 << r.IntN(5)
+	c.Machine.Cores = between(1, 32)
 	c.Nodes = (w.Replicas + r.IntN(10)) * max(1, c.Zones)
 	return w, c
 }
@@ -139,7 +163,8 @@ func TestTheSmallestClusterIsTheSmallest(t *testing.T) {
 		}
 		for c.Nodes = max(1, p.Smallest-12); c.Nodes < p.Smallest; c.Nodes++ {
 			if fewer, err := New(w, c, Default()); err == nil {
-				if limited++; fewer.Fits {
+				limited++
+				if fewer.Fits {
 					t.Fatalf("%d nodes fit, but the smallest is %d: %+v", c.Nodes, p.Smallest, p)
 				}
 			}
@@ -189,11 +214,13 @@ func TestGrowth(t *testing.T) {
 		t.Fatalf("%+v", p)
 	}
 	for days, want := range map[int]bool{*p.FitsDays - 1: true, *p.FitsDays: false} {
-		if w.Days = float64(days); mustPlan(t, w, c).Fits != want {
+		w.Days = float64(days)
+		if mustPlan(t, w, c).Fits != want {
 			t.Errorf("after %d days, fits is not %v", days, want)
 		}
 	}
-	if w.Growth = 1; mustPlan(t, w, c).FullDays != nil {
+	w.Growth = 1
+	if mustPlan(t, w, c).FullDays != nil {
 		t.Error("a byte a day fills the disk")
 	}
 }
@@ -203,7 +230,10 @@ func TestFitInvertsTheModel(t *testing.T) {
 	want := Default()
 	const nodes, cores = 4, 2.0
 	run := func(w Workload, reads, value, load float64) Run {
-		w.KeyBytes, w.ValueBytes, w.Reads, w.Replicas = 14, value, reads, 3
+		w.KeyBytes = 14
+		w.ValueBytes = value
+		w.Reads = reads
+		w.Replicas = 3
 		m := model{w, Cluster{Partitions: 256, Machine: Machine{cores, 1e12, 1e12, 1e12, 1e15, 1e15, 0}}, want}
 		rate := (load*cores - want.Idle) / (m.usage(situation{nodes: nodes, rate: 1}).Cores - want.Idle)
 		u := m.usage(situation{nodes: nodes, rate: rate})
@@ -216,7 +246,12 @@ func TestFitInvertsTheModel(t *testing.T) {
 	}
 	mode := func(w Workload) ModeRuns {
 		op := func(reads float64) OpRuns {
-			return OpRuns{Light: run(w, reads, 100, 0.05), Half: run(w, reads, 100, 0.5), Saturated: run(w, reads, 100, 1), Large: run(w, reads, 16e3, 1)}
+			return OpRuns{
+				Light:     run(w, reads, 100, 0.05),
+				Half:      run(w, reads, 100, 0.5),
+				Saturated: run(w, reads, 100, 1),
+				Large:     run(w, reads, 16e3, 1),
+			}
 		}
 		return ModeRuns{Read: op(1), Write: op(0)}
 	}
@@ -244,7 +279,8 @@ func TestFitSurvivesNoise(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	run := func(value float64) Run {
 		p50 := r.Float64()
-		return Run{value, 0.1 + r.Float64(), float64(1 + r.IntN(5000)), float64(r.IntN(20)) / 100, r.Float64() * 1e6, r.Float64() * 1e6, float64(r.IntN(50)), r.Float64(), Latency{p50, 2 * p50}}
+		return Run{value, 0.1 + r.Float64(), float64(1 + r.IntN(5000)), float64(r.IntN(20)) / 100, r.Float64() * 1e6,
+			r.Float64() * 1e6, float64(r.IntN(50)), r.Float64(), Latency{p50, 2 * p50}}
 	}
 	op := func() OpRuns { return OpRuns{run(100), run(100), run(100), run(16e3)} }
 	for range 2000 {

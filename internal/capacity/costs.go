@@ -63,13 +63,22 @@ type OpCosts struct {
 
 // Default returns the costs measured on the machine of docs/BENCHMARKS.md.
 func Default() Costs {
-	return Costs{Source: "built in (AMD EPYC, 2 cores shared by five nodes)", Idle: 0.021, Sync: 670e-6,
-		Eventual: ModeCosts{LogBytes: 160, Commit: 3.7e-3,
-			Read:  OpCosts{Batched: 51e-6, Alone: 390e-6, PerByte: 0.6e-9, WireBytes: 65, P50: 0.8e-3, P99: 13e-3},
-			Write: OpCosts{Batched: 58e-6, Alone: 610e-6, PerByte: 2.1e-9, WireBytes: 100, P50: 5.9e-3, P99: 19e-3}},
-		Strong: ModeCosts{LogBytes: 89, Commit: 4.7e-3,
-			Read:  OpCosts{Batched: 40e-6, Alone: 370e-6, PerByte: 1.9e-9, WireBytes: 80, P50: 1.7e-3, P99: 19e-3},
-			Write: OpCosts{Batched: 67e-6, Alone: 910e-6, PerByte: 3e-9, WireBytes: 210, P50: 5e-3, P99: 19e-3}},
+	return Costs{
+		Source: "built in (AMD EPYC, 2 cores shared by five nodes)",
+		Idle:   0.021,
+		Sync:   670e-6,
+		Eventual: ModeCosts{
+			LogBytes: 160,
+			Commit:   3.7e-3,
+			Read:     OpCosts{Batched: 51e-6, Alone: 390e-6, PerByte: 0.6e-9, WireBytes: 65, P50: 0.8e-3, P99: 13e-3},
+			Write:    OpCosts{Batched: 58e-6, Alone: 610e-6, PerByte: 2.1e-9, WireBytes: 100, P50: 5.9e-3, P99: 19e-3},
+		},
+		Strong: ModeCosts{
+			LogBytes: 89,
+			Commit:   4.7e-3,
+			Read:     OpCosts{Batched: 40e-6, Alone: 370e-6, PerByte: 1.9e-9, WireBytes: 80, P50: 1.7e-3, P99: 19e-3},
+			Write:    OpCosts{Batched: 67e-6, Alone: 910e-6, PerByte: 3e-9, WireBytes: 210, P50: 5e-3, P99: 19e-3},
+		},
 	}
 }
 

@@ -95,12 +95,26 @@ func checkLimits(limits []limit) error {
 func check(w Workload, c Cluster) error {
 	m := c.Machine
 	if err := checkLimits([]limit{
-		{"--key-size", w.KeyBytes, 1, 1024}, {"--value-size", w.ValueBytes, 0, 4 << 20}, {"--keys", w.Keys, 0, 1e18},
-		{"--ops", w.Rate, 0, 1e12}, {"--peak", w.Peak, 1, 1000}, {"--reads", 100 * w.Reads, 0, 100}, {"--deletes", 100 * w.Deletes, 0, 100},
-		{"--n", float64(w.Replicas), 1, 255}, {"--growth", w.Growth, 0, 1e18}, {"--days", w.Days, 0, daysMax},
-		{"--nodes", float64(c.Nodes), 0, NodesMax}, {"--zones", float64(c.Zones), 0, NodesMax}, {"--partitions", float64(c.Partitions), 1, 1 << 16},
-		{"--cores", m.Cores, 0.01, 4096}, {"--memory", m.Memory, 1, 1e18}, {"--disk", m.Disk, 1, 1e18}, {"--iops", m.IOPS, 1, 1e12},
-		{"--disk-bandwidth", m.DiskBandwidth, 1, 1e15}, {"--network", m.Network, 1, 1e15}, {"--rtt", m.RoundTrip, 0, 10},
+		{"--key-size", w.KeyBytes, 1, 1024},
+		{"--value-size", w.ValueBytes, 0, 4 << 20},
+		{"--keys", w.Keys, 0, 1e18},
+		{"--ops", w.Rate, 0, 1e12},
+		{"--peak", w.Peak, 1, 1000},
+		{"--reads", 100 * w.Reads, 0, 100},
+		{"--deletes", 100 * w.Deletes, 0, 100},
+		{"--n", float64(w.Replicas), 1, 255},
+		{"--growth", w.Growth, 0, 1e18},
+		{"--days", w.Days, 0, daysMax},
+		{"--nodes", float64(c.Nodes), 0, NodesMax},
+		{"--zones", float64(c.Zones), 0, NodesMax},
+		{"--partitions", float64(c.Partitions), 1, 1 << 16},
+		{"--cores", m.Cores, 0.01, 4096},
+		{"--memory", m.Memory, 1, 1e18},
+		{"--disk", m.Disk, 1, 1e18},
+		{"--iops", m.IOPS, 1, 1e12},
+		{"--disk-bandwidth", m.DiskBandwidth, 1, 1e15},
+		{"--network", m.Network, 1, 1e15},
+		{"--rtt", m.RoundTrip, 0, 10},
 	}); err != nil {
 		return err
 	}

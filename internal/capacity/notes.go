@@ -19,17 +19,24 @@ func applicable(notes []note) []string {
 }
 
 func (m model) warnings(p *Plan) []string {
-	n, lost, unit := m.w.Replicas, 1, "node"
+	n := m.w.Replicas
+	lost := 1
+	unit := "node"
 	if zones := m.c.Zones; zones > 1 {
 		lost, unit = (n+zones-1)/zones, "zone"
 	}
 	return applicable([]note{
 		{lost >= n, fmt.Sprintf("Losing a %s loses data: there is no other replica.", unit)},
-		{lost < n && n-lost <= n/2, fmt.Sprintf("Losing a %s can take %d of %d replicas, which leaves no majority. Strong buckets and strict quorums then stop.", unit, lost, n)},
-		{p.Degraded != nil && p.Rebuild == nil, fmt.Sprintf("Too few nodes are left to rebuild a lost %s on. Data has fewer replicas until you replace it.", unit)},
+		{lost < n && n-lost <= n/2,
+			fmt.Sprintf("Losing a %s can take %d of %d replicas, which leaves no majority. Strong buckets and strict quorums then stop.",
+				unit, lost, n)},
+		{p.Degraded != nil && p.Rebuild == nil,
+			fmt.Sprintf("Too few nodes are left to rebuild a lost %s on. Data has fewer replicas until you replace it.", unit)},
 		{p.Rebuild != nil && unit == "zone", "A lost zone is rebuilt only after you remove its nodes. The plan keeps room for that."},
-		{p.Rebuild != nil && p.Rebuild.Slowest > day, "A rebuild can take more than a day while clients are busy. Raise --repair-floor, or use more and smaller nodes."},
-		{m.share(p.Cluster.Nodes) > 1.1*float64(n)/float64(p.Cluster.Nodes), "The busiest node holds over a tenth more than the average. Create the cluster with more --partitions."},
+		{p.Rebuild != nil && p.Rebuild.Slowest > day,
+			"A rebuild can take more than a day while clients are busy. Raise --repair-floor, or use more and smaller nodes."},
+		{m.share(p.Cluster.Nodes) > 1.1*float64(n)/float64(p.Cluster.Nodes),
+			"The busiest node holds over a tenth more than the average. Create the cluster with more --partitions."},
 	})
 }
 
@@ -38,8 +45,12 @@ func (m model) unknown(p *Plan) []string {
 		{true, "Keys are taken to be equally popular, and values to be of one size and without siblings. Clients use HTTP and any node."},
 		{true, "Latency is a rough estimate from nodes that shared one machine. It leaves out reads from disk and mass deletes."},
 		{!m.w.large(), "Small values have taken up to 1.6 times the planned records and index."},
-		{m.c.Machine.Cores > coresTested, fmt.Sprintf("Throughput is taken to grow in proportion to the cores. No node with more than %d has been measured.", coresTested)},
-		{p.Peak.Keys > keysMeasured, "No node with more than 2 million keys has been measured. Compaction and disk reads are extrapolated, and their processor time and the memory for table indexes are left out."},
+		{m.c.Machine.Cores > coresTested,
+			fmt.Sprintf("Throughput is taken to grow in proportion to the cores. No node with more than %d has been measured.",
+				coresTested)},
+		{p.Peak.Keys > keysMeasured,
+			"No node with more than 2 million keys has been measured. " +
+				"Compaction and disk reads are extrapolated, and their processor time and the memory for table indexes are left out."},
 		{p.Cluster.Nodes > nodesTested, fmt.Sprintf("No cluster of more than %d nodes has been tested.", nodesTested)},
 	})
 }

@@ -52,7 +52,8 @@ func New(w Workload, c Cluster, k Costs) (*Plan, error) {
 	today, m := model{w, c, k}, model{w.after(w.Days), c, k}
 	p := &Plan{Workload: w, Costs: k}
 	size, fits, limit := m.smallest()
-	if p.SmallestLimit = limit; fits {
+	p.SmallestLimit = limit
+	if fits {
 		p.Smallest = size
 	}
 	if c.Nodes == 0 {
@@ -104,7 +105,8 @@ func (m model) smallest() (nodes int, fits bool, limit Resource) {
 		if l.Fits() {
 			return nodes, true, limit
 		}
-		if limit = l.Resource; nodes+step > min(NodesMax, m.c.Partitions*m.w.Replicas) {
+		limit = l.Resource
+		if nodes+step > min(NodesMax, m.c.Partitions*m.w.Replicas) {
 			return nodes, false, limit
 		}
 	}
@@ -117,7 +119,11 @@ func (m model) rebuild(nodes int) *Rebuild {
 	}
 	records := m.w.Keys * float64(m.w.Replicas) * (1/float64(s.nodes) - 1/float64(nodes))
 	paced := records * m.paced()
-	return &Rebuild{Bytes: records * (m.w.KeyBytes + m.w.ValueBytes + RecordBytes), Slowest: paced / repairFloor, Fastest: paced / repairCeiling}
+	return &Rebuild{
+		Bytes:   records * (m.w.KeyBytes + m.w.ValueBytes + RecordBytes),
+		Slowest: paced / repairFloor,
+		Fastest: paced / repairCeiling,
+	}
 }
 
 // least returns the space below which a node refuses writes. When space is short, it rewrites a segment

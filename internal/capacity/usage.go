@@ -144,7 +144,8 @@ func (m model) usage(s situation) Usage {
 		}
 	}
 	if k := m.k.of(m.w.Mode); busy < 1 {
-		u.Read, u.Write = m.latency(k.Read, readPath(m.w, s.nodes), busy), m.latency(k.Write, writePath(m.w, s.nodes), busy)
+		u.Read = m.latency(k.Read, readPath(m.w, s.nodes), busy)
+		u.Write = m.latency(k.Write, writePath(m.w, s.nodes), busy)
 	}
 	return u
 }
@@ -159,7 +160,12 @@ func (m model) latency(o OpCosts, p path, busy float64) *Latency {
 func (m model) disk(nodes int) Disk {
 	w := m.w
 	keys, writes := w.Keys*m.share(nodes), w.Rate*(1-w.Reads)*m.share(nodes)
-	d := Disk{Records: keys * w.ValueBytes, Index: keys * w.indexRow(), Tombstones: writes * w.Deletes * purgeTime * w.indexRow(), Journal: journalBytes}
+	d := Disk{
+		Records:    keys * w.ValueBytes,
+		Index:      keys * w.indexRow(),
+		Tombstones: writes * w.Deletes * purgeTime * w.indexRow(),
+		Journal:    journalBytes,
+	}
 	if w.Mode == Strong {
 		d.StrongLogs = float64(m.c.Partitions) * m.share(nodes) * strongLogBytes
 	}

@@ -39,7 +39,8 @@ func TestEveryBitOfAJournal(t *testing.T) {
 			if off < whole {
 				records, end = n-1, last
 			}
-			if err != nil || rep.Records != records || len(rep.Cuts) != 1 || rep.Cuts[0].File.String() != name || int(rep.Cuts[0].To) != end {
+			if err != nil || rep.Records != records || len(rep.Cuts) != 1 || rep.Cuts[0].File.String() != name ||
+				int(rep.Cuts[0].To) != end {
 				t.Fatalf("bit %d of byte %d of %d: %+v, %v; want %d records up to %d", bit, off, whole, rep, err, records, end)
 			}
 		}

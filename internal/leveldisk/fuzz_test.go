@@ -79,7 +79,10 @@ func FuzzJournal(f *testing.F) {
 		}
 		next := seqRange{0, 1}
 		var n int
-		cut, err := scanJournal(newLogFile(bytes.NewReader(b), int64(len(b))), storage.FileDesc{Type: storage.TypeJournal, Num: 1}, &next, &n)
+		cut, err := scanJournal(newLogFile(bytes.NewReader(b), int64(len(b))), storage.FileDesc{
+			Type: storage.TypeJournal,
+			Num:  1,
+		}, &next, &n)
 		var d *ErrDamaged
 		if err != nil && !errors.As(err, &d) || err != nil && cut != nil || cut != nil && (cut.To > cut.From || cut.From != int64(len(b))) {
 			t.Fatal(cut, err)
@@ -97,7 +100,10 @@ func FuzzTorn(f *testing.F) {
 		torn := append(bytes.Clone(whole[:int(at)%(len(whole)+1)]), tail...)
 		next := seqRange{0, 1}
 		var n int
-		_, err := scanJournal(newLogFile(bytes.NewReader(torn), int64(len(torn))), storage.FileDesc{Type: storage.TypeJournal, Num: 1}, &next, &n)
+		_, err := scanJournal(newLogFile(bytes.NewReader(torn), int64(len(torn))), storage.FileDesc{
+			Type: storage.TypeJournal,
+			Num:  1,
+		}, &next, &n)
 		if err != nil && len(tail) < headerSize+batchHeader {
 			t.Fatalf("cut at %d of %d with %d bytes behind: %v", at, len(whole), len(tail), err)
 		}

@@ -33,7 +33,9 @@ func BenchmarkLevel1(b *testing.B) {
 			}
 			defer files.Close()
 			defer db.Close()
-			rng, key, size := rand.NewChaCha8([32]byte{}), make([]byte, 16), 0
+			rng := rand.NewChaCha8([32]byte{})
+			key := make([]byte, 16)
+			size := 0
 			for full := 100; full <= 1600; full *= 2 {
 				from, before := size, files.Stats().BytesWritten
 				for size < full*opt.MiB/scale {

@@ -22,7 +22,9 @@ func TestOpenTablesHoldLittle(t *testing.T) {
 	key := func(i int) []byte {
 		return binary.BigEndian.AppendUint64(make([]byte, 160), uint64(i)*0x9E3779B97F4A7C15)
 	}
-	random, value, batch := rand.NewChaCha8([32]byte{}), make([]byte, 2<<10), new(leveldb.Batch)
+	random := rand.NewChaCha8([32]byte{})
+	value := make([]byte, 2<<10)
+	batch := new(leveldb.Batch)
 	for i := range keys {
 		_, _ = random.Read(value)
 		batch.Put(key(i), value)

@@ -29,8 +29,11 @@ func (w *tableWriter) Write(p []byte) (int, error) {
 
 // pieceEnds reports whether a pause is due before the next n bytes.
 func (w *tableWriter) pieceEnds(n int) bool {
+	if n > w.buffer.Available() {
+		return true
+	}
 	yielding := w.file.s.yielding
-	return n > w.buffer.Available() || yielding != nil && yielding() && time.Since(w.since) >= time.Millisecond
+	return yielding != nil && yielding() && time.Since(w.since) >= time.Millisecond
 }
 
 func (w *tableWriter) Sync() error {

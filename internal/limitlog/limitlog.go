@@ -74,7 +74,8 @@ func (l *Logger) find(name, msg string, now time.Time) *topic {
 		}
 	}
 	if len(l.topics) >= maxTopics {
-		if name = "full: " + msg; l.topics[name] != nil {
+		name = "full: " + msg
+		if l.topics[name] != nil {
 			return l.topics[name]
 		}
 	}

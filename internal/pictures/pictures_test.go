@@ -40,7 +40,8 @@ func newExample(t *testing.T) example {
 	state := &hashring.State{}
 	apply := func(c hashring.Command) {
 		var err error
-		if state, err = state.Apply(state.Version+1, c); err != nil {
+		state, err = state.Apply(state.Version+1, c)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -48,7 +49,10 @@ func newExample(t *testing.T) example {
 	first := &hashring.FirstRing{Partitions: partitions}
 	for i := range colours {
 		sid := hashring.SID{byte(i + 1)}
-		apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: sid, Node: name(sid), Boot: 1}}})
+		apply(hashring.Command{
+			Kind:     hashring.KindRegister,
+			Register: &hashring.Register{Store: hashring.Store{SID: sid, Node: name(sid), Boot: 1}},
+		})
 		first.Stores = append(first.Stores, sid)
 	}
 	apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: first})
@@ -100,9 +104,12 @@ func (e example) drawRing() string {
 		}
 	}
 	step(90, "1. Bucket and key determine the hash", nil, fmt.Sprintf("Hash(%q, %q) = %016x", hashring.DefaultBucket, key, e.hash))
-	step(155, "2. The hash determines the partition", nil, "Partitions are equal arcs, clockwise from the top.", fmt.Sprintf("This hash lies in p%d.", e.partition))
-	step(240, "3. The ring state lists its owners", e.owners, "Each replica list is drawn from the outside in.", "Only the Raft group changes these lists.")
-	step(360, "4. The next nodes clockwise are fallbacks", e.fallbacks, "They keep hints for owners that are down.", "Owners and fallbacks form the preference list.")
+	step(155, "2. The hash determines the partition",
+		nil, "Partitions are equal arcs, clockwise from the top.", fmt.Sprintf("This hash lies in p%d.", e.partition))
+	step(240, "3. The ring state lists its owners",
+		e.owners, "Each replica list is drawn from the outside in.", "Only the Raft group changes these lists.")
+	step(360, "4. The next nodes clockwise are fallbacks",
+		e.fallbacks, "They keep hints for owners that are down.", "Owners and fallbacks form the preference list.")
 	return s.finish()
 }
 

@@ -16,6 +16,7 @@ const (
 
 // Failover lists the failover controller's bugs.
 func Failover() []Bug {
-	return []Bug{FailoverOneSet, FailoverOldReports, FailoverLongestLog, FailoverNoCoolOff, FailoverUnspaced, FailoverCalmAlways, FailoverNeverDoubts, FailoverUnready,
+	return []Bug{FailoverOneSet, FailoverOldReports, FailoverLongestLog, FailoverNoCoolOff, FailoverUnspaced,
+		FailoverCalmAlways, FailoverNeverDoubts, FailoverUnready,
 		FailoverSpreadsEven}
 }

@@ -28,7 +28,8 @@ const (
 
 // Moves lists the bugs in moves.
 func Moves() []Bug {
-	return []Bug{MoveOldSession, MoveSkipsJoint, MoveUnproven, MoveStandsIn, JointHalfAcks, JointHalfAnswers, JointPullsHints, LeavingSuffices, LeavingUnproven, PurgeWhileMoving,
+	return []Bug{MoveOldSession, MoveSkipsJoint, MoveUnproven, MoveStandsIn, JointHalfAcks, JointHalfAnswers,
+		JointPullsHints, LeavingSuffices, LeavingUnproven, PurgeWhileMoving,
 		PurgeWhileAbsent, AbsentForgotten, LeaverDropsEarly, LeaverKeepsActor, MoveKeepsEpoch, AbsentUnlisted, LeftoversKept,
 		ResizeLeaverSuffices, ResizeStrips, ResizeKeepsTrees, ResizeKeepsRecords}
 }

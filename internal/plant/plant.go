@@ -103,12 +103,14 @@ const (
 
 // All lists the bugs that have a scripted scenario in sim.
 func All() []Bug {
-	return slices.Concat(eventual(), counters(), hotReads(), watches(), rollbacks(), strongExpiry(), atomics(), distant(), StrongCluster(), StrongCore())
+	return slices.Concat(eventual(), counters(), hotReads(), watches(), rollbacks(), strongExpiry(), atomics(),
+		distant(), StrongCluster(), StrongCore())
 }
 
 // eventual lists the bugs in eventual buckets and in code shared by both modes.
 func eventual() []Bug {
-	return []Bug{AckBeforeSync, SharedOmitsWrite, OwnAckBeforeSync, OwnReadBeforeSync, ReadBeforeSync, SyncCountsAhead, HintDoneBeforeSync, HintDroppedOnSend,
+	return []Bug{AckBeforeSync, SharedOmitsWrite, OwnAckBeforeSync, OwnReadBeforeSync, ReadBeforeSync, SyncCountsAhead,
+		HintDoneBeforeSync, HintDroppedOnSend,
 		HintGeneration, HintReplaced, HintsNeverOffered, AckTwice, StandInTwice, StrictCountsHints, PrimaryWritesWaived, UnconfirmedOwner,
 		UnconfirmedSelf, OldEpoch, RingRegresses, ActorSurvivesCrash, ActorAfterLostHint, FallbackKeepsActor, OneActor, ContextTooWide,
 		EmptyContext, StaleContextWins, JoinDropsConcurrent, JoinKeepsCovered, MergeReplaces, TombstoneDropped, SiblingDropped, LWWByDot,
@@ -116,12 +118,14 @@ func eventual() []Bug {
 		ReplacedForgotten, PurgeForgetsRetries,
 		ResentMintedAgain, LateForward, LateIsGone, CorruptIsAbsent, ExpiredShown, ExpiredDropped, ExpiryByOneClock,
 		DelayIsOffset, StampFromMiddle, DeadlineForgotten, CountersDrift, BuildingCounts,
-		BuildingAnswers, NoGuard, NoReadGuard, BuilderStrips, StreamGuarded, FillWithoutAccord, FilledUnproven, SkewTaken, DroppedUnmarked, SweptUnheld}
+		BuildingAnswers, NoGuard, NoReadGuard, BuilderStrips, StreamGuarded, FillWithoutAccord, FilledUnproven,
+		SkewTaken, DroppedUnmarked, SweptUnheld}
 }
 
 // Core lists the bugs found by dedicated tests in their own packages (go test -tags planted).
 func Core() []Bug {
-	return []Bug{MarkOldGeneration, MarkNotRenewed, OrphansDropped, PurgeUnproven, PurgeStale, PurgeSkipsHints, PurgeSkipsPasses, ReportBeforeSync,
+	return []Bug{MarkOldGeneration, MarkNotRenewed, OrphansDropped, PurgeUnproven, PurgeStale, PurgeSkipsHints,
+		PurgeSkipsPasses, ReportBeforeSync,
 		ReportUnconfirmed, ExpiredByOwnClock, TreeForgets, ExchangeBeforeSync, ExchangeCutCounts, ExchangeOtherStage, ExchangeLooksOnce,
 		FilledOldSession, MendFromOne, MismatchServed, ForceAnyway, ForceForgets, ForceKeepsClock, RecoverAnyway}
 }

@@ -43,7 +43,8 @@ func TestListed(t *testing.T) {
 			if name == "" {
 				return true
 			}
-			if there++; !slices.Contains(listed, Bug(name)) {
+			there++
+			if !slices.Contains(listed, Bug(name)) {
 				t.Errorf("%s is in no list", name)
 			}
 			return true

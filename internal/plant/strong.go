@@ -94,13 +94,18 @@ const (
 func Strong() []Bug {
 	return []Bug{StrongAckUnsynced, StrongSealUnsynced, StrongOwnUnsynced, StrongOldEpoch, StrongConfirmAny, StrongRestartLeads,
 		StrongNoPrevCheck, StrongShortTruncates, StrongCommitUnmatched, StrongOldEpochCommits, StrongOneSetSeals, StrongOneSetCommits,
-		StrongLearnerCounts, StrongRestartTruncates, StrongSuspectAttests, StrongNoPull, StrongLongestLog, StrongJointUnactivated, StrongNoBarrier, StrongNoBarrierWait,
+		StrongLearnerCounts, StrongRestartTruncates, StrongSuspectAttests, StrongNoPull, StrongLongestLog,
+		StrongJointUnactivated, StrongNoBarrier, StrongNoBarrierWait,
 		StrongApplyUncommitted, StrongReadsOverlay, StrongReplyEarly, StrongNoConfirm, StrongRoundBefore, StrongIndexUnconfirmed,
 		StrongIndexShared, StrongIndexIgnored, StrongPeekByVersion, StrongPeekOpen, StrongPeekOne, StrongPeekOldEpoch, StrongNoOverlay,
-		StrongNoCondition, StrongRefusesAtOnce, StrongRefusesUnconfirmed, StrongRefusalUnlogged, StrongUnknownIsNo, StrongCutIsNo, StrongPlaceIsYes, StrongNoDedupe,
-		StrongDedupeApplied, StrongNoCompletion, StrongSnapshotForgets, StrongExpiresEarly, StrongExpiredRuns, StrongOwnClock, StrongClockBack, StrongSnapshotFuzzy,
-		StrongSnapshotGap, StrongCarriesHalf, StrongLeavesStale, StrongSleeperSpeaks, StrongIDsRepeat, StrongSumIgnored, StrongScrubBlind, StrongDivergedServes, StrongDivergedLeads,
-		StrongLeaseUnheld, StrongLeaseForgotten, StrongLeaseUnsynced, StrongLeaseFromReceipt, StrongLeaseDrift, StrongLeaseMono, StrongLeaseOldClock,
+		StrongNoCondition, StrongRefusesAtOnce, StrongRefusesUnconfirmed, StrongRefusalUnlogged, StrongUnknownIsNo,
+		StrongCutIsNo, StrongPlaceIsYes, StrongNoDedupe,
+		StrongDedupeApplied, StrongNoCompletion, StrongSnapshotForgets, StrongExpiresEarly, StrongExpiredRuns,
+		StrongOwnClock, StrongClockBack, StrongSnapshotFuzzy,
+		StrongSnapshotGap, StrongCarriesHalf, StrongLeavesStale, StrongSleeperSpeaks, StrongIDsRepeat,
+		StrongSumIgnored, StrongScrubBlind, StrongDivergedServes, StrongDivergedLeads,
+		StrongLeaseUnheld, StrongLeaseForgotten, StrongLeaseUnsynced, StrongLeaseFromReceipt, StrongLeaseDrift,
+		StrongLeaseMono, StrongLeaseOldClock,
 		StrongLeaseKept, StrongLeaseOneSet}
 }
 
@@ -116,10 +121,14 @@ func strongExpiry() []Bug {
 
 // StrongTold lists the bugs of Strong that also have a scripted scenario in sim.
 func StrongTold() []Bug {
-	return []Bug{StrongSealUnsynced, StrongOldEpoch, StrongConfirmAny, StrongRestartLeads, StrongRestartTruncates, StrongNoPrevCheck, StrongShortTruncates, StrongCommitUnmatched,
-		StrongOldEpochCommits, StrongLongestLog, StrongRoundBefore, StrongIndexUnconfirmed, StrongIndexShared, StrongIndexIgnored, StrongPeekOpen, StrongPeekOne,
-		StrongPeekOldEpoch, StrongNoOverlay, StrongRefusesAtOnce, StrongRefusesUnconfirmed, StrongRefusalUnlogged, StrongExpiresEarly, StrongScrubBlind,
-		StrongSumIgnored, StrongNoBarrier, StrongDivergedServes, StrongDivergedLeads, StrongIDsRepeat, StrongAckUnsynced, StrongDedupeApplied, StrongExpiredRuns, StrongJointUnactivated, StrongLearnerCounts, StrongNoBarrierWait,
+	return []Bug{StrongSealUnsynced, StrongOldEpoch, StrongConfirmAny, StrongRestartLeads, StrongRestartTruncates,
+		StrongNoPrevCheck, StrongShortTruncates, StrongCommitUnmatched,
+		StrongOldEpochCommits, StrongLongestLog, StrongRoundBefore, StrongIndexUnconfirmed, StrongIndexShared,
+		StrongIndexIgnored, StrongPeekOpen, StrongPeekOne,
+		StrongPeekOldEpoch, StrongNoOverlay, StrongRefusesAtOnce, StrongRefusesUnconfirmed, StrongRefusalUnlogged,
+		StrongExpiresEarly, StrongScrubBlind,
+		StrongSumIgnored, StrongNoBarrier, StrongDivergedServes, StrongDivergedLeads, StrongIDsRepeat,
+		StrongAckUnsynced, StrongDedupeApplied, StrongExpiredRuns, StrongJointUnactivated, StrongLearnerCounts, StrongNoBarrierWait,
 		StrongNoCompletion, StrongNoCondition, StrongNoConfirm, StrongNoDedupe, StrongNoPull, StrongOneSetCommits, StrongOneSetSeals,
 		StrongOwnUnsynced, StrongApplyUncommitted, StrongReadsOverlay, StrongReplyEarly, StrongUnknownIsNo,
 		StrongLeaseMono, StrongLeaseForgotten, StrongLeaseKept, StrongPeekByVersion, StrongSnapshotForgets, StrongCarriesHalf}

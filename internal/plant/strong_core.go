@@ -18,6 +18,7 @@ const (
 
 // StrongCore lists the bugs of the strong driver.
 func StrongCore() []Bug {
-	return []Bug{StrongResends, StrongCopyIsNo, StrongTakesWrites, StrongGateIgnored, StrongSyncedAhead, StrongUnconfirmed, StrongOverlayGone,
+	return []Bug{StrongResends, StrongCopyIsNo, StrongTakesWrites, StrongGateIgnored, StrongSyncedAhead,
+		StrongUnconfirmed, StrongOverlayGone,
 		StrongHeldBehind, StrongIDDropped, StrongReadsHere, StrongDamageIsBlank}
 }

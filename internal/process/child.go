@@ -101,9 +101,12 @@ func (c *Child) Start() error {
 	}
 	defer log.Close() // the child has its own descriptor
 	r := &run{cmd: exec.Command(c.Command[0], c.Command[1:]...), done: make(chan struct{})}
-	r.cmd.Env, r.cmd.Stdout, r.cmd.Stderr = c.Env, log, log
+	r.cmd.Env = c.Env
+	r.cmd.Stdout = log
+	r.cmd.Stderr = log
 	tie(r.cmd)
-	if r.stdin, err = r.cmd.StdinPipe(); err != nil {
+	r.stdin, err = r.cmd.StdinPipe()
+	if err != nil {
 		return err
 	}
 	started := make(chan error)

@@ -82,7 +82,8 @@ func TestUnexpectedExit(t *testing.T) {
 	var reported error
 	c.Env, c.OnExit = []string{"WHY=out of luck"}, func(err error) { reported = err }
 	expect(t, c.Start(), "")
-	expect(t, c.Await(t.Context(), "ready", time.Minute, time.Millisecond, never), "c exited before it was ready (exit status 3)\n  | out of luck\n")
+	expect(t, c.Await(t.Context(), "ready", time.Minute, time.Millisecond, never),
+		"c exited before it was ready (exit status 3)\n  | out of luck\n")
 	expect(t, reported, "exit status 3")
 	expect(t, c.Kill(), "c is dead")
 }

@@ -38,7 +38,8 @@ func wrap(c net.Conn, err error) (net.Conn, error) {
 		return nil, err
 	}
 	w := &conn{TCPConn: c.(*net.TCPConn)}
-	if w.raw, err = w.SyscallConn(); err != nil {
+	w.raw, err = w.SyscallConn()
+	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	w.in.trap, w.in.try = syscall.SYS_READ, w.in.call

@@ -13,8 +13,9 @@ const coreDir = "node/core"
 // coreGroups assigns the files of node/core to groups (see its doc.go) by the first word of their
 // names. All other files belong to the kernel.
 var coreGroups = map[string][]string{
-	"Core":        {"core", "route", "status", "reclaim"},
-	"requests":    {"client", "plan", "replan", "put", "retry", "increment", "mint", "skew", "get", "hedge", "forward", "late", "list", "scan", "restore", "inspect", "replica", "hints", "changes"},
+	"Core": {"core", "route", "status", "reclaim"},
+	"requests": {"client", "plan", "replan", "put", "retry", "increment", "mint", "skew", "get", "hedge", "forward",
+		"late", "list", "scan", "restore", "inspect", "replica", "hints", "changes"},
 	"convergence": {"repair", "exchange", "handoff", "purge", "fill", "leave", "behind"},
 	"strong":      {"strong"},
 	"watchers":    {"watch"},

@@ -68,7 +68,12 @@ var table = []unit{
 	{dir: "node/wire", level: 40, class: pure},
 	{dir: "node/render", level: 40, class: pure},
 	{dir: "node/stripes", level: 40, class: adapter},
-	{dir: "internal/leveldisk", level: 30, class: adapter, only: []string{"node/store", "hashring/ringraft", "node/store/internal/logdb", "internal/testing/crashfs"}},
+	{
+		dir:   "internal/leveldisk",
+		level: 30,
+		class: adapter,
+		only:  []string{"node/store", "hashring/ringraft", "node/store/internal/logdb", "internal/testing/crashfs"},
+	},
 	{dir: "node/store/internal/logdb", level: 40, class: adapter, only: []string{"node/store"}},
 	{dir: "internal/testing/crashfs", level: 40, class: forTest},
 	{dir: "node/gate/validate", level: 41, class: pure},
@@ -154,9 +159,11 @@ func wrongImport(from unit, dir string) string {
 	case to.only != nil && !slices.Contains(to.only, from.dir):
 		return fmt.Sprintf("imports %s, which belongs to %s alone: ask one of them for what you need", dir, strings.Join(to.only, " and "))
 	case to.level > from.level:
-		return fmt.Sprintf("level %d imports %s of level %d: declare an interface here and let the higher level implement it", from.level, dir, to.level)
+		return fmt.Sprintf("level %d imports %s of level %d: declare an interface here and let the higher level implement it",
+			from.level, dir, to.level)
 	case to.level == from.level:
-		return fmt.Sprintf("imports %s of its own level %d: packages of one level must be independent; connect them in a higher level", dir, to.level)
+		return fmt.Sprintf("imports %s of its own level %d: packages of one level must be independent; connect them in a higher level",
+			dir, to.level)
 	}
 	return ""
 }

@@ -65,7 +65,8 @@ func (f *source) mapIterators() (out []finding) {
 		return true
 	})
 	f.uses("maps", func(sel *ast.SelectorExpr) {
-		if slices.Contains([]string{"Keys", "Values", "All", "DeleteFunc"}, sel.Sel.Name) && !inside[sel.Pos()] && !f.excused(sel.Pos(), "order-free") {
+		if slices.Contains([]string{"Keys", "Values", "All", "DeleteFunc"}, sel.Sel.Name) && !inside[sel.Pos()] &&
+			!f.excused(sel.Pos(), "order-free") {
 			out = append(out, f.at(sel.Pos(), "maps.%s has no order: %s", sel.Sel.Name, sortInstead))
 		}
 	})
@@ -108,7 +109,11 @@ func (p *packages) Import(path string) (*types.Package, error) {
 
 // check gives the types of one package's expressions; errors leave holes.
 func (p *packages) check(dir string) *types.Info {
-	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue), Defs: make(map[*ast.Ident]types.Object), Uses: make(map[*ast.Ident]types.Object)}
+	info := &types.Info{
+		Types: make(map[ast.Expr]types.TypeAndValue),
+		Defs:  make(map[*ast.Ident]types.Object),
+		Uses:  make(map[*ast.Ident]types.Object),
+	}
 	var asts []*ast.File
 	for _, f := range p.files[dir] {
 		asts = append(asts, f.ast)

@@ -59,7 +59,8 @@ func (f *source) clocks() (out []finding) {
 	f.uses("time", func(sel *ast.SelectorExpr) {
 		inDocument := f.dir == "protocol" && sel.Sel.Name == "Time" // a JSON document may carry a date
 		if !slices.Contains(durations, sel.Sel.Name) && !inDocument {
-			out = append(out, f.at(sel.Pos(), "time.%s in a pure package: now and deadlines are arguments, of type time.Duration", sel.Sel.Name))
+			out = append(out, f.at(sel.Pos(), "time.%s in a pure package: now and deadlines are arguments, of type time.Duration",
+				sel.Sel.Name))
 		}
 	})
 	return out

@@ -49,7 +49,8 @@ func (r rules) unknown(text string) (out []string) {
 func checkCitations(f *source, known rules) (out []finding) {
 	cite := func(pos token.Pos, text string) {
 		for _, name := range known.unknown(text) {
-			out = append(out, f.at(pos, "%s is cited and not defined: correct the name, or define it in %s", name, strings.Join(defining, " or ")))
+			out = append(out, f.at(pos, "%s is cited and not defined: correct the name, or define it in %s",
+				name, strings.Join(defining, " or ")))
 		}
 	}
 	for _, group := range f.ast.Comments {

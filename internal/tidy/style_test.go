@@ -75,7 +75,8 @@ func checkPanics(f *source) (out []finding) {
 			return true
 		}
 		if id, ok := call.Fun.(*ast.Ident); ok && id.Name == "panic" && !shadowed(id) && !f.excused(call.Pos(), "unreachable") {
-			out = append(out, f.at(call.Pos(), "a panic: return an error, use internal/assert for a rule of the protocol, or add // unreachable: why"))
+			out = append(out, f.at(call.Pos(),
+				"a panic: return an error, use internal/assert for a rule of the protocol, or add // unreachable: why"))
 		}
 		return true
 	})
@@ -93,12 +94,14 @@ func checkDocs(f *source) (out []finding) {
 		return nil
 	}
 	missing := func(id *ast.Ident) {
-		out = append(out, f.at(id.Pos(), "%s is exported without a doc comment: say what it returns, in which units, and when it fails", id.Name))
+		out = append(out, f.at(id.Pos(), "%s is exported without a doc comment: say what it returns, in which units, and when it fails",
+			id.Name))
 	}
 	for _, decl := range f.ast.Decls {
 		switch d := decl.(type) {
 		case *ast.FuncDecl:
-			if d.Name.IsExported() && d.Doc == nil && !(d.Recv != nil && (slices.Contains(wellKnown, d.Name.Name) || !exportedType(d.Recv))) {
+			if d.Name.IsExported() && d.Doc == nil &&
+				!(d.Recv != nil && (slices.Contains(wellKnown, d.Name.Name) || !exportedType(d.Recv))) {
 				missing(d.Name)
 			}
 		case *ast.GenDecl:

@@ -20,7 +20,8 @@ func Merge(parts ...Summary) Summary {
 			if !ok {
 				at = len(out.Items)
 				index[it.Hash] = at
-				out.Items, listed = append(out.Items, Item{Hash: it.Hash, Group: it.Group, Name: it.Name}), append(listed, 0)
+				out.Items = append(out.Items, Item{Hash: it.Hash, Group: it.Group, Name: it.Name})
+				listed = append(listed, 0)
 			}
 			out.Items[at].Count += it.Count
 			out.Items[at].Error += it.Error

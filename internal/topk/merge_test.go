@@ -10,14 +10,19 @@ import (
 func TestMergedBoundsHoldAgainstExactCounts(t *testing.T) {
 	for seed := range uint64(150) {
 		r := rand.New(rand.NewPCG(seed, 2))
-		k, exact, total := 1+r.IntN(16), map[uint64]float64{}, 0.0
+		k := 1 + r.IntN(16)
+		exact := map[uint64]float64{}
+		total := 0.0
 		var nodes []Summary
 		for range 1 + r.IntN(5) {
 			shards := make([]Summary, 1+r.IntN(4))
 			for i := range shards {
-				s, keys, shift := New(k), rand.NewZipf(r, 1.01+r.Float64(), 1, 80), r.Uint64N(3)
+				s := New(k)
+				keys := rand.NewZipf(r, 1.01+r.Float64(), 1, 80)
+				shift := r.Uint64N(3)
 				for range r.IntN(400) {
-					key, weight := (keys.Uint64()+shift)*uint64(len(shards))+uint64(i), float64(1+r.IntN(1+int(seed%2)*100))
+					key := (keys.Uint64()+shift)*uint64(len(shards)) + uint64(i)
+					weight := float64(1 + r.IntN(1+int(seed%2)*100))
 					s.Add(key, "", nil, weight)
 					exact[key] += weight
 					total += weight

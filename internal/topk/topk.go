@@ -60,7 +60,9 @@ func (s *Sketch) Add(hash uint64, group string, name []byte, weight float64) {
 		at = s.evict()
 		d := &s.rest[at]
 		s.tags[at], s.hashes[at] = byte(hash), hash
-		d.group, d.name, d.error = group, append(d.name[:0], name...), s.counts[at]
+		d.group = group
+		d.name = append(d.name[:0], name...)
+		d.error = s.counts[at]
 	}
 	s.counts[at] += weight
 }
@@ -72,7 +74,8 @@ func (s *Sketch) find(hash uint64) int {
 		if skip < 0 {
 			return -1
 		}
-		if at += skip; s.hashes[at] == hash {
+		at += skip
+		if s.hashes[at] == hash {
 			return at
 		}
 	}
@@ -82,7 +85,10 @@ func (s *Sketch) find(hash uint64) int {
 // light, so one search for the minimum serves many evictions.
 func (s *Sketch) evict() int {
 	if n := len(s.hashes); n < cap(s.hashes) {
-		s.tags, s.hashes, s.counts, s.rest = s.tags[:n+1], s.hashes[:n+1], s.counts[:n+1], s.rest[:n+1]
+		s.tags = s.tags[:n+1]
+		s.hashes = s.hashes[:n+1]
+		s.counts = s.counts[:n+1]
+		s.rest = s.rest[:n+1]
 		return n
 	}
 	if skip := slices.Index(s.counts[s.next:], s.least); skip >= 0 {

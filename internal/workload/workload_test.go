@@ -57,7 +57,9 @@ func TestCancelInterruptsWaiting(t *testing.T) {
 func TestZipfMatchesItsLaw(t *testing.T) {
 	const draws = 1_000_000 // enough to notice if nothing were rejected
 	for _, n := range []int{1, 2, 3, 1000} {
-		keys, rng, count := Zipf(n), rand.New(rand.NewPCG(1, 2)), make([]float64, n)
+		keys := Zipf(n)
+		rng := rand.New(rand.NewPCG(1, 2))
+		count := make([]float64, n)
 		for range draws {
 			count[keys(rng)]++
 		}
@@ -87,7 +89,9 @@ func TestHistogramClampsAndMerges(t *testing.T) {
 }
 
 func BenchmarkOperation(b *testing.B) {
-	ticker, keys, h := new(Schedule).Ticker(), Zipf(100_000), NewHistogram(time.Nanosecond, time.Minute, 2)
+	ticker := new(Schedule).Ticker()
+	keys := Zipf(100_000)
+	h := NewHistogram(time.Nanosecond, time.Minute, 2)
 	ctx, rng := b.Context(), rand.New(rand.NewPCG(1, 2))
 	b.ReportAllocs()
 	for b.Loop() {

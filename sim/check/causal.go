@@ -33,7 +33,8 @@ func newMintGraph(h *history, k KeyRef) *graph {
 		if len(o.Mints) > 0 && (o.Kind == Read || !o.applicable()) {
 			h.found.add(RefusedYetSeen, k, []int{i}, "%d versions were minted for an operation that ended as %v", len(o.Mints), o.Outcome)
 		}
-		if o.Outcome == OK && (o.Kind == Write || o.Kind == CAS) && len(o.Mints) == 0 {
+		storesValue := o.Kind == Write || o.Kind == CAS
+		if o.Outcome == OK && storesValue && len(o.Mints) == 0 {
 			h.found.add(Lost, k, []int{i}, "%s was acked, but no version was minted for it", o.Value)
 		}
 		for _, m := range o.Mints {

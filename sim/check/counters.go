@@ -63,9 +63,12 @@ func (c *counter) sums() {
 		}
 		switch {
 		case exact && (o.Count&least != least || o.Count&^most != 0), o.Count < least, o.Count > most:
-			c.h.found.add(Miscount, c.key, []int{i}, "the counter is %d for a call at %v, but earlier acked increments total %d and all requested ones %d", o.Count, o.Call, least, most)
+			c.h.found.add(Miscount, c.key, []int{i},
+				"the counter is %d for a call at %v, but earlier acked increments total %d and all requested ones %d",
+				o.Count, o.Call, least, most)
 		case o.Level != Past && o.Count < floor+o.Delta:
-			c.h.found.add(Disorder, c.key, []int{i, floorBy}, "the counter is %d for a call at %v, but was already %d", o.Count, o.Call, floor)
+			c.h.found.add(Disorder, c.key, []int{i, floorBy}, "the counter is %d for a call at %v, but was already %d",
+				o.Count, o.Call, floor)
 		}
 	}
 }
@@ -117,11 +120,14 @@ func (c *counter) versions() {
 	for n := 1; n < len(list); n++ {
 		a, b := &c.h.ops[list[n-1].op], &c.h.ops[list[n].op]
 		same := list[n-1].at == list[n].at
-		switch ops := []int{list[n].op, list[n-1].op}; {
-		case same && (a.Count != b.Count || a.Kind == Add && b.Kind == Add):
+		bothAdd := a.Kind == Add && b.Kind == Add
+		ops := []int{list[n].op, list[n-1].op}
+		switch {
+		case same && (a.Count != b.Count || bothAdd):
 			c.h.found.add(Duplicate, c.key, ops, "version %s of the counter was returned as both %d and %d", b.Version, a.Count, b.Count)
 		case !same && a.Count >= b.Count:
-			c.h.found.add(Disorder, c.key, ops, "version %s of the counter is %d, but the later %s is %d", a.Version, a.Count, b.Version, b.Count)
+			c.h.found.add(Disorder, c.key, ops, "version %s of the counter is %d, but the later %s is %d",
+				a.Version, a.Count, b.Version, b.Count)
 		}
 	}
 }

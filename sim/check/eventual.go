@@ -81,7 +81,8 @@ func (w *graph) lost(present []int) {
 	for x := len(w.nodes) - 1; x >= 0; x-- {
 		if n := &w.nodes[x]; n.proven && !g.explained[x] {
 			o := &w.h.ops[n.op]
-			w.h.found.add(Lost, w.key, []int{n.op}, "%s, acked at %v, is gone, but no write replaced it; %d values remain", n.id, o.Return, len(present))
+			w.h.found.add(Lost, w.key, []int{n.op}, "%s, acked at %v, is gone, but no write replaced it; %d values remain",
+				n.id, o.Return, len(present))
 			g.add(x)
 			g.run()
 		}
@@ -100,7 +101,8 @@ func (w *graph) resurrected(present []int) {
 	for _, u := range present {
 		n := &w.nodes[u]
 		if by := seenBy[u]; by >= 0 && !n.resent {
-			w.h.found.add(Resurrected, w.key, []int{n.op, w.nodes[by].op}, "%s is present, but a %v replaced it", n.id, w.h.ops[w.nodes[by].op].Kind)
+			w.h.found.add(Resurrected, w.key, []int{n.op, w.nodes[by].op}, "%s is present, but a %v replaced it",
+				n.id, w.h.ops[w.nodes[by].op].Kind)
 		}
 	}
 }
@@ -123,7 +125,8 @@ func (w *graph) reads() {
 		}
 		for _, u := range shown {
 			if by := w.hasSeen(shown, u); by >= 0 && !w.nodes[u].resent {
-				w.h.found.add(Resurrected, w.key, []int{i, w.nodes[u].op, w.nodes[by].op}, "a read returned %s together with %s, which had replaced it", w.nodes[u].id, w.nodes[by].id)
+				w.h.found.add(Resurrected, w.key, []int{i, w.nodes[u].op, w.nodes[by].op},
+					"a read returned %s together with %s, which had replaced it", w.nodes[u].id, w.nodes[by].id)
 			}
 		}
 	}
@@ -138,7 +141,8 @@ func (w *graph) hasSeen(from []int, u int) int {
 	steps := 0
 	var visit func(x int) bool
 	visit = func(x int) bool {
-		if steps++; steps > pastMax || w.nodes[x].call < w.nodes[u].call {
+		steps++
+		if steps > pastMax || w.nodes[x].call < w.nodes[u].call {
 			return false
 		}
 		return slices.Contains(w.nodes[x].covers, u) || slices.ContainsFunc(w.nodes[x].covers, visit)

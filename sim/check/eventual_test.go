@@ -9,17 +9,25 @@ import (
 )
 
 func drawStore(t *rapid.T, blindMax int) *store {
-	return runStore(seeded(t), storeOptions{steps: rapid.IntRange(20, 250).Draw(t, "steps"), clients: rapid.IntRange(1, 6).Draw(t, "clients"),
-		keys: rapid.IntRange(1, 2).Draw(t, "keys"), blind: rapid.IntRange(0, blindMax).Draw(t, "blind"), resend: rapid.Bool().Draw(t, "resend")})
+	return runStore(seeded(t), storeOptions{
+		steps:   rapid.IntRange(20, 250).Draw(t, "steps"),
+		clients: rapid.IntRange(1, 6).Draw(t, "clients"),
+		keys:    rapid.IntRange(1, 2).Draw(t, "keys"),
+		blind:   rapid.IntRange(0, blindMax).Draw(t, "blind"),
+		resend:  rapid.Bool().Draw(t, "resend"),
+	})
 }
 
 func TestEventualBlamesNoLegalHistory(t *testing.T) {
-	reads, siblings, sessions := 0, 0, 0
+	reads := 0
+	siblings := 0
+	sessions := 0
 	rapid.Check(t, func(t *rapid.T) {
 		for range 30 {
 			s := drawStore(t, 10)
 			values, ids := s.left()
-			for _, found := range [][]Violation{Eventual(s.h, values), Causal(s.h, ids), Durability(s.h, values), StrictReads(s.h), Sessions(s.h), SiblingCaps(s.h, 1000)} {
+			for _, found := range [][]Violation{Eventual(s.h, values), Causal(s.h, ids), Durability(s.h, values),
+				StrictReads(s.h), Sessions(s.h), SiblingCaps(s.h, 1000)} {
 				clean(t, s.h, found)
 			}
 			for _, o := range s.h {
@@ -95,7 +103,8 @@ func TestEventualFindsSpoiledEnds(t *testing.T) {
 			}
 		}
 	})
-	t.Logf("dropped %d found %d, brought back %d found %d, dropped among blind writes %d found %d", dropped, droppedFound, back, backFound, blindDropped, blindFound)
+	t.Logf("dropped %d found %d, brought back %d found %d, dropped among blind writes %d found %d",
+		dropped, droppedFound, back, backFound, blindDropped, blindFound)
 	if dropped < 30 || droppedFound != dropped || back < 30 || backFound != back {
 		t.Errorf("%d of %d losses and %d of %d resurrections found", droppedFound, dropped, backFound, back)
 	}

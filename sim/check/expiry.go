@@ -12,8 +12,18 @@ func WithExpiries(ops []Op) (all []Op, of []int) {
 	all = slices.Clone(ops)
 	for i := range ops {
 		if o := &ops[i]; o.TTL > 0 && o.applicable() {
-			all = append(all, Op{Client: o.Client, Kind: CAS, Bucket: o.Bucket, Key: o.Key, Call: o.Call + o.TTL, Return: o.Call + o.TTL,
-				Outcome: Unknown, HasContext: true, Context: []string{o.Value}, Level: o.Level})
+			all = append(all, Op{
+				Client:     o.Client,
+				Kind:       CAS,
+				Bucket:     o.Bucket,
+				Key:        o.Key,
+				Call:       o.Call + o.TTL,
+				Return:     o.Call + o.TTL,
+				Outcome:    Unknown,
+				HasContext: true,
+				Context:    []string{o.Value},
+				Level:      o.Level,
+			})
 			of = append(of, i)
 		}
 	}
@@ -40,8 +50,11 @@ func (h *history) leases(k KeyRef) {
 	asked := map[string]Time{} // by value: the first call that may have replaced it
 	unconditional := Forever   // likewise, for any value
 	for _, i := range h.byKey[k] {
-		switch o := &h.ops[i]; {
-		case o.Outcome == OK && (o.Kind == Read && o.Level != Past && len(o.Read) == 0 || o.Kind == CAS && o.HasContext && len(o.Context) == 0):
+		o := &h.ops[i]
+		readsNothing := o.Kind == Read && o.Level != Past && len(o.Read) == 0
+		expectsNothing := o.Kind == CAS && o.HasContext && len(o.Context) == 0
+		switch {
+		case o.Outcome == OK && (readsNothing || expectsNothing):
 			vacant = append(vacant, i)
 		case !o.applicable():
 		case o.Kind != CAS || !o.HasContext:
@@ -65,7 +78,8 @@ func (h *history) leases(k KeyRef) {
 		from, _ := slices.BinarySearchFunc(vacant, a.Return+1, func(i int, t Time) int { return cmp.Compare(h.ops[i].Call, t) })
 		for ; from < len(vacant) && h.ops[vacant[from]].Call < until; from++ {
 			if b := &h.ops[vacant[from]]; b.Return < until {
-				h.found.add(TwoHolders, k, []int{vacant[from], held}, "the lock was free by %v, but %s holds it from %v until %v", b.Return, a.Value, a.Return, until)
+				h.found.add(TwoHolders, k, []int{vacant[from], held}, "the lock was free by %v, but %s holds it from %v until %v",
+					b.Return, a.Value, a.Return, until)
 				break
 			}
 		}

@@ -35,7 +35,8 @@ func TestLocksThatExpire(t *testing.T) {
 		"back after it expired":       {[]Op{read(110), read(120, "a")}, true, false},
 	} {
 		ops := slices.Concat([]Op{cas(0, "", "a", 100)}, c.then)
-		if leases, registers := Leases(ops), Registers(ops, RegisterOptions{}); (len(leases) == 0) != c.exclusive || (len(registers) == 0) != c.ordered {
+		if leases, registers := Leases(ops), Registers(ops,
+			RegisterOptions{}); (len(leases) == 0) != c.exclusive || (len(registers) == 0) != c.ordered {
 			t.Errorf("%s: %v, %v", name, leases, registers)
 		}
 	}

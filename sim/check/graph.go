@@ -43,7 +43,16 @@ func newGraph(h *history, k KeyRef) *graph {
 	w := &graph{h: h, key: k, byID: map[string]int{}, beside: map[[2]int]bool{}}
 	for _, i := range h.byKey[k] {
 		if o := &h.ops[i]; o.applicable() {
-			n := node{op: i, id: o.Value, call: o.Call, end: o.end(), tomb: o.deletes(), blind: !o.HasContext, resent: o.Resent, proven: o.Outcome == OK}
+			n := node{
+				op:     i,
+				id:     o.Value,
+				call:   o.Call,
+				end:    o.end(),
+				tomb:   o.deletes(),
+				blind:  !o.HasContext,
+				resent: o.Resent,
+				proven: o.Outcome == OK,
+			}
 			if o.Resent {
 				n.end = Forever
 			}

@@ -149,7 +149,10 @@ func (o *Op) counts() bool { return o.Kind == Add || o.Kind == Total }
 
 // observed reports whether o reveals something about the key's state.
 func (o *Op) observed() bool {
-	return o.Kind == Read && o.Outcome == OK || o.Kind == CAS && o.Outcome == Mismatch
+	if o.Kind == Read {
+		return o.Outcome == OK
+	}
+	return o.Kind == CAS && o.Outcome == Mismatch
 }
 
 // end returns the latest time at which o can take effect.

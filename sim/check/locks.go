@@ -60,11 +60,13 @@ func (h *history) holders(k KeyRef) {
 		}
 		if held >= 0 && latest < h.ops[held].Call {
 			a := &h.ops[held]
-			h.found.add(TwoHolders, k, []int{i, held}, "%s acquired the lock at %v, but %s has held it since %v", b.Value, b.Return, a.Value, a.Return)
+			h.found.add(TwoHolders, k, []int{i, held}, "%s acquired the lock at %v, but %s has held it since %v",
+				b.Value, b.Return, a.Value, a.Return)
 		}
 		if s, _, ok := parseVersion(b.Version); ok && last >= 0 && s.compare(token) <= 0 {
 			a := &h.ops[last]
-			h.found.add(Disorder, k, []int{i, last}, "the token %s of %s is not greater than the token %s of the earlier holder %s", b.Version, b.Value, a.Version, a.Value)
+			h.found.add(Disorder, k, []int{i, last}, "the token %s of %s is not greater than the token %s of the earlier holder %s",
+				b.Version, b.Value, a.Version, a.Value)
 		}
 	}
 }

@@ -94,7 +94,8 @@ func registerHistory(r *rand.Rand, ops, clients, keys int) []Op {
 		}
 		switch {
 		case o.Kind == Read && o.Outcome == OK:
-			if o.Version = s.version; s.value != "" {
+			o.Version = s.version
+			if s.value != "" {
 				o.Read = []string{s.value}
 			} else if r.IntN(2) == 0 {
 				o.Version = "" // a deletion need not tell its version

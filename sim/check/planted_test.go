@@ -58,11 +58,13 @@ var planted = []struct {
 	{"read after write", "", registers, []Op{put(0, 1, "x"), get(2, 3, "x")}},
 	{"sloppy write, then an owner that has not got it", NotLinearizable, registers, []Op{put(0, 1, "x"), get(2, 3)}},
 	{"stale read", NotLinearizable, registers, []Op{put(0, 1, "x"), put(2, 3, "y"), get(4, 5, "x")}},
-	{"a read may go either way while a write is under way", "", registers, []Op{put(0, 1, "x"), put(2, 9, "y"), get(3, 4, "x"), get(5, 6, "y")}},
+	{"a read may go either way while a write is under way", "", registers,
+		[]Op{put(0, 1, "x"), put(2, 9, "y"), get(3, 4, "x"), get(5, 6, "y")}},
 	{"backwards", NotLinearizable, registers, []Op{put(0, 1, "x"), put(2, 9, "y"), get(3, 4, "y"), get(5, 6, "x")}},
 	{"two siblings are no register", NotLinearizable, registers, []Op{put(0, 1, "x"), put(0, 1, "y"), get(2, 3, "x", "y")}},
 	{"an open write may come late", "", registers, []Op{put(0, 1, "x"), put(2, 3, "y").ended(Unknown), get(4, 5, "x"), get(6, 7, "y")}},
-	{"an open write does not come twice", NotLinearizable, registers, []Op{put(0, 1, "y").ended(Unknown), get(2, 3, "y"), put(4, 5, "x"), get(6, 7, "x"), get(8, 9, "y")}},
+	{"an open write does not come twice", NotLinearizable, registers,
+		[]Op{put(0, 1, "y").ended(Unknown), get(2, 3, "y"), put(4, 5, "x"), get(6, 7, "x"), get(8, 9, "y")}},
 	{"two winners", NotLinearizable, registers, []Op{cas(0, 5, "x"), cas(0, 5, "y")}},
 	{"one winner", "", registers, []Op{cas(0, 5, "x"), cas(0, 5, "y").ended(Mismatch)}},
 	{"no winner", NotLinearizable, registers, []Op{cas(0, 5, "x").ended(Mismatch), cas(0, 5, "y").ended(Mismatch)}},
@@ -76,17 +78,21 @@ var planted = []struct {
 	{"absent before the write ended", "", VersionOrder, []Op{put(0, 3, "x").ver("1.1"), get(2, 4)}},
 	{"absent by a delete that may have happened", "", VersionOrder, []Op{put(0, 1, "x").ver("1.1"), del(2, 3).ended(Unknown), get(4, 5)}},
 	{"two values under one version", Duplicate, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), put(0, 1, "y").ver("1.1")}},
-	{"one write under two versions", Duplicate, VersionOrder, []Op{put(0, 1, "x").ended(Unknown), get(2, 3, "x").ver("1.1"), get(4, 5, "x").ver("1.3")}},
+	{"one write under two versions", Duplicate, VersionOrder,
+		[]Op{put(0, 1, "x").ended(Unknown), get(2, 3, "x").ver("1.1"), get(4, 5, "x").ver("1.3")}},
 	{"a version nobody wrote", Duplicate, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), get(2, 3, "x").ver("1.4")}},
 	{"a deletion nobody asked for", Phantom, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), get(2, 3).ver("1.2")}},
 	{"a value nobody wrote", Phantom, VersionOrder, []Op{get(2, 3, "x").ver("1.1")}},
 	{"a value from the future", Phantom, VersionOrder, []Op{get(2, 3, "x").ver("1.1"), put(4, 5, "x").ver("1.1")}},
 	{"refused by version, and seen", RefusedYetSeen, VersionOrder, []Op{put(0, 1, "x").ended(NotApplied), get(2, 3, "x").ver("1.1")}},
-	{"lost update", LostUpdate, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), cas(2, 9, "y").over("x").ver("1.2"), cas(2, 9, "z").over("x").ver("1.3")}},
+	{"lost update", LostUpdate, VersionOrder,
+		[]Op{put(0, 1, "x").ver("1.1"), cas(2, 9, "y").over("x").ver("1.2"), cas(2, 9, "z").over("x").ver("1.3")}},
 	{"create twice", LostUpdate, VersionOrder, []Op{cas(0, 9, "x").ver("1.1"), cas(0, 9, "y").ver("1.2")}},
 	{"create after a delete", "", VersionOrder, []Op{cas(0, 1, "x").ver("1.1"), del(2, 3).ver("1.2"), cas(4, 5, "y").ver("1.3")}},
-	{"refused for its own version", FalseMismatch, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), cas(2, 3, "y").over("x").ver("1.1").ended(Mismatch)}},
-	{"a strong key shows siblings", TooManySiblings, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), put(0, 1, "y").ver("1.2"), get(2, 3, "x", "y").ver("1.2")}},
+	{"refused for its own version", FalseMismatch, VersionOrder,
+		[]Op{put(0, 1, "x").ver("1.1"), cas(2, 3, "y").over("x").ver("1.1").ended(Mismatch)}},
+	{"a strong key shows siblings", TooManySiblings, VersionOrder,
+		[]Op{put(0, 1, "x").ver("1.1"), put(0, 1, "y").ver("1.2"), get(2, 3, "x", "y").ver("1.2")}},
 
 	{"acked and left", "", eventualLeaving("x"), []Op{put(0, 1, "x")}},
 	{"acked and gone", Lost, eventualLeaving(), []Op{put(0, 1, "x")}},
@@ -104,8 +110,10 @@ var planted = []struct {
 	{"deleted, and back", Resurrected, eventualLeaving("x"), []Op{put(0, 1, "x"), del(2, 3).over("x")}},
 	{"back after a delete of unknown outcome", "", eventualLeaving("x"), []Op{put(0, 1, "x"), del(2, 3).over("x").ended(Unknown)}},
 	{"replaced, and back beside it", Resurrected, eventualLeaving("x", "y"), []Op{put(0, 1, "x"), put(2, 3, "y").over("x")}},
-	{"back, and what replaced it was replaced", Resurrected, eventualLeaving("x", "z"), []Op{put(0, 1, "x"), put(2, 3, "y").over("x").ended(Unknown), put(4, 5, "z").over("y")}},
-	{"a read shows what is replaced", Resurrected, eventualLeaving("y"), []Op{put(0, 1, "x"), put(2, 3, "y").over("x"), get(4, 5, "x", "y")}},
+	{"back, and what replaced it was replaced", Resurrected, eventualLeaving("x", "z"),
+		[]Op{put(0, 1, "x"), put(2, 3, "y").over("x").ended(Unknown), put(4, 5, "z").over("y")}},
+	{"a read shows what is replaced", Resurrected, eventualLeaving("y"),
+		[]Op{put(0, 1, "x"), put(2, 3, "y").over("x"), get(4, 5, "x", "y")}},
 	{"a stale read is fine", "", eventualLeaving("y"), []Op{put(0, 1, "x"), put(2, 3, "y").over("x"), get(4, 5, "x"), get(4, 5)}},
 	{"invented", Phantom, eventualLeaving("x"), []Op{get(0, 1)}},
 	{"refused, and left", RefusedYetSeen, eventualLeaving("x"), []Op{put(0, 1, "x").ended(NotApplied)}},
@@ -120,7 +128,8 @@ var planted = []struct {
 	{"strict, but the write was not", "", StrictReads, []Op{put(0, 1, "x"), get(2, 3).on(Strict)}},
 	{"strict, backwards", Stale, StrictReads, []Op{put(0, 1, "x"), get(2, 3, "x").on(Strict), get(4, 5).on(Strict)}},
 	{"strict, replaced meanwhile", "", StrictReads, []Op{put(0, 1, "x").on(Strict), put(2, 9, "y").over("x"), get(3, 4, "y").on(Strict)}},
-	{"strict, shows what is replaced", Stale, StrictReads, []Op{put(0, 1, "x"), put(2, 3, "y").over("x").on(Strict), get(4, 5, "x", "y").on(Strict)}},
+	{"strict, shows what is replaced", Stale, StrictReads,
+		[]Op{put(0, 1, "x"), put(2, 3, "y").over("x").on(Strict), get(4, 5, "x", "y").on(Strict)}},
 
 	{"reads its write", "", Sessions, []Op{put(0, 1, "x"), get(2, 3, "x").token("x")}},
 	{"does not read its write", SessionBroken, Sessions, []Op{put(0, 1, "x"), get(2, 3).token("x")}},
@@ -145,24 +154,32 @@ var planted = []struct {
 	{"a write failed like a read", BrokenHistory, Validate, []Op{put(0, 1, "x").ended(Failed)}},
 	{"a write of nothing", BrokenHistory, Validate, []Op{put(0, 1, "")}},
 	{"a value that a read invented is the store's fault", "", Validate, []Op{get(0, 1, "z"), put(2, 3, "x").over("z")}},
-	{"a read of the past", "", VersionOrder, []Op{put(0, 1, "x").ver("1.1"), put(2, 3, "y").ver("1.2"), get(4, 5, "x").ver("1.1").on(Past), get(4, 5).on(Past)}},
-	{"and the same of the present", Stale, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), put(2, 3, "y").ver("1.2"), get(4, 5, "x").ver("1.1")}},
+	{"a read of the past", "", VersionOrder,
+		[]Op{put(0, 1, "x").ver("1.1"), put(2, 3, "y").ver("1.2"), get(4, 5, "x").ver("1.1").on(Past), get(4, 5).on(Past)}},
+	{"and the same of the present", Stale, VersionOrder,
+		[]Op{put(0, 1, "x").ver("1.1"), put(2, 3, "y").ver("1.2"), get(4, 5, "x").ver("1.1")}},
 	{"the past shows what nobody wrote", Phantom, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), get(4, 5, "z").ver("1.2").on(Past)}},
-	{"the past shows what the present lost", Stale, VersionOrder, []Op{put(0, 1, "x").ver("1.1"), put(2, 3, "y").ver("1.2").ended(Unknown), get(4, 5, "y").ver("1.2").on(Past), get(6, 7, "x").ver("1.1")}},
+	{"the past shows what the present lost", Stale, VersionOrder,
+		[]Op{put(0, 1, "x").ver("1.1"), put(2, 3, "y").ver("1.2").ended(Unknown), get(4, 5, "y").ver("1.2").on(Past),
+			get(6, 7, "x").ver("1.1")}},
 	{"a register's past", "", registers, []Op{put(0, 1, "x"), put(2, 3, "y"), get(4, 5, "x").on(Past)}},
 	{"a counter", "", Counters, []Op{inc(0, 1, 1, 1).ver("1.1"), inc(2, 3, 2, 3).ver("1.2"), total(4, 5, 3).ver("1.2")}},
-	{"an open increment may be in it", "", Counters, []Op{inc(0, 1, 1, 1), inc(2, 3, 2, 0).ended(Unknown), total(4, 5, 1), inc(6, 7, 4, 7)}},
+	{"an open increment may be in it", "", Counters,
+		[]Op{inc(0, 1, 1, 1), inc(2, 3, 2, 0).ended(Unknown), total(4, 5, 1), inc(6, 7, 4, 7)}},
 	{"an increment is lost", Miscount, Counters, []Op{inc(0, 1, 1, 1), inc(2, 3, 2, 2)}},
 	{"an increment is in it twice", Miscount, Counters, []Op{inc(0, 1, 1, 0).ended(Unknown), total(4, 5, 2)}},
-	{"twice, unseen but by powers of two", Miscount, Counters, []Op{inc(0, 1, 1, 0).ended(Unknown), inc(0, 9, 2, 4), inc(0, 9, 8, 0).ended(Unknown)}},
+	{"twice, unseen but by powers of two", Miscount, Counters,
+		[]Op{inc(0, 1, 1, 0).ended(Unknown), inc(0, 9, 2, 4), inc(0, 9, 8, 0).ended(Unknown)}},
 	{"a refused increment is in it", Miscount, Counters, []Op{inc(0, 1, 1, 0).ended(NotApplied), total(4, 5, 1)}},
 	{"a counter goes back", Disorder, Counters, []Op{inc(0, 1, 1, 0).ended(Unknown), total(2, 3, 1), total(4, 5, 0)}},
 	{"a counter goes back from version to version", Disorder, Counters, []Op{inc(0, 9, 1, 1).ver("1.2"), inc(0, 9, 2, 3).ver("1.1")}},
 	{"one version, two sums", Duplicate, Counters, []Op{inc(0, 9, 1, 1).ver("1.1"), inc(0, 9, 2, 3).ver("1.1")}},
 	{"a lock", "", Locks, []Op{lock(0, 1, "x").ver("1.1"), cas(2, 3, "").over("x").ver("1.2"), lock(2, 4, "y").ver("1.3")}},
 	{"two holders", TwoHolders, Locks, []Op{lock(0, 1, "x").ver("1.1"), lock(2, 4, "y").ver("1.3")}},
-	{"somebody else's release", TwoHolders, Locks, []Op{lock(0, 1, "x"), cas(2, 3, "").over("x").ended(Unknown), lock(4, 5, "y"), lock(6, 7, "z")}},
-	{"a token goes back", Disorder, Locks, []Op{lock(0, 1, "x").ver("1.4"), cas(2, 3, "").over("x").ver("1.5"), lock(4, 5, "y").ver("1.3")}},
+	{"somebody else's release", TwoHolders, Locks,
+		[]Op{lock(0, 1, "x"), cas(2, 3, "").over("x").ended(Unknown), lock(4, 5, "y"), lock(6, 7, "z")}},
+	{"a token goes back", Disorder, Locks,
+		[]Op{lock(0, 1, "x").ver("1.4"), cas(2, 3, "").over("x").ver("1.5"), lock(4, 5, "y").ver("1.3")}},
 }
 
 func TestPlantedHistories(t *testing.T) {
@@ -185,7 +202,8 @@ func TestPlantedHistories(t *testing.T) {
 // Every checker reports only BrokenHistory for a broken history.
 func TestBrokenHistoriesAreCalledBroken(t *testing.T) {
 	h := []Op{put(0, 1, "x").ver("1.1"), put(2, 3, "x").ver("1.1"), get(5, 4)}
-	for _, found := range [][]Violation{registers(h), VersionOrder(h), eventualLeaving()(h), durableLeaving()(h), Causal(h, nil), StrictReads(h), Sessions(h), SiblingCaps(h, 0)} {
+	for _, found := range [][]Violation{registers(h), VersionOrder(h), eventualLeaving()(h), durableLeaving()(h),
+		Causal(h, nil), StrictReads(h), Sessions(h), SiblingCaps(h, 0)} {
 		if len(found) != 2 || found[0].Kind != BrokenHistory || found[1].Kind != BrokenHistory {
 			t.Errorf("found %v", found)
 		}
@@ -265,7 +283,8 @@ func TestVisualize(t *testing.T) {
 			t.Errorf("no %q in the page", want)
 		}
 	}
-	if Visualize(&page, h, KeyRef{"b", "other"}, RegisterOptions{}) == nil || Visualize(&page, append(h, h[0]), onlyKey, RegisterOptions{}) == nil {
+	if Visualize(&page, h, KeyRef{"b", "other"}, RegisterOptions{}) == nil ||
+		Visualize(&page, append(h, h[0]), onlyKey, RegisterOptions{}) == nil {
 		t.Error("a picture of nothing, or of a broken history")
 	}
 }

@@ -104,7 +104,8 @@ func (m *register) model(most int) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return m.start },
 		Step: func(state, input, _ any) (bool, any) {
-			if m.steps++; m.steps > most {
+			m.steps++
+			if m.steps > most {
 				return false, state
 			}
 			a := input.(action)
@@ -120,7 +121,10 @@ func (m *register) model(most int) porcupine.Model {
 // lets the operation succeed, so the search has no more branches than without expiry.
 func (m *register) step(a action, state int) (ok bool, next int) {
 	ok, next = a.apply(state)
-	if due, expires := m.due[state]; expires && due <= a.end && (!ok || a.kind == CAS && a.outcome == Unknown && a.expected == absent) {
+	due, expires := m.due[state]
+	mayHaveExpired := expires && due <= a.end
+	mayHaveCreated := a.kind == CAS && a.outcome == Unknown && a.expected == absent
+	if mayHaveExpired && (!ok || mayHaveCreated) {
 		return a.apply(absent)
 	}
 	return ok, next

@@ -45,7 +45,8 @@ func TestRegistersBlameNoLegalHistory(t *testing.T) {
 		for range 30 {
 			h := registerHistory(r, rapid.IntRange(1, 120).Draw(t, "ops"), rapid.IntRange(1, 6).Draw(t, "clients"), 2)
 			clean(t, h, VersionOrder(h))
-			for _, o := range []RegisterOptions{{}, {MaxOps: 15, MaxWindows: 100}, {MaxOps: 6, MaxWindows: 100}, {Plain: true, AnyStart: true}} {
+			for _, o := range []RegisterOptions{{}, {MaxOps: 15, MaxWindows: 100}, {MaxOps: 6, MaxWindows: 100},
+				{Plain: true, AnyStart: true}} {
 				o.MaxSteps = 20_000
 				report := SearchRegisters(unversioned(h), o)
 				clean(t, h, report.Violations)
@@ -200,7 +201,8 @@ var registerMutations = map[string]func(*rand.Rand, []Op) bool{
 	},
 	"lost update": func(r *rand.Rand, h []Op) bool {
 		return pairs(r, h, func(a, b *Op) bool {
-			if a.Kind != CAS || a.Outcome != OK || len(a.Context) == 0 || b.Kind != Write || b.Outcome != OK || b.Call > a.Call || b.Value == a.Context[0] {
+			if a.Kind != CAS || a.Outcome != OK || len(a.Context) == 0 || b.Kind != Write || b.Outcome != OK ||
+				b.Call > a.Call || b.Value == a.Context[0] {
 				return false
 			}
 			if !slices.ContainsFunc(h, func(o Op) bool { return o.Value == a.Context[0] && o.Version != "" }) {

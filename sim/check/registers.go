@@ -112,7 +112,8 @@ func (h *history) search(k KeyRef, w window, o RegisterOptions, out *RegisterRep
 			ops = append(ops, i)
 		}
 	}
-	h.found.add(NotLinearizable, k, ops, "the history is linearizable until this operation ends at %v: %s", h.ops[at].Return, h.ops[at].String())
+	h.found.add(NotLinearizable, k, ops, "the history is linearizable until this operation ends at %v: %s",
+		h.ops[at].Return, h.ops[at].String())
 }
 
 // ends returns the completed operations, sorted by return time.

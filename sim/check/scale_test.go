@@ -22,13 +22,18 @@ func bigEventual(n int) ([]Op, map[KeyRef][]string) {
 				o.Level, o.Session = Session, o.Read
 			}
 		case r.IntN(5) == 0 && len(live) < 8:
-			o.Kind, o.Value, o.HasContext = Write, v, true
+			o.Kind = Write
+			o.Value = v
+			o.HasContext = true
 			live = append(live, v)
 		case r.IntN(3) == 0:
 			o.Kind, o.Value = Write, v
 			live = []string{v}
 		default:
-			o.Kind, o.Value, o.HasContext, o.Context = Write, v, true, append([]string(nil), live...)
+			o.Kind = Write
+			o.Value = v
+			o.HasContext = true
+			o.Context = append([]string(nil), live...)
 			live = []string{v}
 		}
 		h = append(h, o)

@@ -60,7 +60,8 @@ func (w *graph) goesBack(i int) {
 			continue
 		}
 		if by := w.hasSeen(token, u); by >= 0 {
-			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[u].op, w.nodes[by].op}, "a read returned %s, but its token covers %s, which had replaced it", v, w.nodes[by].id)
+			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[u].op, w.nodes[by].op},
+				"a read returned %s, but its token covers %s, which had replaced it", v, w.nodes[by].id)
 		} else if slices.Contains(o.SessionGone, v) {
 			w.h.found.add(SessionBroken, w.key, []int{i, w.nodes[u].op}, "a read returned %s, but its token covers that value's removal", v)
 		}
@@ -101,7 +102,8 @@ func (w *graph) excused(u int, read *Op) bool {
 			return 1
 		})
 		for _, x := range slices.Backward(w.blind[:at]) {
-			if steps++; steps > excusesMax || w.mayReplace(x, u) && by(x) {
+			steps++
+			if steps > excusesMax || w.mayReplace(x, u) && by(x) {
 				return true
 			}
 		}
@@ -119,7 +121,8 @@ func SiblingCaps(ops []Op, most int) []Violation {
 	}
 	for i := range ops {
 		o := &ops[i]
-		if o.Kind != Read || o.Outcome != OK || len(o.Read) < 2 && len(o.Read) <= most {
+		fewValues := len(o.Read) < 2 && len(o.Read) <= most
+		if o.Kind != Read || o.Outcome != OK || fewValues {
 			continue
 		}
 		sorted := slices.Sorted(slices.Values(o.Read))

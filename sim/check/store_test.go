@@ -110,7 +110,9 @@ func (s *store) start() {
 	case n < 5:
 		if o.Level == Session {
 			if mine.have {
-				q.with, o.Session, o.SessionGone = mine, mine.values, mine.gone
+				q.with = mine
+				o.Session = mine.values
+				o.SessionGone = mine.gone
 			} else {
 				o.Level = One
 			}

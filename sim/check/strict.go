@@ -47,7 +47,8 @@ func (w *graph) strict() {
 		current = slices.DeleteFunc(current, func(s settled) bool { return w.replacedFrom(s.node) <= o.Call })
 		for _, s := range current {
 			if id := w.nodes[s.node].id; w.replacedFrom(s.node) > o.Return && !slices.Contains(o.Read, id) {
-				w.h.found.add(Stale, w.key, []int{i, s.by, w.nodes[s.node].op}, "a strict read called at %v missed %s, which was acked or read at %v", o.Call, id, s.at)
+				w.h.found.add(Stale, w.key, []int{i, s.by, w.nodes[s.node].op},
+					"a strict read called at %v missed %s, which was acked or read at %v", o.Call, id, s.at)
 			}
 		}
 		w.showsReplaced(i)
@@ -92,7 +93,8 @@ func (w *graph) showsReplaced(i int) {
 		over := w.nodes[u].over
 		for _, x := range over[:min(len(over), replacersMax)] {
 			if by := w.nodes[x].op; w.strictly(by) && w.h.ops[by].Return < o.Call {
-				w.h.found.add(Stale, w.key, []int{i, by, w.nodes[u].op}, "a strict read called at %v returned %s, which was replaced at %v", o.Call, v, w.h.ops[by].Return)
+				w.h.found.add(Stale, w.key, []int{i, by, w.nodes[u].op},
+					"a strict read called at %v returned %s, which was replaced at %v", o.Call, v, w.h.ops[by].Return)
 				break
 			}
 		}

@@ -20,7 +20,13 @@ type history struct {
 
 // newHistory indexes and validates ops. The index must not be used if the history is broken.
 func newHistory(check string, ops []Op) *history {
-	h := &history{ops: ops, writer: make(map[string]int, len(ops)), byKey: map[KeyRef][]int{}, counters: map[KeyRef][]int{}, found: findings{check: check}}
+	h := &history{
+		ops:      ops,
+		writer:   make(map[string]int, len(ops)),
+		byKey:    map[KeyRef][]int{},
+		counters: map[KeyRef][]int{},
+		found:    findings{check: check},
+	}
 	for i := range ops {
 		k := ops[i].Ref()
 		if len(h.byKey[k])+len(h.counters[k]) == 0 {
@@ -52,7 +58,8 @@ func (h *history) validateShape(i int) {
 		h.bad(i, "kind %d, outcome %d or level %d does not exist", o.Kind, o.Outcome, o.Level)
 		return
 	}
-	fits := o.Outcome == OK || o.Outcome == NotApplied || o.Outcome == Unknown || o.Outcome == Mismatch && o.Kind == CAS
+	refusedSwap := o.Kind == CAS && o.Outcome == Mismatch
+	fits := o.Outcome == OK || o.Outcome == NotApplied || o.Outcome == Unknown || refusedSwap
 	if !o.writes() {
 		fits = o.Outcome == OK || o.Outcome == Failed
 	}

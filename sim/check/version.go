@@ -32,7 +32,8 @@ func parseVersion(s string) (out stamp, parts int, ok bool) {
 	for {
 		part, rest, more := strings.Cut(s, ".")
 		n, err := strconv.ParseUint(part, 10, 64)
-		if err != nil || parts == versionParts || part[0] == '+' || len(part) > 1 && part[0] == '0' {
+		leadingZero := len(part) > 1 && part[0] == '0'
+		if err != nil || parts == versionParts || part[0] == '+' || leadingZero {
 			return stamp{}, 0, false
 		}
 		out[parts] = n

@@ -111,7 +111,8 @@ func (v *versioned) value(i int, s stamp, ok bool) {
 		v.add(Duplicate, []int{i, at.by}, "version %s is %s here but %q elsewhere", o.Version, o.Read[0], at.value)
 		return
 	case written && known != s:
-		v.add(Duplicate, []int{i, w}, "%s has version %s here but another elsewhere: its write took effect twice, or its version changed", o.Read[0], o.Version)
+		v.add(Duplicate, []int{i, w}, "%s has version %s here but another elsewhere: its write took effect twice, or its version changed",
+			o.Read[0], o.Version)
 		return
 	case at == nil:
 		v.slots[s] = &slot{o.Read[0], i, v.h.ops[w].Call}

@@ -35,9 +35,11 @@ func (v *versioned) sweep() {
 		switch {
 		case !known:
 		case o.applicable() && s.compare(floor) <= 0:
-			v.add(Disorder, []int{i, floorBy}, "a write called at %v got version %s, but %s already existed", o.Call, v.text(s), v.text(floor))
+			v.add(Disorder, []int{i, floorBy}, "a write called at %v got version %s, but %s already existed",
+				o.Call, v.text(s), v.text(floor))
 		case o.observed() && o.Level != Past && s.compare(floor) < 0:
-			v.add(Stale, []int{i, floorBy}, "a read called at %v returned version %s, but %s already existed", o.Call, v.text(s), v.text(floor))
+			v.add(Stale, []int{i, floorBy}, "a read called at %v returned version %s, but %s already existed",
+				o.Call, v.text(s), v.text(floor))
 		}
 	}
 }
@@ -70,7 +72,8 @@ func (v *versioned) absent(i int, floor stamp, floorBy int, gone []stamp) {
 			return
 		}
 	}
-	v.add(Stale, []int{i, floorBy}, "a read called at %v found nothing, but version %s already existed and no delete explains it", o.Call, v.text(floor))
+	v.add(Stale, []int{i, floorBy}, "a read called at %v found nothing, but version %s already existed and no delete explains it",
+		o.Call, v.text(floor))
 }
 
 // mayBeGone reports whether a delete of unknown version may have taken effect by the given time.
@@ -97,7 +100,8 @@ func (v *versioned) compareAndSet() {
 		case !known:
 		case o.Outcome == Mismatch:
 			if seen && expected == s {
-				v.add(FalseMismatch, []int{i}, "a CAS on version %s was refused, although the reply names that version as current", o.Version)
+				v.add(FalseMismatch, []int{i}, "a CAS on version %s was refused, although the reply names that version as current",
+					o.Version)
 			}
 		default:
 			at, _ := slices.BinarySearchFunc(order, s, stamp.compare)
@@ -124,8 +128,10 @@ func (v *versioned) successor(i int, before, expected stamp, seen bool) {
 	at := v.slots[before]
 	switch {
 	case len(o.Context) > 0 && seen && before != expected:
-		v.add(LostUpdate, []int{i}, "a CAS that expected %s, version %s, took effect after version %s", o.Context[0], v.text(expected), v.text(before))
+		v.add(LostUpdate, []int{i}, "a CAS that expected %s, version %s, took effect after version %s",
+			o.Context[0], v.text(expected), v.text(before))
 	case len(o.Context) == 0 && at != nil && at.value != "" && !v.mayBeGone(o.end()):
-		v.add(LostUpdate, []int{i, at.by}, "a CAS that expected no value took effect after version %s, which is %s", v.text(before), at.value)
+		v.add(LostUpdate, []int{i, at.by}, "a CAS that expected no value took effect after version %s, which is %s",
+			v.text(before), at.value)
 	}
 }

@@ -65,7 +65,8 @@ func (h *history) cut(ops []int, most int) (to, next int) {
 			if n > most && last > 0 {
 				break
 			}
-			if last = n; n >= most {
+			last = n
+			if n >= most {
 				break
 			}
 		}
@@ -86,12 +87,16 @@ func (h *history) cut(ops []int, most int) (to, next int) {
 // An open write that no read returns and no CAS expects can be ordered last, so it matters only if a CAS
 // was refused.
 func (h *history) within(ops, open []int, begin, stop Time) (out []int) {
-	shown, absent, refused := map[string]bool{}, false, false
+	shown := map[string]bool{}
+	absent := false
+	refused := false
 	for _, i := range slices.Concat(open, ops) {
 		o := &h.ops[i]
 		if o.Outcome == OK && o.Return <= stop || o.Kind == CAS {
 			refused = refused || o.Outcome == Mismatch
-			absent = absent || o.Kind == Read && len(o.Read) == 0 || o.Kind == CAS && len(o.Context) == 0
+			readsNothing := o.Kind == Read && len(o.Read) == 0
+			expectsNothing := o.Kind == CAS && len(o.Context) == 0
+			absent = absent || readsNothing || expectsNothing
 			for _, v := range slices.Concat(o.Read, o.Context) {
 				shown[v] = true
 			}
@@ -101,7 +106,8 @@ func (h *history) within(ops, open []int, begin, stop Time) (out []int) {
 		o := &h.ops[i]
 		switch {
 		case o.applicable() && (o.Outcome == Unknown || o.Return > stop):
-			if refused || shown[o.Value] || (o.deletes() || o.TTL > 0) && absent {
+			explainsAbsence := absent && (o.deletes() || o.TTL > 0)
+			if refused || shown[o.Value] || explainsAbsence {
 				out = append(out, i)
 			}
 		case o.Call >= begin && o.Return <= stop:

@@ -63,7 +63,11 @@ type answer struct {
 // newHTTP keeps conns connections to each node. Redirects are not followed.
 func newHTTP(conns int) *http.Client {
 	return &http.Client{
-		Transport:     httpsent.Transport{Transport: &http.Transport{DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, MaxIdleConnsPerHost: conns, DisableCompression: true}},
+		Transport: httpsent.Transport{Transport: &http.Transport{
+			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+			MaxIdleConnsPerHost: conns,
+			DisableCompression:  true,
+		}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
@@ -86,7 +90,13 @@ func send(ctx context.Context, hc *http.Client, s server, r *request) answer {
 	if err != nil || len(body) > bodyMax {
 		return answer{outcome: r.silence(true), code: "cut_answer"}
 	}
-	a := answer{token: resp.Header.Get("Quorate-Context"), etag: resp.Header.Get("Etag"), servedBy: resp.Header.Get("Quorate-Served-By"), how: resp.Header.Get("Quorate-Consistency"), body: body}
+	a := answer{
+		token:    resp.Header.Get("Quorate-Context"),
+		etag:     resp.Header.Get("Etag"),
+		servedBy: resp.Header.Get("Quorate-Served-By"),
+		how:      resp.Header.Get("Quorate-Consistency"),
+		body:     body,
+	}
 	a.fallbacksOnly = strings.Contains(resp.Header.Get("Quorate-Receipt"), "owners=0")
 	a.classify(r, resp.StatusCode)
 	return a
@@ -160,7 +170,9 @@ func (a *answer) classify(r *request, status int) {
 	if json.Unmarshal(a.body, &p) != nil || p.Code == "" {
 		p.Code = fmt.Sprintf("http_%d", status)
 	}
-	a.code, a.retryable, a.outcome = p.Code, p.Retryable, check.Failed
+	a.code = p.Code
+	a.retryable = p.Retryable
+	a.outcome = check.Failed
 	switch {
 	case read && p.Code == "siblings":
 		a.siblings()
@@ -182,7 +194,11 @@ func (a *answer) counted(read bool) {
 		Value *int64 `json:"value"`
 	}
 	if json.Unmarshal(a.body, &c) != nil || c.Value == nil {
-		a.outcome, a.code = map[bool]check.Outcome{true: check.Failed, false: check.Unknown}[read], "broken_answer"
+		a.code = "broken_answer"
+		a.outcome = check.Unknown
+		if read {
+			a.outcome = check.Failed
+		}
 		return
 	}
 	a.outcome, a.count = check.OK, *c.Value

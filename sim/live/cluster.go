@@ -44,14 +44,16 @@ func newCluster(o *Options, dir string) (*cluster, error) {
 			join = append(join, ends[i].Gossip)
 		}
 	}
-	if c.links, err = NewLinks(ends); err != nil {
+	c.links, err = NewLinks(ends)
+	if err != nil {
 		return nil, err
 	}
 	for i := range nodes {
 		name := nodeName(i)
 		n := &child{api: at(3*i + 2), switches: filepath.Join(dir, name+".switches")}
 		args := []string{"serve", "--name", name, "--data", filepath.Join(dir, name), "--api", n.api, "--gossip", ends[i].Gossip,
-			"--peer", ends[i].Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches, "--disk-reserve-bytes", "67108864",
+			"--peer", ends[i].Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches,
+			"--disk-reserve-bytes", "67108864",
 			"--partitions", "64"} // fewer than the default, so that membership changes finish within a short run
 		if runtime.GOOS == "linux" || runtime.GOOS == "darwin" { // other systems lack a suitable clock
 			args = append(args, "--strong-lease", "1s")
@@ -62,8 +64,13 @@ func newCluster(o *Options, dir string) (*cluster, error) {
 		if i < o.Nodes && o.Nodes > 1 {
 			args = append(args, "--bootstrap-expect", strconv.Itoa(o.Nodes))
 		}
-		n.Child = process.Child{Name: name, Command: slices.Concat(o.Command, args, c.links.Arguments(i)), Env: append(slices.Clone(o.Env), TestingEnv),
-			Log: filepath.Join(dir, name+".log"), OnExit: func(err error) { c.exited(n, err) }}
+		n.Child = process.Child{
+			Name:    name,
+			Command: slices.Concat(o.Command, args, c.links.Arguments(i)),
+			Env:     append(slices.Clone(o.Env), TestingEnv),
+			Log:     filepath.Join(dir, name+".log"),
+			OnExit:  func(err error) { c.exited(n, err) },
+		}
 		if i < o.Nodes {
 			c.children = append(c.children, n)
 		} else {
@@ -84,11 +91,13 @@ func freePorts(count int) ([]int, error) {
 	var out []int
 	port := portLow + rand.IntN(portHigh-portLow)
 	for range portHigh - portLow {
-		if port++; port >= portHigh {
+		port++
+		if port >= portHigh {
 			port = portLow
 		}
 		if portFree(port) {
-			if out = append(out, port); len(out) == count {
+			out = append(out, port)
+			if len(out) == count {
 				return out, nil
 			}
 		}

@@ -73,7 +73,8 @@ func runFake(t *testing.T, f *fake) (*Report, string) {
 	srv := httptest.NewServer(f)
 	defer srv.Close()
 	o := Default()
-	o.Addrs, o.Duration, o.Rate, o.Workloads, o.Dir, o.Seed = []string{srv.URL}, DurationMin, 600, []string{"siblings", "lww"}, t.TempDir(), 1
+	o.Addrs, o.Duration, o.Rate, o.Workloads, o.Dir, o.Seed = []string{srv.URL}, DurationMin, 600, []string{"siblings",
+		"lww"}, t.TempDir(), 1
 	var logMu strings.Builder
 	o.Talk = &logMu
 	r, err := Run(t.Context(), o)
@@ -168,15 +169,29 @@ func TestWhatAnAnswerMeans(t *testing.T) {
 		want   check.Outcome
 		values int
 	}{
-		{"GET", 200, "v", check.OK, 1}, {"GET", 404, `{"code":"key_not_found"}`, check.OK, 0},
-		{"GET", 404, `{"code":"bucket_not_found"}`, check.Failed, 0}, {"GET", 503, "", check.Failed, 0}, {"GET", 300, "{", check.Failed, 0},
-		{"GET", 300, `{"siblings":[{"value":"YQ=="},{"value":"Yg=="}]}`, check.OK, 2}, {"GET", 409, `{"code":"conflict"}`, check.Failed, 0},
-		{"GET", 409, `{"code":"siblings","siblings":[{"value":"YQ=="},{"value":"Yg=="}],"context":"x"}`, check.OK, 2}, {"GET", 1, "", check.Failed, 0}, {"GET", 0, "", check.Failed, 0},
-		{"PUT", 204, "", check.OK, 0}, {"PUT", 503, `{"code":"overloaded","outcome":"not_applied"}`, check.NotApplied, 0},
-		{"PUT", 504, `{"code":"write_quorum_timeout","outcome":"unknown"}`, check.Unknown, 0}, {"PUT", 502, "<html>", check.Unknown, 0},
-		{"DELETE", 1, "", check.Unknown, 0}, {"PUT", 0, "", check.Unknown, 0},
+		{"GET", 200, "v", check.OK, 1},
+		{"GET", 404, `{"code":"key_not_found"}`, check.OK, 0},
+		{"GET", 404, `{"code":"bucket_not_found"}`, check.Failed, 0},
+		{"GET", 503, "", check.Failed, 0},
+		{"GET", 300, "{", check.Failed, 0},
+		{"GET", 300, `{"siblings":[{"value":"YQ=="},{"value":"Yg=="}]}`, check.OK, 2},
+		{"GET", 409, `{"code":"conflict"}`, check.Failed, 0},
+		{"GET", 409, `{"code":"siblings","siblings":[{"value":"YQ=="},{"value":"Yg=="}],"context":"x"}`, check.OK, 2},
+		{"GET", 1, "", check.Failed, 0},
+		{"GET", 0, "", check.Failed, 0},
+		{"PUT", 204, "", check.OK, 0},
+		{"PUT", 503, `{"code":"overloaded","outcome":"not_applied"}`, check.NotApplied, 0},
+		{"PUT", 504, `{"code":"write_quorum_timeout","outcome":"unknown"}`, check.Unknown, 0},
+		{"PUT", 502, "<html>", check.Unknown, 0},
+		{"DELETE", 1, "", check.Unknown, 0},
+		{"PUT", 0, "", check.Unknown, 0},
 	} {
-		r := &request{method: c.method, path: "/", query: url.Values{"status": {strconv.Itoa(c.status)}, "body": {c.body}}, timeout: 50 * time.Millisecond}
+		r := &request{
+			method:  c.method,
+			path:    "/",
+			query:   url.Values{"status": {strconv.Itoa(c.status)}, "body": {c.body}},
+			timeout: 50 * time.Millisecond,
+		}
 		if c.method == http.MethodPut {
 			r.body = []byte("x")
 		}
@@ -184,7 +199,11 @@ func TestWhatAnAnswerMeans(t *testing.T) {
 			t.Errorf("%s %d %s: %v with %d values", c.method, c.status, c.body, a.outcome, len(a.values))
 		}
 	}
-	if a := send(t.Context(), hc, server{base: "http://127.0.0.1:1"}, &request{method: http.MethodPut, path: "/", timeout: time.Second}); a.outcome != check.NotApplied {
+	if a := send(t.Context(), hc, server{base: "http://127.0.0.1:1"}, &request{
+		method:  http.MethodPut,
+		path:    "/",
+		timeout: time.Second,
+	}); a.outcome != check.NotApplied {
 		t.Errorf("nobody there: %v", a.outcome)
 	}
 }
@@ -214,14 +233,19 @@ func TestMayBeResent(t *testing.T) {
 		{false, "n3", "n3", check.OK, true}, {false, "n1", "", check.Unknown, true}, {false, "n3", "", check.NotApplied, false},
 		{true, "n1", "", check.Unknown, false},
 	} {
-		if got := mayBeResent(k, &request{ownerOnly: c.ownerOnly}, server{name: c.asked}, answer{outcome: c.outcome, servedBy: c.by}); got != c.want {
+		if got := mayBeResent(k, &request{ownerOnly: c.ownerOnly}, server{name: c.asked},
+			answer{outcome: c.outcome, servedBy: c.by}); got != c.want {
 			t.Errorf("%+v", c)
 		}
 	}
 }
 
 func TestAFormerOwnerMayHaveResent(t *testing.T) {
-	if !mayBeResent(&key{owners: []string{"n1"}}, &request{}, server{name: "n1"}, answer{outcome: check.OK, servedBy: "n1", fallbacksOnly: true}) {
+	if !mayBeResent(&key{owners: []string{"n1"}}, &request{}, server{name: "n1"}, answer{
+		outcome:       check.OK,
+		servedBy:      "n1",
+		fallbacksOnly: true,
+	}) {
 		t.Error("a write that only fallbacks acknowledged counts as coordinated by an owner")
 	}
 }

@@ -38,7 +38,8 @@ func (f *fate) one(a *answer) {
 	switch {
 	case certain && settled:
 		if a.outcome != f.outcome || a.version() != f.version || a.count != f.count {
-			f.contradiction = fmt.Sprintf("one copy is %v %s %d, another %v %s %d", f.outcome, f.version, f.count, a.outcome, a.version(), a.count)
+			f.contradiction = fmt.Sprintf("one copy is %v %s %d, another %v %s %d",
+				f.outcome, f.version, f.count, a.outcome, a.version(), a.count)
 		}
 		return
 	case settled:

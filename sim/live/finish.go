@@ -63,7 +63,9 @@ func (r *run) finish(ctx context.Context) *finalState {
 			open = differ
 		}
 		if len(open) > 0 && (time.Now().After(deadline) || !sleep(ctx, poll)) {
-			r.stuck = append(r.stuck, fmt.Sprintf("%d keys are unreadable or differ between owners %v after healing, such as %v", len(open), settleTimeout, open[0]))
+			r.stuck = append(r.stuck,
+				fmt.Sprintf("%d keys are unreadable or differ between owners %v after healing, such as %v",
+					len(open), settleTimeout, open[0]))
 			break
 		}
 	}
@@ -83,7 +85,8 @@ func (r *run) drain(ctx context.Context) {
 			} `json:"hints"`
 		}
 		if a.outcome == check.OK && json.Unmarshal(a.body, &d) == nil {
-			if pending = d.Hints.Pending; pending == 0 {
+			pending = d.Hints.Pending
+			if pending == 0 {
 				return
 			}
 		}
@@ -131,7 +134,12 @@ func (r *run) readAll(ctx context.Context, st *finalState, keys []check.KeyRef, 
 func (r *run) readFinal(ctx context.Context, k check.KeyRef, rng *rand.Rand) ([]string, bool) {
 	s := r.servers[rng.IntN(len(r.servers))]
 	op := check.Op{Kind: check.Read, Bucket: k.Bucket, Key: k.Key, Level: check.All, Node: s.name, Call: r.now()}
-	q := request{method: http.MethodGet, path: keyPath(k), timeout: 4 * time.Second, query: url.Values{"consistency": {"all"}, "sloppy": {"false"}}}
+	q := request{
+		method:  http.MethodGet,
+		path:    keyPath(k),
+		timeout: 4 * time.Second,
+		query:   url.Values{"consistency": {"all"}, "sloppy": {"false"}},
+	}
 	strong := r.mode(k.Bucket) == strongMode
 	if strong {
 		op.Level, q.query = check.Strict, levelQuery(rng.IntN(len(strongLevels)-1), rng)
@@ -156,7 +164,11 @@ func (r *run) readFinal(ctx context.Context, k check.KeyRef, rng *rand.Rand) ([]
 // inspect returns the version that each owner holds, and whether all owners answered and agree.
 func (r *run) inspect(ctx context.Context, k check.KeyRef, rng *rand.Rand) (held map[string][]string, same bool) {
 	s := r.servers[rng.IntN(len(r.servers))]
-	a := send(ctx, r.http, s, &request{method: http.MethodGet, path: "/v1/inspect/" + k.Bucket + "/" + url.PathEscape(k.Key), timeout: 4 * time.Second})
+	a := send(ctx, r.http, s, &request{
+		method:  http.MethodGet,
+		path:    "/v1/inspect/" + k.Bucket + "/" + url.PathEscape(k.Key),
+		timeout: 4 * time.Second,
+	})
 	var d struct {
 		Replicas []struct {
 			Node, Role, State, ETag string

@@ -81,7 +81,12 @@ const usesCreate = 20
 
 // strongKey returns a new, unwritten key of a strong bucket.
 func (c *client) strongKey(w *active, name string) *key {
-	k := &key{ref: check.KeyRef{Bucket: w.bucket, Key: name}, uses: usesMin + c.rng.IntN(usesSpread), lists: w.name == appending, tokens: map[int]token{}}
+	k := &key{
+		ref:    check.KeyRef{Bucket: w.bucket, Key: name},
+		uses:   usesMin + c.rng.IntN(usesSpread),
+		lists:  w.name == appending,
+		tokens: map[int]token{},
+	}
 	if w.name == creating {
 		k.uses = 1 + c.rng.IntN(usesCreate)
 	}

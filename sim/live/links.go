@@ -82,14 +82,17 @@ const portTries = 20
 func openPair(from, to int) (*pair, error) {
 	p := &pair{from: from, to: to}
 	var err error
-	if p.peer, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+	p.peer, err = net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
 		return nil, err
 	}
 	for range portTries {
-		if p.gossip, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+		p.gossip, err = net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
 			break
 		}
-		if p.packets, err = net.ListenPacket("udp", p.gossip.Addr().String()); err == nil {
+		p.packets, err = net.ListenPacket("udp", p.gossip.Addr().String())
+		if err == nil {
 			return p, nil
 		}
 		_ = p.gossip.Close() // another port is tried
@@ -172,7 +175,9 @@ func (l *Links) Reset(a, b int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for r := range l.relays {
-		if r.from == a && r.to == b || r.from == b && r.to == a {
+		there := r.from == a && r.to == b
+		back := r.from == b && r.to == a
+		if there || back {
 			r.cancel()
 		}
 	}

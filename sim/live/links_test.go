@@ -25,16 +25,19 @@ func newRig(t *testing.T) *rig {
 	var ends []Endpoint
 	for i := range 2 {
 		var err error
-		if r.peer[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+		r.peer[i], err = net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
 			t.Fatal(err)
 		}
-		if r.udp[i], err = net.ListenPacket("udp", "127.0.0.1:0"); err != nil {
+		r.udp[i], err = net.ListenPacket("udp", "127.0.0.1:0")
+		if err != nil {
 			t.Fatal(err)
 		}
 		ends = append(ends, Endpoint{Peer: r.peer[i].Addr().String(), Gossip: r.udp[i].LocalAddr().String()})
 	}
 	var err error
-	if r.links, err = NewLinks(ends); err != nil {
+	r.links, err = NewLinks(ends)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -65,7 +68,8 @@ func (r *rig) connect() (at0, at1 net.Conn) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	if at1, err = r.peer[1].Accept(); err != nil {
+	at1, err = r.peer[1].Accept()
+	if err != nil {
 		r.t.Fatal(err)
 	}
 	r.t.Cleanup(func() { _, _ = at0.Close(), at1.Close() })

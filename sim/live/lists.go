@@ -49,7 +49,14 @@ func (l *lists) nameOf(value []byte) (string, error) {
 func (l *lists) check(ops []check.Op, finals map[check.KeyRef][]string) (found []check.Violation) {
 	bad := func(kind string, op *check.Op, i int, format string, args ...any) {
 		if len(found) < check.MaxViolations {
-			found = append(found, check.Violation{Check: "lists", Kind: kind, Bucket: op.Bucket, Key: op.Key, Detail: fmt.Sprintf(format, args...), Ops: []int{i}})
+			found = append(found, check.Violation{
+				Check:  "lists",
+				Kind:   kind,
+				Bucket: op.Bucket,
+				Key:    op.Key,
+				Detail: fmt.Sprintf(format, args...),
+				Ops:    []int{i},
+			})
 		}
 	}
 	for i := range ops {
@@ -66,7 +73,8 @@ func (l *lists) check(ops []check.Op, finals map[check.KeyRef][]string) (found [
 		case op.Kind == check.Read:
 			for _, v := range op.Read {
 				if shown := l.get(v); len(shown) > len(list) || !slices.Equal(shown, list[:len(shown)]) {
-					bad(check.Lost, op, i, "a read returned a list of %d that is not a prefix of the final list of %d", len(shown), len(list))
+					bad(check.Lost, op, i, "a read returned a list of %d that is not a prefix of the final list of %d",
+						len(shown), len(list))
 				}
 			}
 		case op.Outcome == check.OK && at < 0:

@@ -44,7 +44,8 @@ func (r *run) changeMembers(ctx context.Context, schedule []Fault) *membership {
 			if f.Shrink {
 				step = m.shrink
 			}
-			if m.err = ctx.Err(); m.err == nil {
+			m.err = ctx.Err()
+			if m.err == nil {
 				m.err = step(ctx, r.cluster.children[f.Nodes[0]])
 			}
 		}

@@ -30,7 +30,10 @@ type step struct {
 // run returns when the last fault or ctx ends. It does not undo faults that are still active.
 func (n *nemesis) run(ctx context.Context) {
 	nodes := len(n.c.children)
-	n.clock, n.full, n.hangs, n.raft = make([]time.Duration, nodes), make([]bool, nodes), make([]bool, nodes), make([]bool, nodes)
+	n.clock = make([]time.Duration, nodes)
+	n.full = make([]bool, nodes)
+	n.hangs = make([]bool, nodes)
+	n.raft = make([]bool, nodes)
 	var steps []step
 	for _, f := range n.schedule {
 		steps = append(steps, step{f.At, f, false}, step{f.Until, f, true})
@@ -137,6 +140,7 @@ func (n *nemesis) inside(f Fault, on bool) error {
 				n.clock[node] = f.Amount
 			}
 		}
-		return c.set(fmt.Sprintf(`{"clock-offset":%q,"disk-full":%t,"disk-hangs":%t,"raft-paused":%t}`, n.clock[node], n.full[node], n.hangs[node], n.raft[node]))
+		return c.set(fmt.Sprintf(`{"clock-offset":%q,"disk-full":%t,"disk-hangs":%t,"raft-paused":%t}`,
+			n.clock[node], n.full[node], n.hangs[node], n.raft[node]))
 	})
 }

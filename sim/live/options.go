@@ -126,7 +126,12 @@ func (o *Options) spares() int {
 // possible returns the fault classes available on this system with this many nodes.
 func possible(nodes int) (names []string) {
 	for _, c := range classes {
-		if (c.name != "pause" || process.CanPause) && (c.track != onLinks || nodes > 1) && (c.track != onRing || nodes > 2 && nodes+Spares <= NodesMax) {
+		roomForRingChanges := nodes > 2 && nodes+Spares <= NodesMax
+		switch {
+		case c.name == "pause" && !process.CanPause:
+		case c.track == onLinks && nodes <= 1:
+		case c.track == onRing && !roomForRingChanges:
+		default:
 			names = append(names, c.name)
 		}
 	}

@@ -112,7 +112,8 @@ func (l *Links) pump(ctx context.Context, src, dst net.Conn, from, to int) {
 			_ = src.Close() // ends the reader, which ends this loop
 		}
 	}
-	if fine = fine && l.passable(ctx, from, to); fine {
+	fine = fine && l.passable(ctx, from, to)
+	if fine {
 		fine = closeWrite(dst) == nil
 	}
 	if !fine {

@@ -80,8 +80,20 @@ func (r *Report) Clean() bool {
 func (r *run) verify(st *finalState) *Report {
 	ops := r.history.ops
 	total, by := r.history.counts()
-	rep := &Report{Seed: r.o.Seed, Nodes: len(r.servers), Seconds: r.o.Duration.Seconds(), Healed: st.took.Seconds(), Operations: total,
-		Outcomes: by, Reads: r.history.how, Faults: map[string]int{}, Happened: []string{}, Keys: len(st.keys), Checks: []Verdict{}, Violations: []Violation{}}
+	rep := &Report{
+		Seed:       r.o.Seed,
+		Nodes:      len(r.servers),
+		Seconds:    r.o.Duration.Seconds(),
+		Healed:     st.took.Seconds(),
+		Operations: total,
+		Outcomes:   by,
+		Reads:      r.history.how,
+		Faults:     map[string]int{},
+		Happened:   []string{},
+		Keys:       len(st.keys),
+		Checks:     []Verdict{},
+		Violations: []Violation{},
+	}
 	for _, f := range r.nemesis.done {
 		rep.Faults[f.Class]++
 		rep.Happened = append(rep.Happened, fmt.Sprintf("%.1fs %v", f.At.Seconds(), f))
@@ -102,7 +114,8 @@ func (r *run) verify(st *finalState) *Report {
 	rep.add("convergence", nil, "all owners of each key hold the same version", check.Convergence(st.replicas))
 	rep.Checks[len(rep.Checks)-1].Looked = len(st.replicas)
 	rep.list("values", len(ops), "every value comes back byte for byte", "DAMAGED", r.history.bad)
-	rep.list("rest", len(st.keys), fmt.Sprintf("all nodes ready and all keys read from all owners %.1f s after healing", st.took.Seconds()), "STUCK", r.stuck)
+	rep.list("rest", len(st.keys),
+		fmt.Sprintf("all nodes ready and all keys read from all owners %.1f s after healing", st.took.Seconds()), "STUCK", r.stuck)
 	if r.cluster != nil {
 		rep.list("processes", len(r.servers), "no node exited unexpectedly", "ENDED", r.cluster.dead())
 		rep.Nodes, rep.Sizes = r.o.Nodes, r.members.sizes
@@ -115,11 +128,14 @@ func (r *run) verify(st *finalState) *Report {
 
 // checkEventual checks the guarantees of sibling and last-write-wins buckets.
 func (r *run) checkEventual(rep *Report, causal, last []check.Op, finals func(mode) map[check.KeyRef][]string) {
-	rep.add("eventual", causal, "nothing acknowledged is lost, nothing overwritten or deleted comes back", check.Eventual(causal, finals(siblingsMode)))
+	rep.add("eventual", causal, "nothing acknowledged is lost, nothing overwritten or deleted comes back",
+		check.Eventual(causal, finals(siblingsMode)))
 	rep.add("durability", causal, "every acknowledged write is present or was replaced", check.Durability(causal, finals(siblingsMode)))
 	rep.add("strict reads", causal, "reads with R+W>N and no fallbacks see all earlier acknowledged writes", check.StrictReads(causal))
 	rep.add("sessions", causal, "no read is behind its token", check.Sessions(causal))
-	rep.add("siblings", slices.Concat(causal, last), fmt.Sprintf("no read returns a value twice, or more than %d values", siblingsMax), check.SiblingCaps(slices.Concat(causal, last), siblingsMax))
+	rep.add("siblings", slices.Concat(causal, last),
+		fmt.Sprintf("no read returns a value twice, or more than %d values", siblingsMax),
+		check.SiblingCaps(slices.Concat(causal, last), siblingsMax))
 	rep.add("last write wins", last, "a key has one value at a time, from a write that was not refused", r.lastWrite(last, finals(lwwMode)))
 }
 
@@ -203,7 +219,8 @@ func (r *Report) list(name string, looked int, promise, kind string, bad []strin
 func (r *Report) verdict(name string, looked int, promise string, found []Violation) {
 	v := Verdict{name, Holds, looked, promise}
 	if len(found) > 0 {
-		v.Verdict, v.Detail = Violated, fmt.Sprintf("%d violations; the first: %s: %s", len(found), found[0].Kind, found[0].Detail)
+		v.Verdict = Violated
+		v.Detail = fmt.Sprintf("%d violations; the first: %s: %s", len(found), found[0].Kind, found[0].Detail)
 		r.Violations = append(r.Violations, found...)
 	}
 	r.Checks = append(r.Checks, v)

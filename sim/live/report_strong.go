@@ -18,7 +18,9 @@ const (
 func (r *run) checkStrong(rep *Report, ops []check.Op, finals map[check.KeyRef][]string) {
 	rep.add("linearizable", ops, "all conditions and all reads except stale ones agree with the version order", check.VersionOrder(ops))
 	got := check.SearchRegisters(ops, check.RegisterOptions{MaxKeys: strongKeys, MaxWindows: strongWindows, MaxSteps: strongSteps})
-	rep.add("registers", ops, fmt.Sprintf("linearizable without relying on versions: %d windows of %d keys, %d inconclusive", got.Windows, got.Keys, got.Unknown), got.Violations)
+	rep.add("registers", ops,
+		fmt.Sprintf("linearizable without relying on versions: %d windows of %d keys, %d inconclusive",
+			got.Windows, got.Keys, got.Unknown), got.Violations)
 	rep.Checks[len(rep.Checks)-1].Looked = got.Ops
 	if mine := r.of(ops, appending); mine != nil {
 		rep.add("lists", mine, "lists only grow, and contain every acked append once and no refused one", r.lists.check(mine, finals))

@@ -68,11 +68,13 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 	}
 	r := &run{o: &o, id: fmt.Sprintf("%06x", rand.Uint32N(1<<24)), http: cmp.Or(o.HTTP, newHTTP(o.Clients)), history: newHistory()}
 	temporary := o.Dir == ""
-	if r.dir, err = workDir(o.Dir); err != nil {
+	r.dir, err = workDir(o.Dir)
+	if err != nil {
 		return nil, err
 	}
 	if len(o.Addrs) == 0 {
-		if r.cluster, err = newCluster(&o, r.dir); err != nil {
+		r.cluster, err = newCluster(&o, r.dir)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -200,7 +202,8 @@ func (r *run) control(ctx context.Context, method, path string, body []byte) err
 	var last answer
 	for deadline := time.Now().Add(readyTimeout); ; {
 		for _, s := range r.servers {
-			if last = send(ctx, r.http, s, &request{method: method, path: path, body: body, timeout: 5 * time.Second}); last.outcome == check.OK {
+			last = send(ctx, r.http, s, &request{method: method, path: path, body: body, timeout: 5 * time.Second})
+			if last.outcome == check.OK {
 				return nil
 			}
 		}

@@ -75,9 +75,15 @@ func (f Fault) String() string {
 	case "partition":
 		text += " from the others"
 	case "one-way":
-		text = "one-way " + strings.Join(names, ",") + map[bool]string{true: " cannot send", false: " cannot receive"}[f.Out]
+		if f.Out {
+			return text + " cannot send"
+		}
+		return text + " cannot receive"
 	case "membership":
-		text = "membership " + map[bool]string{false: "grows", true: "shrinks"}[f.Shrink]
+		if f.Shrink {
+			return "membership shrinks"
+		}
+		return "membership grows"
 	case "slow", "clock":
 		text += fmt.Sprintf(" by %v", f.Amount)
 	}

@@ -78,7 +78,8 @@ func TestOptions(t *testing.T) {
 		"addrs":         func(o *Options) { o.Addrs, o.Faults = []string{"http://127.0.0.1:1"}, []string{"kill"} },
 	} {
 		o := Default()
-		if change(&o); o.Check() == nil {
+		change(&o)
+		if o.Check() == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}

@@ -106,7 +106,9 @@ func (c *client) strongRead(k *key, level int) {
 	s := c.any()
 	op.Node, op.Call = s.name, c.run.now()
 	a := send(context.Background(), c.http, s, &r)
-	op.Return, op.Outcome, op.Version = c.run.now(), a.outcome, a.version()
+	op.Return = c.run.now()
+	op.Outcome = a.outcome
+	op.Version = a.version()
 	op.Read = c.run.names(k.ref, s, a.values)
 	c.run.history.addRead(op, a.how)
 	switch {
@@ -130,7 +132,14 @@ func levelQuery(level int, r *rand.Rand) url.Values {
 // strongWrite sends a PUT. over is the condition: nil for none, an empty token for "absent".
 func (c *client) strongWrite(k *key, kind check.Kind, over *token) {
 	c.seq++
-	op := check.Op{Client: c.id, Kind: kind, Bucket: k.ref.Bucket, Key: k.ref.Key, Level: check.Strict, Value: fmt.Sprintf("%s/%d.%d", k.ref.Key, c.id, c.seq)}
+	op := check.Op{
+		Client: c.id,
+		Kind:   kind,
+		Bucket: k.ref.Bucket,
+		Key:    k.ref.Key,
+		Level:  check.Strict,
+		Value:  fmt.Sprintf("%s/%d.%d", k.ref.Key, c.id, c.seq),
+	}
 	r := request{method: http.MethodPut, path: keyPath(k.ref), timeout: c.timeout()}
 	if over != nil {
 		op.HasContext, op.Context = true, over.covers
@@ -163,7 +172,10 @@ func (c *client) strongDelete(k *key, over *token) {
 	op := check.Op{Client: c.id, Kind: check.Delete, Bucket: k.ref.Bucket, Key: k.ref.Key, Level: check.Strict}
 	r := request{method: http.MethodDelete, path: keyPath(k.ref), timeout: c.timeout()}
 	if over != nil {
-		op.Kind, op.HasContext, op.Context, r.match = check.CAS, true, over.covers, over.text
+		op.Kind = check.CAS
+		op.HasContext = true
+		op.Context = over.covers
+		r.match = over.text
 	}
 	c.strongOp(k, &r, &op)
 	if op.Outcome == check.OK || op.Outcome == check.Mismatch {
@@ -185,7 +197,10 @@ func (c *client) total(k *key, level int) {
 	s := c.any()
 	op.Node, op.Call = s.name, c.run.now()
 	a := send(context.Background(), c.http, s, &r)
-	op.Return, op.Outcome, op.Version, op.Count = c.run.now(), a.outcome, a.version(), a.count
+	op.Return = c.run.now()
+	op.Outcome = a.outcome
+	op.Version = a.version()
+	op.Count = a.count
 	c.run.history.addRead(op, a.how)
 }
 
@@ -215,12 +230,15 @@ func (c *client) strongOp(k *key, r *request, op *check.Op) {
 		}
 		op.Node = servers[0].name
 		retryable := f.take(sendAll(c.http, servers, r))
-		again := f.outcome == check.NotApplied && retryable || f.outcome == check.Unknown && r.idem != "" && c.rng.IntN(100) < resendPercent
+		again := c.triesAgain(f.outcome, retryable, r.idem != "")
 		if !again || try == attemptsMax {
 			break
 		}
 	}
-	op.Outcome, op.Version, op.Count, op.Return = f.outcome, f.version, f.count, c.run.now()
+	op.Outcome = f.outcome
+	op.Version = f.version
+	op.Count = f.count
+	op.Return = c.run.now()
 	c.run.history.add(*op)
 	if r.idem != "" && f.settled() && c.rng.IntN(100) < repeatPercent { // must not be applied again
 		f.take(sendAll(c.http, []server{c.any()}, r))

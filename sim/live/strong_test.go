@@ -206,20 +206,30 @@ func TestStrongFlawsAreFound(t *testing.T) {
 
 func TestFate(t *testing.T) {
 	ok, other := answer{outcome: check.OK, etag: `"1.1.5"`}, answer{outcome: check.OK, etag: `"1.1.6"`}
-	no, unknown, refused := answer{outcome: check.NotApplied, retryable: true}, answer{outcome: check.Unknown}, answer{outcome: check.Mismatch, etag: `"1.1.5"`}
+	no := answer{outcome: check.NotApplied, retryable: true}
+	unknown := answer{outcome: check.Unknown}
+	refused := answer{outcome: check.Mismatch, etag: `"1.1.5"`}
 	for _, c := range []struct {
 		answers []answer
 		want    check.Outcome
 		differ  bool
 	}{
-		{[]answer{ok}, check.OK, false}, {[]answer{unknown, ok}, check.OK, false}, {[]answer{ok, unknown}, check.OK, false},
-		{[]answer{unknown, no}, check.Unknown, false}, {[]answer{no, unknown}, check.Unknown, false}, {[]answer{no, no}, check.NotApplied, false},
-		{[]answer{unknown, refused}, check.Mismatch, false}, {[]answer{refused, no}, check.Mismatch, false},
-		{[]answer{ok, ok, unknown}, check.OK, false}, {[]answer{ok, other}, check.OK, true}, {[]answer{refused, ok}, check.Mismatch, true},
+		{[]answer{ok}, check.OK, false},
+		{[]answer{unknown, ok}, check.OK, false},
+		{[]answer{ok, unknown}, check.OK, false},
+		{[]answer{unknown, no}, check.Unknown, false},
+		{[]answer{no, unknown}, check.Unknown, false},
+		{[]answer{no, no}, check.NotApplied, false},
+		{[]answer{unknown, refused}, check.Mismatch, false},
+		{[]answer{refused, no}, check.Mismatch, false},
+		{[]answer{ok, ok, unknown}, check.OK, false},
+		{[]answer{ok, other}, check.OK, true},
+		{[]answer{refused, ok}, check.Mismatch, true},
 	} {
 		var f fate
 		retryable := f.take(c.answers)
-		if f.outcome != c.want || (f.contradiction != "") != c.differ || retryable != slices.ContainsFunc(c.answers, func(a answer) bool { return a.retryable }) {
+		if f.outcome != c.want || (f.contradiction != "") != c.differ ||
+			retryable != slices.ContainsFunc(c.answers, func(a answer) bool { return a.retryable }) {
 			t.Errorf("%v: %v %q", c.answers, f.outcome, f.contradiction)
 		}
 	}

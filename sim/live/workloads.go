@@ -81,15 +81,25 @@ func (c *client) newKey(w *active, number int) *key {
 		return c.strongKey(w, name)
 	}
 	q := url.Values{"bucket": {w.bucket}, "key": {name}}
-	a := send(context.Background(), c.http, c.any(), &request{method: http.MethodGet, path: "/v1/cluster/locate", query: q, timeout: time.Second})
+	a := send(context.Background(), c.http, c.any(), &request{
+		method:  http.MethodGet,
+		path:    "/v1/cluster/locate",
+		query:   q,
+		timeout: time.Second,
+	})
 	var at struct {
 		Replicas []string `json:"replicas"`
 	}
 	if a.outcome != check.OK || json.Unmarshal(a.body, &at) != nil || len(at.Replicas) == 0 {
 		return nil
 	}
-	k := &key{ref: check.KeyRef{Bucket: w.bucket, Key: name}, owners: at.Replicas, blind: number%blindEvery == 0 || w.name == "lww",
-		uses: usesMin + c.rng.IntN(usesSpread), tokens: map[int]token{}}
+	k := &key{
+		ref:    check.KeyRef{Bucket: w.bucket, Key: name},
+		owners: at.Replicas,
+		blind:  number%blindEvery == 0 || w.name == "lww",
+		uses:   usesMin + c.rng.IntN(usesSpread),
+		tokens: map[int]token{},
+	}
 	if c.write(k, check.Write, check.Quorum, nil, token{}, false) != check.OK {
 		return nil
 	}
@@ -286,7 +296,7 @@ func (c *client) attempts(k *key, r *request, op *check.Op) (a answer) {
 			op.Outcome = check.Unknown
 		}
 		unknown = unknown || a.outcome == check.Unknown
-		again := a.outcome == check.NotApplied && a.retryable || a.outcome == check.Unknown && r.idem != "" && c.rng.IntN(100) < resendPercent
+		again := c.triesAgain(a.outcome, a.retryable, r.idem != "")
 		if !again || try == attemptsMax {
 			return a
 		}
@@ -317,4 +327,16 @@ func (c *client) pad() int {
 		return c.rng.IntN(2 << 10)
 	}
 	return 100 << 10
+}
+
+// triesAgain decides whether a write is sent once more. One of unknown fate is, sometimes, if its Idempotency-Key makes
+// that safe.
+func (c *client) triesAgain(outcome check.Outcome, retryable, idempotent bool) bool {
+	switch outcome {
+	case check.NotApplied:
+		return retryable
+	case check.Unknown:
+		return idempotent && c.rng.IntN(100) < resendPercent
+	}
+	return false
 }

@@ -148,7 +148,10 @@ func newLanes(in *Input) *lanes {
 }
 
 func (c *chart) finish(x *axis, y float64) {
-	c.W, c.Left, c.Plot, c.Drop = chartWidth, gutter, plotWidth, 10.5
+	c.W = chartWidth
+	c.Left = gutter
+	c.Plot = plotWidth
+	c.Drop = 10.5
 	c.Bottom, c.H = y, y+axisHeight
 	c.Ticks, c.Marks = x.ticks, x.marks
 }

@@ -73,7 +73,13 @@ func keyChart(in *Input, ops []int, cited map[int]bool) chart {
 		c.Boxes = append(c.Boxes, labelled(bars)...)
 	}
 	c.finish(&axis{ticks: r.ticks()}, float64(len(clients))*keyLane)
-	c.Legend = []legend{{"k-read", "read", ""}, {"k-write", "write", ""}, {"k-refused", "refused or failed", ""}, {"k-open", "unknown: open to the end", ""}, {"k-cited", "cited", ""}}
+	c.Legend = []legend{
+		{"k-read", "read", ""},
+		{"k-write", "write", ""},
+		{"k-refused", "refused or failed", ""},
+		{"k-open", "unknown: open to the end", ""},
+		{"k-cited", "cited", ""},
+	}
 	c.Notes = append(c.Notes, "Each call and each return is one step, so that overlaps show; times are not to scale.")
 	return c
 }

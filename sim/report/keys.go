@@ -137,7 +137,8 @@ func keyOf(in *Input, ref check.KeyRef, cited map[int]bool, n int) (keyView, boo
 	ops := around(all, cited, maxOfKey)
 	k.Note = "All " + plural(len(all), "operation") + " on the key, in call order."
 	if len(ops) < len(all) {
-		k.Note = fmt.Sprintf("%s of the key's %s: those nearest to the cited ones, in call order.", thousands(len(ops)), plural(len(all), "operation"))
+		k.Note = fmt.Sprintf("%s of the key's %s: those nearest to the cited ones, in call order.",
+			thousands(len(ops)), plural(len(all), "operation"))
 	}
 	for _, at := range ops {
 		k.Ops.add(row(in, at, cited[at]))
@@ -185,8 +186,18 @@ func around(all []int, cited map[int]bool, most int) []int {
 
 func row(in *Input, at int, cited bool) opView {
 	o := &in.History[at]
-	r := opView{At: at, Call: exact(o.Call), Client: strconv.Itoa(o.Client), Node: text(o.Node), Kind: o.Kind.String(), Level: o.Level.String(),
-		Outcome: strings.ReplaceAll(o.Outcome.String(), "_", " "), Class: fateLegend[fateOf(o)].Class, Version: text(o.Version), Cited: cited}
+	r := opView{
+		At:      at,
+		Call:    exact(o.Call),
+		Client:  strconv.Itoa(o.Client),
+		Node:    text(o.Node),
+		Kind:    o.Kind.String(),
+		Level:   o.Level.String(),
+		Outcome: strings.ReplaceAll(o.Outcome.String(), "_", " "),
+		Class:   fateLegend[fateOf(o)].Class,
+		Version: text(o.Version),
+		Cited:   cited,
+	}
 	if o.Outcome != check.Unknown && o.Outcome != check.Failed {
 		r.Took = clock(o.Return - o.Call)
 	}

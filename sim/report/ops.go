@@ -18,7 +18,11 @@ const (
 	fates
 )
 
-var fateLegend = [fates]legend{{Class: "o-fine", Name: "answered"}, {Class: "o-refused", Name: "refused: had no effect"}, {Class: "o-open", Name: "unknown or failed"}}
+var fateLegend = [fates]legend{
+	{Class: "o-fine", Name: "answered"},
+	{Class: "o-refused", Name: "refused: had no effect"},
+	{Class: "o-open", Name: "unknown or failed"},
+}
 
 func fateOf(o *check.Op) fate {
 	switch o.Outcome {
@@ -108,7 +112,8 @@ func (x *axis) columns(c *chart, cells *[bins][fates]int, y float64, high int) {
 			continue
 		}
 		from := x.end / bins * check.Time(i)
-		title := fmt.Sprintf("from %s: %d answered, %d refused, %d unknown or failed", clock(from), cells[i][fine], cells[i][refused], cells[i][open])
+		title := fmt.Sprintf("from %s: %d answered, %d refused, %d unknown or failed",
+			clock(from), cells[i][fine], cells[i][refused], cells[i][open])
 		base := y + opLane - opPad
 		full := max(sum, high)
 		for f := range fates {
@@ -136,7 +141,12 @@ func (x *axis) cited(c *chart, in *Input, l *lanes, top []float64) {
 			}
 			seen[at] = true
 			o := &in.History[at]
-			c.Dots = append(c.Dots, box{X: x.at(o.Call), Y: top[l.of(o)] + opPad + 2, Class: "o-cited", Title: clip(fmt.Sprintf("operation %d: %v", at, o), maxProse)})
+			c.Dots = append(c.Dots, box{
+				X:     x.at(o.Call),
+				Y:     top[l.of(o)] + opPad + 2,
+				Class: "o-cited",
+				Title: clip(fmt.Sprintf("operation %d: %v", at, o), maxProse),
+			})
 		}
 	}
 	if len(seen) > 0 {

@@ -40,7 +40,8 @@ func render(t *testing.T, in report.Input) string {
 			t.Fatalf("the page has a <%s>", el.Name.Local)
 		}
 		for _, a := range el.Attr {
-			if strings.HasPrefix(a.Name.Local, "on") || a.Name.Local == "src" || a.Name.Local == "href" && !strings.HasPrefix(a.Value, "#") {
+			if strings.HasPrefix(a.Name.Local, "on") || a.Name.Local == "src" ||
+				a.Name.Local == "href" && !strings.HasPrefix(a.Value, "#") {
 				t.Fatalf("<%s %s=%q>", el.Name.Local, a.Name.Local, a.Value)
 			}
 		}
@@ -78,7 +79,8 @@ func holdsEverything(t *testing.T, in report.Input, page string) {
 		}
 		keys := plain[strings.Index(plain, "<h2>The keys</h2>"):]
 		for at := range in.History {
-			if in.History[at].Key == v.Key && in.History[at].Bucket == v.Bucket && !strings.Contains(keys, fmt.Sprintf("<td class=\"n\">%d</td>", at)) {
+			if in.History[at].Key == v.Key && in.History[at].Bucket == v.Bucket &&
+				!strings.Contains(keys, fmt.Sprintf("<td class=\"n\">%d</td>", at)) {
 				t.Errorf("operation %d of %s/%s is missing", at, v.Bucket, v.Key)
 			}
 		}
@@ -98,17 +100,44 @@ func holdsEverything(t *testing.T, in report.Input, page string) {
 func small() report.Input {
 	at := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	return report.Input{
-		Seed: 42, TraceHash: "00ff", Replay: "quorate sim --seed 42", VirtualSeconds: 60, WallSeconds: 0.1, Nodes: []string{"n1", "n2"}, Healed: at(50),
-		Faults: []report.Fault{{ID: 1, Class: "kill", At: at(3), For: at(10), Nodes: []string{"n1"}}, {ID: 2, Class: "loss", At: at(8), For: at(4), Amount: "0.2"},
-			{ID: 3, Class: "pause", At: at(9), Nodes: []string{"n1", "n2"}}},
+		Seed:           42,
+		TraceHash:      "00ff",
+		Replay:         "quorate sim --seed 42",
+		VirtualSeconds: 60,
+		WallSeconds:    0.1,
+		Nodes:          []string{"n1", "n2"},
+		Healed:         at(50),
+		Faults: []report.Fault{
+			{ID: 1, Class: "kill", At: at(3), For: at(10), Nodes: []string{"n1"}},
+			{ID: 2, Class: "loss", At: at(8), For: at(4), Amount: "0.2"},
+			{ID: 3, Class: "pause", At: at(9), Nodes: []string{"n1", "n2"}},
+		},
 		History: []check.Op{
 			{Client: 1, Kind: check.Write, Bucket: "b", Key: "k", Call: at(1), Return: at(2), Value: "a", Node: "n1"},
-			{Client: 2, Kind: check.Write, Bucket: "b", Key: "k", Call: at(4), Outcome: check.Unknown, Value: "c", Node: "n2", HasContext: true, Context: []string{"a"}},
+			{
+				Client:     2,
+				Kind:       check.Write,
+				Bucket:     "b",
+				Key:        "k",
+				Call:       at(4),
+				Outcome:    check.Unknown,
+				Value:      "c",
+				Node:       "n2",
+				HasContext: true,
+				Context:    []string{"a"},
+			},
 			{Client: 1, Kind: check.Read, Bucket: "b", Key: "k", Call: at(5), Return: at(6), Node: "n2"},
 			{Client: 1, Kind: check.Read, Bucket: "b", Key: "other", Call: at(7), Return: at(8), Read: []string{"x"}, Node: "n2"},
 		},
-		Violations: []report.Violation{{At: at(7), Violation: check.Violation{Check: "eventual", Kind: check.Lost, Bucket: "b", Key: "k", Detail: "gone", Ops: []int{2, 0}}}},
-		Scenarios:  []report.Scenario{{ID: "F33", About: "power", Reached: true}, {ID: "F46", About: "session"}, {ID: "F01", About: "strong", Later: "strong mode"}},
+		Violations: []report.Violation{{
+			At:        at(7),
+			Violation: check.Violation{Check: "eventual", Kind: check.Lost, Bucket: "b", Key: "k", Detail: "gone", Ops: []int{2, 0}},
+		}},
+		Scenarios: []report.Scenario{
+			{ID: "F33", About: "power", Reached: true},
+			{ID: "F46", About: "session"},
+			{ID: "F01", About: "strong", Later: "strong mode"},
+		},
 	}
 }
 
@@ -116,9 +145,11 @@ func TestASmallRun(t *testing.T) {
 	in := small()
 	page := render(t, in)
 	holdsEverything(t, in, page)
-	for _, want := range []string{"1 violation", "seed <b>42</b>", "00ff", "quorate sim --seed 42", "#2 loss at 8.00 s to 12.00 s (4.00 s), 0.2", "→ not found",
+	for _, want := range []string{"1 violation", "seed <b>42</b>", "00ff", "quorate sim --seed 42",
+		"#2 loss at 8.00 s to 12.00 s (4.00 s), 0.2", "→ not found",
 		"1 reached", "1 not reached in this run", "1 unreachable", "<li><b class=\"dim\">F01</b> strong <span class=\"dim\">(strong mode)",
-		"0 answered, 0 refused, 1 unknown or failed</title>", "answered <b>3</b>", "unknown or failed <b>1</b>", "all faults healed at 50.00 s"} {
+		"0 answered, 0 refused, 1 unknown or failed</title>", "answered <b>3</b>", "unknown or failed <b>1</b>",
+		"all faults healed at 50.00 s"} {
 		if !strings.Contains(html.UnescapeString(page), want) {
 			t.Errorf("the page lacks %q", want)
 		}
@@ -137,17 +168,31 @@ func TestACleanRunAndAnEmptyOne(t *testing.T) {
 }
 
 func TestHostileTextStaysText(t *testing.T) {
-	for _, evil := range []string{`</style></title></svg><script>alert(1)</script>`, `" onload="alert(1)`, "{{.}}", "\x00\xff\xfe\x1b[31m", "]]><!--", "javascript:alert(1)", strings.Repeat("long", 1<<16)} {
+	for _, evil := range []string{`</style></title></svg><script>alert(1)</script>`, `" onload="alert(1)`, "{{.}}",
+		"\x00\xff\xfe\x1b[31m", "]]><!--", "javascript:alert(1)", strings.Repeat("long", 1<<16)} {
 		in := small()
-		in.Title, in.TraceHash, in.Replay, in.Nodes[0] = evil, evil, evil, evil
+		in.Title = evil
+		in.TraceHash = evil
+		in.Replay = evil
+		in.Nodes[0] = evil
 		in.Options, in.Counts = []report.Pair{{Name: evil, Value: evil}}, []report.Pair{{Name: evil, Value: evil}}
 		in.Faults[0] = report.Fault{Class: evil, About: evil, Amount: evil, Nodes: []string{evil}, At: time.Second, For: time.Minute}
 		for i := range in.History {
 			o := &in.History[i]
-			o.Bucket, o.Key, o.Value, o.Version, o.Node, o.Context, o.Read = evil, evil, evil, evil, evil, []string{evil}, []string{evil}
+			o.Bucket = evil
+			o.Key = evil
+			o.Value = evil
+			o.Version = evil
+			o.Node = evil
+			o.Context = []string{evil}
+			o.Read = []string{evil}
 		}
 		v := &in.Violations[0].Violation
-		v.Kind, v.Check, v.Bucket, v.Key, v.Detail = evil, evil, evil, evil, evil
+		v.Kind = evil
+		v.Check = evil
+		v.Bucket = evil
+		v.Key = evil
+		v.Detail = evil
 		in.Scenarios = append(in.Scenarios, report.Scenario{ID: evil, About: evil, Later: evil})
 		if page := render(t, in); len(page) > 300_000 {
 			t.Errorf("%.20q makes a page of %d bytes", evil, len(page))
@@ -172,22 +217,42 @@ func TestABigRunStaysBounded(t *testing.T) {
 	in := small()
 	var ops []int
 	for i := range 200_000 {
-		in.History = append(in.History, check.Op{Client: i % 50, Kind: check.Write, Bucket: "b", Key: fmt.Sprint("k", i%20), Value: fmt.Sprint(i),
-			Call: time.Duration(i) * time.Millisecond, Return: time.Duration(i+2) * time.Millisecond, Node: fmt.Sprint("n", i%100)})
+		in.History = append(in.History, check.Op{
+			Client: i % 50,
+			Kind:   check.Write,
+			Bucket: "b",
+			Key:    fmt.Sprint("k", i%20),
+			Value:  fmt.Sprint(i),
+			Call:   time.Duration(i) * time.Millisecond,
+			Return: time.Duration(i+2) * time.Millisecond,
+			Node:   fmt.Sprint("n", i%100),
+		})
 		ops = append(ops, len(in.History)-1)
 	}
 	for i := range 20_000 {
-		in.Faults = append(in.Faults, report.Fault{ID: i + 10, Class: "pause", At: time.Duration(i) * 10 * time.Millisecond, For: 1 << 62, Nodes: []string{"n1", "n7"}})
+		in.Faults = append(in.Faults, report.Fault{
+			ID:    i + 10,
+			Class: "pause",
+			At:    time.Duration(i) * 10 * time.Millisecond,
+			For:   1 << 62,
+			Nodes: []string{"n1", "n7"},
+		})
 	}
 	for i := range 1000 {
 		in.Nodes = append(in.Nodes, fmt.Sprint("n", i+3))
-		in.Violations = append(in.Violations, report.Violation{Violation: check.Violation{Kind: check.Stale, Bucket: "b", Key: fmt.Sprint("k", i%20), Ops: ops}})
+		in.Violations = append(in.Violations, report.Violation{Violation: check.Violation{
+			Kind:   check.Stale,
+			Bucket: "b",
+			Key:    fmt.Sprint("k", i%20),
+			Ops:    ops,
+		}})
 	}
 	page := html.UnescapeString(render(t, in))
 	if len(page) > 8<<20 {
 		t.Errorf("a page of %d bytes", len(page))
 	}
-	for _, want := range []string{"are not drawn.", "more violations are not shown", "more operations cited.", "more keys are not shown in full", "those nearest to the cited ones",
+	for _, want := range []string{"are not drawn.", "more violations are not shown", "more operations cited.",
+		"more keys are not shown in full", "those nearest to the cited ones",
 		"beyond those drawn", "Only the first 500 of the operations cited are marked"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page does not say %q", want)
@@ -198,7 +263,12 @@ func TestABigRunStaysBounded(t *testing.T) {
 func TestTimesThatMakeNoSense(t *testing.T) {
 	in := small()
 	in.VirtualSeconds, in.WallSeconds = -5, 0
-	in.Faults = append(in.Faults, report.Fault{ID: 9, Class: "odd", At: -time.Hour, For: -time.Second}, report.Fault{ID: 10, Class: "odd", At: check.Forever, For: check.Forever})
+	in.Faults = append(in.Faults, report.Fault{
+		ID:    9,
+		Class: "odd",
+		At:    -time.Hour,
+		For:   -time.Second,
+	}, report.Fault{ID: 10, Class: "odd", At: check.Forever, For: check.Forever})
 	in.History[0].Call, in.History[0].Return = -time.Hour, check.Forever
 	in.History[2].Return = -1
 	render(t, in)

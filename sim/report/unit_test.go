@@ -10,8 +10,15 @@ import (
 )
 
 func TestTimesAsAPersonReadsThem(t *testing.T) {
-	for in, want := range map[time.Duration]string{0: "0 ms", 40 * time.Microsecond: "40 µs", 250 * time.Millisecond: "250 ms", 12400 * time.Millisecond: "12.40 s",
-		187200 * time.Millisecond: "3:07.2", time.Hour + 3*time.Second: "1:00:03", -time.Second: "-1.00 s"} {
+	for in, want := range map[time.Duration]string{
+		0:                         "0 ms",
+		40 * time.Microsecond:     "40 µs",
+		250 * time.Millisecond:    "250 ms",
+		12400 * time.Millisecond:  "12.40 s",
+		187200 * time.Millisecond: "3:07.2",
+		time.Hour + 3*time.Second: "1:00:03",
+		-time.Second:              "-1.00 s",
+	} {
 		if got := clock(in); got != want {
 			t.Errorf("%d is written %q, not %q", in, got, want)
 		}
@@ -29,7 +36,8 @@ func TestAroundKeepsTheCitedAndTheirNeighbours(t *testing.T) {
 		all[i] = 1000 + i
 	}
 	got := around(all, map[int]bool{1000: true, 1050: true}, 7)
-	if want := []int{1000, 1001, 1002, 1048, 1049, 1050, 1051}; !slices.Equal(got, want) && !slices.Equal(got, []int{1000, 1001, 1002, 1049, 1050, 1051, 1052}) {
+	if want := []int{1000, 1001, 1002, 1048, 1049, 1050,
+		1051}; !slices.Equal(got, want) && !slices.Equal(got, []int{1000, 1001, 1002, 1049, 1050, 1051, 1052}) {
 		t.Errorf("got %v", got)
 	}
 	if got := around(all, nil, 7); len(got) != 7 {
@@ -58,9 +66,23 @@ func TestBarsOfALaneDoNotHideEachOther(t *testing.T) {
 }
 
 func TestEveryFaultClassHasItsFamily(t *testing.T) {
-	for class, want := range map[string]string{"kill": "g-process", "kill_all": "g-process", "clock_back_restart": "g-clock", "one_way": "g-network",
-		"one-way": "g-network", "client_links": "g-network", "enospc": "g-disk", "disk-full": "g-disk", "raft-pause": "g-ring", "epochs": "g-ring",
-		"stragglers": "g-network", "slow": "g-network", "storm": "g-process", "rollback": "g-disk", "something": otherGroup} {
+	for class, want := range map[string]string{
+		"kill":               "g-process",
+		"kill_all":           "g-process",
+		"clock_back_restart": "g-clock",
+		"one_way":            "g-network",
+		"one-way":            "g-network",
+		"client_links":       "g-network",
+		"enospc":             "g-disk",
+		"disk-full":          "g-disk",
+		"raft-pause":         "g-ring",
+		"epochs":             "g-ring",
+		"stragglers":         "g-network",
+		"slow":               "g-network",
+		"storm":              "g-process",
+		"rollback":           "g-disk",
+		"something":          otherGroup,
+	} {
 		if got := groupOf(class); got != want {
 			t.Errorf("%s is in %s, not %s", class, got, want)
 		}

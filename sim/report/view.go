@@ -44,8 +44,15 @@ type kindCount struct {
 }
 
 func newView(in *Input) *view {
-	v := &view{Title: text(in.Title), Seed: strconv.FormatUint(in.Seed, 10), Hash: text(in.TraceHash), Replay: clip(in.Replay, maxProse),
-		Clean: len(in.Violations) == 0, Options: pairs(in.Options), Counts: pairs(in.Counts)}
+	v := &view{
+		Title:   text(in.Title),
+		Seed:    strconv.FormatUint(in.Seed, 10),
+		Hash:    text(in.TraceHash),
+		Replay:  clip(in.Replay, maxProse),
+		Clean:   len(in.Violations) == 0,
+		Options: pairs(in.Options),
+		Counts:  pairs(in.Counts),
+	}
 	if in.Title == "" {
 		v.Title = "quorate"
 	}
@@ -85,8 +92,12 @@ func (v *view) verdict(in *Input) {
 
 func tiles(in *Input) []Pair {
 	virtual := time.Duration(in.VirtualSeconds * float64(time.Second))
-	out := []Pair{{"virtual time", clock(virtual)}, {"wall time", fmt.Sprintf("%.2f s", in.WallSeconds)}, {"nodes", strconv.Itoa(len(in.Nodes))},
-		{"faults", thousands(len(in.Faults))}}
+	out := []Pair{
+		{"virtual time", clock(virtual)},
+		{"wall time", fmt.Sprintf("%.2f s", in.WallSeconds)},
+		{"nodes", strconv.Itoa(len(in.Nodes))},
+		{"faults", thousands(len(in.Faults))},
+	}
 	if len(in.History) > 0 {
 		out = append(out, Pair{"operations", thousands(len(in.History))})
 	}

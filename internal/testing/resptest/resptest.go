@@ -26,7 +26,8 @@ func Encode(commands ...string) (b []byte) {
 		args := strings.Split(command, " ")
 		b = fmt.Appendf(b, "*%d\r\n", len(args))
 		for _, arg := range args {
-			if arg = strings.ReplaceAll(arg, "%20", " "); arg == `""` {
+			arg = strings.ReplaceAll(arg, "%20", " ")
+			if arg == `""` {
 				arg = ""
 			}
 			b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(arg), arg)
@@ -50,7 +51,8 @@ func (c *Client) Ask(command string) string { return c.Do(command)[0] }
 // Reply reads one reply: +OK, -ERR text, :1, "bulk", nil, _ for RESP3's null, [array], {map}, or closed.
 func (c *Client) Reply() string {
 	line, err := c.in.ReadString('\n')
-	if line = strings.TrimSuffix(line, "\r\n"); err != nil || line == "" {
+	line = strings.TrimSuffix(line, "\r\n")
+	if err != nil || line == "" {
 		return "closed"
 	}
 	n, _ := strconv.Atoi(line[1:])

@@ -75,9 +75,21 @@ func (c *Cluster) start(size int, change []func(*node.Config)) error {
 		}
 		name := fmt.Sprintf("n%d", i+1)
 		cfg := node.Config{
-			Name: name, Data: filepath.Join(c.dir, name), API: "127.0.0.1:0", Frames: "127.0.0.1:0", Gossip: gossip, Peer: peer,
-			Join: join, BootstrapExpect: size, Partitions: 16, Replicas: 3, Shards: 1,
-			MaxValueBytes: 1 << 20, MaxInFlight: 4096, HintBytesMax: 16 << 20, NameWait: time.Second,
+			Name:            name,
+			Data:            filepath.Join(c.dir, name),
+			API:             "127.0.0.1:0",
+			Frames:          "127.0.0.1:0",
+			Gossip:          gossip,
+			Peer:            peer,
+			Join:            join,
+			BootstrapExpect: size,
+			Partitions:      16,
+			Replicas:        3,
+			Shards:          1,
+			MaxValueBytes:   1 << 20,
+			MaxInFlight:     4096,
+			HintBytesMax:    16 << 20,
+			NameWait:        time.Second,
 		}
 		for _, f := range change {
 			f(&cfg)
