@@ -46,4 +46,16 @@
 //   - The lead of a Round answers its requests like any other store, and calls Want for its
 //     exchanges. After the commit each owner raises its purge clock, calls Expire on each key, and
 //     drops those that are Purgeable.
+//
+// # Invariants
+//
+//  1. Repair only joins objects. No exchange removes anything, so a wrong tree or a lost message costs time and not data.
+//  2. Two replicas compare trees only under the same epoch and generation.
+//  3. A tombstone is dropped only below a purge clock that Raft has committed, after a round has shown that every owner
+//     has it.
+//
+// # The design that lost
+//
+// Tombstones could expire after a grace period, as Cassandra's do. A replica that is away for longer then brings deleted
+// values back. A purge round needs no such bet on time: while an owner is away, tombstones stay.
 package antientropy

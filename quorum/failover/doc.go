@@ -30,4 +30,9 @@
 // The controller affects only liveness: any primary must seal before it leads (S6). It keeps no
 // durable state, because stores repeat their reports to a new leader. Two controllers at once do
 // no harm, because every change is a compare-and-swap on the epoch (S1).
+//
+// # The design that lost
+//
+// The controller could act on gossip's verdict that a node is dead. But gossip says whether some node reaches the
+// primary, not whether its followers do, and only they can tell that the partition has stopped.
 package failover
