@@ -41,7 +41,10 @@ func inTwoWays(t *testing.T, nodes int, f func(w *twoWays)) {
 	inBubble(t, nodes, func(b *bubble) {
 		for _, n := range b.nodes {
 			n.conf = func(c *Config) {
-				c.Frames, c.MaxValueBytes, c.DiskReserve = n.addr(7403), 100<<10, 1
+				c.Frames = n.addr(7403)
+				c.Insecure = true
+				c.MaxValueBytes = 100 << 10
+				c.DiskReserve = 1
 			}
 		}
 		w := &twoWays{bubble: b, conns: map[string]*client.FramesConn{}}

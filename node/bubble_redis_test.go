@@ -254,9 +254,3 @@ func TestBubbleRedisIsGuarded(t *testing.T) {
 		r.play(n, "GET k => -NOAUTH unauthenticated: this cluster requires TLS...")
 	})
 }
-
-func TestTheRedisPortIsNotExposedByAccident(t *testing.T) {
-	if _, err := redisPort(Config{Redis: "0.0.0.0:0"}, seams{}); err == nil || !strings.Contains(err.Error(), "--redis 0.0.0.0:0") {
-		t.Errorf("got %v, want a refusal", err)
-	}
-}

@@ -15,7 +15,7 @@ type Config struct {
 	API             string        `koanf:"api" doc:"Listen address for the HTTP API and metrics." default:"127.0.0.1:7400"`
 	Gossip          string        `koanf:"gossip" doc:"Listen address for gossip (TCP and UDP)." default:"127.0.0.1:7401"`
 	Peer            string        `koanf:"peer" doc:"Listen address for peer RPC and Raft." default:"127.0.0.1:7402"`
-	Frames          string        `koanf:"frames" doc:"Listen address for the binary client protocol (frames), the Go client's faster transport; empty disables it. Must be a loopback address unless trust is set."`
+	Frames          string        `koanf:"frames" doc:"Listen address for the binary client protocol (frames), the Go client's faster transport; empty disables it. Must be a loopback address unless trust or insecure is set."`
 	Redis           string        `koanf:"redis" doc:"Listen address for Redis clients; empty disables it. Must be a loopback address unless trust or insecure is set."`
 	RedisDatabases  []string      `koanf:"redis-databases" doc:"Strong or last-write-wins buckets that Redis clients see as databases 0, 1 and so on. Use the same list on all nodes. If unset, database 0 is the bucket redis."`
 	Trust           string        `koanf:"trust" doc:"Directory with this node's ca.crt, node.crt, node.key and gossip.keys, made by quorate trust create. It is read again every 30 s and on SIGHUP."`
@@ -35,7 +35,7 @@ type Config struct {
 	LogFormat       string        `koanf:"log-format" doc:"text, json, or auto (text on a terminal)." default:"auto"`
 	Shards          int           `koanf:"shards" doc:"Number of event loops in the data path; 0 means one per processor." default:"0"`
 	MaxValueBytes   int           `koanf:"max-value-bytes" doc:"Maximum size of a value, up to 4194304." default:"1048576"`
-	MaxInFlight     int           `koanf:"max-in-flight" doc:"Maximum number of concurrent client requests; further ones get 503." default:"4096"`
+	MaxInFlight     int           `koanf:"max-in-flight" doc:"Maximum number of concurrent client requests on all ports together; further ones are refused as overloaded." default:"4096"`
 	MaxWatches      int           `koanf:"max-watches" doc:"Maximum number of open watches; further ones get 503." default:"1024"`
 	HintBytesMax    int64         `koanf:"hint-bytes-max" doc:"Maximum bytes of hints kept for unreachable stores. Above it the oldest hints are dropped, as with hint-age; at one eighth above it new hints are refused." default:"1073741824"`
 	HintAge         time.Duration `koanf:"hint-age" doc:"Drop older hints once the other owners have their data, and compare the partition in full instead; 0s disables it." default:"3h"`

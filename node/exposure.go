@@ -33,7 +33,18 @@ func beyondLoopback(addr string) bool {
 func (c *Config) CheckExposure() error {
 	exposed := c.exposed()
 	if len(exposed) == 0 || c.Trust != "" || c.Insecure || store.InCluster(c.Data) {
-		return c.checkRedis()
+		return c.checkOptionalPorts()
+	}
+	return exposureError(exposed)
+}
+
+// checkOptionalPorts holds the frames and Redis ports to that choice even in a directory that is in a cluster. No cluster
+// needs them to start.
+func (c *Config) checkOptionalPorts() error {
+	optional := Config{Frames: c.Frames, Redis: c.Redis}
+	exposed := optional.exposed()
+	if len(exposed) == 0 || c.Trust != "" || c.Insecure {
+		return nil
 	}
 	return exposureError(exposed)
 }

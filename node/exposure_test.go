@@ -1,6 +1,9 @@
 package node
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestBeyondLoopback(t *testing.T) {
 	for addr, want := range map[string]bool{"127.0.0.1:1": false, "127.9.9.9:1": false, "[::1]:1": false, "localhost:1": false, "": false,
@@ -19,6 +22,16 @@ func TestANewDirectoryIsNotExposedByAccident(t *testing.T) {
 		trusting.Trust, insecure.Insecure = "dir", true
 		if c.CheckExposure() == nil || trusting.CheckExposure() != nil || insecure.CheckExposure() != nil {
 			t.Errorf("%v: want a refusal, but only without --trust and --insecure", c.exposed())
+		}
+	}
+}
+
+// This holds for every start, even that of a directory which is in a cluster.
+func TestOptionalPortsAreNotExposedByAccident(t *testing.T) {
+	for flag, c := range map[string]Config{"--frames": {Frames: "0.0.0.0:0"}, "--redis": {Redis: "[::]:0"}} {
+		_, err := openPorts(c, seams{}, nil)
+		if err == nil || !strings.Contains(err.Error(), flag+" "+c.Frames+c.Redis) {
+			t.Errorf("got %v, want a refusal that names %s", err, flag)
 		}
 	}
 }

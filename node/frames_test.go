@@ -1,8 +1,6 @@
 package node
 
 import (
-	"errors"
-	"strings"
 	"testing"
 	"time"
 
@@ -11,30 +9,6 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
-
-// A port beyond loopback is refused with an explanation, unless the node has a trust directory.
-func TestFramesPort(t *testing.T) {
-	for _, c := range []struct {
-		frames, trust string
-		want          error
-	}{
-		{"", "", nil},
-		{"127.0.0.1:0", "", nil},
-		{"0.0.0.0:0", "dir", nil},
-		{"0.0.0.0:0", "", frames.ErrNeedsTrust},
-	} {
-		l, err := framesPort(Config{Frames: c.frames, Trust: c.trust}, seams{})
-		if !errors.Is(err, c.want) || (l != nil) != (err == nil && c.frames != "") {
-			t.Errorf("%s with trust %q: got %v, want %v", c.frames, c.trust, err, c.want)
-		}
-		if err != nil && !strings.Contains(err.Error(), "--frames") {
-			t.Errorf("the flag is not named: %v", err)
-		}
-		if l != nil {
-			_ = l.Close()
-		}
-	}
-}
 
 // answered collects the replies of requests that were handed over together.
 type answered []protocol.Code

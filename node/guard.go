@@ -1,10 +1,6 @@
 package node
 
-import (
-	"net"
-
-	"github.com/quoratedb/quorate/node/guard"
-)
+import "github.com/quoratedb/quorate/node/guard"
 
 // guardPorts puts a guard in front of the client ports, unless the node runs without --trust.
 func (n *Node) guardPorts(p *ports) {
@@ -13,9 +9,5 @@ func (n *Node) guardPorts(p *ports) {
 	}
 	p.guard = guard.New(guard.Config{Trust: n.trust, Ring: n.membership.Ring, Refresh: n.membership.Refresh, Log: n.log,
 		Required: func() bool { return !n.acceptsPlain() }})
-	for _, l := range []*net.Listener{&p.api, &p.frames, &p.redis} {
-		if *l != nil {
-			*l = p.guard.Listen(*l)
-		}
-	}
+	p.api = p.guard.Listen(p.api)
 }

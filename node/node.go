@@ -20,7 +20,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
@@ -63,7 +62,6 @@ type Node struct {
 	api          *h1.Server
 	apiAddr      string
 
-	frames     *frames.Server // nil if disabled
 	framesAddr string
 	clients    *gate.Gate
 	maxConns   clientConns
@@ -192,9 +190,7 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.rest.Go(func() { n.followTrust(ctx, n.completeTrust) })
 	n.openGate(backend{n}, n.registry)
 	n.guardPorts(&ports)
-	if err = n.serveFrames(&ports); err != nil {
-		return errors.Join(err, ports.closeClients())
-	}
+	n.serveFrames(&ports)
 	n.serveRedis(&ports)
 	n.serve(&ports)
 	return nil
@@ -347,12 +343,11 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.handOver(ctx)
 	var errs []error
 	drained := make(chan error, 2) // the front ends drain concurrently
-	go func() { drained <- n.stopFrames(ctx) }()
 	go func() { drained <- n.clients.Shutdown(ctx) }()
 	if err := n.api.Shutdown(ctx); err != nil {
 		errs = append(errs, fmt.Errorf("requests were still in flight: %w", err), n.api.Close())
 	}
-	errs = append(errs, <-drained, <-drained)
+	errs = append(errs, <-drained)
 	return errors.Join(append(errs, n.undo())...)
 }
 

@@ -28,16 +28,19 @@ type ports struct {
 
 // openPorts runs first, so that a port in use fails the start before anything is changed.
 func openPorts(cfg Config, s seams, log *slog.Logger) (p ports, err error) {
+	if err := cfg.checkOptionalPorts(); err != nil {
+		return p, err
+	}
 	if p.api, err = listen(s, "--api", cfg.API); err != nil {
 		return p, err
 	}
 	if p.peer, err = listen(s, "--peer", cfg.Peer); err != nil {
 		return p, errors.Join(err, p.api.Close())
 	}
-	if p.frames, err = framesPort(cfg, s); err != nil {
+	if p.frames, err = listenIfSet(s, "--frames", cfg.Frames); err != nil {
 		return p, errors.Join(err, p.close())
 	}
-	if p.redis, err = redisPort(cfg, s); err != nil {
+	if p.redis, err = listenIfSet(s, "--redis", cfg.Redis); err != nil {
 		return p, errors.Join(err, p.close())
 	}
 	host, err := ownHost(cfg, log)
@@ -99,6 +102,14 @@ func listen(s seams, flag, addr string) (net.Listener, error) {
 		return nil, fmt.Errorf("%s %s: %w", flag, addr, err)
 	}
 	return l, nil
+}
+
+// listenIfSet is listen for an optional port. It returns nil if addr is empty.
+func listenIfSet(s seams, flag, addr string) (net.Listener, error) {
+	if addr == "" {
+		return nil, nil
+	}
+	return listen(s, flag, addr)
 }
 
 func (n *Node) membershipConfig(p ports) membership.Config {

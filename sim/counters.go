@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -68,7 +68,7 @@ func tally(o *order) {
 
 func (l *load) identifyIncrement(w *World, req *step.Request) {
 	text := fmt.Sprintf("%d-%d", epochMS+w.now.Milliseconds(), l.ids())
-	req.StrongID = render.StrongID(text)
+	req.StrongID = validate.StrongID(text)
 	l.keyTexts[req.StrongID] = text
 }
 

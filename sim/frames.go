@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -45,14 +46,14 @@ func (l *load) carry(w *World, c *call) *step.Request {
 		w.violate(Violation{Check: "frames", Kind: "CODEC", Detail: fmt.Sprintf("a request does not decode: %v", err)})
 		return req
 	}
-	out := &step.Request{}
-	params := frames.Params(&f.request)
-	fault := params.Request(out, req.ID)
+	out := &step.Request{ID: req.ID}
+	frames.CopyRequest(out, &f.request)
+	fault := validate.Request(out)
 	if fault == nil {
-		fault = params.For(out, &hashring.Bucket{Mode: c.mode()}, nil) // the mode is enough to resolve "all"
+		fault = validate.ForBucket(out, &hashring.Bucket{Mode: c.mode()}, nil) // the mode is enough to resolve "all"
 	}
 	if fault == nil && out.Op == protocol.OpPut {
-		fault = render.PutValue(out, f.request.Value, f.request.ContentType, "", protocol.MaxValue)
+		fault = validate.Value(out, protocol.MaxValue)
 	}
 	if fault != nil {
 		w.violate(Violation{Check: "frames", Kind: "REFUSED", Detail: fmt.Sprintf("op %d is refused: %v", req.Op, fault)})

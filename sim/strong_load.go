@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -304,7 +304,7 @@ func parseCount(b []byte) (n int64) {
 func (l *load) newID(w *World, n *node) strong.RequestID {
 	l.reqSeq++
 	text := fmt.Sprintf("%d-%x.%x", n.wall(), w.opt.Seed, l.reqSeq)
-	id := render.StrongID(text)
+	id := validate.StrongID(text)
 	l.keyTexts[id] = text
 	return id
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -19,6 +20,8 @@ import (
 
 // framesBackend is an in-memory store behind the real frames server.
 type framesBackend struct {
+	gate.Backend // frames use neither Do nor Admit
+
 	ring   *hashring.Ring
 	mu     sync.Mutex
 	kv     map[string]*version.Object
@@ -86,11 +89,13 @@ func TestRunOverFrames(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := newFramesBackend(t)
-	s, err := frames.Serve(ln, frames.Config{Backend: b, Self: func() render.Self { return render.Self{SID: hashring.SID{1}, Node: "n1", Cluster: hashring.SID{9}} }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close() })
+	g := gate.New(gate.Config{Backend: b})
+	frames.Serve(ln, frames.Config{
+		Gate:    g,
+		Backend: b,
+		Self:    func() render.Self { return render.Self{SID: hashring.SID{1}, Node: "n1", Cluster: hashring.SID{9}} },
+	})
+	t.Cleanup(func() { _ = g.Shutdown(t.Context()) })
 	d, err := Open("frames", []string{ln.Addr().String()}, Opts{"bucket": "default", "conns": "2"})
 	if err != nil {
 		t.Fatal(err)

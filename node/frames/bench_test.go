@@ -43,8 +43,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 			all.Wait()
 			b.StopTimer()
 			b.ReportMetric(float64((processCPU()-before).Microseconds())/float64(b.N), "cpu-µs/op")
-			s := r.s.Stats()
-			b.ReportMetric(float64(s.Writes)/float64(s.Requests), "writes/op")
+			b.ReportMetric(float64(r.s.writes.Load())/float64(b.N), "writes/op")
 		})
 	}
 }

@@ -7,6 +7,17 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 )
 
+const (
+	// freeUnsent is how many bytes of unsent replies a connection may hold uncharged. The excess is charged to the
+	// gate's memory in steps of chargeStep.
+	freeUnsent = 256 << 10
+	chargeStep = 1 << 20
+	// pauseUnsent is the backlog of replies, in bytes, at which the server stops reading requests.
+	pauseUnsent = 8 << 20
+	// maxUnsent is the hard limit of that backlog. Reads that complete beyond it are refused.
+	maxUnsent = 64 << 20
+)
+
 // charge accounts for a connection's unsent replies beyond freeUnsent.
 type charge struct {
 	bytes atomic.Int64 // bytes charged; 0 if no account is open
@@ -31,7 +42,7 @@ func (c *conn) chargeUnsent(unsent int64) bool {
 		return true // replies are discarded from now on
 	}
 	if x.account == nil {
-		x.account = c.s.Answers.Open(func() { _ = c.nc.SetWriteDeadline(longAgo) })
+		x.account = c.s.Gate.Memory().Open(func() { _ = c.stream.SetWriteDeadline(longAgo) })
 	}
 	for c.unsent.Load() > freeUnsent+x.bytes.Load() {
 		if !x.account.TryGrow(chargeStep) {
@@ -70,7 +81,8 @@ func (c *conn) wrote(n int) {
 func (x *charge) close() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.closed = true; x.account != nil {
+	x.closed = true
+	if x.account != nil {
 		x.account.Close()
 		x.account = nil
 	}

@@ -24,23 +24,11 @@ func TestAnotherClusterIsRefused(t *testing.T) {
 	}
 }
 
-func TestListenWithoutTrust(t *testing.T) {
-	for addr, ok := range map[string]bool{"127.0.0.1:7403": true, "[::1]:7403": true, "0.0.0.0:7403": false, "10.0.0.1:7403": false, "[::]:7403": false} {
-		a, err := net.ResolveTCPAddr("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := CheckListen(a); (err == nil) != ok || err != nil && !errors.Is(err, ErrNeedsTrust) {
-			t.Errorf("%s: %v", addr, err)
-		}
-	}
-}
-
 func TestTooManyConnections(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.MaxConns = 2 })
+	r := newRig(t, func(c *options) { c.MaxConns = 2 })
 	a := r.dial(client.FramesConfig{})
 	r.dial(client.FramesConfig{})
-	eventually(t, "both are counted", func() bool { return r.s.Stats().Conns == 2 })
+	eventually(t, "both are counted", func() bool { return r.s.port.Stats().Conns == 2 })
 	var no *protocol.RefusedError
 	if _, err := r.tryDial(client.FramesConfig{}); !errors.As(err, &no) || no.Code != protocol.RefusedBusy {
 		t.Error(err)
@@ -51,9 +39,9 @@ func TestTooManyConnections(t *testing.T) {
 
 // Connections that never finish the handshake do not lock clients out.
 func TestStrangers(t *testing.T) {
-	r := newRig(t, nil)
-	for range maxPending + 20 {
-		nc, err := net.Dial("tcp", r.s.Addr().String())
+	r := newRig(t, func(o *options) { o.MaxConns = 16 })
+	for range 100 {
+		nc, err := net.Dial("tcp", r.addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -62,7 +50,7 @@ func TestStrangers(t *testing.T) {
 	if rep := do(t, r.dial(client.FramesConfig{}), put("k", nil)); rep.Status != 204 {
 		t.Errorf("%+v", rep)
 	}
-	nc, err := net.Dial("tcp", r.s.Addr().String())
+	nc, err := net.Dial("tcp", r.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +58,7 @@ func TestStrangers(t *testing.T) {
 	if _, err := nc.Write([]byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "garbage", func() bool { return r.s.Stats().Garbage > 0 })
+	eventually(t, "garbage", func() bool { return r.s.garbage.Load() > 0 })
 }
 
 // TestStrangersDoNotFillTheLog: connections that anybody can make are counted, and few
@@ -79,7 +67,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 	r := newRig(t, nil)
 	const n = 500
 	for i := range n {
-		nc, err := net.Dial("tcp", r.s.Addr().String())
+		nc, err := net.Dial("tcp", r.addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -95,7 +83,7 @@ func TestStrangersDoNotFillTheLog(t *testing.T) {
 		_, _ = io.Copy(io.Discard, nc) // until the server has closed it
 		_ = nc.Close()
 	}
-	eventually(t, "all are counted", func() bool { s := r.s.Stats(); return s.Garbage == n/2 && s.Refused == n/2 })
+	eventually(t, "all are counted", func() bool { s := r.s.port.Stats(); return r.s.garbage.Load() == n/2 && s.Refused == n/2 })
 	if lines := strings.Count(r.l.String(), "\n"); lines != 2 {
 		t.Errorf("%d lines for %d connections, want one for each kind:\n%s", lines, n, r.l)
 	}
@@ -114,7 +102,7 @@ func TestVersions(t *testing.T) {
 		{0, 0, protocol.RefusedVersion},
 		{3, 1, protocol.RefusedVersion},
 	} {
-		nc, err := net.Dial("tcp", r.s.Addr().String())
+		nc, err := net.Dial("tcp", r.addr)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -41,21 +41,12 @@ func (p *pipes) Close() error {
 
 func (p *pipes) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
 
-// inBubble runs f with a server on pipes.
-func inBubble(t *testing.T, cfg Config, f func(t *testing.T, b *bubble)) {
+// inBubble runs f with a server on pipes that takes the largest values.
+func inBubble(t *testing.T, o options, f func(t *testing.T, b *bubble)) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &bubble{t: t, ln: &pipes{make(chan net.Conn), make(chan struct{})}, f: newFake(t)}
-		cfg.Backend, cfg.Self = b.f, func() render.Self { return render.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)} }
-		var err error
-		if b.s, err = Serve(b.ln, cfg); err != nil {
-			t.Fatal(err)
-		}
-		defer func() {
-			b.s.Close()
-			if s, in, out := b.s.Stats(), b.s.Requests.Stats().Used, b.s.Answers.Stats().Used; s.InFlight != 0 || in != 0 || out != 0 {
-				t.Errorf("closed with %d requests, %d bytes of them and %d of replies counted", s.InFlight, in, out)
-			}
-		}()
+		o.limits.MaxValue = protocol.MaxValue
+		b.s = o.serve(t, b.ln, b.f)
 		f(t, b)
 	})
 }
@@ -108,7 +99,8 @@ func (p *peer) reply() (id uint32, rep protocol.Reply) {
 			p.t.Fatal(err)
 		}
 		if size <= len(p.buf) {
-			if p.buf = p.buf[size:]; f.Kind != framing.KindMessage {
+			p.buf = p.buf[size:]
+			if f.Kind != framing.KindMessage {
 				continue
 			}
 			if err := protocol.DecodeReply(f.Payload, &rep); err != nil {
@@ -140,14 +132,14 @@ func (p *peer) large(id uint32, q protocol.Request) {
 // TestAnnouncedRequestsCostNothing: six clients that each announce sixteen requests of
 // 4 MiB, and send one byte of each, take nothing from others, and are cut off.
 func TestAnnouncedRequestsCostNothing(t *testing.T) {
-	inBubble(t, Config{MaxValue: protocol.MaxValue}, func(t *testing.T, b *bubble) {
+	inBubble(t, options{}, func(t *testing.T, b *bubble) {
 		for range 6 {
 			p := b.dial()
 			for id := range uint32(framing.MaxPartial) {
 				p.announce(id, 4<<20, []byte{1})
 			}
 		}
-		if held := b.s.Requests.Stats(); held.Used > 6*framing.MaxPartial*framing.MaxPayload {
+		if held := b.s.Gate.Memory().Stats(); held.Used > 6*framing.MaxPartial*framing.MaxPayload {
 			t.Errorf("%+v are held for %d bytes", held, 6*framing.MaxPartial)
 		}
 		c := b.dial()
@@ -158,7 +150,7 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 			}
 		}
 		time.Sleep(11 * time.Second)
-		if s, held := b.s.Stats(), b.s.Requests.Stats(); s.Conns != 1 || s.Cut != 6 || held.Used != 0 {
+		if s, held := b.s.port.Stats(), b.s.Gate.Memory().Stats(); s.Conns != 1 || b.s.cut.Load() != 6 || held.Used != 0 {
 			t.Errorf("later: %+v, %+v", s, held)
 		}
 	})
@@ -167,7 +159,7 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 // When partial requests fill the memory, stalled ones are evicted for one that is making progress. They
 // are refused as not applied, and their clients' other requests are still served.
 func TestHalfRequestsGiveWay(t *testing.T) {
-	inBubble(t, Config{MaxValue: protocol.MaxValue, Requests: intake.New(8<<20, nil)}, func(t *testing.T, b *bubble) {
+	inBubble(t, options{limits: gate.Config{Memory: intake.New(8<<20, nil)}}, func(t *testing.T, b *bubble) {
 		slow := b.dial()
 		q := put("slow", make([]byte, 1<<20))
 		whole := protocol.AppendRequest(nil, &q)
@@ -178,7 +170,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 				slow.send(framing.KindNext, id, whole[at:at+framing.MaxPayload])
 			}
 		}
-		if used := b.s.Requests.Stats().Used; used < 7<<20 {
+		if used := b.s.Gate.Memory().Stats().Used; used < 7<<20 {
 			t.Fatalf("only %d bytes are held", used)
 		}
 		time.Sleep(3 * time.Second)
@@ -204,8 +196,8 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 				t.Errorf("request %d: %d, %+v", id, got, rep)
 			}
 		}
-		if refused < 4 || uint64(refused) != b.s.Requests.Stats().GaveWay {
-			t.Errorf("%d refused, %+v", refused, b.s.Requests.Stats())
+		if refused < 4 || uint64(refused) != b.s.Gate.Memory().Stats().GaveWay {
+			t.Errorf("%d refused, %+v", refused, b.s.Gate.Memory().Stats())
 		}
 	})
 }
@@ -214,7 +206,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 	const places = 64
 	answers := intake.New(6<<20, nil)
-	inBubble(t, Config{MaxValue: protocol.MaxValue, MaxTotal: places, Answers: answers}, func(t *testing.T, b *bubble) {
+	inBubble(t, options{limits: gate.Config{MaxInFlight: places, Memory: answers}}, func(t *testing.T, b *bubble) {
 		c := b.dial()
 		c.large(1, put("big", make([]byte, 1<<20)))
 		if _, rep := c.reply(); rep.Status != 204 {
@@ -230,7 +222,7 @@ func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 			}
 		}
 		synctest.Wait()
-		if s := b.s.Stats(); s.InFlight != 0 {
+		if s := b.s.port.Stats(); s.InFlight != 0 {
 			t.Errorf("%d places are held by replies", s.InFlight)
 		}
 		c.request(2, get("none"))
@@ -238,7 +230,7 @@ func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 			t.Errorf("%+v", rep)
 		}
 		time.Sleep(DefaultStall + time.Second)
-		if s := b.s.Stats(); s.Conns != 1 || s.Cut != 4 || answers.Stats().Used != 0 {
+		if s := b.s.port.Stats(); s.Conns != 1 || b.s.cut.Load() != 4 || answers.Stats().Used != 0 {
 			t.Errorf("later: %+v, %+v", s, answers.Stats())
 		}
 	})
@@ -248,7 +240,7 @@ func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 // A write has been carried out by then, and refused as overloaded it would count as not
 // applied (S14).
 func TestWritesAreAnsweredWithoutRoom(t *testing.T) {
-	inBubble(t, Config{MaxValue: protocol.MaxValue, Answers: intake.New(1, nil)}, func(t *testing.T, b *bubble) {
+	inBubble(t, options{limits: gate.Config{Memory: intake.New(chargeStep-1, nil)}}, func(t *testing.T, b *bubble) {
 		c := b.dial()
 		c.large(1, put("big", make([]byte, freeUnsent-1024)))
 		if _, rep := c.reply(); rep.Status != 204 {
@@ -278,7 +270,7 @@ func TestWritesAreAnsweredWithoutRoom(t *testing.T) {
 
 // TestIdleClientsMakeRoom: clients that only ping do not keep others out.
 func TestIdleClientsMakeRoom(t *testing.T) {
-	inBubble(t, Config{MaxConns: 4}, func(t *testing.T, b *bubble) {
+	inBubble(t, options{Config: Config{MaxConns: 4}}, func(t *testing.T, b *bubble) {
 		var idle []*peer
 		for range 4 {
 			idle = append(idle, b.dial())
@@ -305,7 +297,7 @@ func TestIdleClientsMakeRoom(t *testing.T) {
 		}
 		idle[0].request(1, get("k"))
 		idle[0].reply()
-		if s := b.s.Stats(); s.Conns != 4 {
+		if s := b.s.port.Stats(); s.Conns != 4 {
 			t.Errorf("%+v", s)
 		}
 	})

@@ -1,33 +1,32 @@
 package frames
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/gate"
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum/version"
 )
-
-type modeName = hashring.Mode
 
 // reader decodes a connection's input into requests. Only the reader goroutine uses it.
 type reader struct {
 	c     *conn
 	large framing.Assembly
 	texts protocol.TextCache
-	in    protocol.Request
-	batch []*step.Request
+
+	// What belongs to one read system call.
 	ring  *hashring.Ring
 	now   time.Time
+	ready []*step.Request
+	stale []*pending // they need a newer ring
 }
 
 // read is the reader goroutine. It ends when the connection does.
@@ -37,18 +36,17 @@ func (c *conn) read() {
 	defer r.large.Close()
 	in := framing.NewReader(framing.Client)
 	for c.awaitBacklog() {
-		n, err := in.Fill(c.nc)
-		c.reads.Add(1)
-		c.s.count.reads.Add(1)
-		c.s.count.bytesIn.Add(uint64(n))
-		if bad := r.frames(in); bad != nil {
-			c.cutOff(bad)
+		_, err := in.Fill(c.stream)
+		c.progress.reads.Add(1)
+		c.s.reads.Add(1)
+		if broken := r.frames(in); broken != nil {
+			c.cutOff(broken)
 			return
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) { // see openLarge
-			_ = c.nc.SetReadDeadline(time.Time{})
+			_ = c.stream.SetReadDeadline(time.Time{})
 			r.large.DropEnded()
-			err = nil
+			continue
 		}
 		if err != nil {
 			c.fail(fmt.Errorf("read: %w", err))
@@ -77,14 +75,13 @@ func (c *conn) awaitBacklog() bool {
 // openLarge opens the memory account of a large request. If the budget evicts it, a read deadline wakes
 // the reader, which discards the partial request. Only that request is refused.
 func (r *reader) openLarge() framing.Account {
-	return r.c.s.Requests.Open(func() { _ = r.c.nc.SetReadDeadline(longAgo) })
+	return r.c.s.Gate.Memory().Open(func() { _ = r.c.stream.SetReadDeadline(longAgo) })
 }
 
-var longAgo = time.Unix(1, 0)
-
-// frames handles all buffered frames and submits their requests as one batch.
+// frames handles all buffered frames and submits their requests together.
 func (r *reader) frames(in *framing.Reader) error {
-	r.ring, r.now = r.c.s.Backend.Ring(), time.Now()
+	r.ring = r.c.s.Gate.Ring()
+	r.now = time.Now()
 	defer r.submit()
 	for {
 		f, ok, err := in.Next()
@@ -93,7 +90,7 @@ func (r *reader) frames(in *framing.Reader) error {
 		}
 		switch f.Kind {
 		case framing.KindMessage:
-			r.request(f.ID, in.Keep(f.Payload), nil)
+			r.request(r.begin(f.ID), in.Keep(f.Payload))
 		case framing.KindFirst, framing.KindNext:
 			if err := r.chunk(&f); err != nil {
 				return err
@@ -106,12 +103,13 @@ func (r *reader) frames(in *framing.Reader) error {
 	}
 }
 
+// chunk handles a part of a large request, and after the last one the request.
 func (r *reader) chunk(f *framing.Frame) error {
 	c := r.c
 	if r.large.Len() == 0 {
 		c.pace.Begin(time.Since(c.born))
 	}
-	m, err := r.large.Add(f)
+	whole, err := r.large.Add(f)
 	if err != nil {
 		return err
 	}
@@ -119,147 +117,116 @@ func (r *reader) chunk(f *framing.Frame) error {
 	if r.large.Len() == 0 {
 		c.pace.End()
 	}
+	if whole == nil {
+		return nil
+	}
+
+	p := r.begin(f.ID)
 	switch {
-	case m == nil:
-	case m.Total > r.large.Limit:
-		r.refuse(f.ID, render.TooLarge(-1, c.s.MaxValue))
-	case m.Dropped:
-		c.s.count.shed.Add(1)
-		r.refuse(f.ID, render.Refuse(protocol.Overloaded, "the memory limit for requests has been reached"))
+	case whole.Total > r.large.Limit:
+		p.refuse(validate.ValueTooLarge(-1, c.s.Gate.MaxValue()))
+	case whole.Dropped:
+		p.refuse(c.s.port.Shed("the memory limit for requests has been reached"))
 	default:
-		r.request(f.ID, m.Buf, m.Account.(*intake.Account))
+		p.held = whole.Account.(*intake.Account)
+		r.request(p, whole.Buf)
 	}
 	return nil
 }
 
+// begin counts a new request, which must then be answered.
+func (r *reader) begin(id uint32) *pending {
+	c := r.c
+	c.progress.requests.Add(1)
+	c.inFlight.Add(1)
+	p := &pending{c: c, id: id, began: r.now}
+	p.req.ID = gate.RandomID()
+	p.visit = c.s.port.Visit(c.client, p)
+	return p
+}
+
+// request handles one encoded request, and keeps its bytes.
+func (r *reader) request(p *pending, encoded []byte) {
+	if fault := r.decode(p, encoded); fault != nil {
+		p.refuse(fault)
+		return
+	}
+	if fault := p.admit(len(encoded)); fault != nil {
+		p.refuse(fault)
+		return
+	}
+	switch p.resolve(r.ring, false) {
+	case toShard:
+		r.ready = append(r.ready, &p.req)
+	case needsRing:
+		r.stale = append(r.stale, p)
+	}
+}
+
+func (r *reader) decode(p *pending, encoded []byte) *render.Fault {
+	c := r.c
+	if c.inFlight.Load() > int64(c.s.MaxInFlight) {
+		return c.s.port.Shed("the connection's limit of concurrent requests has been reached")
+	}
+	var decoded protocol.Request
+	if err := protocol.DecodeRequest(encoded, &decoded, &r.texts); err != nil {
+		return render.Refuse(protocol.InvalidArgument, "the request cannot be decoded")
+	}
+	CopyRequest(&p.req, &decoded)
+	p.op = p.req.Op
+	return nil
+}
+
 func (r *reader) submit() {
-	if len(r.batch) > 0 {
-		r.c.s.Backend.Submit(r.ring, r.batch)
-		clear(r.batch)
-		r.batch = r.batch[:0]
-	}
-}
-
-// open counts a new request and reports whether it is within the in-flight limits.
-func (r *reader) open(id uint32, held *intake.Account) (p *pending, admitted bool) {
 	c := r.c
-	c.s.count.requests.Add(1)
-	c.requests.Add(1)
-	p = &pending{c: c, id: id, began: r.now, held: held}
-	mine, all := c.inFlight.Add(1), c.s.inFlight.Add(1)
-	return p, mine <= int64(c.s.MaxInFlight) && all <= int64(c.s.MaxTotal)
+	if len(r.ready) > 0 {
+		c.s.Backend.Submit(r.ring, r.ready)
+		clear(r.ready)
+		r.ready = r.ready[:0]
+	}
+	if stale := r.stale; len(stale) > 0 {
+		r.stale = nil
+		c.helpers.Go(func() { c.s.submitAfterCatchUp(stale) }) // their slots bound the number of such goroutines
+	}
 }
 
-// refuse rejects a request without decoding it.
-func (r *reader) refuse(id uint32, f *render.Fault) {
-	p, _ := r.open(id, nil)
-	r.c.refuse(p, f)
-}
-
-// request handles one encoded request and takes ownership of b. held is b's account if b is large.
-func (r *reader) request(id uint32, b []byte, held *intake.Account) {
-	c := r.c
-	p, admitted := r.open(id, held)
-	if !admitted {
-		c.s.count.shed.Add(1)
-		c.refuse(p, render.Refuse(protocol.Overloaded, "the limit of concurrent requests has been reached"))
-		return
-	}
-	if err := protocol.DecodeRequest(b, &r.in, &r.texts); err != nil {
-		c.s.count.malformed.Add(1)
-		c.refuse(p, render.Refuse(protocol.InvalidArgument, "the request cannot be decoded"))
-		return
-	}
-	q := &r.in
-	p.op, p.newest, p.noneMatch, p.in = q.Op, q.Newest, q.IfNoneMatch, len(q.Value)
-	if c.visitor.who != nil {
-		if f := c.authorize(q, len(b), r.now); f != nil {
-			c.refuse(p, f)
-			return
+// submitAfterCatchUp serves requests that need a newer ring, so that the connection's others need not wait for it.
+func (s *Server) submitAfterCatchUp(stale []*pending) {
+	s.Gate.CatchUp(s.Gate.Context())
+	ring := s.Gate.Ring()
+	var ready []*step.Request
+	for _, p := range stale {
+		if p.resolve(ring, true) == toShard {
+			ready = append(ready, &p.req)
 		}
 	}
-	if r.behind(q.RingVersion) { // the client has seen a newer ring
-		c.s.fetch.add(p, q)
-		return
-	}
-	if retry, f := c.s.prepare(p, q, r.ring); f == nil {
-		r.batch = append(r.batch, &p.req)
-	} else if retry {
-		c.s.fetch.add(p, q)
-	} else if f != served {
-		c.refuse(p, f)
+	if len(ready) > 0 {
+		s.Backend.Submit(ring, ready)
 	}
 }
 
-func (r *reader) behind(seen uint64) bool {
-	return seen != 0 && (r.ring == nil || r.ring.Version < seen)
-}
-
-// served is a sentinel: the request has already been answered.
-var served = &render.Fault{}
-
-// prepare builds the core request from the client's. retry is set if a newer ring might help.
-func (s *Server) prepare(p *pending, q *protocol.Request, ring *hashring.Ring) (retry bool, f *render.Fault) {
-	if q.Op == protocol.OpRing {
-		return false, s.showRing(p, q, ring)
-	}
-	params := Params(q)
-	if f = params.Request(&p.req, randomID()); f != nil {
-		return false, f
-	}
-	b, retry, f := render.Bucket(ring, params.Bucket)
-	if b != nil {
-		p.mode = b.Mode
-	}
-	if f != nil {
-		return retry, f
-	}
-	if f = params.For(&p.req, b, ring); f != nil {
-		return false, f
-	}
-	p.match = q.IfMatch
-	switch p.req.Op {
-	case protocol.OpPut:
-		f = render.PutValue(&p.req, q.Value, q.ContentType, q.IdempotencyKey, s.MaxValue)
-	case protocol.OpDelete:
-		render.BindID(&p.req, q.IdempotencyKey)
-	}
-	p.req.Waiter, p.req.Client = p, p.c.client
-	return false, f
-}
-
-// showRing answers with the ring.
-func (s *Server) showRing(p *pending, q *protocol.Request, ring *hashring.Ring) *render.Fault {
-	status, body, f := p.c.self.PresentRing(ring, q.IfNoneMatch)
-	if f != nil {
-		return f
-	}
-	if status != 200 {
-		body = nil
-	}
-	p.req.ID = randomID()
-	p.c.complete(answer{p: p, body: body, size: int64(len(body)) + 256})
-	return served
-}
-
-// Params converts a client request to the form that node/api validates.
-func Params(q *protocol.Request) render.Params {
-	return render.Params{Op: coreOp(q.Op), Bucket: q.Bucket, Key: q.Key, Value: q.Value, ContentType: q.ContentType, Context: q.ContextToken, ReadAfter: q.AfterToken,
-		Consistency: q.Consistency, R: uint32(q.R), W: uint32(q.W), PW: uint32(q.PW), Sloppy: q.Sloppy, TTL: q.TTL, Timeout: q.Timeout, OwnerOnly: q.OwnerOnly,
-		Newest: q.Newest, Delta: q.Delta, Stripes: q.Stripes, IfMatch: q.IfMatch, IfNoneMatch: q.IfNoneMatch, IdempotencyKey: q.IdempotencyKey, RingVersion: q.RingVersion}
-}
-
-// coreOp returns the shard's operation for a client's.
-func coreOp(op protocol.Op) protocol.Op {
-	if op == protocol.OpHead {
-		return protocol.OpGet
-	}
-	return op
-}
-
-// randomID returns a request id. It must be unique but need not be secret.
-func randomID() (id version.RequestID) {
-	binary.NativeEndian.PutUint64(id[:8], rand.Uint64())
-	binary.NativeEndian.PutUint64(id[8:], rand.Uint64())
-	return id
+// CopyRequest sets the fields of req that a client gives.
+func CopyRequest(req *step.Request, given *protocol.Request) {
+	req.Op = given.Op
+	req.Bucket = given.Bucket
+	req.Key = given.Key
+	req.Value = given.Value
+	req.ContentType = given.ContentType
+	req.Delta = given.Delta
+	req.Stripes = given.Stripes
+	req.TTL = given.TTL
+	req.Consistency = given.Consistency
+	req.R = given.R
+	req.W = given.W
+	req.PW = given.PW
+	req.Sloppy = given.Sloppy
+	req.Newest = given.Newest
+	req.ContextToken = given.ContextToken
+	req.AfterToken = given.AfterToken
+	req.IfMatch = given.IfMatch
+	req.IfNoneMatch = given.IfNoneMatch
+	req.IdempotencyKey = given.IdempotencyKey
+	req.Timeout = given.Timeout
+	req.OwnerOnly = given.OwnerOnly
+	req.RingVersion = given.RingVersion
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -46,6 +47,8 @@ func testRing(t testing.TB) *hashring.Ring {
 
 // fake is a backend that keeps values in memory, and holds requests back when told.
 type fake struct {
+	gate.Backend // frames use neither Do nor Admit
+
 	mu        sync.Mutex
 	ring      *hashring.Ring
 	newer     *hashring.Ring // what RefreshRing finds
@@ -114,9 +117,14 @@ func (f *fake) answer(r *step.Request) {
 	switch r.Op {
 	case protocol.OpPut:
 		dot := version.Dot{Actor: 1, Counter: 1}
-		o = &version.Object{Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: bytes.Clone(r.Value), Sum: r.Sum, ContentType: r.ContentType}}}
+		o = &version.Object{
+			Context:  version.Vector{dot},
+			Siblings: []version.Sibling{{Dot: dot, Value: bytes.Clone(r.Value), Sum: r.Sum, ContentType: r.ContentType}},
+		}
 		f.values[string(r.Key)] = o
-		rep.Object, rep.Outcome, rep.Receipt.Synced = o, protocol.Applied, 1
+		rep.Object = o
+		rep.Outcome = protocol.Applied
+		rep.Receipt.Synced = 1
 		rep.Context = version.Context{Seen: o.Context}
 	case protocol.OpDelete:
 		delete(f.values, string(r.Key))
@@ -132,10 +140,11 @@ func (f *fake) answer(r *step.Request) {
 
 // rig is a server on loopback.
 type rig struct {
-	t testing.TB
-	f *fake
-	s *Server
-	l *logs
+	t    testing.TB
+	f    *fake
+	s    *Server
+	l    *logs
+	addr string
 }
 
 type logs struct {
@@ -155,28 +164,44 @@ func (l *logs) String() string {
 	return l.b.String()
 }
 
-func newRig(t testing.TB, change func(*Config)) *rig {
+// options configure a server and its gate.
+type options struct {
+	Config
+	limits gate.Config
+}
+
+// serve starts a server in front of f, unless the options name other backends. It stops with the test.
+func (o options) serve(t testing.TB, l net.Listener, f *fake) *Server {
+	if o.Backend == nil {
+		o.Backend = f
+		o.limits.Backend = f
+	}
+	o.Self = func() render.Self { return render.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)} }
+	o.Gate = gate.New(o.limits)
+	s := Serve(l, o.Config)
+	t.Cleanup(func() {
+		_ = o.Gate.Shutdown(t.Context()) // which has ended, so nothing is waited for
+		if slots, used := s.port.Stats().InFlight, o.Gate.Memory().Stats().Used; slots != 0 || used != 0 {
+			t.Errorf("%d slots and %d bytes are held after the shutdown", slots, used)
+		}
+	})
+	return s
+}
+
+func newRig(t testing.TB, change func(*options)) *rig {
 	t.Helper()
 	leaktest.Check(t)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t: t, f: newFake(t), l: &logs{}}
-	cfg := Config{Backend: r.f, Self: func() render.Self { return render.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)} },
-		Log: slog.New(slog.NewTextHandler(r.l, nil))}
+	r := &rig{t: t, f: newFake(t), l: &logs{}, addr: l.Addr().String()}
+	var o options
+	o.Log = slog.New(slog.NewTextHandler(r.l, nil))
 	if change != nil {
-		change(&cfg)
+		change(&o)
 	}
-	if r.s, err = Serve(ln, cfg); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		r.s.Close()
-		if s, in, out := r.s.Stats(), r.s.Requests.Stats().Used, r.s.Answers.Stats().Used; s.InFlight != 0 || in != 0 || out != 0 {
-			t.Errorf("closed with %d requests, %d bytes of them and %d of replies counted", s.InFlight, in, out)
-		}
-	})
+	r.s = o.serve(t, l, r.f)
 	return r
 }
 
@@ -192,7 +217,7 @@ func (r *rig) dial(cfg client.FramesConfig) *client.FramesConn {
 func (r *rig) tryDial(cfg client.FramesConfig) (*client.FramesConn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	c, err := client.DialFrames(ctx, r.s.Addr().String(), cfg)
+	c, err := client.DialFrames(ctx, r.addr, cfg)
 	if err == nil {
 		r.t.Cleanup(func() { _ = c.Close() })
 	}

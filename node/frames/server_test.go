@@ -26,15 +26,23 @@ import (
 func TestPutGetDelete(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.dial(client.FramesConfig{})
-	if i := c.Welcome(); i.Node != "n1" || i.Cluster != testSID(99) || i.Store != testSID(1) || i.Version != protocol.FramesVersion || i.MaxValue != 1<<20 || i.MaxInFlight != DefaultMaxInFlight {
+	if i := c.Welcome(); i.Node != "n1" || i.Cluster != testSID(99) || i.Store != testSID(1) ||
+		i.Version != protocol.FramesVersion || i.MaxValue != 1<<20 || i.MaxInFlight != DefaultMaxInFlight {
 		t.Errorf("%+v", i)
 	}
 	w := do(t, c, put("k", []byte("value")))
 	if w.Status != 204 || w.Outcome != protocol.Applied || !w.HasETag || w.Context == "" || w.ServedBy != "n1" || w.RingVersion == 0 ||
-		!w.HasPlace || w.Partition != 2 || w.Receipt != (protocol.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1, Synced: 1}) || w.RequestID == [16]byte{} {
+		!w.HasPlace || w.Partition != 2 || w.Receipt != (protocol.Receipt{
+		N:      1,
+		Need:   1,
+		Acks:   1,
+		Owners: 1,
+		Synced: 1,
+	}) || w.RequestID == [16]byte{} {
 		t.Errorf("%+v", w)
 	}
-	if g := do(t, c, get("k")); g.Status != 200 || string(g.Value) != "value" || g.Size != 5 || g.ContentType != "application/octet-stream" || g.ETag != w.ETag {
+	if g := do(t, c, get("k")); g.Status != 200 || string(g.Value) != "value" || g.Size != 5 ||
+		g.ContentType != "application/octet-stream" || g.ETag != w.ETag {
 		t.Errorf("%+v", g)
 	}
 	head := get("k")
@@ -62,10 +70,12 @@ func TestRing(t *testing.T) {
 	c := r.dial(client.FramesConfig{})
 	rep := do(t, c, protocol.Request{Op: protocol.OpRing})
 	var ring render.RingView
-	if err := json.Unmarshal(rep.Value, &ring); err != nil || ring.RingVersion != rep.RingVersion || len(ring.Nodes) != 1 || ring.Nodes[0].Frames != "127.0.0.1:7403" {
+	if err := json.Unmarshal(rep.Value, &ring); err != nil || ring.RingVersion != rep.RingVersion ||
+		len(ring.Nodes) != 1 || ring.Nodes[0].Frames != "127.0.0.1:7403" {
 		t.Errorf("%+v: %s", rep, rep.Value)
 	}
-	if rep = do(t, c, protocol.Request{Op: protocol.OpRing, IfNoneMatch: protocol.RingETag(rep.RingVersion)}); rep.Status != 304 || rep.Value != nil {
+	rep = do(t, c, protocol.Request{Op: protocol.OpRing, IfNoneMatch: protocol.RingETag(rep.RingVersion)})
+	if rep.Status != 304 || rep.Value != nil {
 		t.Errorf("%+v", rep)
 	}
 }
@@ -97,7 +107,7 @@ func TestPipelining(t *testing.T) {
 
 // Many goroutines on one connection, values of all sizes, each read back.
 func TestManyAtOnce(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.MaxValue = protocol.MaxValue })
+	r := newRig(t, func(c *options) { c.limits.MaxValue = protocol.MaxValue })
 	c := r.dial(client.FramesConfig{})
 	var all sync.WaitGroup
 	for g := range 32 {
@@ -122,8 +132,9 @@ func TestManyAtOnce(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if s := r.s.Stats(); s.Writes >= s.Requests || s.Cut != 0 {
-		t.Errorf("replies do not share writes: %+v", s)
+	const requests = 32 * 40 * 2
+	if writes, cut := r.s.writes.Load(), r.s.cut.Load(); writes >= requests || cut != 0 {
+		t.Errorf("got %d writes for %d requests and %d connections cut, want shared writes and no cut", writes, requests, cut)
 	}
 }
 
@@ -144,20 +155,43 @@ func TestRefusals(t *testing.T) {
 		{"bucket_not_found", 404, protocol.NotApplied, protocol.Request{Op: protocol.OpPut, Bucket: "none", Key: []byte("k")}},
 		{"value_too_large", 413, protocol.NotApplied, put("k", make([]byte, 1<<20+1))},
 		{"value_too_large", 413, protocol.NotApplied, put("k", make([]byte, protocol.MaxValue+100<<10))},
-		{"context_invalid", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("k"), ContextToken: "junk"}},
-		{"conditional_needs_strong", 422, protocol.NotApplied, protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("k"), IfNoneMatch: "*"}},
+		{"context_invalid", 400, protocol.NotApplied, protocol.Request{
+			Op:           protocol.OpPut,
+			Bucket:       "default",
+			Key:          []byte("k"),
+			ContextToken: "junk",
+		}},
+		{"conditional_needs_strong", 422, protocol.NotApplied, protocol.Request{
+			Op:          protocol.OpPut,
+			Bucket:      "default",
+			Key:         []byte("k"),
+			IfNoneMatch: "*",
+		}},
 		{"unknown_parameter", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("k"), W: 2}},
-		{"invalid_argument", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpDelete, Bucket: "default", Key: []byte("k"), Value: []byte("v")}},
-		{"invalid_argument", 400, protocol.NotApplied, protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("k"), Consistency: "one", R: 2}},
+		{"invalid_argument", 400, protocol.NotApplied, protocol.Request{
+			Op:     protocol.OpDelete,
+			Bucket: "default",
+			Key:    []byte("k"),
+			Value:  []byte("v"),
+		}},
+		{"invalid_argument", 400, protocol.NotApplied, protocol.Request{
+			Op:          protocol.OpGet,
+			Bucket:      "default",
+			Key:         []byte("k"),
+			Consistency: "one",
+			R:           2,
+		}},
 	} {
-		if rep := do(t, c, x.q); rep.Code != x.code || rep.Status != x.status || rep.Outcome != x.outcome || rep.Detail == "" || rep.ServedBy != "n1" || rep.RequestID == [16]byte{} {
+		if rep := do(t, c, x.q); rep.Code != x.code || rep.Status != x.status || rep.Outcome != x.outcome ||
+			rep.Detail == "" || rep.ServedBy != "n1" || rep.RequestID == [16]byte{} {
 			t.Errorf("want %s, got %+v", x.code, rep)
 		}
 	}
 	if r.f.refreshed != 2 {
 		t.Errorf("%d ring fetches, want one for each unknown bucket", r.f.refreshed)
 	}
-	if _, err := try(c, put("k", make([]byte, protocol.MaxEncodedRequest+1))); !errors.Is(err, protocol.ErrTooLarge) || !errors.Is(err, client.ErrNotSent) {
+	if _, err := try(c, put("k",
+		make([]byte, protocol.MaxEncodedRequest+1))); !errors.Is(err, protocol.ErrTooLarge) || !errors.Is(err, client.ErrNotSent) {
 		t.Error(err)
 	}
 	if rep := do(t, c, put("k", []byte("still served"))); rep.Status != 204 {
@@ -169,7 +203,10 @@ func TestRefusals(t *testing.T) {
 func TestNewerRing(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.dial(client.FramesConfig{})
-	next, err := r.f.ring.State.Apply(r.f.ring.Version+1, hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "fresh"}})
+	next, err := r.f.ring.State.Apply(r.f.ring.Version+1, hashring.Command{
+		Kind:         hashring.KindCreateBucket,
+		CreateBucket: &hashring.Bucket{Name: "fresh"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -180,17 +217,19 @@ func TestNewerRing(t *testing.T) {
 		t.Errorf("%+v", rep)
 	}
 	q.RingVersion = next.Version
-	if do(t, c, q); r.f.refreshed != 1 {
+	do(t, c, q)
+	if r.f.refreshed != 1 {
 		t.Errorf("%d fetches", r.f.refreshed)
 	}
 	q.RingVersion++
-	if do(t, c, q); r.f.refreshed != 2 {
+	do(t, c, q)
+	if r.f.refreshed != 2 {
 		t.Errorf("%d fetches", r.f.refreshed)
 	}
 }
 
 func TestLimits(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.MaxInFlight, c.Requests = 4, intake.New(200<<10, nil) })
+	r := newRig(t, func(c *options) { c.MaxInFlight, c.limits.Memory = 4, intake.New(200<<10, nil) })
 	c := r.dial(client.FramesConfig{})
 	r.f.mu.Lock()
 	r.f.hold = true
@@ -200,7 +239,7 @@ func TestLimits(t *testing.T) {
 	for id := range uint32(6) {
 		heedless.request(id, put("k", nil))
 	}
-	eventually(t, "four are served, two shed", func() bool { return r.f.holding() == 4 && r.s.Stats().Shed == 2 })
+	eventually(t, "four are served, two shed", func() bool { return r.f.holding() == 4 && r.s.port.Stats().Shed == 2 })
 	r.f.release()
 	codes := map[string]int{}
 	for range 6 {
@@ -242,7 +281,7 @@ func TestDrain(t *testing.T) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		ended <- r.s.Shutdown(ctx)
+		ended <- r.s.Gate.Shutdown(ctx)
 	}()
 	<-idle.Done() // it had nothing under way
 	eventually(t, "told to go", func() bool { return !c.Usable() })
@@ -276,7 +315,7 @@ func TestDrainEnds(t *testing.T) {
 	eventually(t, "the request is there", func() bool { return r.f.holding() == 1 })
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	if err := r.s.Shutdown(ctx); !errors.Is(err, context.Canceled) {
+	if err := r.s.Gate.Shutdown(ctx); !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
 	if err := <-got; err == nil || errors.Is(err, client.ErrNotSent) {
@@ -286,7 +325,7 @@ func TestDrainEnds(t *testing.T) {
 }
 
 func TestIdleConnectionIsClosed(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.Idle = tick })
+	r := newRig(t, func(c *options) { c.Idle = tick })
 	c := r.dial(client.FramesConfig{})
 	select {
 	case <-c.Done():
@@ -300,7 +339,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 
 // A client that does not read its replies is first paused and then disconnected.
 func TestSlowReader(t *testing.T) {
-	r := newRig(t, func(c *Config) { c.MaxValue, c.Stall = protocol.MaxValue, tick })
+	r := newRig(t, func(c *options) { c.limits.MaxValue, c.Stall = protocol.MaxValue, tick })
 	c := r.dial(client.FramesConfig{})
 	do(t, c, put("big", make([]byte, protocol.MaxValue)))
 	nc := rawDial(t, r)
@@ -314,14 +353,14 @@ func TestSlowReader(t *testing.T) {
 			break
 		}
 	}
-	eventually(t, "cut off", func() bool { return r.s.Stats().Cut == 1 })
+	eventually(t, "cut off", func() bool { return r.s.cut.Load() == 1 })
 	eventually(t, "the reason is logged", func() bool { return strings.Contains(r.l.String(), errSlow.Error()) })
 }
 
 // rawDial is a client that has said hello and does nothing by itself.
 func rawDial(t *testing.T, r *rig) *peer {
 	t.Helper()
-	nc, err := net.Dial("tcp", r.s.Addr().String())
+	nc, err := net.Dial("tcp", r.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -344,11 +383,11 @@ func TestGarbage(t *testing.T) {
 		"not a text": []byte("GET / HTTP/1.1\r\n\r\n"),
 	} {
 		nc := rawDial(t, r)
-		before := r.s.Stats().Cut
+		before := r.s.cut.Load()
 		if _, err := nc.Write(bad); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, name, func() bool { return r.s.Stats().Cut == before+1 })
+		eventually(t, name, func() bool { return r.s.cut.Load() == before+1 })
 		_ = nc.Close()
 	}
 	p := rawDial(t, r)
@@ -386,7 +425,8 @@ func TestExpiryByTheClustersTime(t *testing.T) {
 	o := &version.Object{Siblings: []version.Sibling{{Dot: version.Dot{Actor: 1, Counter: 1}, ExpiryMS: 5000}}}
 	for at, status := range map[int64]uint16{4999: 200, 5000: 404} {
 		var p Printer
-		if rep := p.Print(protocol.OpGet, hashring.Eventual, &step.Reply{Code: protocol.OK, Object: o, AtMS: at}, &self, ring); rep.Status != status {
+		if rep := p.Print(protocol.OpGet, hashring.Eventual, &step.Reply{Code: protocol.OK, Object: o, AtMS: at},
+			&self, ring); rep.Status != status {
 			t.Errorf("at %d: %+v", at, rep)
 		}
 	}

@@ -8,7 +8,8 @@ import (
 
 	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/gate"
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -17,6 +18,8 @@ import (
 
 // scripted answers every request with one reply, and has one strong bucket, s.
 type scripted struct {
+	gate.Backend // frames use neither Do nor Admit
+
 	ring *hashring.Ring
 	mu   sync.Mutex
 	rep  *step.Reply
@@ -57,7 +60,7 @@ func (s *scripted) last() step.Request {
 
 func TestStrongBuckets(t *testing.T) {
 	s := newScripted(t)
-	r := newRig(t, func(c *Config) { c.Backend = s })
+	r := newRig(t, func(c *options) { c.Backend, c.limits.Backend = s, s })
 	c := r.dial(client.FramesConfig{})
 	ask := func(op protocol.Op, change func(*protocol.Request)) protocol.Reply {
 		q := protocol.Request{Op: op, Bucket: "s", Key: []byte("k")}
@@ -73,17 +76,32 @@ func TestStrongBuckets(t *testing.T) {
 		want protocol.StrongReply
 		code uint16
 	}{
-		"put":       {ask(protocol.OpPut, nil), protocol.StrongReply{Version: protocol.Version(v), Again: true}, 204},
-		"create":    {ask(protocol.OpPut, func(q *protocol.Request) { q.IfNoneMatch = "*" }), protocol.StrongReply{Version: protocol.Version(v), Again: true}, 201},
-		"delete":    {ask(protocol.OpDelete, func(q *protocol.Request) { q.IfMatch = `"1.7.9"` }), protocol.StrongReply{Version: protocol.Version(v), Again: true}, 204},
-		"increment": {ask(protocol.OpIncrement, func(q *protocol.Request) { q.Delta = -5 }), protocol.StrongReply{Version: protocol.Version(v), Again: true, Counted: true, Count: -2}, 200},
+		"put": {ask(protocol.OpPut, nil), protocol.StrongReply{Version: protocol.Version(v), Again: true}, 204},
+		"create": {ask(protocol.OpPut, func(q *protocol.Request) { q.IfNoneMatch = "*" }), protocol.StrongReply{
+			Version: protocol.Version(v),
+			Again:   true,
+		}, 201},
+		"delete": {ask(protocol.OpDelete, func(q *protocol.Request) { q.IfMatch = `"1.7.9"` }), protocol.StrongReply{
+			Version: protocol.Version(v),
+			Again:   true,
+		}, 204},
+		"increment": {ask(protocol.OpIncrement, func(q *protocol.Request) { q.Delta = -5 }), protocol.StrongReply{
+			Version: protocol.Version(v),
+			Again:   true,
+			Counted: true,
+			Count:   -2,
+		}, 200},
 	} {
 		if c.got.Status != c.code || c.got.Strong != c.want || c.got.HasETag || c.got.Context != "" || c.got.Epoch != 7 {
 			t.Errorf("%s: %+v", name, c.got)
 		}
 	}
-	ask(protocol.OpIncrement, func(q *protocol.Request) { q.Delta, q.IdempotencyKey, q.IfMatch = -5, "7-a", "*" })
-	if got := s.last(); got.Op != protocol.OpIncrement || got.Delta != -5 || got.StrongID != render.StrongID("7-a") || !got.If.IfPresent {
+	ask(protocol.OpIncrement, func(q *protocol.Request) {
+		q.Delta = -5
+		q.IdempotencyKey = "7-a"
+		q.IfMatch = "*"
+	})
+	if got := s.last(); got.Op != protocol.OpIncrement || got.Delta != -5 || got.StrongID != validate.StrongID("7-a") || !got.If.IfPresent {
 		t.Errorf("%+v", got)
 	}
 
@@ -91,28 +109,39 @@ func TestStrongBuckets(t *testing.T) {
 	s.answer(protocol.OK, &step.StrongReply{Version: v, Value: value, Level: protocol.LevelStale, Applied: 12})
 	label := protocol.StrongReply{Version: protocol.Version(v), Level: protocol.LevelStale, Stale: true, Applied: 12}
 	g := ask(protocol.OpGet, func(q *protocol.Request) { q.Consistency = "stale" })
-	if g.Status != 200 || string(g.Value) != "x" || g.ContentType != "text/plain" || g.Strong != label || s.last().Level != protocol.LevelStale {
+	if g.Status != 200 || string(g.Value) != "x" || g.ContentType != "text/plain" || g.Strong != label ||
+		s.last().Level != protocol.LevelStale {
 		t.Errorf("%+v", g)
 	}
-	if g = ask(protocol.OpHead, nil); g.Status != 200 || g.Value != nil || g.Size != 1 || g.Strong != label {
+	g = ask(protocol.OpHead, nil)
+	if g.Status != 200 || g.Value != nil || g.Size != 1 || g.Strong != label {
 		t.Errorf("%+v", g)
 	}
-	if g = ask(protocol.OpGet, func(q *protocol.Request) { q.IfNoneMatch = `"1.7.9"` }); g.Status != 304 || g.Value != nil || g.Strong != label {
+	g = ask(protocol.OpGet, func(q *protocol.Request) { q.IfNoneMatch = `"1.7.9"` })
+	if g.Status != 304 || g.Value != nil || g.Strong != label {
 		t.Errorf("%+v", g)
 	}
-	if g = ask(protocol.OpGet, func(q *protocol.Request) { q.IfMatch = `"1.7.8"` }); g.Status != 412 || g.Code != "precondition_failed" || g.Strong != label {
+	g = ask(protocol.OpGet, func(q *protocol.Request) { q.IfMatch = `"1.7.8"` })
+	if g.Status != 412 || g.Code != "precondition_failed" || g.Strong != label {
 		t.Errorf("%+v", g)
 	}
 	s.answer(protocol.OK, &step.StrongReply{Level: protocol.LevelStale, Applied: 12})
-	if g = ask(protocol.OpGet, nil); g.Status != 404 || g.Code != "key_not_found" || g.Strong != (protocol.StrongReply{Level: protocol.LevelStale, Stale: true, Applied: 12}) {
+	g = ask(protocol.OpGet, nil)
+	if g.Status != 404 || g.Code != "key_not_found" || g.Strong != (protocol.StrongReply{
+		Level:   protocol.LevelStale,
+		Stale:   true,
+		Applied: 12,
+	}) {
 		t.Errorf("%+v", g)
 	}
 	s.answer(protocol.OK, &step.StrongReply{Version: v, Value: &strong.Value{Version: v, Counter: true, Data: []byte("-2")}})
-	if g = ask(protocol.OpGet, nil); string(g.Value) != "-2" || !g.Strong.Counted || g.Strong.Count != -2 || g.Strong.Level != protocol.LevelLeader {
+	g = ask(protocol.OpGet, nil)
+	if string(g.Value) != "-2" || !g.Strong.Counted || g.Strong.Count != -2 || g.Strong.Level != protocol.LevelLeader {
 		t.Errorf("%+v", g)
 	}
 	s.answer(protocol.PreconditionFailed, &step.StrongReply{Version: v})
-	if g = ask(protocol.OpPut, func(q *protocol.Request) { q.IfNoneMatch = "*" }); g.Status != 412 || g.Code != "precondition_failed" || g.Strong.Version != protocol.Version(v) {
+	g = ask(protocol.OpPut, func(q *protocol.Request) { q.IfNoneMatch = "*" })
+	if g.Status != 412 || g.Code != "precondition_failed" || g.Strong.Version != protocol.Version(v) {
 		t.Errorf("%+v", g)
 	}
 	for code, change := range map[string]func(*protocol.Request){

@@ -77,7 +77,8 @@ type longestWaiting struct {
 
 func (l *longestWaiting) consider(conn *Conn, waited time.Duration) {
 	l.count++
-	if l.conn == nil || waited > l.waited || waited == l.waited && conn.id < l.conn.id {
+	winsTie := l.conn != nil && waited == l.waited && conn.id < l.conn.id
+	if l.conn == nil || waited > l.waited || winsTie {
 		l.conn = conn
 		l.waited = waited
 	}

@@ -23,8 +23,8 @@ const (
 	DefaultMaxValue = 1 << 20
 	// DefaultMaxInFlight limits concurrent requests. Each may hold a value and a goroutine.
 	DefaultMaxInFlight = 4096
-	// DefaultMemory is the budget for clients' large requests and unsent replies, in bytes. It is four times what
-	// the most demanding connection can hold, so that no single client fills it.
+	// DefaultMemory is the budget for clients' large requests and unsent replies, in bytes. It is about four times
+	// what one connection can hold while the node waits for it, so that no single slow client fills it.
 	DefaultMemory = 512 << 20
 )
 

@@ -26,7 +26,12 @@ type guarded struct {
 
 func inGuardedRig(t *testing.T, f func(*guarded)) {
 	token := func(name string, verbs access.Verb, prefix string, limits access.Limits) access.Token {
-		return access.Token{Name: name, Hash: access.HashOf(name), Rules: access.Rules{{Verbs: verbs, Bucket: "s", Prefix: prefix}}, Limits: limits}
+		return access.Token{
+			Name:   name,
+			Hash:   access.HashOf(name),
+			Rules:  access.Rules{{Verbs: verbs, Bucket: "s", Prefix: prefix}},
+			Limits: limits,
+		}
 	}
 	g := &guarded{}
 	inRig(t, func(r *rig, _ *Config, cfg *gate.Config) {
@@ -50,11 +55,14 @@ func (g *guarded) secure() *resptest.Client {
 
 // Every command in the table needs credentials, and the verbs that its effect calls for.
 func TestEveryCommandIsGuarded(t *testing.T) {
-	const reads, writes, both = "get mget exists strlen type ttl pttl", "set setex psetex mset del unlink setnx expire pexpire expireat pexpireat persist",
+	const reads, writes, both = "get mget exists strlen type ttl pttl", "set setex psetex mset del unlink setnx expire " +
+		"pexpire expireat pexpireat persist",
 		"append getset getdel delex incr incrby decr decrby getex scan dbsize"
 	in := func(list, name string) bool { return strings.Contains(" "+list+" ", " "+name+" ") }
 	inGuardedRig(t, func(g *guarded) {
-		stranger, reader, writer := g.secure(), g.secure(), g.secure()
+		stranger := g.secure()
+		reader := g.secure()
+		writer := g.secure()
 		g.play(reader, "AUTH reader => +OK")
 		g.play(writer, "AUTH default writer => +OK")
 		for _, cmd := range commands {
@@ -70,7 +78,8 @@ func TestEveryCommandIsGuarded(t *testing.T) {
 			}
 			for c, allowed := range map[*resptest.Client]string{reader: reads, writer: writes} {
 				g.tell(nil)
-				if got := c.Ask(line); strings.HasPrefix(got, "-NOPERM ") == in(allowed, cmd.name) || !in(allowed, cmd.name) && g.requests() != 0 {
+				if got := c.Ask(line); strings.HasPrefix(got, "-NOPERM ") == in(allowed, cmd.name) ||
+					!in(allowed, cmd.name) && g.requests() != 0 {
 					t.Errorf("%s, where %s are allowed: %s, after %d requests", line, allowed, got, g.requests())
 				}
 			}
@@ -109,7 +118,8 @@ func TestTokens(t *testing.T) {
 		g.setRing(&hashring.State{})
 		g.play(c, "GET app:1 => -NOAUTH unauthenticated: the token is unknown or has been revoked")
 		g.open(6, "before the strangers' time is up")
-		if log := g.audit.String(); !strings.Contains(log, `what="redis mset" bucket=s result=permission_denied`) || strings.Contains(log, "hidden") || strings.Contains(log, "wrong") {
+		if log := g.audit.String(); !strings.Contains(log, `what="redis mset" bucket=s result=permission_denied`) ||
+			strings.Contains(log, "hidden") || strings.Contains(log, "wrong") {
 			t.Errorf("the audit log:\n%s", log)
 		}
 		time.Sleep(2 * loginTimeout)

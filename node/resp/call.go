@@ -197,5 +197,6 @@ func (c *call) strong() bool { return c.bucket.Mode == hashring.Strong }
 func (c *call) left() time.Duration { return time.Until(c.deadline) }
 
 func (c *call) needsStrong(what string) *failure {
-	return notApplied(render.Refuse(protocol.ConditionalNeedsStrong, what+" needs a strong bucket, and "+c.bucket.Name+" is last-write-wins"))
+	return notApplied(render.Refuse(protocol.ConditionalNeedsStrong,
+		what+" needs a strong bucket, and "+c.bucket.Name+" is last-write-wins"))
 }

@@ -82,7 +82,8 @@ func delex(c *call, args [][]byte) *failure {
 	}
 	equal := false
 	_, f := c.update(args[0], func(old *value) (*step.Request, *failure) {
-		if equal = old.found && bytes.Equal(old.data, args[2]); !equal {
+		equal = old.found && bytes.Equal(old.data, args[2])
+		if !equal {
 			return nil, nil
 		}
 		return deletion(args[0]), nil

@@ -132,7 +132,8 @@ func (c *call) setTTL(key []byte, ttl time.Duration, holds ttlCondition) (f *fai
 		done, f = c.write(req)
 	} else {
 		_, f = c.update(key, func(old *value) (*step.Request, *failure) {
-			if done = old.found && holds(old.ttl, ttl); !done {
+			done = old.found && holds(old.ttl, ttl)
+			if !done {
 				return nil, nil
 			}
 			return expiry(key, ttl), nil

@@ -1,28 +1,32 @@
 package resp
 
+import "bytes"
+
 // match reports whether a key matches a Redis pattern: * is any bytes, ? one byte, [a-c] or [^a-c] one of a
 // set, and \ takes the next byte literally. Unlike path.Match it works on bytes, and / is not special. It takes
 // at most len(pattern) × len(key) steps, since only the last * is ever tried again.
 func match(pattern, key []byte) bool {
-	var afterStar, retry []byte
+	var afterStar, keyAtStar []byte
 	starred := false
 	for len(key) > 0 {
 		if len(pattern) > 0 && pattern[0] == '*' {
 			pattern = pattern[1:]
-			afterStar, retry, starred = pattern, key, true
-		} else if rest, ok := matchByte(pattern, key[0]); ok {
+			starred = true
+			afterStar, keyAtStar = pattern, key
+			continue
+		}
+		rest, matches := matchByte(pattern, key[0])
+		switch {
+		case matches:
 			pattern, key = rest, key[1:]
-		} else if starred {
-			retry = retry[1:]
-			pattern, key = afterStar, retry
-		} else {
+		case starred: // let the star take one byte more
+			keyAtStar = keyAtStar[1:]
+			pattern, key = afterStar, keyAtStar
+		default:
 			return false
 		}
 	}
-	for len(pattern) > 0 && pattern[0] == '*' {
-		pattern = pattern[1:]
-	}
-	return len(pattern) == 0
+	return len(bytes.TrimLeft(pattern, "*")) == 0
 }
 
 // matchByte matches b against the first element of a pattern, and returns the others.
@@ -42,20 +46,27 @@ func matchByte(p []byte, b byte) (rest []byte, ok bool) {
 
 // matchSet is matchByte after a [. As in Redis, the end of the pattern also closes the set.
 func matchSet(p []byte, b byte) (rest []byte, ok bool) {
-	negated := len(p) > 0 && p[0] == '^'
-	if negated {
-		p = p[1:]
-	}
+	p, negated := bytes.CutPrefix(p, []byte("^"))
+	inSet := false
 	for len(p) > 0 && p[0] != ']' {
-		low, high, size := p[0], p[0], 1
-		if p[0] == '\\' && len(p) > 1 {
-			low, high, size = p[1], p[1], 2
-		} else if len(p) > 2 && p[1] == '-' {
-			low, high, size = min(p[0], p[2]), max(p[0], p[2]), 3
+		low, high, size := firstRange(p)
+		if low <= b && b <= high {
+			inSet = true
 		}
-		ok, p = ok || low <= b && b <= high, p[size:]
+		p = p[size:]
 	}
-	return p[min(1, len(p)):], ok != negated
+	return p[min(1, len(p)):], inSet != negated
+}
+
+// firstRange returns the bytes that the first member of a set stands for, and the length of that member.
+func firstRange(set []byte) (low, high byte, size int) {
+	switch {
+	case set[0] == '\\' && len(set) > 1:
+		return set[1], set[1], 2
+	case len(set) > 2 && set[1] == '-':
+		return min(set[0], set[2]), max(set[0], set[2]), 3
+	}
+	return set[0], set[0], 1
 }
 
 // literalPrefix returns the bytes with which every key that matches a pattern begins.

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,47 +15,88 @@ const redisVersion = "7.0.0"
 // INFO [section ...]. Every node accepts writes, so it is a master, and none claims cluster mode: no table of
 // hash slots can express the ring.
 func info(c *call, args [][]byte) *failure {
-	s := c.s
-	wanted := func(name string) bool {
-		return len(args) == 0 || slices.ContainsFunc(args, func(arg []byte) bool {
-			return slices.Contains([]string{strings.ToLower(name), "all", "default", "everything"}, keyword(arg))
-		})
-	}
-	var sections []string
-	for _, section := range [][2]string{
-		{"Server", fmt.Sprintf("redis_version:%s\nredis_mode:standalone\nserver_name:quorate\nquorate_version:%s\nquorate_node:%s\nuptime_in_seconds:%d\n",
-			redisVersion, buildinfo.Version, s.Node, time.Since(s.began)/time.Second)},
-		{"Clients", fmt.Sprintf("connected_clients:%d\nmaxclients:%d\n", s.port.Stats().Conns, s.MaxConns)},
-		{"Persistence", "loading:0\n"},
-		{"Replication", "role:master\nconnected_slaves:0\n"},
-		{"Cluster", "cluster_enabled:0\n"},
-	} {
-		if wanted(section[0]) {
-			sections = append(sections, "# "+section[0]+"\n"+section[1])
+	var shown []string
+	for _, section := range c.s.infoSections() {
+		if isAskedFor(section.name, args) {
+			shown = append(shown, "# "+section.name+"\r\n"+strings.Join(section.lines, "\r\n")+"\r\n")
 		}
 	}
-	c.out.text(strings.ReplaceAll(strings.Join(sections, "\n"), "\n", "\r\n"))
+	c.out.text(strings.Join(shown, "\r\n"))
 	return nil
+}
+
+type infoSection struct {
+	name  string
+	lines []string
+}
+
+func (s *Server) infoSections() []infoSection {
+	return []infoSection{
+		{"Server", []string{
+			"redis_version:" + redisVersion,
+			"redis_mode:standalone",
+			"server_name:quorate",
+			"quorate_version:" + buildinfo.Version,
+			"quorate_node:" + s.Node,
+			"uptime_in_seconds:" + strconv.Itoa(int(time.Since(s.began)/time.Second)),
+		}},
+		{"Clients", []string{
+			"connected_clients:" + strconv.Itoa(s.port.Stats().Conns),
+			"maxclients:" + strconv.Itoa(s.MaxConns),
+		}},
+		{"Persistence", []string{"loading:0"}},
+		{"Replication", []string{"role:master", "connected_slaves:0"}},
+		{"Cluster", []string{"cluster_enabled:0"}},
+	}
+}
+
+// isAskedFor reports whether the arguments of INFO select a section.
+func isAskedFor(section string, args [][]byte) bool {
+	for _, arg := range args {
+		switch keyword(arg) {
+		case strings.ToLower(section), "all", "default", "everything":
+			return true
+		}
+	}
+	return len(args) == 0
 }
 
 // CONFIG GET pattern [pattern ...] shows the settings of Redis that have an equivalent here.
 func config(c *call, args [][]byte) *failure {
-	if word := keyword(args[0]); word != "get" || len(args) < 2 {
+	word := keyword(args[0])
+	if word != "get" || len(args) < 2 {
 		return badSubcommand(word, "CONFIG GET")
 	}
-	settings := slices.DeleteFunc([][2]string{
-		{"appendfsync", "always"}, {"appendonly", "yes"}, {"cluster-enabled", "no"}, {"databases", strconv.Itoa(len(c.s.Databases))},
-		{"maxclients", strconv.Itoa(c.s.MaxConns)}, {"maxmemory", "0"}, {"maxmemory-policy", "noeviction"},
-		{"proto-max-bulk-len", strconv.Itoa(c.s.Gate.MaxValue())}, {"save", ""}, {"timeout", "0"},
-	}, func(s [2]string) bool {
-		return !slices.ContainsFunc(args[1:], func(pattern []byte) bool { return match([]byte(keyword(pattern)), []byte(s[0])) })
-	})
-	c.out.pairs(len(settings))
-	for _, s := range settings {
-		c.out.text(s[0])
-		c.out.text(s[1])
+	var shown []setting
+	for _, s := range c.s.settings() {
+		matches := func(pattern []byte) bool { return match([]byte(keyword(pattern)), []byte(s.name)) }
+		if slices.ContainsFunc(args[1:], matches) {
+			shown = append(shown, s)
+		}
+	}
+	c.out.pairs(len(shown))
+	for _, s := range shown {
+		c.out.text(s.name)
+		c.out.text(s.value)
 	}
 	return nil
+}
+
+type setting struct{ name, value string }
+
+func (s *Server) settings() []setting {
+	return []setting{
+		{"appendfsync", "always"},
+		{"appendonly", "yes"},
+		{"cluster-enabled", "no"},
+		{"databases", strconv.Itoa(len(s.Databases))},
+		{"maxclients", strconv.Itoa(s.MaxConns)},
+		{"maxmemory", "0"},
+		{"maxmemory-policy", "noeviction"},
+		{"proto-max-bulk-len", strconv.Itoa(s.Gate.MaxValue())},
+		{"save", ""},
+		{"timeout", "0"},
+	}
 }
 
 // COMMAND [COUNT | LIST | INFO name ...]

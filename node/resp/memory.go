@@ -30,13 +30,15 @@ type memory struct {
 func (m *memory) take(n int) *failure {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	switch m.held += n; {
+	m.held += n
+	switch {
 	case m.held <= freeBytes:
 		return nil
 	case m.held > maxHeld:
 		return tooLarge("the reply would exceed 64 MiB; ask for fewer keys")
 	case m.account == nil:
-		if m.account = m.budget.Open(m.evict); m.working {
+		m.account = m.budget.Open(m.evict)
+		if m.working {
 			m.account.Complete()
 		}
 	}
@@ -54,7 +56,8 @@ func (m *memory) work() bool {
 
 // await notes that the node waits for the client again.
 func (m *memory) await() {
-	if m.working = false; m.account != nil {
+	m.working = false
+	if m.account != nil {
 		m.account.Await()
 	}
 }
@@ -63,5 +66,7 @@ func (m *memory) release() {
 	if m.account != nil {
 		m.account.Close()
 	}
-	m.held, m.account, m.working = 0, nil, false
+	m.held = 0
+	m.account = nil
+	m.working = false
 }

@@ -53,7 +53,8 @@ func (p *parser) next(limit int) (args [][]byte, refused *failure, err error) {
 	args = make([][]byte, 0, min(count, 8))
 	for i := 0; i < count && err == nil; i++ {
 		var arg []byte
-		if arg, refused, err = p.bulk(limit, refused); refused == nil {
+		arg, refused, err = p.bulk(limit, refused)
+		if refused == nil {
 			args, limit = append(args, arg), limit-len(arg)
 		}
 	}
@@ -85,39 +86,62 @@ func header(line []byte, kind byte) (int, error) {
 	return 0, protocolError("expected '" + string(kind) + "' and a length")
 }
 
-// bulk reads one string of at most limit bytes, or skips it if the command is refused.
+// bulk reads one string of at most limit bytes. If the command is refused already, or is refused for this string, it
+// skips the string and returns the refusal.
 func (p *parser) bulk(limit int, refused *failure) (arg []byte, _ *failure, err error) {
 	line, err := p.line()
 	if err != nil {
 		return nil, nil, err
 	}
 	size, err := header(line, '$')
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, nil, err
-	case refused != nil:
-	case size > max(p.maxValue, protocol.MaxKey):
-		refused = notApplied(validate.ValueTooLarge(int64(size), p.maxValue))
-	case size > limit:
-		refused = tooLarge("the command is larger than 16 MiB, or than 16 KiB before AUTH")
 	}
-	arg = []byte{}
-	for refused == nil && len(arg) < size { // memory follows what has arrived, not what was announced
-		have, want := len(arg), min(size, max(bufferBytes, 4*len(arg)))
-		if refused = p.take(want - have); refused == nil {
-			arg = append(make([]byte, 0, want), arg...)[:want]
-			if _, err := io.ReadFull(p.r, arg[have:]); err != nil {
-				return nil, nil, err
-			}
+	if refused == nil {
+		refused = p.checkSize(size, limit)
+	}
+	if refused == nil {
+		arg, refused, err = p.readString(size)
+		if err != nil {
+			return nil, nil, err
 		}
 	}
 	if _, err := p.r.Discard(size - len(arg)); err != nil {
 		return nil, nil, err
 	}
-	if line, err = p.line(); err == nil && len(line) > 0 {
+	line, err = p.line()
+	if err == nil && len(line) > 0 {
 		err = protocolError("a string is longer than announced")
 	}
 	return arg, refused, err
+}
+
+func (p *parser) checkSize(size, limit int) *failure {
+	switch {
+	case size > max(p.maxValue, protocol.MaxKey):
+		return notApplied(validate.ValueTooLarge(int64(size), p.maxValue))
+	case size > limit:
+		return tooLarge("the command is larger than 16 MiB, or than 16 KiB before AUTH")
+	}
+	return nil
+}
+
+// readString reads size bytes. Its memory follows what has arrived, not what was announced. With a refusal it returns
+// the bytes read so far.
+func (p *parser) readString(size int) (arg []byte, refused *failure, err error) {
+	arg = []byte{}
+	for len(arg) < size {
+		have := len(arg)
+		want := min(size, max(bufferBytes, 4*have))
+		if refused := p.take(want - have); refused != nil {
+			return arg, refused, nil
+		}
+		arg = append(make([]byte, 0, want), arg...)[:want]
+		if _, err := io.ReadFull(p.r, arg[have:]); err != nil {
+			return nil, nil, err
+		}
+	}
+	return arg, nil, nil
 }
 
 // inline splits a line that a person or a health check has typed. A web page can make a browser send HTTP or
@@ -129,7 +153,8 @@ func inline(line []byte) (args [][]byte, refused *failure, err error) {
 	if bytes.ContainsAny(line, `"'`) {
 		return nil, invalid("inline commands do not support quotes; use a client such as redis-cli"), nil
 	}
-	if args = bytes.FieldsFunc(bytes.Clone(line), func(r rune) bool { return r == ' ' || r == '\t' }); len(args) > maxArgs {
+	args = bytes.FieldsFunc(bytes.Clone(line), func(r rune) bool { return r == ' ' || r == '\t' })
+	if len(args) > maxArgs {
 		return nil, tooManyKeys, nil
 	}
 	return args, nil, nil
@@ -137,12 +162,16 @@ func inline(line []byte) (args [][]byte, refused *failure, err error) {
 
 // integer parses a number as Redis does: without spaces, a plus sign or leading zeros.
 func integer(b []byte) (n int64, ok bool) {
-	var text [len("-9223372036854775808")]byte
-	if len(b) == 0 || len(b) > len(text) || b[0] != '-' && (b[0] < '0' || b[0] > '9') {
+	var canonical [len("-9223372036854775808")]byte
+	if len(b) == 0 || len(b) > len(canonical) {
+		return 0, false
+	}
+	beginsLikeNumber := b[0] == '-' || '0' <= b[0] && b[0] <= '9'
+	if !beginsLikeNumber { // most values do not, and ParseInt would allocate its error
 		return 0, false
 	}
 	n, err := strconv.ParseInt(string(b), 10, 64)
-	return n, err == nil && bytes.Equal(strconv.AppendInt(text[:0], n, 10), b)
+	return n, err == nil && bytes.Equal(strconv.AppendInt(canonical[:0], n, 10), b)
 }
 
 // keyword returns a command's name or option in lower case, shortened so that an error may quote it.

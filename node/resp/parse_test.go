@@ -30,12 +30,17 @@ func TestParser(t *testing.T) {
 		"\x16\x03\x01\nSET k v\n":                                    `Protocol error: this port speaks the Redis protocol`,
 		strings.Repeat(long, 3):                                      `Protocol error: the line is too long`,
 	} {
-		p := parser{r: bufio.NewReader(iotest.OneByteReader(strings.NewReader(input))), maxValue: 1024, take: func(int) *failure { return nil }}
+		p := parser{
+			r:        bufio.NewReader(iotest.OneByteReader(strings.NewReader(input))),
+			maxValue: 1024,
+			take:     func(int) *failure { return nil },
+		}
 		var got []string
 		for err := error(nil); err == nil; {
 			var args [][]byte
 			var refused *failure
-			switch args, refused, err = p.next(2500); {
+			args, refused, err = p.next(2500)
+			switch {
 			case err != nil:
 				got = append(got, err.Error())
 			case refused != nil:
@@ -90,7 +95,8 @@ func FuzzParser(f *testing.F) {
 // Without slashes and malformed sets, patterns mean the same as in path.Match.
 func TestPatterns(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		pattern := strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "*", "*", "?", "[a-b]", "[^a]", `[\*b]`, `\*`}), 0, 5).Draw(t, "pattern"), "")
+		pattern := strings.Join(rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "*", "*", "?", "[a-b]", "[^a]", `[\*b]`, `\*`}),
+			0, 5).Draw(t, "pattern"), "")
 		for _, key := range []string{"", "a", "b", "*", "ab", "ba", "a*", "aab", "abab", "*ab", "bbbaa"} {
 			want, _ := path.Match(pattern, key)
 			if match([]byte(pattern), []byte(key)) != want || want && !strings.HasPrefix(key, string(literalPrefix([]byte(pattern)))) {

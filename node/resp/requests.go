@@ -71,25 +71,45 @@ func (c *call) get(key []byte) *step.Reply {
 }
 
 // read returns what a key holds. A counter is its decimal text.
-func (c *call) read(key []byte) (v value, _ *failure) {
-	rep := c.get(key)
-	var f *render.Fault
+func (c *call) read(key []byte) (value, *failure) {
+	valueOf := newestValue
 	if c.strong() {
-		var r render.StrongResult
-		if r, f = render.PresentStrong(rep, "", ""); f == nil {
-			v = value{found: true, data: r.Value.Data, kind: r.Value.ContentType, ttl: rep.Strong.TTL, version: r.Version, stripes: r.Value.Stripes}
-		}
-	} else {
-		var r render.View
-		if r, f = render.Present(rep, rep.AtMS, "", true, new(render.Scratch)); f == nil {
-			v = value{found: true, data: r.Value.Value, context: rep.Context, stripes: step.ListRow{Object: rep.Object}.Stripes()}
-			v.ttl = step.Remaining(r.Value.ExpiryMS, rep.LatestMS)
-		}
+		valueOf = strongValue
 	}
-	if f != nil && f.Code != protocol.KeyNotFound {
-		return v, notApplied(f)
+	v, fault := valueOf(c.get(key))
+	if fault != nil && fault.Code != protocol.KeyNotFound {
+		return v, notApplied(fault)
 	}
 	return v, nil
+}
+
+func strongValue(rep *step.Reply) (value, *render.Fault) {
+	shown, fault := render.PresentStrong(rep, "", "")
+	if fault != nil {
+		return value{}, fault
+	}
+	return value{
+		found:   true,
+		data:    shown.Value.Data,
+		kind:    shown.Value.ContentType,
+		ttl:     rep.Strong.TTL,
+		stripes: shown.Value.Stripes,
+		version: shown.Version,
+	}, nil
+}
+
+func newestValue(rep *step.Reply) (value, *render.Fault) {
+	shown, fault := render.Present(rep, rep.AtMS, "", true, new(render.Scratch))
+	if fault != nil {
+		return value{}, fault
+	}
+	return value{
+		found:   true,
+		data:    shown.Value.Value,
+		ttl:     step.Remaining(shown.Value.ExpiryMS, rep.LatestMS),
+		stripes: step.ListRow{Object: rep.Object}.Stripes(),
+		context: rep.Context,
+	}, nil
 }
 
 // fetch is read for a value that goes into the reply.

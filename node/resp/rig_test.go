@@ -58,7 +58,10 @@ func inRig(t *testing.T, change func(*rig, *Config, *gate.Config), f func(*rig))
 }
 
 func (r *rig) setRing(s *hashring.State) {
-	s.Buckets = map[string]hashring.Bucket{"other": {ID: 1, Name: "other", Mode: hashring.Strong}, "s": {ID: 2, Name: "s", Mode: hashring.Strong}}
+	s.Buckets = map[string]hashring.Bucket{
+		"other": {ID: 1, Name: "other", Mode: hashring.Strong},
+		"s":     {ID: 2, Name: "s", Mode: hashring.Strong},
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.ring = hashring.NewRing(s)
@@ -136,7 +139,8 @@ func (r *rig) play(c *resptest.Client, script string) {
 // open checks the number of connections once everything has settled.
 func (r *rig) open(want int, when string) {
 	r.t.Helper()
-	if synctest.Wait(); r.port.Stats().Conns != want {
+	synctest.Wait()
+	if r.port.Stats().Conns != want {
 		r.t.Errorf("%s: %d connections, want %d", when, r.port.Stats().Conns, want)
 	}
 }

@@ -96,7 +96,8 @@ func scan(c *call, args [][]byte) *failure {
 			matched, size = append(matched, key), size+len(key)
 		}
 	}
-	if f = c.mem.take(size); f != nil {
+	f = c.mem.take(size)
+	if f != nil {
 		return f
 	}
 	cursor := uint64(0)
@@ -120,7 +121,8 @@ func dbsize(c *call, _ [][]byte) *failure {
 		if f != nil {
 			return f
 		}
-		if total, after = total+len(keys), next; next == nil {
+		total, after = total+len(keys), next
+		if next == nil {
 			c.out.integer(int64(total))
 			return nil
 		}

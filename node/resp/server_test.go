@@ -37,7 +37,8 @@ func TestWhatCannotBeKeptIsRefused(t *testing.T) {
 			SCAN 12345 => -ERR invalid cursor...
 			QUIT => +OK
 			PING => closed`)
-		if got := r.dial().Do("x\r\n+OK", "PING"); !slices.Equal(got, []string{"-ERR unknown command 'x  +ok'", "+PONG"}) || r.requests() != 0 {
+		if got := r.dial().Do("x\r\n+OK",
+			"PING"); !slices.Equal(got, []string{"-ERR unknown command 'x  +ok'", "+PONG"}) || r.requests() != 0 {
 			t.Errorf("%q, and %d requests", got, r.requests())
 		}
 	})
@@ -46,7 +47,11 @@ func TestWhatCannotBeKeptIsRefused(t *testing.T) {
 // Whatever a shard answers, the first word tells the fate of a write, and no client repeats it.
 func TestErrorWords(t *testing.T) {
 	for code := protocol.KeyNotFound; code.FromShard(); code++ {
-		for outcome, words := range map[protocol.Outcome][]string{protocol.NotApplied: {"ERR", "UNAVAILABLE"}, protocol.Unknown: {"UNKNOWN"}, protocol.OutcomeNone: {"ERR", "UNAVAILABLE"}} {
+		for outcome, words := range map[protocol.Outcome][]string{
+			protocol.NotApplied:  {"ERR", "UNAVAILABLE"},
+			protocol.Unknown:     {"UNKNOWN"},
+			protocol.OutcomeNone: {"ERR", "UNAVAILABLE"},
+		} {
 			f := fromFault(render.FromReply(&step.Reply{Code: code, Outcome: outcome}), outcome != protocol.OutcomeNone)
 			if !slices.Contains(words, f.word) || f.word == "ERR" && f.code.Info().Retryable {
 				t.Errorf("%v with outcome %q: %s", code, outcome, f.word)
@@ -87,12 +92,14 @@ func TestAnUpdateIsRepeatedOnlyAfterARefusal(t *testing.T) {
 			})
 		}
 		writesGet(&step.Reply{Code: protocol.PrimaryChanged, Outcome: protocol.Unknown})
-		if r.play(r.dial(), "APPEND k x => -UNKNOWN ..."); r.requests() != 2 {
+		r.play(r.dial(), "APPEND k x => -UNKNOWN ...")
+		if r.requests() != 2 {
 			t.Errorf("%d requests", r.requests())
 		}
 		writesGet(&step.Reply{Code: protocol.PreconditionFailed, Outcome: protocol.NotApplied})
 		began := time.Now()
-		if r.play(r.dial(), "GETDEL k => -UNAVAILABLE hot_key_throttled..."); r.requests() < 10 || time.Since(began) >= 4*time.Second {
+		r.play(r.dial(), "GETDEL k => -UNAVAILABLE hot_key_throttled...")
+		if r.requests() < 10 || time.Since(began) >= 4*time.Second {
 			t.Errorf("%d requests in %v", r.requests(), time.Since(began))
 		}
 	})
@@ -126,7 +133,11 @@ func TestPipelinesRunInOrder(t *testing.T) {
 
 func TestListingsAreBoundedAndComplete(t *testing.T) {
 	inRig(t, nil, func(r *rig) {
-		page := &step.ListPage{Rows: slices.Repeat([]step.ListRow{{Strong: holds("").Strong.Value}}, 1000), Next: []byte("k"), Complete: true}
+		page := &step.ListPage{
+			Rows:     slices.Repeat([]step.ListRow{{Strong: holds("").Strong.Value}}, 1000),
+			Next:     []byte("k"),
+			Complete: true,
+		}
 		r.tell(func(*step.Request) *step.Reply { return &step.Reply{List: page} })
 		r.play(r.dial(), "DBSIZE => -ERR DBSIZE has stopped counting after 100000 keys...")
 		r.tell(func(*step.Request) *step.Reply { return &step.Reply{List: &step.ListPage{}} })
@@ -143,7 +154,8 @@ func TestSlowClientsHarmOnlyThemselves(t *testing.T) {
 		synctest.Wait()
 		_, _ = r.pipe().Write([]byte("*2\r\n$4\r\nECHO\r\n$1000000\r\nv")) // stops sending
 		_, _ = r.pipe().Write(resptest.Encode("GET a"))                    // never reads
-		if synctest.Wait(); r.Gate.Memory().Stats().Used != 1<<20 {
+		synctest.Wait()
+		if r.Gate.Memory().Stats().Used != 1<<20 {
 			t.Errorf("%+v, want only the reply charged", r.Gate.Memory().Stats())
 		}
 		time.Sleep(9 * time.Second)
@@ -182,7 +194,8 @@ func TestLimitsShedCommandsAndKeepTheConnection(t *testing.T) {
 		first, second := r.dial(), r.dial()
 		_, _ = first.Write(resptest.Encode("GET a"))
 		synctest.Wait()
-		r.play(second, "GET a => -UNAVAILABLE overloaded: the limit of concurrent...\nSET a "+strings.Repeat("v", 200<<10)+" => -UNAVAILABLE overloaded: the memory...")
+		r.play(second, "GET a => -UNAVAILABLE overloaded: the limit of concurrent...\nSET a "+
+			strings.Repeat("v", 200<<10)+" => -UNAVAILABLE overloaded: the memory...")
 		if got := r.dial().Reply() + first.Reply(); got != `-ERR max number of clients reached"v"` {
 			t.Error(got)
 		}

@@ -12,35 +12,60 @@ import (
 const maxName = 256
 
 // HELLO [2 | 3 [AUTH user secret] [SETNAME name]]
-func hello(c *call, args [][]byte) (f *failure) {
-	version, name, secret := int64(c.out.version), c.name, []byte(nil)
-	if len(args) > 0 {
-		if version, _ = integer(args[0]); version != 2 && version != 3 {
-			return &failure{"NOPROTO", "unsupported protocol version", protocol.NotSupported}
-		}
-		args = args[1:]
+func hello(c *call, args [][]byte) *failure {
+	options, f := c.parseHello(args)
+	if f != nil {
+		return f
 	}
-	for len(args) > 0 && f == nil {
-		switch word := keyword(args[0]); {
-		case word == "auth" && len(args) > 2:
-			secret, args = args[2], args[3:]
-		case word == "setname" && len(args) > 1:
-			name, f, args = string(args[1]), checkName(args[1]), args[2:]
-		default:
-			f = badSyntax
-		}
-	}
-	if f == nil && secret != nil {
-		f = c.login(string(secret))
-	} else if f == nil {
+	if options.secret != nil {
+		f = c.login(string(options.secret))
+	} else {
 		f = c.admit()
 	}
 	if f != nil {
 		return f
 	}
-	c.out.version, c.name = int(version), name
+	c.out.version = options.version
+	c.name = options.name
 	c.greet()
 	return nil
+}
+
+// helloOptions are the options of HELLO. Those that are not given are as the connection has them.
+type helloOptions struct {
+	version int
+	name    string
+	secret  []byte // nil without AUTH
+}
+
+func (c *conn) parseHello(args [][]byte) (helloOptions, *failure) {
+	o := helloOptions{version: c.out.version, name: c.name}
+	if len(args) == 0 {
+		return o, nil
+	}
+	version, _ := integer(args[0])
+	if version != 2 && version != 3 {
+		return o, &failure{"NOPROTO", "unsupported protocol version", protocol.NotSupported}
+	}
+	o.version = int(version)
+
+	for args = args[1:]; len(args) > 0; {
+		word := keyword(args[0])
+		switch {
+		case word == "auth" && len(args) > 2:
+			o.secret = args[2]
+			args = args[3:]
+		case word == "setname" && len(args) > 1:
+			if f := checkName(args[1]); f != nil {
+				return o, f
+			}
+			o.name = string(args[1])
+			args = args[2:]
+		default:
+			return o, badSyntax
+		}
+	}
+	return o, nil
 }
 
 // greet prints the seven fields of Redis' reply to HELLO, in its order. Some clients need them all.

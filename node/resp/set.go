@@ -24,11 +24,14 @@ type setOptions struct {
 func (c *call) parseSet(args [][]byte) (o setOptions, f *failure) {
 	for ; len(args) > 0 && f == nil; args = args[1:] {
 		word := keyword(args[0])
+		conditionFits := o.condition == "" || o.condition == word
 		switch unit, timed := timeOptions[word]; {
-		case (word == "nx" || word == "xx") && (o.condition == "" || o.condition == word):
+		case (word == "nx" || word == "xx") && conditionFits:
 			o.condition = word
 		case word == "ifeq" && o.condition == "" && len(args) > 1:
-			o.condition, o.equal, args = word, args[1], args[1:]
+			o.condition = word
+			o.equal = args[1]
+			args = args[1:]
 		case word == "get":
 			o.get = true
 		case word == "keepttl" && o.ttl == 0:
@@ -105,7 +108,8 @@ func (c *call) set(key, data []byte, o setOptions) *failure {
 
 // store writes a value if the options allow it. old is set only if they require a read.
 func (c *call) store(key, data []byte, o setOptions) (old value, done bool, f *failure) {
-	if !c.strong() && (o.condition != "" || o.get || o.ttl == step.KeepTTL) {
+	dependsOnOldValue := o.condition != "" || o.get || o.ttl == step.KeepTTL
+	if dependsOnOldValue && !c.strong() {
 		return old, false, c.needsStrong("set with NX, XX, IFEQ, GET or KEEPTTL")
 	}
 	req, f := c.put(key, data, o.ttl)
@@ -120,11 +124,13 @@ func (c *call) store(key, data []byte, o setOptions) (old value, done bool, f *f
 		done, f = c.write(req)
 		return old, done, f
 	}
-	if f = c.check(protocol.OpGet, key); f != nil {
+	f = c.check(protocol.OpGet, key)
+	if f != nil {
 		return old, false, f
 	}
 	old, f = c.update(key, func(old *value) (*step.Request, *failure) {
-		if done = o.allows(old); !done {
+		done = o.allows(old)
+		if !done {
 			return nil, nil
 		}
 		return new(*req), nil // the core may keep the request of an earlier attempt
@@ -143,7 +149,9 @@ func mset(c *call, args [][]byte) (f *failure) {
 			return f
 		}
 		if !seen[string(req.Key)] {
-			seen[string(req.Key)], keys, puts = true, append(keys, req.Key), append(puts, *req)
+			seen[string(req.Key)] = true
+			keys = append(keys, req.Key)
+			puts = append(puts, *req)
 		}
 	}
 	if c.oneTag(keys) {
@@ -210,7 +218,8 @@ func (c *call) add(key []byte, delta int64) (sum int64, f *failure) {
 	}
 	_, f = c.update(key, func(old *value) (*step.Request, *failure) {
 		n, ok := integer(old.data)
-		switch sum = n + delta; {
+		sum = n + delta
+		switch {
 		case old.found && !ok:
 			return nil, notInteger
 		case (sum > n) != (delta > 0):

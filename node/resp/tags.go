@@ -2,7 +2,6 @@ package resp
 
 import (
 	"bytes"
-	"slices"
 
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
@@ -13,7 +12,15 @@ import (
 // one that exceeds the limits of an atomic batch is refused.
 func (c *call) oneTag(keys [][]byte) bool {
 	tag := protocol.Tag(keys[0])
-	return c.bucket.Tags && len(keys) > 1 && tag != nil && !slices.ContainsFunc(keys, func(key []byte) bool { return !bytes.Equal(protocol.Tag(key), tag) })
+	if !c.bucket.Tags || len(keys) == 1 || tag == nil {
+		return false
+	}
+	for _, key := range keys {
+		if !bytes.Equal(protocol.Tag(key), tag) {
+			return false
+		}
+	}
+	return true
 }
 
 func batch(steps []step.Request) *step.Request {

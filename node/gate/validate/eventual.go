@@ -87,9 +87,13 @@ func resolveCounts(req *step.Request, bucket *hashring.Bucket, ring *hashring.Ri
 		return fault
 	}
 
-	name, count, bucketDefault := "r", &req.R, bucket.R
+	name := "r"
+	count := &req.R
+	bucketDefault := bucket.R
 	if req.Op.Writes() {
-		name, count, bucketDefault = "w", &req.W, bucket.W
+		name = "w"
+		count = &req.W
+		bucketDefault = bucket.W
 	}
 	if *count != 0 {
 		return invalid("consistency and " + name + " are mutually exclusive; send only one")

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
-	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -141,5 +141,5 @@ func ttlMS(expiresMS, nowMS int64) int64 {
 	if expiresMS == 0 {
 		return 0
 	}
-	return min(max(expiresMS-nowMS, 1), render.MaxTTL.Milliseconds())
+	return min(max(expiresMS-nowMS, 1), validate.MaxTTL.Milliseconds())
 }

@@ -29,7 +29,7 @@ func (x *printer) strongWrite(a *answer) {
 
 // strongRead sets the result of a strong read. A counter is returned both as text and as a number.
 func (x *printer) strongRead(a *answer, ring *hashring.Ring) *render.Fault {
-	v, fault := render.PresentStrong(a.reply, a.p.match, a.p.noneMatch)
+	v, fault := render.PresentStrong(a.reply, a.p.req.IfMatch, a.p.req.IfNoneMatch)
 	if fault != nil {
 		return fault
 	}
@@ -55,10 +55,12 @@ func (x *printer) label(rep *step.Reply) {
 	}
 	to := &x.rep.Strong
 	to.Hot, to.TTL = s.Hot, s.TTL
-	if to.Level = s.Level; s.Level == protocol.LevelDefault {
+	to.Level = s.Level
+	if s.Level == protocol.LevelDefault {
 		to.Level = protocol.LevelLeader
 	}
-	if to.Stale = s.Level == protocol.LevelStale; to.Stale {
+	to.Stale = s.Level == protocol.LevelStale
+	if to.Stale {
 		to.Applied = s.Applied
 	}
 }
