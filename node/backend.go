@@ -70,7 +70,7 @@ func (b backend) MovePrimary(ctx context.Context, partition uint32, to hashring.
 
 func (b backend) Self() httpapi.Self {
 	id := b.n.store.Identity()
-	return httpapi.Self{SID: id.SID, Node: b.n.cfg.Name, Version: buildinfo.Version, Cluster: id.Cluster, Manual: b.n.cfg.Rebalance == "manual"}
+	return httpapi.Self{SID: id.SID, Node: b.n.cfg.Name, Version: buildinfo.Version, Cluster: id.Cluster}
 }
 
 func (b backend) Refound(ctx context.Context, apply bool) (*protocol.Refound, error) {

@@ -97,7 +97,7 @@ func (n *bubbleNode) writesAFullBatch() {
 
 func (n *bubbleNode) hearsFromAllNodes() {
 	for _, probed := range n.node.status.Cluster(n.b.t.Context()).Nodes {
-		if probed.Activity == nil { // only a node's own report has it
+		if probed.Version == "" { // only a node's own report has it
 			n.b.t.Errorf("the status of %s, a healthy node, did not arrive in time", probed.Name)
 		}
 	}

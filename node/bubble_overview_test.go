@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -21,8 +20,8 @@ func TestOverviewCountsBothFrontEndsOfOtherNodes(t *testing.T) {
 		req, _ := http.NewRequest("GET", "http://"+w.nodes[0].addr(7400)+"/v1/overview", nil)
 		_, body, err := w.send(w.nodes[0], req)
 		var got struct {
-			Cluster  httpapi.ClusterStatus
-			Activity map[string]httpapi.Activity
+			Cluster  protocol.ClusterStatus
+			Activity map[string]protocol.Activity
 		}
 		if err != nil || json.Unmarshal(body, &got) != nil || len(got.Activity) != 3 {
 			t.Fatalf("%v: %s", err, body)

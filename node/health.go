@@ -9,9 +9,10 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // readyWait is how long /readyz waits for members that neither answer nor are
@@ -155,17 +156,17 @@ func (n *Node) NotReady() string {
 }
 
 // Ready returns the readiness checks.
-func (b backend) Ready() []httpapi.Check {
+func (b backend) Ready() []protocol.Check {
 	n := b.n
 	ring := n.ring.Load()
 	if ring == nil || !ring.HasRing() {
-		return []httpapi.Check{{Name: "ring", Detail: n.membership.Progress()}}
+		return []protocol.Check{{Name: "ring", Detail: n.membership.Progress()}}
 	}
 	missing, waited := n.unreached(ring)
 	late := waited > readyWait
 	n.ready.mu.Lock()
 	defer n.ready.mu.Unlock()
-	checks := []httpapi.Check{{Name: "ring", OK: true, Detail: fmt.Sprintf("version %d", ring.Version)},
+	checks := []protocol.Check{{Name: "ring", OK: true, Detail: fmt.Sprintf("version %d", ring.Version)},
 		{Name: "members", OK: len(missing) == 0 || late, Detail: "every member has been reached or found down"},
 		{Name: "registered", OK: n.ready.confirmed || late, Detail: "this start is known to the cluster"},
 		{Name: "accepted", OK: true, Detail: "the other nodes accept this node's store"},
@@ -180,13 +181,13 @@ func (b backend) Ready() []httpapi.Check {
 		checks[3].OK, checks[3].Detail = false, "the other nodes refuse this node's store, so it serves nothing: "+why
 	}
 	if building, owned := ring.Owned(n.self); building > 0 {
-		checks[4].Detail = httpapi.BuildingNote(building, owned)
+		checks[4].Detail = admin.BuildingNote(building, owned)
 	}
 	if n.space.low.Load() {
-		checks = append(checks, httpapi.Check{Name: "disk", OK: true, Detail: status.NoteDiskFull})
+		checks = append(checks, protocol.Check{Name: "disk", OK: true, Detail: status.NoteDiskFull})
 	}
 	for _, ignored := range n.ignored(ring) {
-		checks = append(checks, httpapi.Check{Name: "configuration", OK: true, Detail: "a setting is ignored: " + ignored})
+		checks = append(checks, protocol.Check{Name: "configuration", OK: true, Detail: "a setting is ignored: " + ignored})
 	}
 	if others := n.foreign.List(); len(others) > 0 {
 		checks = append(checks, foreignCheck(others))
@@ -196,11 +197,11 @@ func (b backend) Ready() []httpapi.Check {
 
 // foreignCheck names the other clusters that the node has encountered. It never makes the node unready, because
 // the node's own cluster is unaffected.
-func foreignCheck(others []httpapi.ForeignCluster) httpapi.Check {
+func foreignCheck(others []protocol.ForeignCluster) protocol.Check {
 	var names []string
 	for _, c := range others {
 		names = append(names, fmt.Sprintf("%s (node %s at %s)", c.Cluster, c.Node, c.Address))
 	}
 	const detail = "this node refuses nodes of another cluster that contacted it or are listed in --join: "
-	return httpapi.Check{Name: "other clusters", OK: true, Detail: detail + strings.Join(names, ", ")}
+	return protocol.Check{Name: "other clusters", OK: true, Detail: detail + strings.Join(names, ", ")}
 }

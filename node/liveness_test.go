@@ -12,19 +12,19 @@ import (
 	_ "testing/synctest" // sleeps are virtual
 	"time"
 
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // cluster returns the node's cluster status.
-func (n *bubbleNode) cluster() (nodes map[string]httpapi.NodeStatus, health httpapi.PartitionHealth) {
+func (n *bubbleNode) cluster() (nodes map[string]protocol.NodeStatus, health protocol.PartitionHealth) {
 	n.b.t.Helper()
 	status, body := n.ask("GET", "/v1/cluster", "")
-	var doc httpapi.ClusterStatus
+	var doc protocol.ClusterStatus
 	if err := json.Unmarshal([]byte(body), &doc); err != nil || status != http.StatusOK {
 		n.b.t.Fatalf("%d %s: %v", status, body, err)
 	}
-	nodes = map[string]httpapi.NodeStatus{}
+	nodes = map[string]protocol.NodeStatus{}
 	for _, x := range doc.Nodes {
 		nodes[x.Name] = x
 	}
@@ -51,17 +51,17 @@ func TestBubbleDownSince(t *testing.T) {
 		late.start()
 		b.within(30*time.Second, "registered again", func() bool {
 			nodes, _ := late.cluster()
-			return late.ready() && nodes[late.name].State == httpapi.NodeUp
+			return late.ready() && nodes[late.name].State == protocol.NodeUp
 		})
 		for _, via := range b.nodes[:2] {
 			nodes, health := via.cluster()
-			for name, want := range map[string]httpapi.NodeState{stopped.name: httpapi.NodeStopped, killed.name: httpapi.NodeDown} {
+			for name, want := range map[string]protocol.NodeState{stopped.name: protocol.NodeStopped, killed.name: protocol.NodeDown} {
 				x := nodes[name]
 				if x.State != want || x.DownSince == nil || x.DownSince.Sub(at[name]).Abs() > 30*time.Second {
 					t.Errorf("%s says that %s is %s since %v; it went at %v", via.name, name, x.State, x.DownSince, at[name])
 				}
 			}
-			if nodes[via.name].State != httpapi.NodeUp || nodes[via.name].DownSince != nil || health.OK == health.Total {
+			if nodes[via.name].State != protocol.NodeUp || nodes[via.name].DownSince != nil || health.OK == health.Total {
 				t.Errorf("%+v %+v", nodes[via.name], health)
 			}
 		}
@@ -94,7 +94,7 @@ func TestBubbleRefused(t *testing.T) {
 		}
 		for _, via := range b.nodes {
 			nodes, health := via.cluster()
-			if x := nodes[odd.name]; x.State != httpapi.NodeRefused || !strings.Contains(x.Note, "99") {
+			if x := nodes[odd.name]; x.State != protocol.NodeRefused || !strings.Contains(x.Note, "99") {
 				t.Errorf("%s: %+v", via.name, x)
 			}
 			if health.OK != 0 {
@@ -124,7 +124,7 @@ func TestBubbleBuildingIsNotOK(t *testing.T) {
 		})
 		for _, via := range b.nodes {
 			nodes, health := via.cluster()
-			if x := nodes[wiped.name]; x.State != httpapi.NodeBuilding || health.OK != 0 || health.Degraded != health.Total {
+			if x := nodes[wiped.name]; x.State != protocol.NodeBuilding || health.OK != 0 || health.Degraded != health.Total {
 				t.Errorf("%s: %+v %+v", via.name, x, health)
 			}
 		}
@@ -142,7 +142,7 @@ func TestBubbleMissedIsShown(t *testing.T) {
 		b.nodes[2].kill()
 		b.within(time.Minute, "found dead", func() bool {
 			nodes, _ := b.nodes[0].cluster()
-			return nodes[b.nodes[2].name].State == httpapi.NodeDown
+			return nodes[b.nodes[2].name].State == protocol.NodeDown
 		})
 		for i := range 50 {
 			via := b.nodes[i%2]
@@ -151,7 +151,7 @@ func TestBubbleMissedIsShown(t *testing.T) {
 			}
 		}
 		b.within(time.Minute, "marks are shown", func() bool {
-			var doc httpapi.ClusterStatus
+			var doc protocol.ClusterStatus
 			_, body := b.nodes[0].ask("GET", "/v1/cluster", "")
 			if err := json.Unmarshal([]byte(body), &doc); err != nil {
 				t.Fatal(err)
@@ -171,7 +171,7 @@ func TestBubbleWrongAddressIsShown(t *testing.T) {
 		wrong.start()
 		b.within(time.Minute, "told", func() bool {
 			nodes, _ := b.nodes[0].cluster()
-			return nodes[wrong.name].State == httpapi.NodeUp && strings.Contains(nodes[wrong.name].Note, "cannot reach it at 10.0.0.99:")
+			return nodes[wrong.name].State == protocol.NodeUp && strings.Contains(nodes[wrong.name].Note, "cannot reach it at 10.0.0.99:")
 		})
 	})
 }

@@ -259,7 +259,7 @@ func (n *Node) serve(p *ports) {
 	l := p.api
 	n.apiAddr = l.Addr().String()
 	h := httpapi.New(httpBackend{backend{n}, n.status}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxWatches: n.cfg.MaxWatches, MaxConns: n.maxConns.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
-		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter, RoundTrip: n.roundTrip})
+		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter, Admin: n.newAdmin(n.store.Identity(), httpBackend{backend{n}, n.status}), RoundTrip: n.roundTrip})
 	n.api = httpapi.NewServer(h)
 	n.rest.Go(func() {
 		if err := n.api.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {

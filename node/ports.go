@@ -11,10 +11,10 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/buildinfo"
 	"github.com/quoratedb/quorate/node/guard"
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // ports holds a node's TCP listeners and advertised addresses.
@@ -121,7 +121,7 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		Name: n.cfg.Name, Zone: n.cfg.Zone, Version: buildinfo.Version,
 		API: p.apiAddr, Gossip: p.gossipAt, Peer: p.peerAddr, Frames: p.framesAddr,
 		Join: len(n.cfg.Join) > 0, Expect: n.cfg.BootstrapExpect, Partitions: n.cfg.Partitions, Replicas: n.cfg.Replicas,
-		RequireTrust: n.trust != nil && n.cfg.TrustMode != httpapi.TrustAccept,
+		RequireTrust: n.trust != nil && n.cfg.TrustMode != protocol.TrustAccept,
 		Feature:      hashring.FeatureMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
 		RoundTrip:  n.roundTripForCalls,
 		RaftPaused: n.testing.RaftPaused, Rebuild: true, Holdings: local{n}.holdings, OnStrongChanges: n.strongChanges.Add,

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/core"
-	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // Health checks that ask more than plain /readyz: can this node reach a quorum, and has it caught up?
@@ -38,7 +38,7 @@ func (n *Node) lacksQuorum() string {
 	if ring == nil || !ring.HasRing() {
 		return "this node does not know the ring yet"
 	}
-	health := httpapi.Health(ring, n.reaches)
+	health := admin.Health(ring, n.reaches)
 	served := health.OK + health.Degraded
 	if served >= hashring.Majority(health.Total) {
 		return ""

@@ -150,7 +150,7 @@ func (s *suspect) start() (err error) {
 	n.openGate(suspectBackend{s.status, s}, s.reg)
 	n.guardPorts(&ports)
 	s.api = httpapi.NewServer(httpapi.New(suspectBackend{s.status, s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
-		AllowedHosts: ports.allowedHosts(n.cfg), Guard: ports.guard}))
+		AllowedHosts: ports.allowedHosts(n.cfg), Guard: ports.guard, Admin: n.newAdmin(s.store.Identity(), suspectBackend{s.status, s})}))
 	s.rest.Go(func() {
 		if err := s.api.Serve(ports.api); err != nil && !errors.Is(err, http.ErrServerClosed) {
 			s.fail(fmt.Errorf("HTTP API: %w", err))
@@ -244,8 +244,8 @@ func (s *suspect) control(ctx context.Context, from peer.Hello, method string, p
 	return s.membership.Control(ctx, from, method, payload)
 }
 
-func (b suspectBackend) Ready() []httpapi.Check {
-	return []httpapi.Check{{Name: "store", Detail: b.Reason()}}
+func (b suspectBackend) Ready() []protocol.Check {
+	return []protocol.Check{{Name: "store", Detail: b.Reason()}}
 }
 
 // NoQuorum always gives a reason, because a suspect node coordinates nothing.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A running node applies, shows and clears its testing switches.
@@ -28,7 +28,7 @@ func TestSwitches(t *testing.T) {
 	until(t, "ready", func() error { return wantStatus(t, n, http.MethodGet, "/readyz", nil, 200) })
 	shown := func() []string {
 		_, body := ask(t, n, http.MethodGet, "/v1/cluster", nil)
-		var s httpapi.ClusterStatus
+		var s protocol.ClusterStatus
 		if err := json.Unmarshal(body, &s); err != nil {
 			t.Fatal(err)
 		}

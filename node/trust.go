@@ -8,9 +8,10 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/metrics"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // trustEvery is how often the trust directory is read again.
@@ -53,7 +54,7 @@ func (n *Node) gate() trust.Gate { return trust.Gate{Dir: n.trust, Plain: n.acce
 // protected than it could be.
 func (n *Node) loadTrustMode(s membership.Store) error {
 	saved, err := s.RingState() // an error is reported when membership reads the ring
-	if n.plainAtStart = err == nil && n.cfg.TrustMode == httpapi.TrustAccept; saved != nil {
+	if n.plainAtStart = err == nil && n.cfg.TrustMode == protocol.TrustAccept; saved != nil {
 		n.plainAtStart = !saved.TrustRequired
 	}
 	switch {
@@ -115,10 +116,10 @@ func (n *Node) reloadTrust() {
 // does not, because clients may not be ready.
 func (n *Node) completeTrust(ctx context.Context) {
 	ring, from := n.ring.Load(), n.cfg.Origin["trust-mode"]
-	if ring == nil || ring.TrustRequired || n.cfg.TrustMode != httpapi.TrustRequire || from == "" || from == "default" {
+	if ring == nil || ring.TrustRequired || n.cfg.TrustMode != protocol.TrustRequire || from == "" || from == "default" {
 		return
 	}
-	err := httpapi.TrustObstacles(ring, n.status.Cluster(ctx).Nodes)
+	err := admin.TrustObstacles(ring, n.status.Cluster(ctx).Nodes)
 	if err == nil {
 		_, err = n.propose(ctx, hashring.Command{Kind: hashring.KindRequireTrust, RequireTrust: &hashring.RequireTrust{}})
 	}
@@ -128,12 +129,12 @@ func (n *Node) completeTrust(ctx context.Context) {
 }
 
 // trustReport describes the files in use, or returns nil without --trust.
-func (n *Node) trustReport() *httpapi.NodeTrust {
+func (n *Node) trustReport() *protocol.NodeTrust {
 	if n.trust == nil {
 		return nil
 	}
 	f := n.trust.Files()
-	r := &httpapi.NodeTrust{Certificate: trust.Fingerprint(f.Certificate.Leaf), Expires: f.Expires(), Issuer: trust.Fingerprint(f.Issuer),
+	r := &protocol.NodeTrust{Certificate: trust.Fingerprint(f.Certificate.Leaf), Expires: f.Expires(), Issuer: trust.Fingerprint(f.Issuer),
 		GossipKeys: f.Gossip.Fingerprints(), PlainPeers: n.peers.Plain()}
 	for _, c := range f.Authorities {
 		r.Authorities = append(r.Authorities, trust.Fingerprint(c))

@@ -154,15 +154,8 @@ type AffectedPartition struct {
 
 // Probe is the response of GET /livez and GET /readyz when they pass.
 type Probe struct {
-	Status string       `json:"status"`           // "live" or "ready"
-	Checks []ProbeCheck `json:"checks,omitempty"` // only for /readyz?verbose
-}
-
-// ProbeCheck is one condition of a node's readiness.
-type ProbeCheck struct {
-	Name   string `json:"name"`
-	OK     bool   `json:"ok"`
-	Detail string `json:"detail,omitempty"` // one sentence
+	Status string  `json:"status"`           // "live" or "ready"
+	Checks []Check `json:"checks,omitempty"` // only for /readyz?verbose
 }
 
 // Overview is the response of GET /v1/overview: all that the console shows.

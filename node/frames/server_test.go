@@ -69,8 +69,8 @@ func TestRing(t *testing.T) {
 	r := newRig(t, nil)
 	c := r.dial(client.FramesConfig{})
 	rep := do(t, c, protocol.Request{Op: protocol.OpRing})
-	var ring render.RingView
-	if err := json.Unmarshal(rep.Value, &ring); err != nil || ring.RingVersion != rep.RingVersion ||
+	var ring protocol.Ring
+	if err := json.Unmarshal(rep.Value, &ring); err != nil || ring.Version != rep.RingVersion ||
 		len(ring.Nodes) != 1 || ring.Nodes[0].Frames != "127.0.0.1:7403" {
 		t.Errorf("%+v: %s", rep, rep.Value)
 	}

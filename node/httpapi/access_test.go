@@ -181,7 +181,6 @@ func issue(ca *trust.Authority, role trust.Role, name string) *trust.Dir {
 func newGuarded(t *testing.T) *guarded {
 	g := &guarded{rig: &rig{t: t, b: newFake(t)}, ca: must(trust.Create(t.TempDir()))}
 	state := *g.b.ring.State
-	state.Feature = hashring.FeatureTrust
 	g.b.ring = hashring.NewRing(&state)
 	began := time.Now()
 	now := func() time.Time { return began.Add(time.Duration(g.ahead.Load())) }
@@ -191,7 +190,7 @@ func newGuarded(t *testing.T) *guarded {
 	g.b.reg.MustRegister(AccessMetrics{gate})
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	g.addr = l.Addr().String()
-	g.api = New(g.b, Options{Guard: gate, Profile: true, Now: now, Log: log}).(*apiHandler)
+	g.api = New(g.b, Options{Admin: g.b.newAdmin(), Guard: gate, Profile: true, Now: now, Log: log}).(*apiHandler)
 	server := NewServer(g.api)
 	var served sync.WaitGroup
 	served.Go(func() { _ = server.Serve(gate.Listen(l)) })
@@ -408,7 +407,7 @@ func TestRefusalsDoNotSayWhatExists(t *testing.T) {
 			t.Errorf("%s names another bucket: %s", request, a.body)
 		}
 	}
-	g.b.checks = []Check{{Name: "peers", Detail: "10.0.0.7"}}
+	g.b.checks = []protocol.Check{{Name: "peers", Detail: "10.0.0.7"}}
 	for secret, want := range map[string]bool{"": false, secret: false, g.allowing("metrics"): true} {
 		if a := g.expect(503, g.tls, secret, "GET /readyz?verbose", ""); bytes.Contains(a.body, []byte("10.0.0.7")) != want {
 			t.Errorf("details: want %v: %s", want, a.body)
@@ -435,7 +434,6 @@ func TestListsAndBatchesStayInsideTheirRules(t *testing.T) {
 func TestAtomicBatchesStayInsideTheirRules(t *testing.T) {
 	g := newGuarded(t)
 	state := strongState(t)
-	state.Feature = hashring.FeatureExpiry
 	g.b.mu.Lock()
 	g.b.ring = hashring.NewRing(state)
 	g.b.mu.Unlock()
@@ -458,7 +456,7 @@ func TestAtomicBatchesStayInsideTheirRules(t *testing.T) {
 func TestTokensThroughTheAPI(t *testing.T) {
 	g := newGuarded(t)
 	admin := g.showing(issue(g.ca, trust.Admin, "alice"))
-	made := decodeInto[tokenJSON](t, g.expect(201, admin, "", "POST /v1/tokens", `{"name":"billing","allow":["write,read:fixed/a b"],"ttl_ms":60000}`))
+	made := decodeInto[protocol.Token](t, g.expect(201, admin, "", "POST /v1/tokens", `{"name":"billing","allow":["write,read:fixed/a b"],"ttl_ms":60000}`))
 	g.expect(409, admin, "", "POST /v1/tokens", `{"name":"billing","allow":["admin"]}`)
 	for _, bad := range []string{`{"name":"x"}`, `{"name":"X","allow":["admin"]}`, `{"name":"x","allow":["read"]}`, `{"name":"x","allow":["read:No"]}`,
 		`{"name":"x","allow":["admin"],"ttl_ms":-1}`, `{"name":"x","allow":["admin"],"limits":{"connections":-1}}`} {
@@ -503,7 +501,7 @@ func TestTokensThroughTheAPI(t *testing.T) {
 func TestCertificates(t *testing.T) {
 	g := newGuarded(t)
 	admin, app := g.showing(issue(g.ca, trust.Admin, "alice")), g.showing(issue(g.ca, trust.Client, "app"))
-	if made := decodeInto[tokenJSON](t, g.expect(201, admin, "", "POST /v1/tokens", `{"name":"app","allow":["write:fixed"],"certificate":true}`)); made.Secret != "" {
+	if made := decodeInto[protocol.Token](t, g.expect(201, admin, "", "POST /v1/tokens", `{"name":"app","allow":["write:fixed"],"certificate":true}`)); made.Secret != "" {
 		t.Error("it has a secret")
 	}
 	g.expect(204, app, "", "PUT /v1/kv/fixed/k", "v")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
@@ -48,6 +49,8 @@ type Options struct {
 	// AllowedHosts lists the accepted Host names besides localhost and IP addresses. If it is empty or
 	// contains "*", any name is accepted.
 	AllowedHosts []string
+	// Admin serves the administration API and /readyz. It is required.
+	Admin *admin.Admin
 	// Guard checks every request, and its listener must supply the connections. Nil allows everything.
 	Guard *guard.Guard
 	// Meter counts data requests, together with those of the node's other front ends.

@@ -64,11 +64,6 @@ type benchBackend struct {
 	got, put *step.Reply
 }
 
-func (benchBackend) Hints(context.Context, int) []NodeHints       { return nil }
-func (benchBackend) HotKeys(context.Context) []NodeHotKeys        { return nil }
-func (benchBackend) Repair(context.Context) []NodeRepair          { return nil }
-func (benchBackend) StartRepair(context.Context, int) []NodeAsked { return nil }
-
 func newBenchBackend(t testing.TB) benchBackend {
 	value := strings.Repeat("v", 80)
 	return benchBackend{newFake(t), okReply(object(sibling(1, 4, 1000, "text/plain", value))), okReply(object(sibling(1, 4, 1000, "text/plain", "")))}

@@ -217,9 +217,14 @@ func TestDocumentAndRoutesAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, item := range c.doc.Paths.Map() {
-		target := strings.NewReplacer("operations/{id}", "operations/moves", "{bucket:[^/:]+}", "default", "{key:.+}", "k", "{id}", "x:y", "{page:.*}", "app.js").Replace(path)
+		target := strings.NewReplacer("operations/{id}", "operations/moves", "nodes/{id}", "nodes/n4:undrain", "plans/{id}", "plans/1.a.b.c:apply",
+			"{bucket:[^/:]+}", "default", "{key:.+}", "k", "{id}", "x:y", "{page:.*}", "app.js").Replace(path)
 		for _, method := range []string{"GET", "HEAD", "PUT", "POST", "PATCH", "DELETE"} {
-			a := r.raw(method, target, "")
+			action := ""
+			if method == "POST" && path == "/v1/operations/{id}" {
+				action = ":pause"
+			}
+			a := r.raw(method, target+action, "")
 			inDocument := item.GetOperation(method) != nil
 			if a.StatusCode == 404 && a.Header.Get("Quorate-Receipt") == "" {
 				t.Errorf("%s %s: the handler has no such route", method, path)

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -36,9 +35,6 @@ func (c *call) increment() {
 	}
 	if f == nil && body.Stripes != nil {
 		req.Stripes, f = render.Stripes(*body.Stripes)
-	}
-	if f == nil && (!c.strong() || req.Stripes != 0) && c.a.b.Ring().Feature < hashring.FeatureHot {
-		f = c.awaitFeature(hashring.FeatureHot, "a striped or eventual counter")
 	}
 	if f != nil {
 		c.fail(f)

@@ -119,12 +119,10 @@ func (c *call) list() {
 func (l *lister) status() listStatus {
 	s := listStatus{Partial: l.partial}
 	missed := l.partial || l.from.partial
-	// Older nodes and their clients expect "complete" on every page, and only cursors without the mark.
-	upgrading := len(olderThan(l.c.a.b.Ring(), hashring.FeatureExpiry)) > 0
 	if l.next != nil {
-		s.Cursor = listCursor{last: l.next, partial: missed && !upgrading}.text(l.bucket.ID, &l.req.List)
+		s.Cursor = listCursor{last: l.next, partial: missed}.text(l.bucket.ID, &l.req.List)
 	}
-	if l.next == nil || upgrading {
+	if l.next == nil {
 		s.Complete = new(!missed)
 	}
 	return s
@@ -162,9 +160,6 @@ func (c *call) newLister() (l *lister, stream bool, f *render.Fault) {
 	c.openAnswer()
 	if f = l.parse(stream); f == nil {
 		f = c.permit(&l.req)
-	}
-	if f == nil && l.req.List.Ranged() {
-		f = c.awaitFeature(hashring.FeatureExpiry, "a list with an end or in reverse")
 	}
 	return l, stream, f
 }

@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -73,7 +72,7 @@ func TestListPages(t *testing.T) {
 	target := "/v1/kv/default"
 	for pages := 0; ; pages++ {
 		page := decodeInto[listPage](t, r.want(200, "", "GET", target, ""))
-		if !*page.Complete || page.R != 1 || page.Keys[0].ETag == "" || page.Keys[0].Value != nil {
+		if page.Partial || page.Cursor == "" && !*page.Complete || page.R != 1 || page.Keys[0].ETag == "" || page.Keys[0].Value != nil {
 			t.Errorf("page %+v", page)
 		}
 		got = append(got, names(page.Keys)...)
@@ -96,16 +95,8 @@ func TestListPages(t *testing.T) {
 	r.want(400, "invalid_argument", "GET", "/v1/kv/fixed?cursor="+page.Cursor, "")
 }
 
-// upgradedRig is a rig whose nodes all support lists with an end and in reverse.
-func upgradedRig(t *testing.T) *rig {
-	r := newRig(t)
-	r.b.ring = hashring.NewRing(withFeature(t, r.b.ring.State, hashring.FeatureExpiry))
-	return r
-}
-
 func TestListRanges(t *testing.T) {
-	newRig(t).want(422, "not_supported", "GET", "/v1/kv/default?reverse=true", "")
-	r := upgradedRig(t)
+	r := newRig(t)
 	shelf(t, r.b, "a", "k1", "k2", "k3", "k4", "k5", "z")
 	get := func(query string) listPage {
 		return decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default?"+query, ""))
@@ -140,17 +131,16 @@ func TestListRanges(t *testing.T) {
 	r.want(414, "key_too_long", "GET", "/v1/kv/default?end="+strings.Repeat("k", protocol.MaxKey+1), "")
 }
 
-// Only the last page has "complete", and it speaks for all pages. While older nodes remain, every page has it.
+// Only the last page has "complete", and it speaks for all pages.
 func TestListIsCompleteOnlyAtItsEnd(t *testing.T) {
 	for name, c := range map[string]struct {
 		rig    *rig
 		missed int // the page that lacks a partition
 		want   string
 	}{
-		"whole":      {upgradedRig(t), 0, `{} {} {"complete":true} `},
-		"first":      {upgradedRig(t), 1, `{"partial":true} {} {"complete":false} `},
-		"last":       {upgradedRig(t), 3, `{} {} {"complete":false,"partial":true} `},
-		"older node": {newRig(t), 1, `{"complete":false,"partial":true} {"complete":true} {"complete":true} `},
+		"whole": {newRig(t), 0, `{} {} {"complete":true} `},
+		"first": {newRig(t), 1, `{"partial":true} {} {"complete":false} `},
+		"last":  {newRig(t), 3, `{} {} {"complete":false,"partial":true} `},
 	} {
 		r, got, query := c.rig, "", ""
 		shelf(t, r.b, "a", "b", "c")
@@ -171,7 +161,7 @@ func TestListIsCompleteOnlyAtItsEnd(t *testing.T) {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
 	}
-	r := upgradedRig(t)
+	r := newRig(t)
 	shelf(t, r.b, "a", "b")
 	if _, end := lines(t, r.want(200, "", "GET", "/v1/kv/default?limit=1", "", "Accept: "+typeNDJSON)); end.Cursor == "" || *end.Complete {
 		t.Errorf("a stream that stops at its limit ends with %+v", end)

@@ -54,23 +54,8 @@ func (m *Meter) Observe(code protocol.Code, took time.Duration) {
 	}
 }
 
-// Activity is what a node has served since it started. Rates are differences between two of them.
-type Activity struct {
-	UptimeMS int64             `json:"uptime_ms"`
-	Latency  []uint64          `json:"latency"`         // requests in each bin, without trailing zeros
-	Codes    map[string]uint64 `json:"codes,omitempty"` // requests by error code
-	Backup   *BackupActivity   `json:"backup,omitempty"`
-}
-
-// BackupActivity is the last read of a backup. A backup goes through each bucket's partitions in order.
-type BackupActivity struct {
-	Bucket    string `json:"bucket"`
-	Partition uint32 `json:"partition"`
-	AgoMS     int64  `json:"ago_ms"`
-}
-
 // Activity returns the counts of a node that started at the given time.
-func (m *Meter) Activity(started time.Time) *Activity {
+func (m *Meter) Activity(started time.Time) *protocol.Activity {
 	var counts [latencyBins]uint64
 	used := 0
 	for i := range counts {
@@ -78,14 +63,14 @@ func (m *Meter) Activity(started time.Time) *Activity {
 			used = i + 1
 		}
 	}
-	a := &Activity{UptimeMS: time.Since(started).Milliseconds(), Latency: slices.Clone(counts[:used]), Codes: map[string]uint64{}}
+	a := &protocol.Activity{UptimeMS: time.Since(started).Milliseconds(), Latency: slices.Clone(counts[:used]), Codes: map[string]uint64{}}
 	for code := range protocol.CodeCount {
 		if n := m.codes[code].Load(); n > 0 {
 			a.Codes[code.String()] = n
 		}
 	}
 	if b := m.backup.Load(); b != nil {
-		a.Backup = &BackupActivity{b.bucket, b.partition, time.Since(b.at).Milliseconds()}
+		a.Backup = &protocol.BackupActivity{Bucket: b.bucket, Partition: b.partition, AgoMS: time.Since(b.at).Milliseconds()}
 	}
 	return a
 }

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -14,51 +13,6 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
-
-func (r *rig) overview(query string) (o overviewJSON) {
-	r.t.Helper()
-	if err := json.Unmarshal(r.want(200, "", "GET", "/v1/overview"+query, "").body, &o); err != nil {
-		r.t.Fatal(err)
-	}
-	return o
-}
-
-func TestOverviewAgreesWithTheOtherRoutes(t *testing.T) {
-	r := newRig(t)
-	tag := "none"
-	for dead := byte(1); dead <= 4; dead++ { // first none is dead, last all three owners
-		o := r.overview("?layout=" + tag)
-		l := o.Layout
-		if l == nil {
-			t.Fatal("the layout has changed, but was not sent")
-		}
-		if got := (PartitionHealth{8, o.Cluster.Partitions.OK, len(l.Degraded), len(l.BelowQuorum), len(l.Lost)}); got != o.Cluster.Partitions {
-			t.Errorf("the layout has %+v, the cluster %+v", got, o.Cluster.Partitions)
-		}
-		for _, n := range o.Cluster.Nodes {
-			var want safeJSON
-			if err := json.Unmarshal(r.want(200, "", "GET", "/v1/cluster/safe-to-stop?nodes="+n.Name, "").body, &want); err != nil {
-				t.Fatal(err)
-			}
-			if s := l.Stores[n.SID]; s.Safe != want.Safe || s.Suffer != want.Suffer || len(s.Full) != n.Partitions {
-				t.Errorf("%s: %+v, but safe-to-stop says %+v", n.Name, s, want)
-			}
-		}
-		if tag = l.Tag; r.overview("?layout="+tag).Layout != nil {
-			t.Error("a known layout was sent again")
-		}
-		r.b.dead[testSID(dead)] = true
-	}
-}
-
-func TestOverviewCountsVoters(t *testing.T) {
-	r := newRig(t)
-	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
-	r.b.status.Nodes[3].Voter = true // n4 owns nothing
-	if s := r.overview("").Layout.Stores[testSID(4).String()]; s.Safe || len(s.Why) != 1 {
-		t.Errorf("the only voter: %+v", s)
-	}
-}
 
 func TestMeterCountsDataRequestsAndBackups(t *testing.T) {
 	meter := new(Meter)
@@ -73,9 +27,8 @@ func TestMeterCountsDataRequestsAndBackups(t *testing.T) {
 		t.Fatalf("%s", a.body)
 	}
 
-	r.b.status.Nodes = NodesFromRing(r.b.ring, func(hashring.SID) Liveness { return Liveness{Alive: true} })
-	r.b.status.Nodes[0].Activity = meter.Activity(time.Now())
-	all := r.overview("").Activity
+	r.b.survey.Activity = map[string]*protocol.Activity{testSID(1).String(): meter.Activity(time.Now())}
+	all := document[protocol.Overview](r, 200, "GET", "/v1/overview", "").Activity
 	a, requests := all[testSID(1).String()], uint64(0)
 	for _, n := range a.Latency {
 		requests += n
@@ -129,18 +82,18 @@ func BenchmarkOverview(b *testing.B) {
 	for _, size := range []struct{ nodes, partitions, added int }{{5, 256, 0}, {5, 256, 1}, {40, 4096, 0}, {40, 4096, 1}} {
 		s, random := &hashring.State{}, rand.NewChaCha8([32]byte{})
 		apply := func(c hashring.Command) { s = must(s.Apply(s.Version+1, c)) }
-		apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: testSID(99), Replicas: 3, Feature: 1}})
+		apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: testSID(99), Replicas: 3, Feature: hashring.FeatureMin}})
 		sids := make([]hashring.SID, size.nodes)
 		for i := range sids {
 			_, _ = random.Read(sids[i][:])
 			at := fmt.Sprintf("10.0.0.%d:", i+1)
 			apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: sids[i], Node: fmt.Sprint("n", i),
-				API: at + "1", Gossip: at + "2", Peer: at + "3", Boot: 1, FeatureMax: 1}}})
+				API: at + "1", Gossip: at + "2", Peer: at + "3", Boot: 1, FeatureMax: hashring.FeatureMax}}})
 		}
 		apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: &hashring.FirstRing{Partitions: size.partitions, Stores: sids[size.added:]}})
 		r := newRig(b)
 		r.b.ring = hashring.NewRing(s)
-		for name, tag := range map[string]string{"changed": "none", "unchanged": r.overview("").Layout.Tag} {
+		for name, tag := range map[string]string{"changed": "none", "unchanged": document[protocol.Overview](r, 200, "GET", "/v1/overview", "").Layout.Tag} {
 			b.Run(fmt.Sprintf("%+v/%s", size, name), func(b *testing.B) {
 				for b.Loop() {
 					r.raw("GET", "/v1/overview?layout="+tag, "")

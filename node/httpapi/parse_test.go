@@ -219,7 +219,7 @@ func FuzzServe(f *testing.F) {
 		rep.List, rep.Strong = &step.ListPage{Complete: true}, &step.StrongReply{Version: strongVersion(1)}
 		return rep
 	}
-	h := New(forgetful{b}, Options{})
+	h := New(forgetful{b}, Options{Admin: b.newAdmin()})
 	f.Fuzz(func(t *testing.T, method, target, body string) {
 		req, err := http.NewRequest(method, "http://node"+target, strings.NewReader(body))
 		if err != nil || !strings.HasPrefix(target, "/") {

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	_ "embed"
 	"encoding/json"
 	"fmt"
@@ -12,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -46,16 +45,9 @@ func (c *call) readyz() {
 		c.fail(f)
 		return
 	}
-	checks := c.a.b.Ready()
-	if r := c.a.b.Ring(); sync && r != nil {
-		checks = append(checks, c.syncCheck(r))
-	}
-	if quorum {
-		why := c.a.b.NoQuorum()
-		checks = append(checks, Check{Name: "quorum", OK: why == "", Detail: cmp.Or(why, "it reaches a majority of the replicas of most partitions")})
-	}
+	checks := c.a.Admin.Readiness.Checks(c.ctx, admin.ReadyOptions{Sync: sync, Quorum: quorum})
 	if !c.seesDetails() {
-		checks = []Check{{Name: "node", OK: !slices.ContainsFunc(checks, func(c Check) bool { return !c.OK }), Detail: "the details need credentials that allow metrics"}}
+		checks = []protocol.Check{{Name: "node", OK: !slices.ContainsFunc(checks, func(c protocol.Check) bool { return !c.OK }), Detail: "the details need credentials that allow metrics"}}
 	}
 	c.w.Header()[hdrCacheControl] = valNoStore
 	for _, check := range checks {
@@ -71,22 +63,9 @@ func (c *call) readyz() {
 		checks = nil
 	}
 	c.json(http.StatusOK, struct {
-		Status string  `json:"status"`
-		Checks []Check `json:"checks,omitempty"`
+		Status string           `json:"status"`
+		Checks []protocol.Check `json:"checks,omitempty"`
 	}{"ready", checks})
-}
-
-// syncCheck passes once all of this node's replicas are full and have caught up.
-func (c *call) syncCheck(r *hashring.Ring) Check {
-	building, owned := r.Owned(c.a.self.SID)
-	if building > 0 {
-		return Check{Name: "sync", Detail: fmt.Sprintf("%d of its %d partitions are not full yet", building, owned)}
-	}
-	behind := c.a.b.Behind(c.ctx)
-	if behind > 0 {
-		return Check{Name: "sync", Detail: BehindNote(behind)}
-	}
-	return Check{Name: "sync", OK: true, Detail: fmt.Sprintf("all of its %d partitions are full and have caught up", owned)}
 }
 
 func (a *apiHandler) metricsPage() func(*call) {

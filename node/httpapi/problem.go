@@ -15,25 +15,25 @@ import (
 
 // problem is an error body: RFC 9457 plus this API's extension members.
 type problem struct {
-	Type         string         `json:"type"`
-	Title        string         `json:"title"`
-	Status       int            `json:"status"`
-	Detail       string         `json:"detail"`
-	Instance     string         `json:"instance"`
-	Code         string         `json:"code"`
-	Outcome      string         `json:"outcome,omitempty"`
-	Retryable    bool           `json:"retryable"`
-	RetryAfterMS int64          `json:"retry_after_ms,omitempty"`
-	Quorum       *problemQuorum `json:"quorum,omitempty"`
-	RingVersion  uint64         `json:"ring_version,omitempty"`
-	Epoch        uint64         `json:"epoch,omitempty"`
-	Partition    *uint32        `json:"partition,omitempty"`
-	Owners       []string       `json:"owners,omitempty"`
-	ETag         string         `json:"etag,omitempty"`
-	Operation    *int           `json:"operation,omitempty"` // of an atomic batch, counted from 0
-	Context      string         `json:"context,omitempty"`   // the Quorate-Context header
-	Siblings     []siblingJSON  `json:"siblings,omitempty"`  // newest first
-	Checks       []Check        `json:"checks,omitempty"`
+	Type         string           `json:"type"`
+	Title        string           `json:"title"`
+	Status       int              `json:"status"`
+	Detail       string           `json:"detail"`
+	Instance     string           `json:"instance"`
+	Code         string           `json:"code"`
+	Outcome      string           `json:"outcome,omitempty"`
+	Retryable    bool             `json:"retryable"`
+	RetryAfterMS int64            `json:"retry_after_ms,omitempty"`
+	Quorum       *problemQuorum   `json:"quorum,omitempty"`
+	RingVersion  uint64           `json:"ring_version,omitempty"`
+	Epoch        uint64           `json:"epoch,omitempty"`
+	Partition    *uint32          `json:"partition,omitempty"`
+	Owners       []string         `json:"owners,omitempty"`
+	ETag         string           `json:"etag,omitempty"`
+	Operation    *int             `json:"operation,omitempty"` // of an atomic batch, counted from 0
+	Context      string           `json:"context,omitempty"`   // the Quorate-Context header
+	Siblings     []siblingJSON    `json:"siblings,omitempty"`  // newest first
+	Checks       []protocol.Check `json:"checks,omitempty"`
 }
 
 type problemQuorum struct {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -12,7 +11,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -26,32 +24,22 @@ import (
 // fakeBackend answers with scripted replies and holds a real ring state, so that
 // bucket commands go through hashring's own rules.
 type fakeBackend struct {
+	fakePeers
 	reg *prometheus.Registry
 
-	mu         sync.Mutex
-	manual     bool
-	ring       *hashring.Ring
-	newer      *hashring.Ring // what RefreshRing finds
-	dead       map[hashring.SID]bool
-	reply      func(*step.Request) *step.Reply
-	got        []step.Request
-	refreshed  int
-	propose    error // when set, Propose fails with it
-	taken      int   // proposals that are carried out before propose is the answer
-	checks     []Check
-	late       bool // Admit refuses
-	judged     int  // calls of Admit
-	status     ClusterStatus
-	hints      []NodeHints
-	repair     []NodeRepair
-	hot        []NodeHotKeys
-	asked      []int     // partitions of Hints and StartRepair
-	moved      []string  // what MovePrimary was asked
-	moveBy     time.Time // its deadline
-	logs       []NodeLogs
-	refound    *protocol.Refound
-	refoundErr error
-	proposed   []hashring.Command // that were applied
+	mu        sync.Mutex
+	ring      *hashring.Ring
+	newer     *hashring.Ring // what RefreshRing finds
+	dead      map[hashring.SID]bool
+	reply     func(*step.Request) *step.Reply
+	got       []step.Request
+	refreshed int
+	propose   error // when set, Propose fails with it
+	taken     int   // proposals that are carried out before propose is the answer
+	checks    []protocol.Check
+	late      bool               // Admit refuses
+	judged    int                // calls of Admit
+	proposed  []hashring.Command // that were applied
 }
 
 func testSID(n byte) (s hashring.SID) {
@@ -72,12 +60,12 @@ func testState(t testing.TB) *hashring.State {
 		}
 		s = next
 	}
-	apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: testSID(99), Replicas: 3, Feature: 1}})
+	apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: testSID(99), Replicas: 3, Feature: hashring.FeatureMin}})
 	var first []hashring.SID
 	for i := byte(1); i <= 4; i++ {
 		digit := string('0' + rune(i))
 		apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: testSID(i), Node: "n" + digit,
-			API: "127.0.0.1:740" + digit, Gossip: "127.0.0.1:750" + digit, Peer: "127.0.0.1:760" + digit, Boot: 1, FeatureMax: 1}}})
+			API: "127.0.0.1:740" + digit, Gossip: "127.0.0.1:750" + digit, Peer: "127.0.0.1:760" + digit, Boot: 1, FeatureMax: hashring.FeatureMax}}})
 		if i <= 3 {
 			first = append(first, testSID(i))
 		}
@@ -150,35 +138,12 @@ func (b *fakeBackend) Propose(_ context.Context, cmd hashring.Command) (*hashrin
 	return next, nil
 }
 
-func (b *fakeBackend) Hints(_ context.Context, partition int) []NodeHints {
-	b.asked = append(b.asked, partition)
-	return b.hints
-}
-func (b *fakeBackend) HotKeys(context.Context) []NodeHotKeys { return b.hot }
-func (b *fakeBackend) Repair(context.Context) []NodeRepair   { return b.repair }
-func (b *fakeBackend) StartRepair(_ context.Context, partition int) []NodeAsked {
-	b.asked = append(b.asked, partition)
-	return []NodeAsked{{Node: "n1", Answered: true, Comparisons: 16}, {Node: "n2"}}
-}
-
-func (b *fakeBackend) Refound(context.Context, bool) (*protocol.Refound, error) {
-	return b.refound, b.refoundErr
-}
-
-func (b *fakeBackend) StrongLogs(context.Context) []NodeLogs { return b.logs }
-
-func (b *fakeBackend) MovePrimary(ctx context.Context, partition uint32, to hashring.SID) error {
-	b.moveBy, _ = ctx.Deadline()
-	b.moved = append(b.moved, fmt.Sprint(partition, " ", to.Short()))
-	return b.propose
-}
-func (b *fakeBackend) Cluster(context.Context) ClusterStatus { return b.status }
-func (b *fakeBackend) NoQuorum() string                      { return "" }
-func (b *fakeBackend) Behind(context.Context) int            { return 0 }
-func (b *fakeBackend) Ready() []Check                        { return b.checks }
-func (b *fakeBackend) Gatherer() prometheus.Gatherer         { return b.reg }
+func (b *fakeBackend) NoQuorum() string              { return "" }
+func (b *fakeBackend) Behind(context.Context) int    { return 0 }
+func (b *fakeBackend) Ready() []protocol.Check       { return b.checks }
+func (b *fakeBackend) Gatherer() prometheus.Gatherer { return b.reg }
 func (b *fakeBackend) Self() Self {
-	return Self{SID: testSID(1), Node: "n1", Version: "0.1.0", Cluster: testSID(99), Manual: b.manual}
+	return Self{SID: testSID(1), Node: "n1", Version: "0.1.0", Cluster: testSID(99)}
 }
 
 func (b *fakeBackend) requests() []step.Request {
@@ -240,7 +205,7 @@ type rig struct {
 
 func newRig(t testing.TB, change ...func(*Options)) *rig {
 	b := newFake(t)
-	o := Options{Registerer: b.reg}
+	o := Options{Registerer: b.reg, Admin: b.newAdmin()}
 	for _, f := range change {
 		f(&o)
 	}

@@ -5,9 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/render"
-	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -43,53 +41,6 @@ func (c *call) ring() {
 	view := c.a.self.Ring(r)
 	view.RoundTripMS = time.Duration(c.a.RoundTrip()).Milliseconds()
 	c.json(http.StatusOK, view)
-}
-
-type locateJSON struct {
-	Partition uint32   `json:"partition"`
-	Epoch     uint64   `json:"epoch"`
-	Primary   *string  `json:"primary"`   // strong buckets only
-	Replicas  []string `json:"replicas"`  // the members, for a strong bucket
-	Fallbacks []string `json:"fallbacks"` // in the order they are tried; empty for a strong bucket
-}
-
-// locate shows the nodes responsible for a key, whether or not the key exists.
-func (c *call) locate() {
-	name, given := c.q.get(paramBucket)
-	f := render.CheckBucket(name)
-	if !given {
-		f = render.Refuse(protocol.InvalidArgument, "the query parameter bucket is missing")
-	}
-	var key []byte
-	if f == nil {
-		key, f = c.queryKey()
-	}
-	if f == nil {
-		f = c.permit(&step.Request{Op: protocol.OpInspect, Bucket: name, Key: key})
-	}
-	var b *hashring.Bucket
-	var r *hashring.Ring
-	if f == nil {
-		b, r, f = c.find(name)
-	}
-	if f == nil && !r.HasRing() {
-		f = render.Refuse(protocol.Starting, "the first ring has not been created yet")
-	}
-	if f != nil {
-		c.fail(f)
-		return
-	}
-	c.json(http.StatusOK, c.a.place(r, b, r.PartitionOf(b.Placement(key))))
-}
-
-// place returns the nodes that hold a bucket's keys in partition p.
-func (a *apiHandler) place(r *hashring.Ring, b *hashring.Bucket, p uint32) locateJSON {
-	part := &r.Partitions[p]
-	if b.Mode == hashring.Strong && part.Strong != nil {
-		return locateJSON{p, part.Strong.Epoch, a.self.Primary(r, part.Primary), a.self.Names(r, part.Strong.Members()), []string{}}
-	}
-	n := r.N(b, p)
-	return locateJSON{p, part.Epoch, nil, a.self.Names(r, r.Owners(p, n)), a.self.Names(r, r.Fallbacks(p, n))}
 }
 
 // queryKey takes the key from key or key64.

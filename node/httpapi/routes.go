@@ -95,43 +95,8 @@ func (a *apiHandler) routes() *mux.Router {
 	m.Handle("/v1/expire/{bucket:[^/]*}/{key:.*}", expire)
 	m.Handle("/v1/expire/{bucket:[^/]*}", expire)
 	m.Handle("/v1/watch/{bucket:[^/]*}", a.endpoint(endpoint{get: &operation{name: opWatch, params: paramSet(paramPrefix, paramInitial, paramCursor, paramValues), needs: needList, run: (*call).watch}}))
-	m.Handle("/v1/buckets", a.endpoint(endpoint{
-		get:  &operation{name: opBuckets, needs: needAnyVerb, run: (*call).listBuckets},
-		post: &operation{name: opBuckets, needs: needBucketAdmin, run: (*call).createBucket, hasBody: true},
-	}))
-	m.Handle("/v1/buckets/{bucket:[^/]*}", a.endpoint(endpoint{
-		get:    &operation{name: opBuckets, needs: needAnyVerb, run: (*call).getBucket},
-		patch:  &operation{name: opBuckets, needs: needBucketAdmin, run: (*call).patchBucket, hasBody: true},
-		delete: &operation{name: opBuckets, needs: needBucketAdmin, run: (*call).deleteBucket},
-	}))
-	m.Handle("/v1/tokens", a.endpoint(endpoint{
-		get:  &operation{name: opCluster, needs: needAdmin, run: (*call).listTokens},
-		post: &operation{name: opCluster, needs: needAdmin, run: (*call).createToken, hasBody: true},
-	}))
-	m.Handle("/v1/tokens/{id:[^/]+}", a.endpoint(endpoint{delete: &operation{name: opCluster, needs: needAdmin, run: (*call).revokeToken}}))
-	m.Handle("/v1/cluster", a.endpoint(endpoint{get: &operation{name: opCluster, needs: needMetrics, run: (*call).cluster}}))
-	m.Handle("/v1/overview", a.endpoint(endpoint{get: &operation{name: opCluster, params: paramSet(paramLayout), needs: needMetrics, run: (*call).overview}}))
 	m.Handle("/v1/cluster/ring", a.endpoint(endpoint{get: &operation{name: opRing, needs: needCredentials, run: (*call).ring}}))
-	m.Handle("/v1/cluster/primaries", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).movePrimary, hasBody: true}}))
-	m.Handle("/v1/cluster/recover", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).recoverStrong, hasBody: true}}))
-	m.Handle("/v1/cluster/locate", a.endpoint(endpoint{get: &operation{name: opLocate, params: paramSet(paramBucket, paramKey, paramKey64), needs: needRead, run: (*call).locate}}))
-	m.Handle("/v1/cluster/safe-to-stop", a.endpoint(endpoint{get: &operation{name: opCluster, params: paramSet(paramNodes), needs: needMetrics, run: (*call).safeToStop}}))
-	m.Handle("/v1/cluster/replicas", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).setReplicas, hasBody: true}}))
-	m.Handle("/v1/cluster/trust", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).requireTrust, hasBody: true}}))
-	m.Handle("/v1/cluster/plans", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).makePlan, hasBody: true}}))
-	m.Handle("/v1/cluster/plans/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).applyPlan, hasBody: true}}))
-	m.Handle("/v1/operations", a.endpoint(endpoint{get: &operation{name: opCluster, needs: needMetrics, run: (*call).operations}}))
-	m.Handle("/v1/operations/{id:[^/]+}", a.endpoint(endpoint{
-		get:  &operation{name: opCluster, needs: needMetrics, run: (*call).operation},
-		post: &operation{name: opCluster, needs: needAdmin, run: (*call).changeOperation, hasBody: true},
-	}))
-	m.Handle("/v1/nodes/{id:[^/]+}", a.endpoint(endpoint{post: &operation{name: opCluster, needs: needAdmin, run: (*call).changeNode, hasBody: true}}))
-	m.Handle("/v1/hints", a.endpoint(endpoint{get: &operation{name: opHints, params: paramSet(paramPartition), needs: needMetrics, run: (*call).hints}}))
-	m.Handle("/v1/hotkeys", a.endpoint(endpoint{get: &operation{name: opCluster, needs: needAdmin, run: (*call).hotKeys}}))
-	m.Handle("/v1/repair", a.endpoint(endpoint{
-		get:  &operation{name: opRepair, needs: needMetrics, run: (*call).repair},
-		post: &operation{name: opRepair, needs: needAdmin, run: (*call).startRepair, hasBody: true},
-	}))
+	a.adminRoutes(m)
 	m.Handle("/v1/snapshots", a.endpoint(endpoint{get: &operation{name: opBackup, needs: needAdmin, run: (*call).snapshotSource}}))
 	m.Handle("/v1/snapshots/{bucket:[^/]*}/scan", a.endpoint(endpoint{post: &operation{name: opBackup, needs: needAdmin, run: (*call).scanSlice, hasBody: true}}))
 	m.Handle("/v1/snapshots/{bucket:[^/]*}/read", a.endpoint(endpoint{post: &operation{name: opBackup, needs: needAdmin, run: (*call).readRecords, hasBody: true}}))

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/snapshot"
 	"github.com/quoratedb/quorate/node/step"
@@ -22,12 +21,8 @@ const snapshotWidth = 64
 
 func (c *call) snapshotSource() {
 	c.a.refresh.wait(c.ctx) // a backup must not miss a new bucket
-	if f := c.awaitFeature(hashring.FeatureTrust, "a backup or restore"); f != nil {
-		c.fail(f)
-		return
-	}
 	ring := c.a.b.Ring()
-	if !ring.HasRing() {
+	if ring == nil || !ring.HasRing() {
 		c.fail(render.Refuse(protocol.Starting, "the node does not know the ring yet"))
 		return
 	}

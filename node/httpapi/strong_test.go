@@ -8,34 +8,17 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// strongState is testState with stores that speak every level, and a strong bucket.
+// strongState is testState with a strong bucket.
 func strongState(t testing.TB) *hashring.State {
 	t.Helper()
 	s := testState(t)
-	s = withFeature(t, s, 4)
 	s, err := s.Apply(s.Version+1, hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "s", Mode: hashring.Strong}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-// withFeature has all stores speak a level, and takes the cluster there.
-func withFeature(t testing.TB, s *hashring.State, level uint16) *hashring.State {
-	t.Helper()
-	next := *s
-	next.Stores = slices.Clone(s.Stores)
-	for i := range next.Stores {
-		next.Stores[i].FeatureMax = level
-	}
-	s, err := next.Apply(next.Version+1, hashring.Command{Kind: hashring.KindSetFeature, SetFeature: &hashring.SetFeature{Feature: level}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -423,109 +406,6 @@ func TestStrongListAndInspect(t *testing.T) {
 	r.want(400, "invalid_argument", "GET", "/v1/inspect/s/a", "", "Quorate-Consistency: leader")
 	v.Sum++
 	r.want(500, "internal", "GET", "/v1/kv/s?values=true", "")
-}
-
-func TestStrongBuckets(t *testing.T) {
-	r := newRig(t)
-	// While a node is too old, it is named.
-	p := r.want(422, "not_supported", "POST", "/v1/buckets", `{"name":"b","mode":"strong"}`).problem(t)
-	if !strings.Contains(p.Detail, "n1, n2, n3, n4") {
-		t.Errorf("%s", p.Detail)
-	}
-	next := *r.b.ring.State
-	next.Stores = slices.Clone(next.Stores)
-	for i := range next.Stores {
-		next.Stores[i].FeatureMax = 4
-	}
-	r.b.ring = hashring.NewRing(&next)
-	// All nodes support it, so the request waits for the feature level to rise.
-	r.want(503, "starting", "POST", "/v1/buckets", `{"name":"b","mode":"strong"}`, "Quorate-Timeout: 20ms")
-	r.b.newer = hashring.NewRing(withFeature(t, &next, 4))
-	made := decodeInto[bucketJSON](t, r.want(201, "", "POST", "/v1/buckets", `{"name":"b","mode":"strong"}`))
-	if made != (bucketJSON{Name: "b", Mode: hashring.Strong, Conflict: hashring.Siblings, N: 3}) {
-		t.Errorf("%+v", made)
-	}
-	r.b.newer = nil
-	shown := r.want(200, "", "GET", "/v1/buckets/b", "")
-	if decodeInto[bucketJSON](t, shown) != made {
-		t.Errorf("%s", shown.body)
-	}
-	r.want(200, "", "POST", "/v1/buckets", string(shown.body)) // as it is shown, it can be sent again
-	r.want(200, "", "POST", "/v1/buckets", `{"name":"b","mode":"strong","n":3}`)
-	r.want(409, "conflict", "POST", "/v1/buckets", `{"name":"b"}`)
-	for body, want := range map[string]string{
-		`{"name":"c","mode":"strong","n":2}`:             "422 not_supported",
-		`{"name":"c","mode":"strong","n":5}`:             "422 not_supported",
-		`{"name":"c","mode":"strong","cache_ms":5}`:      "422 not_supported",
-		`{"name":"c","mode":"strong","ttl_ms":-5}`:       "400 invalid_argument",
-		`{"name":"c","mode":"strong","limits":{}}`:       "422 not_supported",
-		`{"name":"c","mode":"strong","n":0}`:             "400 invalid_argument",
-		`{"name":"c","mode":"strong","r":1}`:             "400 invalid_argument",
-		`{"name":"c","mode":"strong","w":3}`:             "400 invalid_argument",
-		`{"name":"c","mode":"strong","sloppy":true}`:     "400 invalid_argument",
-		`{"name":"c","mode":"strong","conflict":"lww"}`:  "400 invalid_argument",
-		`{"name":"c","mode":"strong","conflict":"mine"}`: "400 invalid_argument",
-		`{"name":"C","mode":"strong"}`:                   "400 invalid_argument",
-	} {
-		var status int
-		var code string
-		fmt.Sscan(want, &status, &code)
-		r.want(status, code, "POST", "/v1/buckets", body)
-	}
-	r.want(200, "", "PATCH", "/v1/buckets/b", `{"r":0,"sloppy":false}`)
-	r.want(400, "invalid_argument", "PATCH", "/v1/buckets/b", `{"w":2}`)
-	r.want(400, "invalid_argument", "PATCH", "/v1/buckets/b", `{"sloppy":true}`)
-	r.want(400, "invalid_argument", "PATCH", "/v1/buckets/b", `{"ttl_ms":-5}`)
-	r.want(204, "", "DELETE", "/v1/buckets/b", "")
-}
-
-func TestStrongPlaces(t *testing.T) {
-	r := newStrongRig(t)
-	got := decodeInto[locateJSON](t, r.want(200, "", "GET", "/v1/cluster/locate?bucket=s&key=k", ""))
-	part := &r.b.ring.Partitions[got.Partition]
-	if got.Primary == nil || *got.Primary != rulesName(r, part.Primary) || len(got.Replicas) != 3 || len(got.Fallbacks) != 0 || got.Epoch != part.Strong.Epoch {
-		t.Errorf("%+v", got)
-	}
-	if got = decodeInto[locateJSON](t, r.want(200, "", "GET", "/v1/cluster/locate?bucket=default&key=k", "")); got.Primary != nil {
-		t.Errorf("%+v", got)
-	}
-	health := func() *StrongHealth {
-		return decodeInto[ClusterStatus](t, r.want(200, "", "GET", "/v1/cluster", "")).Strong
-	}
-	if h := health(); h.Partitions != 8 || h.Active != 0 || len(h.Inactive) != 8 || h.Inactive[0].Primary == nil || !strings.Contains(h.Inactive[0].Why, "taking over") {
-		t.Errorf("%+v", h)
-	}
-	next := *r.b.ring.State
-	next.Partitions = slices.Clone(next.Partitions)
-	for i := range next.Partitions {
-		active := *next.Partitions[i].Strong
-		active.Activated = true
-		next.Partitions[i].Strong = &active
-	}
-	r.b.ring = hashring.NewRing(&next)
-	if h := health(); h.Active != 8 || h.Inactive == nil || len(h.Inactive) != 0 {
-		t.Errorf("%+v", h)
-	}
-	dead := next.Partitions[0].Primary
-	r.b.dead[dead] = true
-	if h := health(); h.Active == 8 || h.Inactive[0].ID != 0 || !strings.Contains(h.Inactive[0].Why, "not reachable") {
-		t.Errorf("%+v", h)
-	}
-	for _, sid := range next.Partitions[0].Strong.Sets[0] {
-		r.b.dead[sid] = true
-	}
-	if h := health(); !strings.Contains(h.Inactive[0].Why, "0 of its 3 members") {
-		t.Errorf("%+v", h)
-	}
-	r = newRig(t)
-	if h := health(); h != nil {
-		t.Errorf("%+v", h)
-	}
-}
-
-func rulesName(r *rig, sid hashring.SID) string {
-	self := render.Self{}
-	return self.NodeName(r.b.ring, sid)
 }
 
 // The requests of strong buckets are answered by the loop as by net/http.

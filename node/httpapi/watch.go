@@ -98,9 +98,7 @@ func (c *call) newWatcher() (w *watcher, timeout time.Duration, foreign bool, f 
 	}
 	c.catchUp(max(c.p.ring, uint64(from.bucket)))
 	var ring *hashring.Ring
-	if w.bucket, ring, f = c.find(name); f == nil {
-		f = c.awaitFeature(hashring.FeatureExpiry, "a watch")
-	}
+	w.bucket, ring, f = c.find(name)
 	if f != nil {
 		return nil, 0, false, f
 	}

@@ -16,7 +16,6 @@ import (
 // pulls makes the node answer a watch's pulls with these changes, and then stop. It calls before first.
 func (b *fakeBackend) pulls(before func(pull int), changes ...step.Changes) {
 	state := *b.ring.State
-	state.Feature = hashring.FeatureExpiry
 	b.ring = hashring.NewRing(&state)
 	n := 0
 	b.reply = func(req *step.Request) *step.Reply {

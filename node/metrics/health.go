@@ -7,7 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // healthMetrics describe the build, and the cluster as this node sees it.
@@ -45,10 +45,10 @@ var healthMetrics = []metric{
 	gauge("partitions_behind",
 		"Partitions in which this node has yet to catch up after a restart, a pause or a cut.",
 		func(s *Snapshot) float64 { return float64(s.PartitionsBehind) }),
-	partitionsIn("ok", func(h httpapi.PartitionHealth) int { return h.OK }),
-	partitionsIn("degraded", func(h httpapi.PartitionHealth) int { return h.Degraded }),
-	partitionsIn("below_quorum", func(h httpapi.PartitionHealth) int { return h.BelowQuorum }),
-	partitionsIn("lost", func(h httpapi.PartitionHealth) int { return h.Lost }),
+	partitionsIn("ok", func(h protocol.PartitionHealth) int { return h.OK }),
+	partitionsIn("degraded", func(h protocol.PartitionHealth) int { return h.Degraded }),
+	partitionsIn("below_quorum", func(h protocol.PartitionHealth) int { return h.BelowQuorum }),
+	partitionsIn("lost", func(h protocol.PartitionHealth) int { return h.Lost }),
 	gauge("foreign_clusters",
 		"Other clusters whose nodes this node has refused in the last two minutes; should be 0.",
 		func(s *Snapshot) float64 { return float64(s.ForeignClusters) }),
@@ -70,7 +70,7 @@ func countMembers(ring *hashring.Ring, matches func(hashring.SID) bool) (count f
 	return count
 }
 
-func partitionsIn(state string, count func(httpapi.PartitionHealth) int) metric {
+func partitionsIn(state string, count func(protocol.PartitionHealth) int) metric {
 	return series(prometheus.GaugeValue, "partitions",
 		"Partitions by how many of their full replicas this node reaches: "+
 			"all (ok), a quorum (degraded), fewer (below_quorum) or none (lost).",

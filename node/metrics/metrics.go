@@ -15,10 +15,11 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Snapshot is what one scrape reads of a node.
@@ -51,7 +52,7 @@ type Snapshot struct {
 
 	Trust Trust
 
-	partitions httpapi.PartitionHealth // computed once from Ring and Answers
+	partitions protocol.PartitionHealth // computed once from Ring and Answers
 }
 
 // Trust is the state of a node's trust directory. It is zero for a node without one.
@@ -103,7 +104,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s := c.read()
-	s.partitions = httpapi.Health(s.Ring, s.Answers)
+	s.partitions = admin.Health(s.Ring, s.Answers)
 	for _, m := range all {
 		ch <- prometheus.MustNewConstMetric(m.desc, m.kind, m.read(s))
 	}

@@ -2,7 +2,8 @@ package metrics
 
 import (
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // moveMetrics describe replica moves, according to the ring state.
@@ -44,9 +45,9 @@ var lossMetrics = []metric{
 		func(s *Snapshot) float64 { return float64(len(lossOf(s.Ring).Strong)) }),
 }
 
-func lossOf(r *hashring.Ring) httpapi.PossibleLoss {
-	if l := httpapi.PossibleLossOf(r); l != nil {
+func lossOf(r *hashring.Ring) protocol.PossibleLoss {
+	if l := admin.PossibleLossOf(r); l != nil {
 		return *l
 	}
-	return httpapi.PossibleLoss{}
+	return protocol.PossibleLoss{}
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
 )
@@ -89,7 +89,7 @@ func strongGauge(name, help string, read func(*step.StrongStats) float64) metric
 
 // inactiveCount does not go by the ring alone: without Raft, that names a dead primary for ever.
 func inactiveCount(r *hashring.Ring, answers func(hashring.SID) bool) int {
-	health := httpapi.StrongHealthOf(r, answers, hashring.SID.Short)
+	health := admin.StrongHealthOf(r, answers, hashring.SID.Short)
 	if health == nil {
 		return 0
 	}

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"strings"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -100,4 +101,15 @@ func (s *Self) NodeName(ring *hashring.Ring, sid hashring.SID) string {
 		}
 	}
 	return sid.String()
+}
+
+// maxQuoted limits the bytes of a client's text that an error repeats.
+const maxQuoted = 40
+
+// Quote returns a name that a client has sent, shortened and in quotes, for the detail of a fault.
+func Quote(name string) string {
+	if len(name) > maxQuoted {
+		name = name[:maxQuoted] + "..."
+	}
+	return `"` + strings.ToValidUTF8(name, "?") + `"`
 }

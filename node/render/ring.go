@@ -7,78 +7,56 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// RingView is the JSON form of the ring.
-type RingView struct {
-	RingVersion uint64          `json:"ring_version"`
-	Cluster     string          `json:"cluster"`
-	Replicas    int             `json:"replicas"`
-	Partitions  []PartitionView `json:"partitions"`
-	Nodes       []RingNodeView  `json:"nodes"`
-	// RoundTripMS is the time from the answering node to its farthest peer and back. It is 0 in one room.
-	RoundTripMS int64 `json:"round_trip_ms,omitempty"`
-}
-
-// PartitionView is one partition of a RingView.
-type PartitionView struct {
-	ID       int      `json:"id"`
-	Epoch    uint64   `json:"epoch"`
-	Primary  *string  `json:"primary"` // null until strong mode assigns one
-	Replicas []string `json:"replicas"`
-	Building []string `json:"building,omitempty"` // replicas that are being filled
-	// PossibleLoss is set if an operator has given up the partition's last full owner.
-	PossibleLoss bool `json:"possible_loss,omitempty"`
-	// Strong is nil until the first strong bucket is created.
-	Strong *StrongView `json:"strong,omitempty"`
-}
-
-// StrongView is the strong configuration of a partition.
-type StrongView struct {
-	Epoch  uint64     `json:"epoch"`
-	Active bool       `json:"active"` // this epoch's primary has started serving
-	Sets   [][]string `json:"sets"`   // node names; a quorum is a majority of each set; two sets while members change
-	// Learners are being filled: they receive every write but do not count towards a quorum.
-	Learners     []string `json:"learners,omitempty"`
-	PossibleLoss bool     `json:"possible_loss,omitempty"` // an operator has forced a recovery
-}
-
-// RingNodeView is one node of a RingView.
-type RingNodeView struct {
-	Name   string              `json:"name"`
-	SID    string              `json:"sid"`
-	Zone   string              `json:"zone"`
-	State  hashring.StoreState `json:"state"`
-	API    string              `json:"api"`
-	Peer   string              `json:"peer"`
-	Frames string              `json:"frames,omitempty"` // address of the frames port, if any
-}
-
-// Ring returns the JSON form of r.
-func (s *Self) Ring(r *hashring.Ring) RingView {
-	out := RingView{RingVersion: r.Version, Cluster: r.Cluster.String(), Replicas: r.Replicas,
-		Partitions: make([]PartitionView, len(r.Partitions)), Nodes: make([]RingNodeView, 0, len(r.Stores))}
+// Ring returns the document that describes r.
+func (s *Self) Ring(r *hashring.Ring) protocol.Ring {
+	doc := protocol.Ring{
+		Version:    r.Version,
+		Cluster:    r.Cluster.String(),
+		Replicas:   r.Replicas,
+		Partitions: make([]protocol.RingPartition, len(r.Partitions)),
+		Nodes:      make([]protocol.RingNode, len(r.Stores)),
+	}
 	for i := range r.Partitions {
 		p := &r.Partitions[i]
-		out.Partitions[i] = PartitionView{i, p.Epoch, s.Primary(r, p.Primary), s.Names(r, p.Replicas), s.Names(r, p.Building), p.Loss != 0, s.strong(r, p.Strong)}
+		doc.Partitions[i] = protocol.RingPartition{
+			ID:           i,
+			Epoch:        p.Epoch,
+			Primary:      s.Primary(r, p.Primary),
+			Replicas:     s.Names(r, p.Replicas),
+			Building:     s.Names(r, p.Building),
+			PossibleLoss: p.Loss != 0,
+			Strong:       s.strong(r, p.Strong),
+		}
 	}
 	for i := range r.Stores {
-		st := &r.Stores[i]
-		out.Nodes = append(out.Nodes, RingNodeView{st.Node, st.SID.String(), st.Zone, st.State, st.API, st.Peer, st.Frames})
+		store := &r.Stores[i]
+		doc.Nodes[i] = protocol.RingNode{
+			Name:   store.Node,
+			SID:    store.SID.String(),
+			Zone:   store.Zone,
+			State:  string(store.State),
+			API:    store.API,
+			Peer:   store.Peer,
+			Frames: store.Frames,
+		}
 	}
-	return out
+	return doc
 }
 
-func (s *Self) strong(r *hashring.Ring, c *hashring.StrongConfig) *StrongView {
-	if c == nil {
+func (s *Self) strong(r *hashring.Ring, config *hashring.StrongConfig) *protocol.RingStrong {
+	if config == nil {
 		return nil
 	}
-	out := &StrongView{Epoch: c.Epoch, Active: c.Activated, PossibleLoss: c.PossibleLoss}
-	for _, set := range c.Sets {
-		out.Sets = append(out.Sets, s.Names(r, set))
+	doc := &protocol.RingStrong{
+		Epoch:        config.Epoch,
+		Active:       config.Activated,
+		Learners:     s.Names(r, config.Learners),
+		PossibleLoss: config.PossibleLoss,
 	}
-	if len(c.Learners) > 0 {
-		out.Learners = s.Names(r, c.Learners)
+	for _, set := range config.Sets {
+		doc.Sets = append(doc.Sets, s.Names(r, set))
 	}
-	return out
+	return doc
 }
 
 // Primary returns the node name of a partition's primary, or nil if it has none.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -45,7 +45,7 @@ func (f *ForeignClusters) Meet(cluster hashring.ClusterID, node, addr string) {
 }
 
 // List returns the clusters encountered within ForeignKept, sorted by id.
-func (f *ForeignClusters) List() (list []httpapi.ForeignCluster) {
+func (f *ForeignClusters) List() (list []protocol.ForeignCluster) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for cluster, m := range f.met {
@@ -53,8 +53,8 @@ func (f *ForeignClusters) List() (list []httpapi.ForeignCluster) {
 			delete(f.met, cluster)
 			continue
 		}
-		list = append(list, httpapi.ForeignCluster{Cluster: cluster.String(), Node: m.node, Address: m.addr})
+		list = append(list, protocol.ForeignCluster{Cluster: cluster.String(), Node: m.node, Address: m.addr})
 	}
-	slices.SortFunc(list, func(a, b httpapi.ForeignCluster) int { return cmp.Compare(a.Cluster, b.Cluster) })
+	slices.SortFunc(list, func(a, b protocol.ForeignCluster) int { return cmp.Compare(a.Cluster, b.Cluster) })
 	return list
 }

@@ -5,14 +5,16 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Cluster probes all nodes and describes the cluster as a whole.
-func (c *Collector) Cluster(ctx context.Context) httpapi.ClusterStatus {
+func (c *Collector) Cluster(ctx context.Context) admin.Survey {
 	ring := c.Local.Ring()
-	out := httpapi.ClusterStatus{Cluster: c.Local.ClusterID().String()}
+	out := admin.Survey{Activity: map[string]*protocol.Activity{}, Damage: map[string]string{}}
+	out.Cluster = c.Local.ClusterID().String()
 	if ring == nil || !ring.HasRing() {
 		out.Waiting = c.Membership.Progress()
 	}
@@ -28,11 +30,11 @@ func (c *Collector) Cluster(ctx context.Context) httpapi.ClusterStatus {
 	out.Voters = len(voters)
 
 	probes := c.probeAll(ctx, ring.State)
-	out.Nodes = httpapi.NodesFromRing(ring, func(sid hashring.SID) httpapi.Liveness {
+	out.Nodes = admin.NodesFromRing(ring, func(sid hashring.SID) admin.Liveness {
 		if p := probes[sid]; p != nil {
 			return p.liveness
 		}
-		return httpapi.Liveness{}
+		return admin.Liveness{}
 	})
 	var marked []uint32
 	for i := range out.Nodes {
@@ -40,11 +42,11 @@ func (c *Collector) Cluster(ctx context.Context) httpapi.ClusterStatus {
 		node.Voter = voters[node.SID]
 		if report := reportOf(probes, node.SID); report != nil {
 			report.show(node)
-			marked = httpapi.Union(marked, report.Dirty)
+			marked = admin.Union(marked, report.Dirty)
+			addReport(&out, node, report)
 		}
-		addToTotals(&out, node)
 	}
-	out.TrustMode = httpapi.TrustMode(ring, out.Nodes)
+	out.TrustMode = admin.TrustMode(ring, out.Nodes)
 	out.Hints.DirtyPartitions = len(marked)
 	return out
 }
@@ -71,15 +73,20 @@ func reportOf(probes map[hashring.SID]*probe, text string) *Report {
 	return probes[sid].report
 }
 
-func addToTotals(out *httpapi.ClusterStatus, node *httpapi.NodeStatus) {
+// addReport adds what a node has reported to the figures of the whole cluster.
+func addReport(out *admin.Survey, node *protocol.NodeStatus, report *Report) {
+	if report.Activity != nil {
+		out.Activity[node.SID] = report.Activity
+	}
+	out.Damage[node.SID] = report.Lost
 	out.Hints.Pending += node.Hints
 	out.Hints.Bytes += node.HintBytes
 	out.Repair.DebtKeys += node.DebtKeys
 	for _, name := range node.Testing {
 		out.Testing = append(out.Testing, node.Name+" "+name)
 	}
-	for _, met := range node.Foreign {
-		i := slices.IndexFunc(out.Foreign, func(known httpapi.ForeignCluster) bool { return known.Cluster == met.Cluster })
+	for _, met := range report.Foreign {
+		i := slices.IndexFunc(out.Foreign, func(known protocol.ForeignCluster) bool { return known.Cluster == met.Cluster })
 		if i < 0 {
 			i = len(out.Foreign)
 			out.Foreign = append(out.Foreign, met)
@@ -89,7 +96,7 @@ func addToTotals(out *httpapi.ClusterStatus, node *httpapi.NodeStatus) {
 }
 
 // StrongLogs returns where the strong logs end, for every node that answers.
-func (c *Collector) StrongLogs(ctx context.Context) (nodes []httpapi.NodeLogs) {
+func (c *Collector) StrongLogs(ctx context.Context) (nodes []admin.NodeLogs) {
 	for _, a := range askAll(ctx, c, methodStrongLogs, struct{}{}, c.ownLogs) {
 		if a.answered {
 			nodes = append(nodes, a.report)
@@ -98,6 +105,6 @@ func (c *Collector) StrongLogs(ctx context.Context) (nodes []httpapi.NodeLogs) {
 	return nodes
 }
 
-func (c *Collector) ownLogs(ctx context.Context) httpapi.NodeLogs {
-	return httpapi.NodeLogs{SID: c.Store, Logs: step.LogEnds(c.Local.LogEnds(ctx))}
+func (c *Collector) ownLogs(ctx context.Context) admin.NodeLogs {
+	return admin.NodeLogs{SID: c.Store, Logs: step.LogEnds(c.Local.LogEnds(ctx))}
 }

@@ -30,7 +30,7 @@ type Local interface {
 	ShardStats() []*step.Stats
 	// RepairStatus asks every shard. It returns false if one does not answer in time.
 	RepairStatus(ctx context.Context) ([]ShardRepair, bool)
-	// CompareNow starts the exchanges of one partition, or of AllPartitions, and returns their number.
+	// CompareNow starts the exchanges of one partition, or of admin.AllPartitions, and returns their number.
 	CompareNow(ctx context.Context, partition int) int
 	// LogEnds returns where the logs of the node's strong partitions end.
 	LogEnds(ctx context.Context) map[uint32]step.StrongLog
@@ -73,10 +73,7 @@ const (
 	methodStrongLogs  = "strong_logs"
 )
 
-// AllPartitions stands for every partition where one may be named.
-const AllPartitions = -1
-
-// partitionRequest selects one partition, or AllPartitions.
+// partitionRequest selects one partition, or admin.AllPartitions.
 type partitionRequest struct {
 	Partition int `json:"partition"`
 }

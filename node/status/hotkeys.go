@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/internal/topk"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -15,10 +15,10 @@ import (
 const hotReportItems = 32
 
 // HotKeys returns the busiest keys, clients and buckets of each node.
-func (c *Collector) HotKeys(ctx context.Context) (nodes []httpapi.NodeHotKeys) {
+func (c *Collector) HotKeys(ctx context.Context) (nodes []admin.NodeHotKeys) {
 	for _, a := range askAll(ctx, c, methodHotKeys, struct{}{}, c.ownHotKeys) {
 		if !a.answered {
-			a.report = httpapi.NodeHotKeys{} // it may have been decoded in part
+			a.report = admin.NodeHotKeys{} // it may have been decoded in part
 		}
 		a.report.Node = a.node
 		a.report.Answered = a.answered
@@ -29,9 +29,9 @@ func (c *Collector) HotKeys(ctx context.Context) (nodes []httpapi.NodeHotKeys) {
 
 // ownHotKeys adds up what the shards published at their last tick. It does not wait for them, so it
 // also works while a hot key overloads one.
-func (c *Collector) ownHotKeys(context.Context) httpapi.NodeHotKeys {
+func (c *Collector) ownHotKeys(context.Context) admin.NodeHotKeys {
 	var reads, writes, bytes, clients, buckets []topk.Summary
-	var hot, cooled []httpapi.HotKeyState
+	var hot, cooled []admin.HotKeyState
 	for _, stats := range c.Local.ShardStats() {
 		reads = append(reads, stats.Hot.Reads)
 		writes = append(writes, stats.Hot.Writes)
@@ -42,7 +42,7 @@ func (c *Collector) ownHotKeys(context.Context) httpapi.NodeHotKeys {
 		cooled = appendHotStates(cooled, stats.Hot.Recent, true)
 	}
 	// A key belongs to one shard, but a client or a bucket uses all of them.
-	out := httpapi.NodeHotKeys{
+	out := admin.NodeHotKeys{
 		Mode:    c.HotKeyMode,
 		Reads:   topk.Concat(reads...).Top(hotReportItems),
 		Writes:  topk.Concat(writes...).Top(hotReportItems),
@@ -50,23 +50,23 @@ func (c *Collector) ownHotKeys(context.Context) httpapi.NodeHotKeys {
 		Clients: topk.Merge(clients...).Top(hotReportItems),
 		Buckets: topk.Merge(buckets...).Top(hotReportItems),
 	}
-	rate := func(key httpapi.HotKeyState) float64 {
+	rate := func(key admin.HotKeyState) float64 {
 		return out.Reads.Find(key.Hash).Least() + out.Writes.Find(key.Hash).Least()
 	}
-	slices.SortStableFunc(hot, func(a, b httpapi.HotKeyState) int { return cmp.Compare(rate(b), rate(a)) })
+	slices.SortStableFunc(hot, func(a, b admin.HotKeyState) int { return cmp.Compare(rate(b), rate(a)) })
 	out.Keys = slices.Concat(hot, cooled)
 	out.Keys = out.Keys[:min(len(out.Keys), 2*hotReportItems)]
 	return out
 }
 
-func appendHotStates(states []httpapi.HotKeyState, keys []step.HotKey, cooled bool) []httpapi.HotKeyState {
+func appendHotStates(states []admin.HotKeyState, keys []step.HotKey, cooled bool) []admin.HotKeyState {
 	for i := range keys {
 		key := &keys[i]
 		relieved := map[string]float64{}
 		for by, rate := range key.Relieved {
 			relieved[step.Relief(by).String()] = rate
 		}
-		states = append(states, httpapi.HotKeyState{
+		states = append(states, admin.HotKeyState{
 			Bucket:     key.Bucket,
 			Key:        key.Key,
 			Hash:       key.Hash,

@@ -11,13 +11,13 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/peer"
 )
 
 // probe is the result of probing one store.
 type probe struct {
-	liveness httpapi.Liveness
+	liveness admin.Liveness
 	report   *Report // nil if the node did not answer
 }
 
@@ -49,7 +49,7 @@ func (c *Collector) probeAll(ctx context.Context, ring *hashring.State) map[hash
 func (c *Collector) probeSelf(ctx context.Context, ring *hashring.State) probe {
 	report := c.Local.Report(ctx)
 	return probe{
-		liveness: httpapi.Liveness{Alive: true, Refused: c.Refused(ring), Starting: report.Starting},
+		liveness: admin.Liveness{Alive: true, Refused: c.Refused(ring), Starting: report.Starting},
 		report:   &report,
 	}
 }
@@ -65,7 +65,7 @@ func (c *Collector) probeOther(ctx context.Context, view *gossip.View, ring *has
 	}
 	if connected, _ := c.Peers.Reach(st.SID); connected { // gossip may merely have a wrong address
 		oneWay := c.probeStore(ctx, st.SID).liveness.OneWay
-		return probe{liveness: httpapi.Liveness{OneWay: oneWay}}
+		return probe{liveness: admin.Liveness{OneWay: oneWay}}
 	}
 	return probe{}
 }
@@ -75,9 +75,9 @@ func (c *Collector) probeStore(ctx context.Context, sid hashring.SID) probe {
 	addr := c.Membership.PeerAddr(sid)
 	report, err := c.askReport(ctx, addr)
 	if err == nil {
-		return probe{liveness: httpapi.Liveness{Starting: report.Starting, Unfit: report.Unfit}, report: report}
+		return probe{liveness: admin.Liveness{Starting: report.Starting, Unfit: report.Unfit}, report: report}
 	}
-	liveness := httpapi.Liveness{Unanswered: true}
+	liveness := admin.Liveness{Unanswered: true}
 	reason, refused := refusalIn(err)
 	connected, _ := c.Peers.Reach(sid)
 	var unreached *peer.UnreachedError
@@ -110,16 +110,16 @@ func findNamesake(view *gossip.View, ring *hashring.State, name string) (gossip.
 }
 
 // probeNamesake asks a node that findNamesake found why it does not run its registered store.
-func (c *Collector) probeNamesake(ctx context.Context, addr string) httpapi.Liveness {
+func (c *Collector) probeNamesake(ctx context.Context, addr string) admin.Liveness {
 	report, err := c.askReport(ctx, addr)
 	switch {
 	case err != nil:
 		reason, _ := refusalIn(err)
-		return httpapi.Liveness{Refused: reason}
+		return admin.Liveness{Refused: reason}
 	case report.Unfit != "":
-		return httpapi.Liveness{Unfit: report.Unfit}
+		return admin.Liveness{Unfit: report.Unfit}
 	}
-	return httpapi.Liveness{Starting: "its node is running with a new store that will replace this one"}
+	return admin.Liveness{Starting: "its node is running with a new store that will replace this one"}
 }
 
 // refusalIn returns the reason if err is a refusal of the handshake that a retry would not cure.

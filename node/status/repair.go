@@ -5,8 +5,9 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // ShardRepair is the state of one shard's exchanges and purge rounds.
@@ -16,7 +17,7 @@ type ShardRepair struct {
 }
 
 // Repair returns the state of each node's exchanges and purge rounds.
-func (c *Collector) Repair(ctx context.Context) (nodes []httpapi.NodeRepair) {
+func (c *Collector) Repair(ctx context.Context) (nodes []protocol.NodeRepair) {
 	for _, a := range askAll(ctx, c, methodRepair, struct{}{}, c.ownRepair) {
 		a.report.Node = a.node
 		a.report.Answered = a.answered && a.report.Answered
@@ -25,23 +26,23 @@ func (c *Collector) Repair(ctx context.Context) (nodes []httpapi.NodeRepair) {
 	return nodes
 }
 
-func (c *Collector) ownRepair(ctx context.Context) httpapi.NodeRepair {
+func (c *Collector) ownRepair(ctx context.Context) protocol.NodeRepair {
 	ring := c.Local.Ring()
 	shards, answered := c.Local.RepairStatus(ctx)
 	if !answered { // the other shards' figures would pass for the node's
-		return httpapi.NodeRepair{Node: c.Name}
+		return protocol.NodeRepair{Node: c.Name}
 	}
-	out := httpapi.NodeRepair{Node: c.Name, Answered: true}
+	out := protocol.NodeRepair{Node: c.Name, Answered: true}
 	for i := range shards {
 		addExchanges(&out, ring, &shards[i].Exchanges)
 		addPurges(&out, ring, &shards[i].Purges)
 	}
-	out.Trim()
+	admin.TrimRepair(&out)
 	return out
 }
 
 // addExchanges adds a shard's rows, which are grouped by partition.
-func addExchanges(out *httpapi.NodeRepair, ring *hashring.Ring, shard *step.RepairStatus) {
+func addExchanges(out *protocol.NodeRepair, ring *hashring.Ring, shard *step.RepairStatus) {
 	out.RateBytes += shard.Rate
 	for rows := shard.Rows; len(rows) > 0; {
 		end := 1
@@ -55,7 +56,7 @@ func addExchanges(out *httpapi.NodeRepair, ring *hashring.Ring, shard *step.Repa
 
 // addPartition adds the pairs of one partition. It is in sync if all of them are, and its debt is that of the
 // worst one.
-func addPartition(out *httpapi.NodeRepair, ring *hashring.Ring, rows []step.RepairRow) {
+func addPartition(out *protocol.NodeRepair, ring *hashring.Ring, rows []step.RepairRow) {
 	inSync := true
 	var debt uint64
 	for i := range rows {
@@ -65,7 +66,7 @@ func addPartition(out *httpapi.NodeRepair, ring *hashring.Ring, rows []step.Repa
 		if row.State == step.RepairRunning {
 			out.Running++
 		}
-		if !pair.Quiet() {
+		if !admin.IsQuiet(&pair) {
 			inSync = false
 			out.Pairs = append(out.Pairs, pair)
 		}
@@ -78,8 +79,8 @@ func addPartition(out *httpapi.NodeRepair, ring *hashring.Ring, rows []step.Repa
 	}
 }
 
-func pairOf(ring *hashring.Ring, row *step.RepairRow) httpapi.RepairPair {
-	return httpapi.RepairPair{
+func pairOf(ring *hashring.Ring, row *step.RepairRow) protocol.RepairPair {
+	return protocol.RepairPair{
 		Partition: row.Partition,
 		N:         row.N,
 		Peer:      NodeName(ring, row.Peer),
@@ -95,12 +96,12 @@ func pairOf(ring *hashring.Ring, row *step.RepairRow) httpapi.RepairPair {
 	}
 }
 
-func addPurges(out *httpapi.NodeRepair, ring *hashring.Ring, shard *step.PurgeStatus) {
+func addPurges(out *protocol.NodeRepair, ring *hashring.Ring, shard *step.PurgeStatus) {
 	out.Tombstones += shard.Tombstones
 	out.Expiring += shard.Expiring
 	for i := range shard.Rows {
 		row := &shard.Rows[i]
-		purge := httpapi.RepairPurge{
+		purge := protocol.RepairPurge{
 			Partition:  row.Partition,
 			Generation: row.Generation,
 			Tombstones: row.Tombstones,
@@ -117,10 +118,10 @@ func addPurges(out *httpapi.NodeRepair, ring *hashring.Ring, shard *step.PurgeSt
 	}
 }
 
-// StartRepair starts the exchanges of one partition, or of AllPartitions, on all live nodes.
-func (c *Collector) StartRepair(ctx context.Context, partition int) []httpapi.NodeAsked {
-	own := func(ctx context.Context) httpapi.NodeAsked { return c.startOwnRepair(ctx, partition) }
-	nodes := []httpapi.NodeAsked{}
+// StartRepair starts the exchanges of one partition, or of admin.AllPartitions, on all live nodes.
+func (c *Collector) StartRepair(ctx context.Context, partition int) []protocol.NodeAsked {
+	own := func(ctx context.Context) protocol.NodeAsked { return c.startOwnRepair(ctx, partition) }
+	nodes := []protocol.NodeAsked{}
 	for _, a := range askAll(ctx, c, methodStartRepair, partitionRequest{partition}, own) {
 		a.report.Node = a.node
 		a.report.Answered = a.answered
@@ -129,6 +130,6 @@ func (c *Collector) StartRepair(ctx context.Context, partition int) []httpapi.No
 	return nodes
 }
 
-func (c *Collector) startOwnRepair(ctx context.Context, partition int) httpapi.NodeAsked {
-	return httpapi.NodeAsked{Comparisons: c.Local.CompareNow(ctx, partition)}
+func (c *Collector) startOwnRepair(ctx context.Context, partition int) protocol.NodeAsked {
+	return protocol.NodeAsked{Comparisons: c.Local.CompareNow(ctx, partition)}
 }

@@ -4,9 +4,10 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/sightings"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Notes that both the status of a node and its readiness checks show.
@@ -41,16 +42,16 @@ type Report struct {
 	Room       *int64 `json:"room,omitempty"` // see RoomForMoves; nil if unknown
 	Reclaiming bool   `json:"reclaiming,omitempty"`
 
-	Trust *httpapi.NodeTrust `json:"trust,omitempty"`
-	Open  bool               `json:"open,omitempty"` // other machines can use it without credentials
+	Trust *protocol.NodeTrust `json:"trust,omitempty"`
+	Open  bool                `json:"open,omitempty"` // other machines can use it without credentials
 
-	Away     []sightings.Absence      `json:"away,omitempty"`             // stores that it sees as down
-	Foreign  []httpapi.ForeignCluster `json:"foreign_clusters,omitempty"` // other clusters that it has encountered
-	Activity *httpapi.Activity        `json:"activity,omitempty"`
+	Away     []sightings.Absence       `json:"away,omitempty"`             // stores that it sees as down
+	Foreign  []protocol.ForeignCluster `json:"foreign_clusters,omitempty"` // other clusters that it has encountered
+	Activity *protocol.Activity        `json:"activity,omitempty"`
 }
 
 // show copies the report into the node's row of the cluster status.
-func (r *Report) show(node *httpapi.NodeStatus) {
+func (r *Report) show(node *protocol.NodeStatus) {
 	node.Version = r.Version
 	node.Testing = r.Testing
 	node.Keys = r.Keys
@@ -58,25 +59,22 @@ func (r *Report) show(node *httpapi.NodeStatus) {
 	node.Hints = r.Hints
 	node.HintBytes = r.HintBytes
 	node.DebtKeys = r.DebtKeys
-	node.Lost = r.Lost
-	node.Rate = r.Rate
-	node.Disk = r.Disk
-	node.Dead = r.Dead
-	node.Room = r.Room
+	node.RateBytes = r.Rate
+	node.DiskBytes = r.Disk
+	node.DeadBytes = r.Dead
+	node.RoomBytes = r.Room
 	node.Reclaiming = r.Reclaiming
 	node.Trust = r.Trust
 	node.Open = r.Open
-	node.Foreign = r.Foreign
-	node.Activity = r.Activity
 	if node.State.Serves() && r.Behind > 0 {
 		node.Behind = r.Behind
-		node.AddNote(httpapi.BehindNote(r.Behind))
+		admin.AddNote(node, admin.BehindNote(r.Behind))
 	}
 	if r.DiskFull {
-		node.AddNote(NoteDiskFull)
+		admin.AddNote(node, NoteDiskFull)
 	}
 	if r.Lost != "" {
-		node.AddNote(r.Lost)
+		admin.AddNote(node, r.Lost)
 	}
 }
 

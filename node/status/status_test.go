@@ -7,8 +7,9 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestHintsAreSummedByTarget(t *testing.T) {
@@ -23,12 +24,12 @@ func TestHintsAreSummedByTarget(t *testing.T) {
 			{Partition: 3, Lines: lines{{Target: a, Dirty: 2}}},
 		}},
 	}
-	for partition, want := range map[int][]httpapi.TargetHints{
-		AllPartitions: {
-			{SID: a.String(), Hints: 3, Bytes: 25, OldestAgeMS: 6000, DirtyPartitions: 2, Dirty: []uint32{1, 3}},
-			{SID: b.String(), DirtyPartitions: 1, Dirty: []uint32{0}},
+	for partition, want := range map[int][]admin.TargetHints{
+		admin.AllPartitions: {
+			{SID: a.String(), Hints: 3, Bytes: 25, OldestAgeMS: 6000, Dirty: []uint32{1, 3}},
+			{SID: b.String(), Dirty: []uint32{0}},
 		},
-		1: {{SID: a.String(), Hints: 1, Bytes: 5, DirtyPartitions: 1, Dirty: []uint32{1}}},
+		1: {{SID: a.String(), Hints: 1, Bytes: 5, Dirty: []uint32{1}}},
 		2: nil,
 	} {
 		if got := hintsByTarget(shards, partition, 10_000); !reflect.DeepEqual(got, want) {
@@ -39,7 +40,7 @@ func TestHintsAreSummedByTarget(t *testing.T) {
 
 // A partition is in sync when all its pairs are. Its debt is that of its worst pair.
 func TestExchangesAreSummedByPartition(t *testing.T) {
-	var got httpapi.NodeRepair
+	var got protocol.NodeRepair
 	addExchanges(&got, nil, &step.RepairStatus{Rate: 7, Rows: []step.RepairRow{
 		{Partition: 0, N: 3, State: "equal", Behind: time.Second},
 		{Partition: 0, N: 3, State: "waiting", Behind: 3 * time.Second},
@@ -53,7 +54,7 @@ func TestExchangesAreSummedByPartition(t *testing.T) {
 		t.Errorf("got %d pairs that need attention, want 3: %+v", len(got.Pairs), got.Pairs)
 	}
 	got.Pairs = nil
-	want := httpapi.NodeRepair{Partitions: 4, InSync: 2, DebtKeys: 9, Running: 1, BehindMS: 3000, RateBytes: 7}
+	want := protocol.NodeRepair{Partitions: 4, InSync: 2, DebtKeys: 9, Running: 1, BehindMS: 3000, RateBytes: 7}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -63,12 +64,12 @@ func TestABlockedPurgeNamesTheNode(t *testing.T) {
 	sid := hashring.SID{5}
 	ring := hashring.NewRing(&hashring.State{Stores: []hashring.Store{{SID: sid, Node: "n5"}}})
 	block := antientropy.Block{Why: antientropy.HintsWait, Store: sid, Count: 3}
-	var got httpapi.NodeRepair
+	var got protocol.NodeRepair
 	addPurges(&got, ring, &step.PurgeStatus{Tombstones: 4, Expiring: 1, Rows: []step.PurgeRow{
 		{Partition: 2, Tombstones: 4, Phase: "gather", Block: block, For: time.Second},
 		{Partition: 4, Expiring: 1},
 	}})
-	want := httpapi.NodeRepair{Tombstones: 4, Expiring: 1, Purges: []httpapi.RepairPurge{
+	want := protocol.NodeRepair{Tombstones: 4, Expiring: 1, Purges: []protocol.RepairPurge{
 		{Partition: 2, Tombstones: 4, Phase: "gather", Blocked: "hints undelivered", By: "n5", Count: 3, ForMS: 1000},
 		{Partition: 4, Expiring: 1},
 	}}

@@ -7,7 +7,8 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/node/admin"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Unfit stands in for the Collector on a node whose store must not serve. It tells what the ring and gossip
@@ -33,14 +34,16 @@ func (u *Unfit) Serve(method string) (answer []byte, handled bool, err error) {
 }
 
 // Cluster describes the cluster without probing it.
-func (u *Unfit) Cluster(context.Context) httpapi.ClusterStatus {
+func (u *Unfit) Cluster(context.Context) admin.Survey {
 	ring := u.Membership.Ring()
-	out := httpapi.ClusterStatus{Cluster: u.ClusterID().String(), Nodes: httpapi.NodesFromRing(ring, u.liveness)}
+	var out admin.Survey
+	out.Cluster = u.ClusterID().String()
+	out.Nodes = admin.NodesFromRing(ring, u.liveness)
 	if ring == nil {
 		return out
 	}
 	out.RingVersion = ring.Version
-	out.TrustMode = httpapi.TrustMode(ring, nil)
+	out.TrustMode = admin.TrustMode(ring, nil)
 	if leader, _ := u.Membership.Leader(); !leader.IsZero() {
 		if st, ok := ring.Store(leader); ok {
 			out.RaftLeader = st.Node
@@ -50,46 +53,46 @@ func (u *Unfit) Cluster(context.Context) httpapi.ClusterStatus {
 }
 
 // liveness returns gossip's view of another store, or why this node's own store must not serve.
-func (u *Unfit) liveness(sid hashring.SID) httpapi.Liveness {
+func (u *Unfit) liveness(sid hashring.SID) admin.Liveness {
 	if sid == u.Store {
-		return httpapi.Liveness{Unfit: u.Reason()}
+		return admin.Liveness{Unfit: u.Reason()}
 	}
 	m, known := u.View().Member(sid)
-	return httpapi.Liveness{Alive: known && m.State == gossip.Alive, Stopped: m.State == gossip.Left, Since: m.Since}
+	return admin.Liveness{Alive: known && m.State == gossip.Alive, Stopped: m.State == gossip.Left, Since: m.Since}
 }
 
 // Hints lists all nodes as not answering.
-func (u *Unfit) Hints(context.Context, int) (nodes []httpapi.NodeHints) {
+func (u *Unfit) Hints(context.Context, int) (nodes []admin.NodeHints) {
 	for _, st := range inService(u.Membership.Ring()) {
-		nodes = append(nodes, httpapi.NodeHints{Node: st.Node})
+		nodes = append(nodes, admin.NodeHints{Node: st.Node})
 	}
 	return nodes
 }
 
 // Repair lists all nodes as not answering.
-func (u *Unfit) Repair(context.Context) (nodes []httpapi.NodeRepair) {
+func (u *Unfit) Repair(context.Context) (nodes []protocol.NodeRepair) {
 	for _, st := range inService(u.Membership.Ring()) {
-		nodes = append(nodes, httpapi.NodeRepair{Node: st.Node})
+		nodes = append(nodes, protocol.NodeRepair{Node: st.Node})
 	}
 	return nodes
 }
 
 // HotKeys lists all nodes as not answering.
-func (u *Unfit) HotKeys(context.Context) (nodes []httpapi.NodeHotKeys) {
+func (u *Unfit) HotKeys(context.Context) (nodes []admin.NodeHotKeys) {
 	for _, st := range inService(u.Membership.Ring()) {
-		nodes = append(nodes, httpapi.NodeHotKeys{Node: st.Node})
+		nodes = append(nodes, admin.NodeHotKeys{Node: st.Node})
 	}
 	return nodes
 }
 
 // StartRepair starts nothing, and lists all nodes as not answering.
-func (u *Unfit) StartRepair(context.Context, int) []httpapi.NodeAsked {
-	nodes := []httpapi.NodeAsked{}
+func (u *Unfit) StartRepair(context.Context, int) []protocol.NodeAsked {
+	nodes := []protocol.NodeAsked{}
 	for _, st := range inService(u.Membership.Ring()) {
-		nodes = append(nodes, httpapi.NodeAsked{Node: st.Node})
+		nodes = append(nodes, protocol.NodeAsked{Node: st.Node})
 	}
 	return nodes
 }
 
 // StrongLogs returns nothing, because it lists only nodes that have answered.
-func (u *Unfit) StrongLogs(context.Context) []httpapi.NodeLogs { return nil }
+func (u *Unfit) StrongLogs(context.Context) []admin.NodeLogs { return nil }

@@ -1,0 +1,141 @@
+package admin
+
+import (
+	"fmt"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
+)
+
+// partitionState is one of the classes that protocol.PartitionHealth counts.
+type partitionState uint8
+
+const (
+	partitionOK partitionState = iota
+	partitionDegraded
+	partitionBelowQuorum
+	partitionLost
+)
+
+// Health classifies the partitions of a ring, which may be nil. serves reports whether a store answers as an owner.
+func Health(ring *hashring.Ring, serves func(hashring.SID) bool) protocol.PartitionHealth {
+	if ring == nil {
+		return protocol.PartitionHealth{}
+	}
+	health := protocol.PartitionHealth{Total: len(ring.Partitions)}
+	for p := range uint32(len(ring.Partitions)) {
+		switch partitionStateOf(ring, p, serves) {
+		case partitionOK:
+			health.OK++
+		case partitionDegraded:
+			health.Degraded++
+		case partitionBelowQuorum:
+			health.BelowQuorum++
+		case partitionLost:
+			health.Lost++
+		}
+	}
+	return health
+}
+
+func partitionStateOf(ring *hashring.Ring, p uint32, serves func(hashring.SID) bool) partitionState {
+	owners := len(ring.Partitions[p].Replicas)
+	serving := countWhere(ring.Full(p, owners), serves)
+	read, write := ring.Quorum(p, owners)
+	switch {
+	case serving == 0:
+		return partitionLost
+	case serving == owners:
+		return partitionOK
+	case serving >= max(read, write):
+		return partitionDegraded
+	}
+	return partitionBelowQuorum
+}
+
+// maxInactive limits the inactive partitions that are listed. Their total follows from the active ones.
+const maxInactive = 64
+
+// StrongHealthOf summarises the strong partitions, or returns nil if there are none. serves reports whether a store
+// answers as a member, and name returns the name of its node.
+func StrongHealthOf(ring *hashring.Ring, serves func(hashring.SID) bool, name func(hashring.SID) string) *protocol.StrongHealth {
+	if ring == nil {
+		return nil
+	}
+	health := &protocol.StrongHealth{Inactive: []protocol.InactivePartition{}}
+	for p := range ring.Partitions {
+		partition := &ring.Partitions[p]
+		if partition.Strong == nil {
+			continue
+		}
+		health.Partitions++
+		why := whyInactive(partition, serves)
+		if why == "" {
+			health.Active++
+			continue
+		}
+		if len(health.Inactive) == maxInactive {
+			continue
+		}
+		inactive := protocol.InactivePartition{ID: p, Epoch: partition.Strong.Epoch, Why: why}
+		if !partition.Primary.IsZero() {
+			inactive.Primary = new(name(partition.Primary))
+		}
+		health.Inactive = append(health.Inactive, inactive)
+	}
+	if health.Partitions == 0 {
+		return nil
+	}
+	return health
+}
+
+// whyInactive returns why a partition's strong buckets are not served, or "" if they are.
+func whyInactive(partition *hashring.Partition, serves func(hashring.SID) bool) string {
+	for _, set := range partition.Strong.Sets {
+		serving := countWhere(set, serves)
+		need := hashring.Majority(len(set))
+		if serving < need {
+			return fmt.Sprintf("%d of its %d members are reachable; it needs %d", serving, len(set), need)
+		}
+	}
+	switch {
+	case partition.Primary.IsZero():
+		return "it has no primary yet"
+	case !serves(partition.Primary):
+		return "its primary is not reachable; a new one will be chosen"
+	case !partition.Strong.Activated:
+		return "its primary is taking over"
+	}
+	return ""
+}
+
+// PossibleLossOf returns the losses that the ring records, or nil if there are none.
+func PossibleLossOf(ring *hashring.Ring) *protocol.PossibleLoss {
+	if ring == nil {
+		return nil
+	}
+	loss := &protocol.PossibleLoss{Eventual: []int{}, Strong: []int{}}
+	for p := range ring.Partitions {
+		partition := &ring.Partitions[p]
+		if partition.Loss != 0 {
+			loss.Eventual = append(loss.Eventual, p)
+		}
+		if partition.Strong != nil && partition.Strong.PossibleLoss {
+			loss.Strong = append(loss.Strong, p)
+		}
+	}
+	if len(loss.Eventual) == 0 && len(loss.Strong) == 0 {
+		return nil
+	}
+	return loss
+}
+
+func countWhere(stores []hashring.SID, meets func(hashring.SID) bool) int {
+	count := 0
+	for _, sid := range stores {
+		if meets(sid) {
+			count++
+		}
+	}
+	return count
+}

@@ -1,0 +1,56 @@
+package admin
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/quoratedb/quorate/protocol"
+)
+
+func TestStopCheckCountsOnlyOnNodesInSync(t *testing.T) {
+	for trouble, change := range map[string]func(*protocol.NodeStatus){
+		"catching up":   func(node *protocol.NodeStatus) { node.Behind = 1 },
+		"not answering": func(node *protocol.NodeStatus) { node.Silent = true },
+	} {
+		c, a := newCluster(t)
+		c.report(func(*protocol.NodeStatus) {})
+		change(&c.survey.Nodes[2])
+		other := must(a.Status.SafeToStop(t.Context(), []string{"n1"}))
+		if other.Safe || !slices.Equal(other.Until, []string{"n3"}) {
+			t.Errorf("n3 is %s, so n1 must wait for it; got %+v", trouble, other)
+		}
+		itself := must(a.Status.SafeToStop(t.Context(), []string{"n3"}))
+		if !itself.Safe {
+			t.Errorf("n3 is %s, and may itself be stopped; got %+v", trouble, itself)
+		}
+	}
+}
+
+func TestOverviewCountsVoters(t *testing.T) {
+	c, a := newCluster(t)
+	c.report(func(node *protocol.NodeStatus) { node.Voter = node.Name == "n4" }) // it owns nothing
+	store := a.Status.Overview(t.Context(), "").Layout.Stores[testSID(4).String()]
+	if store.Safe || len(store.Why) != 1 {
+		t.Errorf("got %+v, want one objection to stopping the only voter", store)
+	}
+}
+
+func TestQuietPairs(t *testing.T) {
+	for _, test := range []struct {
+		pair protocol.RepairPair
+		want bool
+	}{
+		{protocol.RepairPair{State: "equal"}, true},
+		{protocol.RepairPair{State: "waiting"}, true},
+		{protocol.RepairPair{State: "waiting", Keys: 1}, false},
+		{protocol.RepairPair{State: "waiting", Never: true}, false},
+		{protocol.RepairPair{State: "equal", Dirty: true}, false},
+		{protocol.RepairPair{State: "equal", Building: true}, false},
+		{protocol.RepairPair{State: "running"}, false},
+		{protocol.RepairPair{State: "unreachable"}, false},
+	} {
+		if got := IsQuiet(&test.pair); got != test.want {
+			t.Errorf("IsQuiet(%+v) = %v, want %v", test.pair, got, test.want)
+		}
+	}
+}
