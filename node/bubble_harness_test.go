@@ -17,7 +17,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -196,7 +195,7 @@ func (b *bubble) startAll() {
 			return false
 		}
 		for _, nd := range b.nodes {
-			if !nd.ready() || !nd.ownsWith(len(b.nodes)) || nd.node.ring.Load().Feature != hashring.FeatureMax {
+			if !nd.ready() || !nd.ownsWith(len(b.nodes)) {
 				return false
 			}
 		}

@@ -131,9 +131,6 @@ func (n *Node) ignored(ring *hashring.Ring) (out []string) {
 			out = append(out, fmt.Sprintf("%s is %d (from %s), but the cluster was created with %d", k.key, k.own, from, k.ring))
 		}
 	}
-	if st, ok := ring.Store(n.self); ok && st.Capacity != hundredths(n.cfg.Capacity) && n.membership.Confirmed() { // this start was part of a rolling upgrade
-		out = append(out, "capacity is "+n.cfg.Capacity+", but takes effect only when this node restarts after all nodes support it")
-	}
 	return out
 }
 

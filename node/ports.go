@@ -124,7 +124,7 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		RequireTrust: n.trust != nil && n.cfg.TrustMode != protocol.TrustAccept,
 		Feature:      hashring.FeatureMax, Store: n.store, OnRing: n.onRing, OnConfirmed: n.onConfirmed, OnFatal: n.fail, Log: n.log, Times: times,
 		RoundTrip:  n.roundTripForCalls,
-		RaftPaused: n.testing.RaftPaused, Rebuild: true, Holdings: local{n}.holdings, OnStrongChanges: n.strongChanges.Add,
+		RaftPaused: n.testing.RaftPaused, Holdings: local{n}.holdings, OnStrongChanges: n.strongChanges.Add,
 		ReplaceAfter: n.cfg.ReplaceAfter, Manual: n.cfg.Rebalance == "manual", Capacity: hundredths(n.cfg.Capacity), ClusterMS: func() int64 { return n.now().Cluster.BestMS() },
 	}
 	if n.store != nil { // nil for a suspect store

@@ -9,7 +9,6 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -40,7 +39,7 @@ func (w *whole) spoil(kind store.Kind) {
 // A store with unreadable strong hard rows or logs is replaced even if its tables are intact. Acknowledged
 // writes stay available.
 func TestUnreadableStrongRows(t *testing.T) {
-	nodes := wholeClusterAt(t, 3, hashring.FeatureStrong)
+	nodes := wholeCluster(t, 3)
 	a, c := nodes[0], nodes[2]
 	until(t, "a strong bucket", func() error {
 		if status, text := ask(t, a.node, http.MethodPost, "/v1/buckets", []byte(`{"name":"s","mode":"strong"}`)); status > 201 {

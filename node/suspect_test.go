@@ -28,16 +28,10 @@ type whole struct {
 	cfg  Config
 	node *Node
 	logs lockedBuffer
-	high bool // at the newest feature level, not only that of building
 }
 
+// wholeCluster returns a running cluster whose nodes are ready.
 func wholeCluster(t *testing.T, count int) []*whole {
-	t.Helper()
-	return wholeClusterAt(t, count, hashring.FeatureBuilding)
-}
-
-// wholeClusterAt returns a cluster at FeatureBuilding or, for a higher level, at the newest one.
-func wholeClusterAt(t *testing.T, count int, level uint16) []*whole {
 	t.Helper()
 	leaktest.Check(t)
 	var join []string
@@ -46,7 +40,6 @@ func wholeClusterAt(t *testing.T, count int, level uint16) []*whole {
 		w := &whole{t: t, cfg: Config{Name: fmt.Sprintf("n%d", i+1), Data: t.TempDir(), API: freeAddr(t), Gossip: freeAddr(t), Peer: freeAddr(t),
 			Partitions: 8, Replicas: 3, MaxValueBytes: 1 << 20, MaxInFlight: 64, HintBytesMax: 1 << 20, BootstrapExpect: count, Shards: 1,
 			TestingRepairOff: true}} // no store that is being built becomes full, however long a test takes
-		w.high = level > hashring.FeatureBuilding
 		all[i] = w
 		join = append(join, w.cfg.Gossip)
 		t.Cleanup(func() {
@@ -62,8 +55,8 @@ func wholeClusterAt(t *testing.T, count int, level uint16) []*whole {
 		w.start()
 	}
 	for _, w := range all {
-		until(t, w.cfg.Name+" is at the level of building", func() error {
-			if r := w.node.ring.Load(); r == nil || !r.HasRing() || r.Feature < level {
+		until(t, w.cfg.Name+" is ready", func() error {
+			if r := w.node.ring.Load(); r == nil || !r.HasRing() {
 				return errors.New("not yet")
 			}
 			return wantStatus(t, w.node, http.MethodGet, "/readyz", nil, 200)
@@ -76,10 +69,7 @@ func wholeClusterAt(t *testing.T, count int, level uint16) []*whole {
 func (w *whole) begin(ctx context.Context) error {
 	log := slog.New(slog.NewTextHandler(&w.logs, nil))
 	s := seams{membership: func(c *membership.Config) {
-		if !w.high {
-			c.Feature = hashring.FeatureBuilding
-		}
-		c.Rebuild, c.Fast = true, true
+		c.Fast = true
 		c.Times.Poll, c.Times.Quiet = 20*time.Millisecond, 400*time.Millisecond
 	}}
 	n, err := startOn(ctx, s, w.cfg, log)
@@ -259,7 +249,7 @@ func TestStoresThatMustNotServe(t *testing.T) {
 
 // A damaged value in the log costs that record, which the other owners repair; the store stays (D8).
 func TestDamagedValueInTheLog(t *testing.T) {
-	nodes := wholeClusterAt(t, 3, hashring.FeatureLog)
+	nodes := wholeCluster(t, 3)
 	c, value := nodes[2], secret(1)
 	until(t, "a write", func() error { return wantStatus(t, c.node, http.MethodPut, "/keys/k?w=3", []byte(value), 204) })
 	old := c.node.self

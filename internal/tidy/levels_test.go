@@ -97,6 +97,7 @@ var table = []unit{
 	{dir: "node/sightings", level: 55, class: adapter},
 	{dir: "node/status", level: 58, class: adapter},
 	{dir: "node/metrics", level: 60, class: adapter},
+	{dir: "node/membership/leader", level: 55, class: adapter, only: []string{"node/membership"}},
 	{dir: "node/membership", level: 60, class: adapter, only: []string{"node", "cmd/quorate"}},
 	{dir: "node", level: 70, class: adapter},
 	{dir: "client", level: 70, class: adapter},

@@ -12,12 +12,6 @@ import (
 	"github.com/quoratedb/quorate/hashring/ringraft"
 )
 
-// moving enables moves in a cluster without a data path. pass simulates that path.
-func moving(c *Config) {
-	rebuilding(c)
-	c.Feature = hashring.FeatureMoves
-}
-
 // pass takes every place that moves or is built one step further, as the nodes that hold
 // the data would.
 func pass(t *testing.T, nodes []*lifeNode) {
@@ -36,12 +30,29 @@ func pass(t *testing.T, nodes []*lifeNode) {
 				if m.Joint {
 					kind = hashring.PlaceGone
 				}
-				c.Changes = append(c.Changes, hashring.PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: kind, From: m.From, To: m.To, Session: part.Session})
+				c.Changes = append(c.Changes, hashring.PlaceChange{
+					Partition: uint32(p),
+					Epoch:     part.PlanEpoch(),
+					Kind:      kind,
+					From:      m.From,
+					To:        m.To,
+					Session:   part.Session,
+				})
 			} else if slices.Contains(part.Left, n.sid) {
-				c.Changes = append(c.Changes, hashring.PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: hashring.PlaceDropped, From: n.sid})
+				c.Changes = append(c.Changes, hashring.PlaceChange{
+					Partition: uint32(p),
+					Epoch:     part.PlanEpoch(),
+					Kind:      hashring.PlaceDropped,
+					From:      n.sid,
+				})
 			}
 			if full := r.Full(uint32(p), len(part.Replicas)); len(part.Building) > 0 && full[0] == n.sid {
-				filled.Places = append(filled.Places, hashring.Place{Partition: uint32(p), Epoch: part.PlanEpoch(), SID: part.Building[0], Session: part.Session})
+				filled.Places = append(filled.Places, hashring.Place{
+					Partition: uint32(p),
+					Epoch:     part.PlanEpoch(),
+					SID:       part.Building[0],
+					Session:   part.Session,
+				})
 			}
 		}
 		if len(c.Changes) > 0 {
@@ -56,7 +67,8 @@ func pass(t *testing.T, nodes []*lifeNode) {
 func passed(t *testing.T, n *lifeNode, c hashring.Command) {
 	t.Helper()
 	_, err := n.life.Propose(t.Context(), c)
-	open := errors.Is(err, ringraft.ErrUnknown) || errors.Is(err, hashring.ErrNotProposed)  // the leader has gone: the next pass says it again
+	// the leader has gone: the next pass says it again
+	open := errors.Is(err, ringraft.ErrUnknown) || errors.Is(err, hashring.ErrNotProposed)
 	if refusal := new(hashring.Refusal); err != nil && !open && !errors.As(err, &refusal) { // refused: the ring has changed
 		t.Fatalf("%s: %v", n.name, err)
 	}
@@ -68,7 +80,10 @@ func setState(t *testing.T, by *lifeNode, sid hashring.SID, state hashring.Store
 	t.Helper()
 	unknown := false
 	lifeEventually(t, "an answer of the Raft group", func() bool {
-		_, err = by.life.Propose(t.Context(), hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: sid, State: state}})
+		_, err = by.life.Propose(t.Context(), hashring.Command{
+			Kind:          hashring.KindSetStoreState,
+			SetStoreState: &hashring.SetStoreState{SID: sid, State: state},
+		})
 		if unknown && errors.Is(err, hashring.ErrSame) {
 			err = nil
 		}
@@ -114,11 +129,11 @@ func fourNodes(t *testing.T, change func(*Config)) []*lifeNode {
 // A node joins and takes its share. Another is drained, gives up its share and its vote, and stops once
 // removed. No step depends on an operator's timing.
 func TestLifeGrowAndShrink(t *testing.T) {
-	nodes := fourNodes(t, moving)
+	nodes := fourNodes(t, rebuilding)
 	lead := 0
 	lifeEventually(t, "a leader", func() bool {
 		for i, n := range nodes[:3] {
-			if n.life.raft.IsLeader() {
+			if n.life.links.raft().IsLeader() {
 				lead = i
 				return true
 			}
@@ -158,7 +173,7 @@ func TestLifeGrowAndShrink(t *testing.T) {
 // A node that is silent for --replace-after loses its places and its vote to the others.
 func TestLifeASilentNodeIsReplaced(t *testing.T) {
 	nodes := fourNodes(t, func(c *Config) {
-		moving(c)
+		rebuilding(c)
 		c.ReplaceAfter = 2 * time.Second
 	})
 	dead := nodes[1]
@@ -186,82 +201,6 @@ func TestLifeASilentNodeIsReplaced(t *testing.T) {
 	})
 }
 
-// Rebalancing waits for an operator's approval and stops while moves are paused. A drain needs no
-// approval.
-func TestBeginTakesWhatItMay(t *testing.T) {
-	a, b, c := hashring.SID{1}, hashring.SID{2}, hashring.SID{3}
-	st := &hashring.State{Stores: []hashring.Store{{SID: a, State: hashring.StoreUp}, {SID: b, State: hashring.StoreDraining}, {SID: c, State: hashring.StoreUp}},
-		Partitions: make([]hashring.Partition, 40)}
-	plan := &hashring.Plan{}
-	for p := range uint32(40) {
-		from := a
-		if p >= 20 {
-			from = b
-		}
-		plan.Changes = append(plan.Changes, hashring.PlaceChange{Partition: 39 - p, Kind: hashring.PlaceCopy, From: from, To: hashring.SID{9, byte(p)}})
-	}
-	count := func(manual bool) (of [2]int) {
-		changes, _ := startable(st, plan, manual)
-		for i, ch := range changes {
-			if i > 0 && changes[i-1].Partition >= ch.Partition {
-				t.Errorf("partition %d is out of order", ch.Partition)
-			}
-			of[ch.From[0]-1]++
-		}
-		return of
-	}
-	if got := count(false); got != [2]int{movesAtOnce, movesAtOnce} {
-		t.Errorf("by itself: %v", got)
-	}
-	if got := count(true); got != [2]int{0, movesAtOnce} {
-		t.Errorf("manual: %v", got)
-	}
-	st.Accepted = true
-	st.Partitions[0].Moving = &hashring.Moving{From: a, To: c}
-	st.Partitions[1] = hashring.Partition{Replicas: []hashring.SID{c, a}, Leaving: true}
-	if got := count(true); got != [2]int{movesAtOnce - 2, movesAtOnce} {
-		t.Errorf("manual, accepted: %v", got)
-	}
-	st.Paused = true
-	plan.Changes[0].Kind, plan.Changes[20].Kind = hashring.PlaceAbort, hashring.PlaceStay
-	if got := count(false); got != [2]int{1, 1} {
-		t.Errorf("paused, what keeps partitions from a majority is not given up: %v", got)
-	}
-}
-
-// Stages that compare all owners wait for a dead one until its place is rebuilt, so the rebuild
-// must not wait for them.
-func TestStalledStagesHoldUpNoRebuild(t *testing.T) {
-	a, dead, c := hashring.SID{1}, hashring.SID{2}, hashring.SID{3}
-	for kind, part := range map[hashring.PlaceKind]hashring.Partition{
-		hashring.PlaceResize: {Resize: hashring.Resize{N: 2, Stage: hashring.ResizeFill}},
-		hashring.PlaceLeave:  {Leaving: true},
-	} {
-		st := &hashring.State{}
-		part.Replicas = []hashring.SID{a, dead, c}
-		for range movesAtOnce {
-			st.Partitions = append(st.Partitions, part)
-		}
-		plan := hashring.Plan{Changes: []hashring.PlaceChange{{Partition: 20, Kind: hashring.PlaceRebuild, From: dead, To: c}, {Partition: 21, Kind: kind, From: c}}}
-		if got, _ := startable(st, &plan, false); len(got) != 1 || got[0].Kind != hashring.PlaceRebuild {
-			t.Errorf("%s: %+v", kind, got)
-		}
-	}
-}
-
-func TestSmallerPartitionsMoveMoreAtOnce(t *testing.T) {
-	for partitions, want := range map[int]int{16: 8, 64: 8, 256: 32, 1024: 32} {
-		st := &hashring.State{Partitions: make([]hashring.Partition, partitions)}
-		var plan hashring.Plan
-		for p := range st.Partitions {
-			plan.Changes = append(plan.Changes, hashring.PlaceChange{Partition: uint32(p), Kind: hashring.PlaceCopy, From: hashring.SID{1}, To: hashring.SID{2}})
-		}
-		if changes, _ := startable(st, &plan, false); len(changes) != want {
-			t.Errorf("%d partitions: %d moves begin, want %d", partitions, len(changes), want)
-		}
-	}
-}
-
 // One look at the disks must last for many rounds of moves, so every place that begins counts against it.
 // The leader looks again even though it has nothing to start.
 func TestLifeASmallDiskGetsOnlyWhatFits(t *testing.T) {
@@ -270,7 +209,7 @@ func TestLifeASmallDiskGetsOnlyWhatFits(t *testing.T) {
 	nodes := lifeCluster(t, 4, 3)
 	for _, n := range nodes {
 		n.change = func(c *Config) {
-			moving(c)
+			rebuilding(c)
 			c.Room = func(_ context.Context, st *hashring.State) map[hashring.SID]int64 {
 				small, ok := hashring.NewRing(st).StoreByNode(nodes[3].name)
 				if !ok {
@@ -310,7 +249,7 @@ func TestLifeNoMoveBeginsTowardsAStoreThatOnlyGossipReaches(t *testing.T) {
 	nodes := lifeCluster(t, 4, 3)
 	for _, n := range nodes {
 		n.change = func(c *Config) {
-			moving(c)
+			rebuilding(c)
 			c.Reaches = func(sid hashring.SID) bool {
 				founder := slices.ContainsFunc(nodes[:3], func(n *lifeNode) bool { return n.sid == sid })
 				if founder || !blocked.Load() {
@@ -340,17 +279,4 @@ func heldOrComing(st *hashring.State, sid hashring.SID) (places int) {
 		}
 	}
 	return places
-}
-
-func TestPlacesCountAgainstFreeSpace(t *testing.T) {
-	small, unknown := hashring.SID{1}, hashring.SID{2}
-	d := diskCheck{room: map[hashring.SID]int64{small: 3}}
-	changes, grow := d.admit([]hashring.PlaceChange{{Kind: hashring.PlaceRebuild, To: small}, {Kind: hashring.PlaceCopy, To: small}}, []hashring.Place{{SID: small}, {SID: small}, {SID: unknown}})
-	if len(changes) != 2 || len(grow) != 2 || !d.full(small) || d.full(unknown) {
-		t.Errorf("%+v %+v %+v", changes, grow, d)
-	}
-	changes, _ = d.admit([]hashring.PlaceChange{{Kind: hashring.PlaceCopy, To: small}, {Kind: hashring.PlaceAbort, To: small}}, nil)
-	if len(changes) != 1 || changes[0].Kind != hashring.PlaceAbort {
-		t.Errorf("the next round: %+v", changes)
-	}
 }

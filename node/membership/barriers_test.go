@@ -59,7 +59,8 @@ func TestABarrierThatFails(t *testing.T) {
 		lost := errors.New("leadership lost")
 		barrier := func(context.Context) error {
 			<-time.After(time.Millisecond)
-			if count++; count <= 2 {
+			count++
+			if count <= 2 {
 				return lost
 			}
 			return nil

@@ -24,42 +24,46 @@ import (
 //
 // hashring/bootstrap makes the decisions. This file sends the messages and stores the results.
 
-// expect returns K, the number of empty nodes needed to form a cluster. 0 means join only.
-func (l *Lifecycle) expect() int {
-	if l.cfg.Expect == 0 && !l.cfg.Join {
-		return 1
-	}
-	return l.cfg.Expect
+// founder gives a store its cluster, by joining one or by forming one.
+type founder struct {
+	cfg     *Config
+	log     *statusLog
+	self    *start
+	rings   *ringCopy
+	links   *links
+	group   *votingGroup
+	wakeups *wakeups
+
+	mu sync.Mutex // serializes changes of the store's promise and cluster id; never held during a call
 }
 
 // findCluster returns once this store belongs to a cluster.
-func (l *Lifecycle) findCluster(ctx context.Context) error {
-	if !l.cluster().IsZero() {
+func (fo *founder) findCluster(ctx context.Context) error {
+	if !fo.self.cluster().IsZero() {
 		return nil
 	}
-	parts := l.parts.Load()
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-parts.gossip.JoinTried():
+	case <-fo.links.gossip().JoinTried():
 	}
-	for l.cluster().IsZero() {
-		if err := l.tryCluster(ctx, parts); err != nil {
+	for fo.self.cluster().IsZero() {
+		if err := fo.tryCluster(ctx); err != nil {
 			return err
 		}
-		if l.cluster().IsZero() && !l.pause(ctx, loopRun, l.cfg.Times.Poll) {
+		if fo.self.cluster().IsZero() && !fo.wakeups.join.wait(ctx, fo.cfg.Times.Poll) {
 			return ctx.Err()
 		}
 	}
-	parts.gossip.Refresh()
-	l.poke()
+	fo.links.gossip().Refresh()
+	fo.wakeups.all()
 	return nil
 }
 
 // tryCluster makes one attempt to join or form a cluster.
-func (l *Lifecycle) tryCluster(ctx context.Context, parts *components) error {
+func (fo *founder) tryCluster(ctx context.Context) error {
 	members := map[hashring.ClusterID][]gossip.Member{}
-	for _, m := range parts.gossip.View().Members {
+	for _, m := range fo.links.view().Members {
 		if m.State == gossip.Alive {
 			members[m.Cluster] = append(members[m.Cluster], m)
 		}
@@ -68,45 +72,46 @@ func (l *Lifecycle) tryCluster(ctx context.Context, parts *components) error {
 	delete(members, hashring.ClusterID{})
 	switch len(members) {
 	case 0:
-		return l.tryBootstrap(ctx, empty)
+		return fo.tryBootstrap(ctx, empty)
 	case 1:
 		for id, of := range members {
-			return l.tryJoin(ctx, id, of)
+			return fo.tryJoin(ctx, id, of)
 		}
 	}
 	var ids []string
 	for id := range members {
 		ids = append(ids, id.String())
 	}
-	l.logStatus(slog.LevelError, "--join leads to more than one cluster; this node joins none of them", "clusters", ids)
+	fo.log.status(slog.LevelError, "--join leads to more than one cluster; this node joins none of them", "clusters", ids)
 	return nil
 }
 
 // tryJoin adopts the cluster once one of its members confirms it.
-func (l *Lifecycle) tryJoin(ctx context.Context, id hashring.ClusterID, of []gossip.Member) error {
+func (fo *founder) tryJoin(ctx context.Context, id hashring.ClusterID, of []gossip.Member) error {
 	for _, m := range of {
 		var out clusterResponse
-		if err := l.ask(ctx, m.Peer, methodCluster, l.introduction(), &out); err != nil {
-			l.logStatus(slog.LevelWarn, "a cluster member is seen by gossip but its peer port does not answer", "other", m.Node, "peer", m.Peer, "error", err)
+		if err := fo.links.ask(ctx, m.Peer, methodCluster, fo.links.introduction(), &out); err != nil {
+			fo.log.status(slog.LevelWarn, "a cluster member is seen by gossip but its peer port does not answer",
+				"other", m.Node, "peer", m.Peer, "error", err)
 			continue
 		}
 		if out.Cluster != id {
 			continue // gossip is behind
 		}
-		l.hint(out.Leader, out.LeaderAt)
-		if err := l.joinCluster(id); err != nil {
+		fo.group.hint(out.Leader, out.LeaderAt)
+		if err := fo.joinCluster(id); err != nil {
 			return err
 		}
-		l.log.Info("joined a cluster", "cluster", id.String(), "through", m.Node)
+		fo.log.Info("joined a cluster", "cluster", id.String(), "through", m.Node)
 		return nil
 	}
 	return nil
 }
 
 // bootstrapState returns this store's durable bootstrap state.
-func (l *Lifecycle) bootstrapState() bootstrap.Store {
-	id := l.cfg.Store.Identity()
-	s := bootstrap.Store{SID: l.self, Cluster: id.Cluster}
+func (fo *founder) bootstrapState() bootstrap.Store {
+	id := fo.cfg.Store.Identity()
+	s := bootstrap.Store{SID: fo.self.sid, Cluster: id.Cluster}
 	if id.Promise != nil {
 		s.Promise = bootstrap.Promise(*id.Promise)
 	}
@@ -114,64 +119,67 @@ func (l *Lifecycle) bootstrapState() bootstrap.Store {
 }
 
 // founders returns this node's list of founders (B2).
-func (l *Lifecycle) founders() bootstrap.Founders {
-	count, found := l.parts.Load().gossip.Founders()
+func (fo *founder) founders() bootstrap.Founders {
+	count, found := fo.links.gossip().Founders()
 	return bootstrap.Founders{Count: count, Known: found}
 }
 
 // joinCluster makes this store a member of an existing cluster.
-func (l *Lifecycle) joinCluster(id hashring.ClusterID) error {
-	l.promise.Lock()
-	defer l.promise.Unlock()
-	own := l.bootstrapState()
+func (fo *founder) joinCluster(id hashring.ClusterID) error {
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	own := fo.bootstrapState()
 	was := own.Promise.Given()
 	if !own.Join(id) {
 		return nil
 	}
 	if was && !own.Promise.Given() {
-		if err := l.cfg.Store.SetPromise(store.Promise{}); err != nil {
+		if err := fo.cfg.Store.SetPromise(store.Promise{}); err != nil {
 			return err
 		}
 	}
-	return l.cfg.Store.SetCluster(id)
+	return fo.cfg.Store.SetCluster(id)
 }
 
 // tryBootstrap forms a cluster if this node is the initiator.
-func (l *Lifecycle) tryBootstrap(ctx context.Context, empty []gossip.Member) error {
-	k := l.expect()
+func (fo *founder) tryBootstrap(ctx context.Context, empty []gossip.Member) error {
+	k := fo.self.expect()
 	if k == 0 {
-		l.logStatus(slog.LevelInfo, "waiting for a cluster at the --join addresses; a new one is formed only with --bootstrap-expect")
+		fo.log.status(slog.LevelInfo, "waiting for a cluster at the --join addresses; a new one is formed only with --bootstrap-expect")
 		return nil
 	}
 	var set []gossip.Member
 	for _, m := range empty {
-		if int(m.Expect) == min(k, 255) {
+		if int(m.Expect) == min(k, setMax) {
 			set = append(set, m)
-		} else if m.SID != l.self && m.Expect != 0 {
-			l.logStatus(slog.LevelWarn, "another node has a different --bootstrap-expect", "other", m.Node, "its_bootstrap_expect", m.Expect, "own", k)
+		} else if m.SID != fo.self.sid && m.Expect != 0 {
+			fo.log.status(slog.LevelWarn, "another node has a different --bootstrap-expect",
+				"other", m.Node, "its_bootstrap_expect", m.Expect, "own", k)
 		}
 	}
 	if len(set) < k {
-		l.logStatus(slog.LevelInfo, "no cluster yet: waiting for nodes", "have", len(set), "bootstrap_expect", k)
+		fo.log.status(slog.LevelInfo, "no cluster yet: waiting for nodes", "have", len(set), "bootstrap_expect", k)
 		return nil
 	}
-	if set[0].SID != l.self {
-		l.logStatus(slog.LevelInfo, "no cluster yet: waiting for the node with the lowest store id to form one", "other", set[0].Node)
+	if set[0].SID != fo.self.sid {
+		fo.log.status(slog.LevelInfo, "no cluster yet: waiting for the node with the lowest store id to form one", "other", set[0].Node)
 		return nil
 	}
-	set = foundersFirst(set, l.founders())
-	p, err := l.ownSet(ctx, set)
+	set = foundersFirst(set, fo.founders())
+	p, err := fo.ownSet(ctx, set)
 	if err != nil || p == nil {
 		return err
 	}
-	given, enough := l.gather(ctx, p, set, k)
+	given, enough := fo.gather(ctx, p, set, k)
 	if !enough {
-		f := l.founders()
-		l.logStatus(slog.LevelInfo, "no cluster yet: not enough promises; bootstrap_expect are needed, including more than half of the nodes that --join "+
-			"lists, counting this one", "have", given, "bootstrap_expect", k, "named", f.Count, "of_them_found", len(f.Known), "set", p.Set.Short())
+		f := fo.founders()
+		fo.log.status(slog.LevelInfo,
+			"no cluster yet: not enough promises; bootstrap_expect are needed, including more than half of the nodes that --join "+
+				"lists, counting this one", "have", given, "bootstrap_expect", k, "named", f.Count, "of_them_found",
+			len(f.Known), "set", p.Set.Short())
 		return nil
 	}
-	return l.begin(p)
+	return fo.begin(p)
 }
 
 // setMax is the largest bootstrap set that an identity file or a request may hold.
@@ -187,11 +195,12 @@ func foundersFirst(set []gossip.Member, f bootstrap.Founders) []gossip.Member {
 
 // ownSet promises this store to a set that it initiates. It returns nil if the store is bound to another
 // set.
-func (l *Lifecycle) ownSet(ctx context.Context, set []gossip.Member) (*bootstrap.Promise, error) {
-	released := l.released(ctx)
-	l.promise.Lock()
-	defer l.promise.Unlock()
-	own, p := l.bootstrapState(), bootstrap.Promise{Set: randomSID(), Initiator: l.self}
+func (fo *founder) ownSet(ctx context.Context, set []gossip.Member) (*bootstrap.Promise, error) {
+	released := fo.released(ctx)
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	own := fo.bootstrapState()
+	p := bootstrap.Promise{Set: randomSID(), Initiator: fo.self.sid}
 	for _, m := range set {
 		p.Members = append(p.Members, m.SID)
 	}
@@ -203,144 +212,149 @@ func (l *Lifecycle) ownSet(ctx context.Context, set []gossip.Member) (*bootstrap
 		p.Set = before
 		return &p, nil
 	}
-	if err := l.cfg.Store.SetPromise(store.Promise(p)); err != nil {
+	if err := fo.cfg.Store.SetPromise(store.Promise(p)); err != nil {
 		return nil, err
 	}
-	l.log.Info("no cluster found: asking the other nodes to form one", "set", p.Set.Short(), "nodes", len(set))
+	fo.log.Info("no cluster found: asking the other nodes to form one", "set", p.Set.Short(), "nodes", len(set))
 	return &p, nil
 }
 
 // gather asks the members of set for promises until it has enough. given includes this store.
-func (l *Lifecycle) gather(ctx context.Context, p *bootstrap.Promise, set []gossip.Member, k int) (given int, enough bool) {
+func (fo *founder) gather(ctx context.Context, p *bootstrap.Promise, set []gossip.Member, k int) (given int, enough bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var mu sync.Mutex
 	from := map[hashring.SID]*bootstrap.Founders{}
-	count := func() bool {
-		enough = enough || bootstrap.Enough(k, l.self, l.founders(), from)
-		return enough
-	}
+	count := func() { enough = enough || bootstrap.Enough(k, fo.self.sid, fo.founders(), from) }
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, callsMax)
 	for _, m := range set {
-		if m.SID == l.self || ctx.Err() != nil {
+		if m.SID == fo.self.sid || ctx.Err() != nil {
 			continue
 		}
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			out, err := l.askPromise(ctx, &m, p)
+			out, err := fo.askPromise(ctx, &m, p)
 			mu.Lock()
 			defer mu.Unlock()
-			if err == nil && out.Cluster.IsZero() && out.Set == p.Set && out.Initiator == l.self {
+			if err == nil && out.Cluster.IsZero() && out.Set == p.Set && out.Initiator == fo.self.sid {
 				from[m.SID] = out.Founders
-				l.compareLists(&m, out.Founders, k, len(set))
-				if count() {
+				fo.compareLists(&m, out.Founders, k, len(set))
+				count()
+				if enough {
 					cancel() // do not wait for slow nodes
 				}
 			}
 		})
 	}
 	wg.Wait()
-	return len(from) + 1, count()
+	count()
+	return len(from) + 1, enough
 }
 
-func (l *Lifecycle) askPromise(ctx context.Context, m *gossip.Member, p *bootstrap.Promise) (out promiseResponse, err error) {
-	err = l.ask(ctx, m.Peer, methodPromise, promiseRequest{head{payloadFormat}, p.Set, p.Members}, &out)
+func (fo *founder) askPromise(ctx context.Context, m *gossip.Member, p *bootstrap.Promise) (out promiseResponse, err error) {
+	err = fo.links.ask(ctx, m.Peer, methodPromise, promiseRequest{currentHead, p.Set, p.Members}, &out)
 	var refused *peer.RemoteError
 	switch {
 	case ctx.Err() != nil:
 	case errors.As(err, &refused):
-		l.logStatus(slog.LevelWarn, "a node refused to promise", "other", m.Node, "reason", refused.Text)
+		fo.log.status(slog.LevelWarn, "a node refused to promise", "other", m.Node, "reason", refused.Text)
 	case err != nil:
-		l.logStatus(slog.LevelWarn, "a node is seen by gossip but its peer port does not answer", "other", m.Node, "peer", m.Peer, "error", err)
+		fo.log.status(slog.LevelWarn, "a node is seen by gossip but its peer port does not answer",
+			"other", m.Node, "peer", m.Peer, "error", err)
 	case out.Set != p.Set:
-		l.log.Debug("a node has promised another bootstrap set", "other", m.Node, "set", out.Set.Short(), "cluster", out.Cluster.String())
+		fo.log.Debug("a node has promised another bootstrap set", "other", m.Node, "set", out.Set.Short(), "cluster", out.Cluster.String())
 	}
 	return out, err
 }
 
 // compareLists logs if the --join lists differ. That is harmless as long as K is more than half of all
 // nodes (B7).
-func (l *Lifecycle) compareLists(m *gossip.Member, theirs *bootstrap.Founders, k, seen int) {
-	if theirs == nil || bootstrap.SameFounders(l.self, l.founders(), m.SID, *theirs) {
+func (fo *founder) compareLists(m *gossip.Member, theirs *bootstrap.Founders, k, seen int) {
+	if theirs == nil || bootstrap.SameFounders(fo.self.sid, fo.founders(), m.SID, *theirs) {
 		return
 	}
 	level := slog.LevelInfo
 	if 2*k <= seen {
 		level = slog.LevelWarn
 	}
-	l.logStatus(level, "two nodes have different --join lists: --bootstrap-expect must be more than half of all nodes, or two clusters may "+
+	fo.log.status(level, "two nodes have different --join lists: --bootstrap-expect must be more than half of all "+
+		"nodes, or two clusters may "+
 		"form", "other", m.Node, "bootstrap_expect", k, "nodes_seen", seen)
 }
 
 // begin creates the cluster with a single write. It first checks that the store is still promised to its
 // own set: a store with a lower id may have taken over the promise.
-func (l *Lifecycle) begin(p *bootstrap.Promise) error {
-	l.promise.Lock()
-	defer l.promise.Unlock()
-	if own := l.bootstrapState(); !own.Found(p.Set) {
+func (fo *founder) begin(p *bootstrap.Promise) error {
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	if own := fo.bootstrapState(); !own.Found(p.Set) {
 		return nil
 	}
-	if err := l.cfg.Store.SetCluster(p.Set); err != nil {
+	if err := fo.cfg.Store.SetCluster(p.Set); err != nil {
 		return err
 	}
-	l.log.Info("a new cluster is formed", "cluster", p.Set.String())
+	fo.log.Info("a new cluster is formed", "cluster", p.Set.String())
 	return nil
 }
 
 // resume bootstraps the Raft group of a cluster that this store created. It also covers a crash between
 // creating the cluster and Raft's first write.
-func (l *Lifecycle) resume() error {
-	own, raft := l.bootstrapState(), l.parts.Load().raft
-	if !own.Began() || l.version() > 0 || raft.HasState() {
+func (fo *founder) resume() error {
+	own, raft := fo.bootstrapState(), fo.links.raft()
+	if !own.Began() || fo.rings.version() > 0 || raft.HasState() {
 		return nil
 	}
 	return raft.Bootstrap()
 }
 
 // onPromise answers an initiator.
-func (l *Lifecycle) onPromise(ctx context.Context, _ *components, from peer.Hello, payload []byte) (versioned, error) {
+func (fo *founder) onPromise(ctx context.Context, from peer.Hello, payload []byte) (versioned, error) {
 	var in promiseRequest
 	if err := decodePayload(payload, &in); err != nil {
 		return nil, err
 	}
-	if in.Set.IsZero() || len(in.Members) > setMax || !slices.Contains(in.Members, l.self) || !slices.Contains(in.Members, from.SID) {
+	includesBoth := slices.Contains(in.Members, fo.self.sid) && slices.Contains(in.Members, from.SID)
+	if in.Set.IsZero() || len(in.Members) > setMax || !includesBoth {
 		return nil, fmt.Errorf("%w: a bootstrap set must include sender and receiver", errPayload)
 	}
-	founders, tells := l.founders(), from.Max >= protocolFounders
+	founders := fo.founders()
 	var released bootstrap.Promise
-	if own := l.bootstrapState(); own.Bound(in.Set, from.SID) {
-		released = l.released(ctx)
+	if own := fo.bootstrapState(); own.Bound(in.Set, from.SID) {
+		released = fo.released(ctx)
 	}
-	l.promise.Lock()
-	defer l.promise.Unlock()
-	own := l.bootstrapState()
+	fo.mu.Lock()
+	defer fo.mu.Unlock()
+	own := fo.bootstrapState()
 	before := own.Promise.Set
-	if own.Take(bootstrap.Promise{Set: in.Set, Initiator: from.SID, Members: in.Members}, released) && own.Promise.Set != before {
-		if err := l.cfg.Store.SetPromise(store.Promise(own.Promise)); err != nil {
+	promised := own.Take(bootstrap.Promise{Set: in.Set, Initiator: from.SID, Members: in.Members}, released)
+	if promised && own.Promise.Set != before {
+		if err := fo.cfg.Store.SetPromise(store.Promise(own.Promise)); err != nil {
 			return nil, err
 		}
-		l.log.Info("promised to form a cluster", "set", in.Set.Short(), "initiator", from.Node)
+		fo.log.Info("promised to form a cluster", "set", in.Set.Short(), "initiator", from.Node)
 	}
-	out := promiseResponse{head: head{payloadFormat}, Cluster: own.Cluster, Set: own.Promise.Set, Initiator: own.Promise.Initiator}
-	if tells {
-		out.Founders = &founders
-	}
-	return out, nil
+	return promiseResponse{
+		head:      currentHead,
+		Cluster:   own.Cluster,
+		Set:       own.Promise.Set,
+		Initiator: own.Promise.Initiator,
+		Founders:  &founders,
+	}, nil
 }
 
 // released returns this store's promise to another initiator, if that initiator confirms that it has
 // abandoned the set (B5).
-func (l *Lifecycle) released(ctx context.Context) (none bootstrap.Promise) {
-	p := l.bootstrapState().Promise
-	if !p.Given() || p.Initiator == l.self {
+func (fo *founder) released(ctx context.Context) (none bootstrap.Promise) {
+	p := fo.bootstrapState().Promise
+	if !p.Given() || p.Initiator == fo.self.sid {
 		return none
 	}
-	m, ok := l.parts.Load().gossip.View().Member(p.Initiator)
+	m, ok := fo.links.view().Member(p.Initiator)
 	if ok {
 		var out clusterResponse
-		err := l.ask(ctx, m.Peer, methodCluster, l.introduction(), &out)
+		err := fo.links.ask(ctx, m.Peer, methodCluster, fo.links.introduction(), &out)
 		if err == nil && out.SID == p.Initiator {
 			other := bootstrap.Store{SID: out.SID, Cluster: out.Cluster, Promise: bootstrap.Promise{Set: out.Set, Initiator: out.Initiator}}
 			if other.GaveUp(&p) {
@@ -349,7 +363,8 @@ func (l *Lifecycle) released(ctx context.Context) (none bootstrap.Promise) {
 			return none
 		}
 	}
-	l.logStatus(slog.LevelWarn, "this node has promised to form a cluster with a node that does not answer; start that node, or empty this "+
-		"node's data directory, which holds no data yet", "initiator", p.Initiator.Short(), "other", m.Node, "peer", m.Peer)
+	fo.log.status(slog.LevelWarn,
+		"this node has promised to form a cluster with a node that does not answer; start that node, or empty this "+
+			"node's data directory, which holds no data yet", "initiator", p.Initiator.Short(), "other", m.Node, "peer", m.Peer)
 	return none
 }

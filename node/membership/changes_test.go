@@ -30,31 +30,39 @@ func (p *tappedPeer) Ask(ctx context.Context, addr, method string, payload []byt
 	return b, from, err
 }
 
-// changeLives returns nodes a, b and c of one cluster. c runs the previous release.
+// changeLives returns nodes a, b and c of one cluster.
 func changeLives(t *testing.T) (all []*Lifecycle, tap *tappedPeer, st *hashring.State) {
 	all = fakeLives(3)
-	st = &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureMoves, Replicas: 3, Buckets: map[string]hashring.Bucket{}}
+	st = &hashring.State{
+		Version:  1,
+		Cluster:  hashring.SID{7},
+		Feature:  hashring.FeatureMin,
+		Replicas: 3,
+		Buckets:  map[string]hashring.Bucket{},
+	}
 	var members []gossip.Member
-	for i, l := range all {
+	for _, l := range all {
 		must(t, l.cfg.Store.SetCluster(st.Cluster))
-		m := l.meta()
-		m.Feature = hashring.FeatureMax
-		if i == 2 {
-			m.Feature = protocolChanges - 1
-		}
-		members = append(members, gossip.Member{Meta: m, State: gossip.Alive})
-		st.Stores = append(st.Stores, hashring.Store{SID: l.self, Node: l.cfg.Name, Peer: l.cfg.Name, Boot: 1, State: hashring.StoreUp, FeatureMax: hashring.FeatureMoves})
+		members = append(members, gossip.Member{Meta: l.meta(), State: gossip.Alive})
+		st.Stores = append(st.Stores, hashring.Store{
+			SID:        l.self.sid,
+			Node:       l.cfg.Name,
+			Peer:       l.cfg.Name,
+			Boot:       1,
+			State:      hashring.StoreUp,
+			FeatureMax: hashring.FeatureMax,
+		})
 	}
 	st.Partitions = hashring.Claim(64, st.Stores, 3)
 	for _, l := range all {
-		parts := *l.parts.Load()
-		parts.gossip = fakeGossip{gossip.NewView(l.self, members)}
-		l.parts.Store(&parts)
+		parts := *l.links.parts.Load()
+		parts.gossip = fakeGossip{gossip.NewView(l.self.sid, members)}
+		l.links.parts.Store(&parts)
 	}
-	parts := *all[0].parts.Load()
+	parts := *all[0].links.parts.Load()
 	tap = &tappedPeer{transport: parts.peer, said: map[string][]string{}, got: map[string][]string{}}
 	parts.peer = tap
-	all[0].parts.Store(&parts)
+	all[0].links.parts.Store(&parts)
 	return all, tap, st
 }
 
@@ -73,8 +81,8 @@ func TestRingTravelsAsChanges(t *testing.T) {
 	push := func() {
 		t.Helper()
 		clear(tap.said)
-		all[0].learn(st)
-		all[0].push(context.Background())
+		all[0].rings.learn(st)
+		all[0].pusher.pushAndWait(context.Background())
 		want := all[0].Ring().Sum()
 		for _, l := range all {
 			if r := l.Ring(); r == nil || r.Version != st.Version || r.Sum() != want {
@@ -89,14 +97,11 @@ func TestRingTravelsAsChanges(t *testing.T) {
 		if b := tap.said["b"]; len(b) != 1 || !strings.Contains(b[0], `"changes"`) || len(b[0]) > 2000 {
 			t.Fatalf("one change to b: %s", b)
 		}
-		if c := tap.said["c"]; len(c) != 1 || strings.Contains(c[0], `"changes"`) {
-			t.Fatalf("an older node is sent what it does not read: %s", c)
-		}
 	}
 	// A node whose ring does not match its version gets the full state.
 	other := nextRing(st)
 	other.Partitions[50].Epoch = 99
-	all[1].learn(other)
+	all[1].rings.learn(other)
 	st = nextRing(nextRing(st))
 	push()
 	if b := tap.said["b"]; len(b) != 2 || strings.Contains(b[1], `"changes"`) {
@@ -107,33 +112,31 @@ func TestRingTravelsAsChanges(t *testing.T) {
 func TestRingIsFetchedAsChanges(t *testing.T) {
 	all, tap, st := changeLives(t)
 	ctx := context.Background()
-	all[0].learn(st)
-	all[1].learn(st)
+	all[0].rings.learn(st)
+	all[1].rings.learn(st)
 	for range 3 {
 		st = nextRing(st)
-		all[1].learn(st)
+		all[1].rings.learn(st)
 	}
-	must(t, all[0].fetch(ctx, "b", false))
-	if all[0].version() != st.Version || len(tap.said["b"]) != 1 {
-		t.Fatalf("ring %d, %s", all[0].version(), tap.said["b"])
+	must(t, all[0].fetcher.fetch(ctx, "b", false))
+	if all[0].rings.version() != st.Version || len(tap.said["b"]) != 1 {
+		t.Fatalf("ring %d, %s", all[0].rings.version(), tap.said["b"])
 	}
-	ask, err := encodePayload(ringRequest{head{payloadFormat}, st.Version - 2, false})
+	ask, err := encodePayload(ringRequest{currentHead, st.Version - 2, false})
 	must(t, err)
-	for protocol, changes := range map[uint16]bool{protocolChanges: true, protocolChanges - 1: false} {
-		b, err := all[1].Control(ctx, all[2].Hello(2, protocol), methodRing, ask)
-		if err != nil || strings.Contains(string(b), `"changes"`) != changes || strings.Contains(string(b), `"state"`) == changes {
-			t.Fatalf("protocol %d: %s, %v", protocol, b, err)
-		}
+	answer, err := all[1].Control(ctx, hello(all[2]), methodRing, ask)
+	if err != nil || !strings.Contains(string(answer), `"changes"`) || strings.Contains(string(answer), `"state"`) {
+		t.Fatalf("a node that is two versions behind must get only the changes: %s, %v", answer, err)
 	}
 	// A node with a diverged ring fetches the full state.
 	other := nextRing(st)
 	other.Partitions[50].Epoch = 99
-	all[0].learn(other)
+	all[0].rings.learn(other)
 	for range 2 {
 		st = nextRing(st)
-		all[1].learn(st)
+		all[1].rings.learn(st)
 	}
-	must(t, all[0].fetch(ctx, "b", false))
+	must(t, all[0].fetcher.fetch(ctx, "b", false))
 	if all[0].Ring().Sum() != all[1].Ring().Sum() {
 		t.Fatal("the rings differ")
 	}
@@ -164,23 +167,26 @@ func (r *soleRaft) Propose(_ context.Context, c hashring.Command) (*hashring.Sta
 func TestProposalIsAnsweredByChanges(t *testing.T) {
 	all, tap, st := changeLives(t)
 	for i, r := range []*soleRaft{{leader: "b"}, {st: st}} {
-		all[i].learn(st)
-		parts := *all[i].parts.Load()
+		all[i].rings.learn(st)
+		parts := *all[i].links.parts.Load()
 		parts.raft = r
-		all[i].parts.Store(&parts)
+		all[i].links.parts.Store(&parts)
 	}
 	round := func() hashring.Command {
 		r := all[0].Ring()
-		return hashring.Command{Kind: hashring.KindPurge, Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{{Partition: 7, Epoch: r.Partitions[7].PlanEpoch(),
-			Generation: r.Purge(7).Generation + 1, TimeMS: r.Purge(7).TimeMS + 1}}}}
+		return hashring.Command{
+			Kind: hashring.KindPurge,
+			Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{{Partition: 7, Epoch: r.Partitions[7].PlanEpoch(),
+				Generation: r.Purge(7).Generation + 1, TimeMS: r.Purge(7).TimeMS + 1}}},
+		}
 	}
 	for range 3 {
 		clear(tap.got)
 		clear(tap.said)
 		got, err := all[0].Propose(context.Background(), round())
 		must(t, err)
-		if got.Version != all[1].version() || all[0].Ring().Sum() != all[1].Ring().Sum() {
-			t.Fatalf("ring %d, %d at the leader", got.Version, all[1].version())
+		if got.Version != all[1].rings.version() || all[0].Ring().Sum() != all[1].Ring().Sum() {
+			t.Fatalf("ring %d, %d at the leader", got.Version, all[1].rings.version())
 		}
 		if b := tap.got["b"]; len(b) == 0 || !strings.Contains(b[0], `"changes"`) || strings.Contains(b[0], `"state"`) {
 			t.Fatalf("%s", b)
@@ -190,16 +196,19 @@ func TestProposalIsAnsweredByChanges(t *testing.T) {
 		}
 	}
 	// Creating a bucket returns the exact resulting state.
-	got, err := all[0].Propose(context.Background(), hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "new"}})
+	got, err := all[0].Propose(context.Background(), hashring.Command{
+		Kind:         hashring.KindCreateBucket,
+		CreateBucket: &hashring.Bucket{Name: "new"},
+	})
 	if err != nil || got.Buckets["new"].ID == 0 {
 		t.Fatal(got, err)
 	}
 	// The proposer's ring has diverged.
 	other := nextRing(all[0].Ring().State)
 	other.Partitions[50].Epoch = 99
-	leader := all[1].parts.Load().raft.(*soleRaft)
+	leader := all[1].links.parts.Load().raft.(*soleRaft)
 	leader.st = nextRing(leader.st)
-	all[0].learn(other)
+	all[0].rings.learn(other)
 	if _, err := all[0].Propose(context.Background(), round()); err != nil || all[0].Ring().Sum() != all[1].Ring().Sum() {
 		t.Fatal(err)
 	}

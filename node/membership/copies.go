@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/peer"
@@ -18,6 +19,18 @@ import (
 // its store may be running. If there are two processes, one of them exits with instructions for the
 // operator.
 
+// copyCheck looks for another process that runs this store.
+type copyCheck struct {
+	cfg    *Config
+	log    *statusLog
+	self   *start
+	rings  *ringCopy
+	links  *links
+	onSole func() // called once when the search at the start has found none
+
+	sole atomic.Bool
+}
+
 // process identifies one run of a store.
 type process struct {
 	Run     hashring.SID `json:"run"`
@@ -26,8 +39,13 @@ type process struct {
 	BeganMS int64        `json:"began_ms"`
 }
 
-func (l *Lifecycle) process() process {
-	return process{Run: l.runID, Serving: l.confirmed.Load(), Home: l.registered().Peer == l.cfg.Peer, BeganMS: l.began.UnixMilli()}
+func (cc *copyCheck) process() process {
+	return process{
+		Run:     cc.self.runID,
+		Serving: cc.self.isConfirmed(),
+		Home:    cc.rings.registered().Peer == cc.cfg.Peer,
+		BeganMS: cc.self.began.UnixMilli(),
+	}
 }
 
 // yields reports whether p must exit in favour of other. A process that already serves wins, then the one
@@ -55,92 +73,89 @@ type copyError struct {
 func (e *copyError) Error() string {
 	kept := ""
 	if e.Answered {
-		kept = " Both have answered clients: writes that only this one received exist only in its data directory, so keep it until you have compared the two."
+		kept = " Both have answered clients: writes that only this one received exist only in its data directory, " +
+			"so keep it until you have compared the two."
 	}
-	return fmt.Sprintf("another process runs this store: %s is also at %s, so one of the two data directories is a copy (a machine image, a cloned disk, "+
-		"a restored snapshot).%s To make this machine a separate node, start it with an empty data directory and the other nodes' addresses in --join. "+
+	return fmt.Sprintf("another process runs this store: %s is also at %s, "+
+		"so one of the two data directories is a copy (a machine image, a cloned disk, "+
+		"a restored snapshot).%s To make this machine a separate node, "+
+		"start it with an empty data directory and the other nodes' addresses in --join. "+
 		"To continue with this directory instead, stop the other process first", e.Store, e.At, kept)
 }
 
 // ensureSole returns once no other process can be found running this store. Until then the node does not
 // contact its peers and its Raft streams are cut. Otherwise peers would mistake this start for the store's
 // newest, and its votes for the original's.
-func (l *Lifecycle) ensureSole(ctx context.Context) error {
-	if l.sole.Load() {
+func (cc *copyCheck) ensureSole(ctx context.Context) error {
+	if cc.isSole() {
 		return nil
 	}
-	if err := l.awaitSole(ctx); err != nil {
+	if err := cc.awaitSole(ctx); err != nil {
 		return err
 	}
-	l.sole.Store(true)
-	l.setPeers()
-	l.poke()
+	cc.sole.Store(true)
+	cc.onSole()
 	return nil
 }
 
-func (l *Lifecycle) awaitSole(ctx context.Context) error {
-	parts := l.parts.Load()
-	if l.soleStore() { // no peer tracks this store's starts, so look for copies at the --join addresses first
+func (cc *copyCheck) awaitSole(ctx context.Context) error {
+	if cc.rings.soleStore() { // no peer tracks this store's starts, so look for copies at the --join addresses first
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-parts.gossip.JoinTried():
+		case <-cc.links.gossip().JoinTried():
 		}
 	}
-	for waited := l.cfg.Times.Poll; ; waited += l.cfg.Times.Poll {
-		other, at := l.otherProcess(ctx)
+	for waited := cc.cfg.Times.Poll; ; waited += cc.cfg.Times.Poll {
+		other, at := cc.otherProcess(ctx)
 		switch {
-		case other == nil || waited > l.cfg.Times.Name:
+		case other == nil || waited > cc.cfg.Times.Name:
 			return ctx.Err()
-		case l.process().yields(*other):
-			return &copyError{Store: l.self, At: at}
+		case cc.process().yields(*other):
+			return &copyError{Store: cc.self.sid, At: at}
 		}
-		l.logStatus(slog.LevelWarn, "another process runs a copy of this store and started later; waiting for it to exit", "store", l.self.Short(), "peer", at)
-		if !l.sleep(ctx, l.cfg.Times.Poll) {
+		cc.log.status(slog.LevelWarn, "another process runs a copy of this store and started later; waiting for it to exit",
+			"store", cc.self.sid.Short(), "peer", at)
+		if !sleep(ctx, cc.cfg.Times.Poll) {
 			return ctx.Err()
 		}
 	}
-}
-
-// soleStore reports whether the known ring has no other store.
-func (l *Lifecycle) soleStore() bool {
-	r := l.ring.Load()
-	return r == nil || !slices.ContainsFunc(r.Stores, func(st hashring.Store) bool { return st.SID != l.self && st.State != hashring.StoreRetired })
 }
 
 // watchCopies looks for a second process that was not visible at start-up. Once a start is confirmed in a
 // ring with other stores, they detect copies instead (D6).
-func (l *Lifecycle) watchCopies(ctx context.Context) error {
-	if len(l.parts.Load().gossip.Copies()) == 0 || l.confirmed.Load() && !l.soleStore() {
+func (cc *copyCheck) watchCopies(ctx context.Context) error {
+	if len(cc.links.gossip().Copies()) == 0 || cc.self.isConfirmed() && !cc.rings.soleStore() {
 		return nil
 	}
-	other, at := l.otherProcess(ctx)
+	other, at := cc.otherProcess(ctx)
 	if other == nil {
 		return nil
 	}
-	if own := l.process(); own.yields(*other) {
-		return &copyError{Store: l.self, At: at, Answered: own.Serving}
+	if own := cc.process(); own.yields(*other) {
+		return &copyError{Store: cc.self.sid, At: at, Answered: own.Serving}
 	}
-	l.logStatus(slog.LevelError, "another process runs a copy of this store: stop it, and start it with an empty data directory", "store", l.self.Short(), "peer", at)
+	cc.log.status(slog.LevelError, "another process runs a copy of this store: stop it, and start it with an empty data directory",
+		"store", cc.self.sid.Short(), "peer", at)
 	return nil
 }
 
 // otherProcess looks for another process running this store, at its registered address and at those that
 // gossip reports. It returns nil if there is none.
-func (l *Lifecycle) otherProcess(ctx context.Context) (found *process, at string) {
-	addrs := l.parts.Load().gossip.Copies()
-	if st := l.registered(); st.Peer != "" {
+func (cc *copyCheck) otherProcess(ctx context.Context) (found *process, at string) {
+	addrs := cc.links.gossip().Copies()
+	if st := cc.rings.registered(); st.Peer != "" {
 		addrs = append(addrs, st.Peer)
 	}
 	slices.Sort(addrs)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for _, addr := range slices.Compact(addrs) {
-		if addr == l.cfg.Peer {
+		if addr == cc.cfg.Peer {
 			continue
 		}
 		wg.Go(func() {
-			p := l.processAt(ctx, addr)
+			p := cc.processAt(ctx, addr)
 			mu.Lock()
 			defer mu.Unlock()
 			if p != nil && (found == nil || found.yields(*p)) {
@@ -153,19 +168,20 @@ func (l *Lifecycle) otherProcess(ctx context.Context) (found *process, at string
 }
 
 // processAt returns the process that runs this store at addr, or nil if there is none or it is this one.
-func (l *Lifecycle) processAt(ctx context.Context, addr string) *process {
+func (cc *copyCheck) processAt(ctx context.Context, addr string) *process {
 	var out clusterResponse
-	err := l.ask(ctx, addr, methodCluster, l.introduction(), &out)
+	err := cc.links.ask(ctx, addr, methodCluster, cc.links.introduction(), &out)
 	var no *peer.RefusedError
 	switch {
-	case errors.As(err, &no) && no.Remote.SID == l.self:
-		return &process{Serving: !l.confirmed.Load()} // one of the two knows a later start of the store
-	case err != nil || out.SID != l.self:
+	case errors.As(err, &no) && no.Remote.SID == cc.self.sid:
+		return &process{Serving: !cc.self.isConfirmed()} // one of the two knows a later start of the store
+	case err != nil || out.SID != cc.self.sid:
 		return nil
-	case out.Process == nil:
-		return &process{Serving: !l.confirmed.Load()} // an older build, which never yields
-	case out.Process.Run == l.runID:
+	case out.Process.Run == cc.self.runID:
 		return nil
 	}
-	return out.Process
+	return &out.Process
 }
+
+// isSole reports whether no other process was found running the store when this one started.
+func (cc *copyCheck) isSole() bool { return cc.sole.Load() }

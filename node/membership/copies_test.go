@@ -96,14 +96,14 @@ func TestLifeACopyBesideItsOriginal(t *testing.T) {
 	twin.join = []string{image.gossipAddr}
 	twin.start()
 	awaitCopyEnds(t, twin)
-	if twin.life.confirmed.Load() || len(image.fatal) > 0 || !image.life.confirmed.Load() {
+	if twin.life.Confirmed() || len(image.fatal) > 0 || !image.life.Confirmed() {
 		t.Fatal("the copy must end, and the original not notice")
 	}
 }
 
 // A copy of a running member remembers all its nonces, so it could otherwise register as the next start.
 func TestLifeACopyOfARunningMember(t *testing.T) {
-	nodes := modernCluster(t)
+	nodes := threeVoters(t)
 	victim := nodes[2]
 	for _, other := range []bool{false, true} {
 		twin := newLifeNode(t, "n3", 3)
@@ -116,11 +116,12 @@ func TestLifeACopyOfARunningMember(t *testing.T) {
 		twin.stop()
 	}
 	for _, n := range nodes[:2] {
-		if err := n.life.check(victim.life.Hello(1, protocolFounders)); err != nil {
+		if err := n.life.admission.check(hello(victim.life)); err != nil {
 			t.Fatalf("the copy is taken for the newest start of the store: %v", err)
 		}
 	}
-	if st, _ := nodes[0].life.Ring().Store(victim.sid); st.Boot != victim.life.boot || st.Peer != victim.peerAddr || len(victim.fatal) > 0 {
+	if st, _ := nodes[0].life.Ring().Store(victim.sid); st.Boot != victim.life.self.boot ||
+		st.Peer != victim.peerAddr || len(victim.fatal) > 0 {
 		t.Fatalf("the copy was registered: %+v", st)
 	}
 }
@@ -188,7 +189,7 @@ func TestLifeClonedEmptyImages(t *testing.T) {
 // Clones of a member whose cluster is unreachable cannot register, and would otherwise only report waiting
 // for a leader.
 func TestLifeClonedMemberWithoutItsCluster(t *testing.T) {
-	nodes := modernCluster(t)
+	nodes := threeVoters(t)
 	for _, n := range nodes {
 		n.stop()
 	}
@@ -206,19 +207,23 @@ func TestLifeClonedMemberWithoutItsCluster(t *testing.T) {
 func TestACopyIsFoundBeforeItIsHeardOf(t *testing.T) {
 	original := fakeLives(1)[0]
 	must(t, original.cfg.Store.SetCluster(hashring.ClusterID{7}))
-	ring := hashring.NewRing(&hashring.State{Version: 3, Cluster: hashring.ClusterID{7}, Stores: []hashring.Store{{SID: original.self, Node: "a", Peer: "a", Boot: 1}}})
-	original.ring.Store(ring)
-	original.confirmed.Store(true)
+	ring := hashring.NewRing(&hashring.State{
+		Version: 3,
+		Cluster: hashring.ClusterID{7},
+		Stores:  []hashring.Store{{SID: original.self.sid, Node: "a", Peer: "a", Boot: 1}},
+	})
+	original.rings.ring.Store(ring)
+	original.self.confirmed.Store(true)
 	id := original.cfg.Store.Identity()
 	id.Boot = 2
-	twin := New(Config{Name: "b", Peer: "b", Store: &fakeStore{id}, Log: original.log, OnFatal: func(error) {}})
-	twin.mayVote.Store(true)
-	twin.ring.Store(ring)
-	parts := *original.parts.Load()
+	twin := New(Config{Name: "b", Peer: "b", Store: &fakeStore{id}, Log: original.cfg.Log, OnFatal: func(error) {}})
+	twin.confirmer.mayVote.Store(true)
+	twin.rings.ring.Store(ring)
+	parts := *original.links.parts.Load()
 	parts.peer = &fakePeer{map[string]*Lifecycle{"a": original}, twin}
-	twin.parts.Store(&parts)
+	twin.links.parts.Store(&parts)
 	var c *copyError
-	if err := twin.ensureSole(t.Context()); !errors.As(err, &c) || c.At != "a" || !twin.raftPaused() {
+	if err := twin.copies.ensureSole(t.Context()); !errors.As(err, &c) || c.At != "a" || !twin.raftPaused() {
 		t.Errorf("%v, votes: %t", err, !twin.raftPaused())
 	}
 }

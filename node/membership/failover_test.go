@@ -2,13 +2,13 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/membership/leader"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -18,24 +18,16 @@ func strongLives(t *testing.T, count, partitions int) []*lifeNode {
 	nodes := lifeCluster(t, count, count)
 	for _, n := range nodes {
 		n.change = func(c *Config) {
-			c.Feature, c.Partitions, c.Rebuild = hashring.FeatureStrong, partitions, true
+			c.Partitions = partitions
 			published := c.OnRing
 			c.OnRing = func(r *hashring.Ring) {
 				published(r)
-				n.life.reports.add(activations(n.sid, r))
+				n.life.Report(activations(n.sid, r))
 			}
 		}
 	}
 	startAll(nodes)
 	awaitRing(t, nodes, count, count)
-	lifeEventually(t, "the feature level of strong mode", func() bool {
-		for _, n := range nodes {
-			if n.life.Ring().Feature < hashring.FeatureStrong {
-				return false
-			}
-		}
-		return true
-	})
 	return nodes
 }
 
@@ -62,13 +54,13 @@ func inactivePartitions(n *lifeNode) (count int) {
 // All partitions are active within 5 s of the bucket's creation, and much sooner on an idle machine.
 func TestLifeActivatesAllPartitionsOfANewStrongBucket(t *testing.T) {
 	nodes := strongLives(t, 3, 64)
-	leads := func() (out []*failoverSession) {
+	terms := func() (out []uint64) {
 		for _, n := range nodes {
-			out = append(out, n.life.session.Load())
+			out = append(out, n.life.RaftStatus().Term)
 		}
 		return out
 	}
-	began, led := time.Now(), leads()
+	began, termsBefore := time.Now(), terms()
 	st, err := proposeKnown(nodes[0], func(int) hashring.Command {
 		return hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "s", Mode: hashring.Strong}}
 	})
@@ -80,9 +72,9 @@ func TestLifeActivatesAllPartitionsOfANewStrongBucket(t *testing.T) {
 		lifeEventually(t, n.name+" knows that all partitions are active", func() bool { return inactivePartitions(n) == 0 })
 	}
 	took := time.Since(began)
-	commands := nodes[0].life.version() - st.Version
+	commands := nodes[0].life.rings.version() - st.Version
 	t.Logf("committed after %v, all active after %v, in %d more ring versions", committed, took, commands)
-	if took > 5*time.Second && slices.Equal(led, leads()) { // elections are the machine's, not ours
+	if took > 5*time.Second && slices.Equal(termsBefore, terms()) { // elections are the machine's, not ours
 		t.Errorf("64 partitions took %v to become active", took)
 	}
 	if commands > 32 {
@@ -92,7 +84,7 @@ func TestLifeActivatesAllPartitionsOfANewStrongBucket(t *testing.T) {
 
 // A node that hangs holds up neither commits nor the others.
 func TestLifePushWaitsForNobody(t *testing.T) {
-	p := newPusher()
+	p := newPusher(nil, nil, nil, nil)
 	a, b := hashring.SID{1}, hashring.SID{2}
 	if !p.claim(a, 3) || !p.claim(b, 3) || p.claim(a, 4) {
 		t.Fatal("a node gets one state at a time, whatever others get")
@@ -104,18 +96,6 @@ func TestLifePushWaitsForNobody(t *testing.T) {
 	p.done(a, 3, context.DeadlineExceeded)
 	if !p.claim(a, 3) {
 		t.Fatal("what did not arrive is sent again")
-	}
-}
-
-// A Raft leader does not count its own unfit store as alive, although gossip sees the node under an alias.
-func TestLifeUnfitStoreIsNotNamed(t *testing.T) {
-	l := fakeLives(2)[0]
-	if !l.aliveOrSelf(l.self) || !l.aliveOrSelf(hashring.SID{2}) || l.aliveOrSelf(hashring.SID{9}) {
-		t.Error("who is alive")
-	}
-	l.cfg.Unfit = errors.New("damaged")
-	if l.aliveOrSelf(l.self) {
-		t.Error("a store that must not serve may be named")
 	}
 }
 
@@ -132,11 +112,11 @@ func (s *stubborn) Changes(time.Duration, *hashring.State, func(hashring.SID) bo
 
 // A refused change costs only a pause. It causes neither a busy loop nor a loss of leadership.
 func TestLifeControllerThatIsRefusedGoesOn(t *testing.T) {
+	const failoverPause = 15 * time.Millisecond
 	nodes := lifeCluster(t, 1, 0)
 	var ctrl stubborn
 	nodes[0].change = func(c *Config) {
-		c.Feature, c.Rebuild = hashring.FeatureStrong, true
-		c.newController = func() controller { return &ctrl }
+		c.newController = func() leader.Controller { return &ctrl }
 	}
 	startAll(nodes)
 	awaitRing(t, nodes, 1, 1)
@@ -146,7 +126,7 @@ func TestLifeControllerThatIsRefusedGoesOn(t *testing.T) {
 	if each := time.Since(began) / 10; each < failoverPause {
 		t.Errorf("a controller that is refused is asked every %v", each)
 	}
-	if nodes[0].life.session.Load() == nil {
-		t.Error("the node leads no more")
+	if !nodes[0].life.leader.Take(nil) {
+		t.Error("the node no longer leads")
 	}
 }

@@ -71,8 +71,18 @@ func (l *lockedBuffer) tail(lines int) string {
 // fastTimes keeps the proportions of DefaultTimes.
 func fastTimes() Times {
 	return Times{
-		Poll: 20 * time.Millisecond, RPC: 2 * time.Second, Push: time.Second, Quiet: 400 * time.Millisecond, QuietMax: 4 * time.Second,
-		Name: 600 * time.Millisecond, VoterPatience: 2 * time.Second, Reconcile: 5 * time.Second, Log: time.Second, Report: 20 * time.Millisecond, Disk: 100 * time.Millisecond, Silence: 300 * time.Millisecond,
+		Poll:          20 * time.Millisecond,
+		RPC:           2 * time.Second,
+		Push:          time.Second,
+		Quiet:         400 * time.Millisecond,
+		QuietMax:      4 * time.Second,
+		Name:          600 * time.Millisecond,
+		VoterPatience: 2 * time.Second,
+		Reconcile:     5 * time.Second,
+		Log:           time.Second,
+		Report:        20 * time.Millisecond,
+		Disk:          100 * time.Millisecond,
+		Silence:       300 * time.Millisecond,
 	}
 }
 
@@ -141,13 +151,16 @@ func (n *lifeNode) tryStart() (err error) {
 	log := slog.New(slog.NewTextHandler(&n.logs, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", n.name)
 	n.fatal, n.confirmed = make(chan error, 1), make(chan struct{})
 	n.last.Store(0)
-	if n.store, err = store.Open(n.dir, store.Options{}); err != nil {
+	n.store, err = store.Open(n.dir, store.Options{})
+	if err != nil {
 		return err
 	}
 	n.sid = n.store.Identity().SID
 	cfg := Config{
 		Name: n.name, Version: "0.0.0", API: "127.0.0.1:1", Gossip: n.gossipAddr, Peer: n.peerAddr, Join: len(n.join) > 0, Expect: n.k,
-		Partitions: 16, Replicas: 3, Feature: 1, Store: n.store, Log: log, Times: fastTimes(), Fast: true,
+		Partitions: 16, Replicas: 3, Feature: hashring.FeatureMax, Store: n.store, Log: log, Times: fastTimes(), Fast: true,
+		// There is no data path to finish moves, so none begins unless a test asks for them.
+		Reaches: func(hashring.SID) bool { return false },
 		OnRing: func(r *hashring.Ring) {
 			if old := n.last.Swap(r.Version); old >= r.Version {
 				n.t.Errorf("%s: ring %d published after %d", n.name, r.Version, old)
@@ -168,14 +181,14 @@ func (n *lifeNode) tryStart() (err error) {
 		return err
 	}
 	n.peers = peer.New(ln, peer.Config{
-		Self: func() peer.Hello { return n.life.Hello(1, protocolFounders) }, Check: n.life.check, Control: n.life.Control, Voter: n.life.voter,
+		Self: func() peer.Hello { return hello(n.life) }, Check: n.life.admission.check, Control: n.life.Control, Voter: n.life.group.voter,
 		Down: func(hashring.SID) {}, Up: func(peer.Hello) {}, Log: log,
 	})
 	if err := n.life.Open(n.peers, n.peers.Raft(), filepath.Join(n.dir, "raft")); err != nil {
 		return err
 	}
 	n.gossip, err = gossip.Start(gossip.Config{Bind: n.gossipAddr, Join: n.join, Meta: n.life.meta, OnChange: n.life.OnView,
-		Ring: n.life.ringGossip, Log: log, Fast: true})
+		Ring: n.life.rings.gossipAddrs, Log: log, Fast: true})
 	if err != nil {
 		return err
 	}
@@ -198,7 +211,10 @@ func (n *lifeNode) stop() {
 		errs = append(errs, n.peers.Close())
 	}
 	errs = append(errs, n.store.Close())
-	n.store, n.life, n.gossip, n.peers = nil, nil, nil, nil
+	n.store = nil
+	n.life = nil
+	n.gossip = nil
+	n.peers = nil
 	if err := errors.Join(errs...); err != nil {
 		n.t.Errorf("%s: %v", n.name, err)
 	}
@@ -238,17 +254,17 @@ func awaitRing(t *testing.T, nodes []*lifeNode, stores, owners int) {
 				t.Fatalf("%s: %v", n.name, err)
 			default:
 			}
-			if !n.hasRing() || len(n.life.Ring().Stores) != stores || !n.life.confirmed.Load() {
+			if !n.hasRing() || len(n.life.Ring().Stores) != stores || !n.life.Confirmed() {
 				return false
 			}
 			st, ok := n.life.Ring().Store(n.sid)
-			return ok && st.Boot == n.life.boot
+			return ok && st.Boot == n.life.self.boot
 		})
 		<-n.confirmed
 	}
 	lifeEventually(t, "one ring version", func() bool {
 		for _, n := range nodes {
-			if n.life.version() != nodes[0].life.version() {
+			if n.life.rings.version() != nodes[0].life.rings.version() {
 				return false
 			}
 		}
@@ -264,7 +280,7 @@ func awaitRing(t *testing.T, nodes []*lifeNode, stores, owners int) {
 		t.Fatalf("%d stores own partitions, want %d", len(seen), owners)
 	}
 	for _, n := range nodes {
-		if n.life.cluster() != nodes[0].life.cluster() || n.life.cluster().IsZero() {
+		if n.life.self.cluster() != nodes[0].life.self.cluster() || n.life.self.cluster().IsZero() {
 			t.Fatal("not one cluster")
 		}
 	}
@@ -282,3 +298,6 @@ func awaitVoters(t *testing.T, nodes []*lifeNode, count int) {
 func makeBucket(name string) hashring.Command {
 	return hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: name}}
 }
+
+// hello returns the handshake of a node of this build.
+func hello(l *Lifecycle) peer.Hello { return l.Hello(hashring.FeatureMin, hashring.FeatureMax) }

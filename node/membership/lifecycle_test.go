@@ -19,14 +19,14 @@ func TestLifeSingleNodeWithoutFlags(t *testing.T) {
 	startAll(nodes)
 	awaitRing(t, nodes, 1, 1)
 	awaitVoters(t, nodes, 1)
-	v, cluster := nodes[0].life.version(), nodes[0].life.cluster()
+	v, cluster := nodes[0].life.rings.version(), nodes[0].life.self.cluster()
 	nodes[0].stop()
 	nodes[0].start()
-	if nodes[0].life.version() < v {
+	if nodes[0].life.rings.version() < v {
 		t.Fatal("the saved ring state is not there at once")
 	}
 	awaitRing(t, nodes, 1, 1)
-	if st, _ := nodes[0].life.Ring().Store(nodes[0].sid); st.Boot != 2 || nodes[0].life.cluster() != cluster {
+	if st, _ := nodes[0].life.Ring().Store(nodes[0].sid); st.Boot != 2 || nodes[0].life.self.cluster() != cluster {
 		t.Fatalf("registered %+v", st)
 	}
 }
@@ -47,8 +47,8 @@ func TestLifeThreeNodesProposeAnywhere(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, other := range nodes { // pushed before propose returned
-			if other.life.version() < st.Version {
-				t.Fatalf("%s has ring %d, %d was just committed", other.name, other.life.version(), st.Version)
+			if other.life.rings.version() < st.Version {
+				t.Fatalf("%s has ring %d, %d was just committed", other.name, other.life.rings.version(), st.Version)
 			}
 		}
 		if _, err := proposeKnown(n, func(int) hashring.Command { return makeBucket(name) }); !errors.Is(err, hashring.ErrSame) {
@@ -69,7 +69,7 @@ func TestLifeVotersComeBeforeTheFirstRing(t *testing.T) {
 			c.Times.QuietMax = time.Minute // else a busy machine goes on without them
 			published := c.OnRing
 			c.OnRing = func(r *hashring.Ring) {
-				if raft := n.life.raft; r.HasRing() && raft.IsLeader() && len(raft.Voters()) != 3 {
+				if raft := n.life.group.member; r.HasRing() && raft.IsLeader() && len(raft.Voters()) != 3 {
 					t.Errorf("%s: ring %d has %d voters", n.name, r.Version, len(raft.Voters()))
 				}
 				published(r)
@@ -84,7 +84,8 @@ func TestLifeVotersComeBeforeTheFirstRing(t *testing.T) {
 // one is unknown: on a busy machine an election may come between at any time.
 func proposeKnown(n *lifeNode, make func(try int) hashring.Command) (st *hashring.State, err error) {
 	for try := range 10 {
-		if st, err = n.life.Propose(context.Background(), make(try)); !errors.Is(err, ringraft.ErrUnknown) {
+		st, err = n.life.Propose(context.Background(), make(try))
+		if !errors.Is(err, ringraft.ErrUnknown) {
 			break
 		}
 	}
@@ -99,9 +100,9 @@ func TestLifeFiveNodesLateJoinAndRestarts(t *testing.T) {
 	awaitVoters(t, first, 3)
 
 	late.start()
-	awaitRing(t, nodes, 6, 5) // it owns nothing until moves exist
+	awaitRing(t, nodes, 6, 5) // it owns nothing, because no place moves
 
-	victim := nodes[slices.IndexFunc(first, func(n *lifeNode) bool { return n.life.raft.IsLeader() })]
+	victim := nodes[slices.IndexFunc(first, func(n *lifeNode) bool { return n.life.links.raft().IsLeader() })]
 	victim.stop()
 	lifeEventually(t, "a new leader commits", func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
@@ -115,13 +116,13 @@ func TestLifeFiveNodesLateJoinAndRestarts(t *testing.T) {
 		t.Fatalf("registered %+v", st)
 	}
 
-	cluster, version := nodes[0].life.cluster(), nodes[0].life.version()
+	cluster, version := nodes[0].life.self.cluster(), nodes[0].life.rings.version()
 	for _, n := range nodes {
 		n.stop()
 	}
 	startAll(nodes)
 	awaitRing(t, nodes, 6, 5)
-	if nodes[0].life.cluster() != cluster || nodes[0].life.version() <= version {
+	if nodes[0].life.self.cluster() != cluster || nodes[0].life.rings.version() <= version {
 		t.Fatal("the cluster did not come back")
 	}
 }
@@ -140,7 +141,7 @@ func TestLifeTwoPairsBecomeOneCluster(t *testing.T) {
 	}
 	startAll(a)
 	lifeEventually(t, "too few nodes", func() bool { return strings.Contains(a[0].logs.String(), "waiting for nodes") })
-	if !a[0].life.cluster().IsZero() {
+	if !a[0].life.self.cluster().IsZero() {
 		t.Fatal("a cluster of two")
 	}
 	startAll(b)
@@ -151,8 +152,10 @@ func TestLifeJoinWithoutExpectNeverBootstraps(t *testing.T) {
 	nodes := lifeCluster(t, 2, 0)
 	startAll(nodes)
 	for _, n := range nodes {
-		lifeEventually(t, "says what it waits for", func() bool { return strings.Contains(n.logs.String(), "a new one is formed only with") })
-		if !n.life.cluster().IsZero() || n.life.Progress() == "" {
+		lifeEventually(t, "says what it waits for", func() bool {
+			return strings.Contains(n.logs.String(), "a new one is formed only with")
+		})
+		if !n.life.self.cluster().IsZero() || n.life.Progress() == "" {
 			t.Fatal("a cluster was made")
 		}
 	}
@@ -170,18 +173,19 @@ func TestLifeForeignClusterStaysApart(t *testing.T) {
 	awaitRing(t, []*lifeNode{b}, 1, 1)
 	lifeEventually(t, "both ids are named", func() bool {
 		l := b.logs.String()
-		return strings.Contains(l, a.life.cluster().String()) && strings.Contains(l, b.life.cluster().String()) && strings.Contains(l, "another cluster")
+		return strings.Contains(l, a.life.self.cluster().String()) &&
+			strings.Contains(l, b.life.self.cluster().String()) && strings.Contains(l, "another cluster")
 	})
 	// An empty node that sees both clusters joins neither.
 	c := newLifeNode(t, "c", 1)
 	c.join = []string{a.gossipAddr, b.gossipAddr}
 	c.start()
 	lifeEventually(t, "two clusters", func() bool { return strings.Contains(c.logs.String(), "more than one cluster") })
-	if !c.life.cluster().IsZero() {
+	if !c.life.self.cluster().IsZero() {
 		t.Fatal("it joined one of two")
 	}
 	var out ringResponse
-	if err := b.life.ask(context.Background(), a.peerAddr, methodRing, ringRequest{head: head{payloadFormat}}, &out); err == nil {
+	if err := b.life.links.ask(context.Background(), a.peerAddr, methodRing, ringRequest{head: currentHead}, &out); err == nil {
 		t.Fatal("a foreign node was given the ring")
 	}
 }
@@ -195,36 +199,11 @@ func TestLifeNameConflicts(t *testing.T) {
 	twin.start()
 	err := <-twin.fatal
 	var taken *nameTakenError
-	if !errors.As(err, &taken) || !taken.Alive || !strings.Contains(err.Error(), nodes[0].peerAddr) {
+	if !errors.As(err, &taken) || !strings.Contains(err.Error(), nodes[0].peerAddr) {
 		t.Fatalf("got %v", err)
 	}
 	if !strings.Contains(twin.logs.String(), "waiting for it to become free") {
 		t.Fatal("it did not wait")
-	}
-}
-
-func TestLifeDeadNameIsExplained(t *testing.T) {
-	nodes := lifeCluster(t, 3, 3)
-	startAll(nodes)
-	awaitRing(t, nodes, 3, 3)
-	awaitVoters(t, nodes, 3)
-	old := nodes[2].sid
-	nodes[2].stop()
-	for _, n := range nodes[:2] {
-		lifeEventually(t, "its death is seen", func() bool { return !n.gossip.View().Alive(old) })
-	}
-	wiped := newLifeNode(t, "n3", 3)
-	wiped.join = nodes[2].join
-	wiped.start()
-	err := <-wiped.fatal
-	var taken *nameTakenError
-	if !errors.As(err, &taken) || taken.Alive {
-		t.Fatalf("got %v", err)
-	}
-	for _, report := range []string{nodes[2].peerAddr, "old data directory", "new --name"} {
-		if !strings.Contains(err.Error(), report) {
-			t.Errorf("the error lacks %q: %v", report, err)
-		}
 	}
 }
 
@@ -257,7 +236,7 @@ func TestLifeRolledBackStoreEnds(t *testing.T) {
 	if err := <-victim.fatal; !errors.Is(err, errRolledBack) {
 		t.Fatalf("got %v", err)
 	}
-	if victim.life.confirmed.Load() {
+	if victim.life.Confirmed() {
 		t.Fatal("it was confirmed")
 	}
 }
@@ -281,7 +260,7 @@ func TestLifeConfirmedByPeersWithoutRaft(t *testing.T) {
 	again := rest[0]
 	again.stop()
 	again.start()
-	lifeEventually(t, "confirmed by its peers", again.life.confirmed.Load)
+	lifeEventually(t, "confirmed by its peers", again.life.Confirmed)
 	if !strings.Contains(again.logs.String(), "majority of the ring's other stores") {
 		t.Fatal("confirmed by what?")
 	}
@@ -295,7 +274,7 @@ func TestLifeConfirmedByPeersWithoutRaft(t *testing.T) {
 	again.change = func(c *Config) { c.Store = rolledBack{c.Store, 1} }
 	again.start()
 	lifeEventually(t, "a peer says no", func() bool { return strings.Contains(again.logs.String(), "a peer refuses this start") })
-	if again.life.confirmed.Load() {
+	if again.life.Confirmed() {
 		t.Fatal("it was confirmed")
 	}
 }
@@ -308,4 +287,29 @@ func TestLifeNotProposedIsSaid(t *testing.T) {
 	if _, err := nodes[0].life.Propose(ctx, makeBucket("x")); !errors.Is(err, hashring.ErrNotProposed) {
 		t.Fatalf("got %v", err)
 	}
+}
+
+// The ring takes on a feature level only once every store supports it.
+func TestLifeTheFeatureLevelRisesWithTheLastNode(t *testing.T) {
+	const next = hashring.FeatureMax + 1
+	upgraded := func(c *Config) { c.Feature = next }
+	nodes := lifeCluster(t, 3, 3)
+	nodes[0].change = upgraded
+	nodes[1].change = upgraded
+	last := nodes[2]
+	startAll(nodes)
+	awaitRing(t, nodes, 3, 3)
+	awaitVoters(t, nodes, 3)
+	last.stop()
+	// The leader raises the level before it records silences, so a recorded one shows that it has declined to.
+	lifeEventually(t, "the ring records that the last node is silent", func() bool {
+		st, _ := nodes[0].life.Ring().Store(last.sid)
+		return st.SilentMS != 0
+	})
+	if got := nodes[0].life.Ring().Feature; got != hashring.FeatureMax {
+		t.Fatalf("the level is %d, although one store supports only %d", got, hashring.FeatureMax)
+	}
+	last.change = upgraded
+	last.start()
+	lifeEventually(t, "the level rises", func() bool { return nodes[0].life.Ring().Feature == next })
 }

@@ -2,17 +2,15 @@ package membership
 
 import (
 	"bytes"
-	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"time"
+	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/bootstrap"
-	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/store"
 )
 
 // Control calls. Payloads are versioned JSON. Unknown fields, unknown versions and trailing data are
@@ -33,6 +31,8 @@ type head struct {
 	V int `json:"v"`
 }
 
+var currentHead = head{V: payloadFormat}
+
 func (h head) format() int { return h.V }
 
 type versioned interface{ format() int }
@@ -43,9 +43,25 @@ type clusterRequest struct {
 	Boot uint64       `json:"boot"`
 	Run  hashring.SID `json:"run"` // identifies the caller's process
 	// Starts holds the nonces of the caller's starts, the current one last, and Ring its ring version
-	// (D6). Not sent below FeatureNonce.
+	// (D6).
 	Starts []uint64 `json:"starts,omitempty"` // at most store.MaxStarts
 	Ring   uint64   `json:"ring,omitempty"`
+}
+
+// check validates the request.
+func (a *clusterRequest) check() error {
+	if len(a.Starts) > store.MaxStarts || slices.Contains(a.Starts, 0) {
+		return fmt.Errorf("%w: %d starts", errPayload, len(a.Starts))
+	}
+	return nil
+}
+
+// nonce returns the nonce of the caller's current start, or 0 if it has sent none.
+func (a *clusterRequest) nonce() uint64 {
+	if len(a.Starts) == 0 {
+		return 0
+	}
+	return a.Starts[len(a.Starts)-1]
 }
 
 // clusterResponse identifies the receiver and says whether it accepts the caller.
@@ -61,8 +77,7 @@ type clusterResponse struct {
 	LeaderAt  string             `json:"leader_at"`
 	Voters    []hashring.SID     `json:"voters,omitempty"` // set only by a voter
 	Refused   string             `json:"refused,omitempty"`
-	// Process describes the receiver. Not sent below protocolFounders.
-	Process *process `json:"process,omitempty"`
+	Process   process            `json:"process"` // describes the receiver
 }
 
 // promiseRequest asks for a promise to a bootstrap set. The set's id becomes the cluster id.
@@ -78,20 +93,16 @@ type promiseResponse struct {
 	Cluster   hashring.ClusterID `json:"cluster"` // if not zero, join this cluster instead
 	Set       hashring.SID       `json:"set"`
 	Initiator hashring.SID       `json:"initiator"`
-	// Founders is the receiver's list (B2). Not sent below protocolFounders.
+	// Founders is the receiver's list (B2).
 	Founders *bootstrap.Founders `json:"founders,omitempty"`
 }
-
-// protocolFounders is the first protocol version that forms clusters by B3 and accepts the Process and
-// Founders fields.
-const protocolFounders = 7
 
 // proposeRequest carries one command as hashring encodes it.
 type proposeRequest struct {
 	head
 	Command []byte `json:"command"`
 	// Have is the proposer's ring version if it accepts incremental changes in response, or 0 if it needs
-	// the full state. Not sent below hashring.FeatureMoves.
+	// the full state.
 	Have uint64 `json:"have,omitempty"`
 }
 
@@ -119,7 +130,7 @@ type ringResponse struct {
 	head
 	Version  uint64       `json:"version"`
 	State    []byte       `json:"state,omitempty"`
-	Changes  [][]byte     `json:"changes,omitempty"` // instead of State; not sent below protocolChanges
+	Changes  [][]byte     `json:"changes,omitempty"` // instead of State
 	Leader   hashring.SID `json:"leader"`
 	LeaderAt string       `json:"leader_at"`
 }
@@ -154,33 +165,4 @@ func decodePayload(b []byte, v versioned) error {
 		return fmt.Errorf("%w: version %d, this program reads %d", errPayload, v.format(), payloadFormat)
 	}
 	return nil
-}
-
-// callTimeout returns the timeout of a control call. Its handler may commit through Raft and then push the ring.
-func (l *Lifecycle) callTimeout() time.Duration {
-	return l.cfg.RoundTrip().Stretch(l.cfg.Times.RPC, 4*peer.CallTrips)
-}
-
-// ask makes one control call within callTimeout.
-func (l *Lifecycle) ask(ctx context.Context, addr, method string, in, out versioned) error {
-	parts := l.parts.Load()
-	if parts == nil {
-		return errStarting
-	}
-	b, err := encodePayload(in)
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, l.callTimeout())
-	defer cancel()
-	b, from, err := parts.peer.Ask(ctx, addr, method, b)
-	if err != nil {
-		return err
-	}
-	return errors.Join(decodePayload(b, out), l.checkAnswer(out, from))
-}
-
-func randomSID() (s hashring.SID) {
-	_, _ = rand.Read(s[:]) // never fails
-	return s
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
@@ -21,10 +20,8 @@ type moveRequest struct {
 	To        hashring.SID `json:"to"`
 }
 
-// MovePrimary asks the Raft leader to make a store the primary of partition p. It does not wait for the
-// move, which appears in a later ring. It returns hashring.ErrNotProposed if no leader accepted the
-// request.
-func (l *Lifecycle) MovePrimary(ctx context.Context, p uint32, to hashring.SID) error {
+// movePrimary implements Lifecycle.MovePrimary.
+func (rp *reporter) movePrimary(ctx context.Context, p uint32, to hashring.SID) error {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, proposeMax)
@@ -32,46 +29,40 @@ func (l *Lifecycle) MovePrimary(ctx context.Context, p uint32, to hashring.SID) 
 	}
 	last := errNoLeader
 	for {
-		parts := l.parts.Load()
-		if parts == nil {
+		if !rp.links.started() {
 			return fmt.Errorf("%w: %w", hashring.ErrNotProposed, errStarting)
 		}
-		if l.acceptMove(p, to) {
+		if rp.controller.Move(p, to) {
 			return nil
 		}
-		sid, at := l.Leader()
-		for _, addr := range l.leaderAddrs(parts, &ringraft.NotLeaderError{Leader: sid, Addr: at}) {
+		sid, at := rp.group.leader()
+		for _, addr := range rp.group.leaderAddrs(&ringraft.NotLeaderError{Leader: sid, Addr: at}) {
 			var out reportsResponse
-			err := l.ask(ctx, addr, methodMove, moveRequest{head{payloadFormat}, p, to}, &out)
+			err := rp.links.ask(ctx, addr, methodMove, moveRequest{currentHead, p, to}, &out)
 			switch {
 			case err != nil:
 				last = err
 			case out.Taken:
 				return nil
 			default:
-				l.hint(out.Leader, out.LeaderAt)
+				rp.group.hint(out.Leader, out.LeaderAt)
 			}
 		}
-		if !l.sleep(ctx, l.cfg.Times.Poll) {
+		if !sleep(ctx, rp.cfg.Times.Poll) {
 			return fmt.Errorf("%w: %w", hashring.ErrNotProposed, last)
 		}
 	}
 }
 
-func (l *Lifecycle) acceptMove(p uint32, to hashring.SID) bool {
-	b := l.session.Load()
-	return b != nil && b.tell(func(now time.Duration, j controller) { j.Move(now, p, to) })
-}
-
 // onMove serves methodMove.
-func (l *Lifecycle) onMove(_ context.Context, _ *components, from peer.Hello, payload []byte) (versioned, error) {
+func (rp *reporter) onMove(_ context.Context, from peer.Hello, payload []byte) (versioned, error) {
 	var in moveRequest
-	if err := errors.Join(decodePayload(payload, &in), l.member(from)); err != nil {
+	if err := errors.Join(decodePayload(payload, &in), rp.self.checkMember(from)); err != nil {
 		return nil, err
 	}
-	out := reportsResponse{head: head{payloadFormat}, Taken: l.acceptMove(in.Partition, in.To)}
+	out := reportsResponse{head: currentHead, Taken: rp.controller.Move(in.Partition, in.To)}
 	if !out.Taken {
-		out.Leader, out.LeaderAt = l.Leader()
+		out.Leader, out.LeaderAt = rp.group.leader()
 	}
 	return out, nil
 }

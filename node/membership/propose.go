@@ -6,39 +6,46 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"time"
 
-	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
 	"github.com/quoratedb/quorate/node/peer"
 )
 
+// proposer commits ring commands, wherever the Raft leader is, and takes those of other nodes while this node leads.
+// It keeps no state of its own.
+type proposer struct {
+	cfg     *Config
+	log     *statusLog
+	self    *start
+	rings   *ringCopy
+	links   *links
+	group   *votingGroup
+	fetcher *fetcher
+	pusher  *pusher
+}
+
 // proposeMax bounds a proposal whose caller gave no deadline.
 const proposeMax = 10 * time.Second
 
-// Propose commits a ring command through the Raft leader. On success this node has the returned state.
-// Except for the commands in pushedLazily, so do all live nodes that answered within Times.Push.
-//
-// Refusals are hashring's typed errors. hashring.ErrNotProposed means that the command was not committed,
-// and ringraft.ErrUnknown that the outcome is unknown.
-func (l *Lifecycle) Propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
+// propose implements Lifecycle.Propose.
+func (pr *proposer) propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, proposeMax)
 		defer cancel()
 	}
-	st, err := l.commit(ctx, c)
+	st, err := pr.commit(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	l.learn(st)
-	switch parts := l.parts.Load(); {
-	case !pushedLazily[c.Kind] || st.Feature < hashring.FeatureMoves:
-		l.push(ctx)
-	case parts.raft.IsLeader():
-		l.pusher.wake()
+	pr.rings.learn(st)
+	switch {
+	case !pushedLazily[c.Kind]:
+		pr.pusher.pushAndWait(ctx)
+	case pr.links.raft().IsLeader():
+		pr.pusher.wake()
 	}
 	return st, nil
 }
@@ -49,96 +56,73 @@ var pushedLazily = map[hashring.CommandKind]bool{hashring.KindFilled: true, hash
 
 // commit retries until the leader answers or ctx is done. It never retries a command that may have been
 // accepted.
-func (l *Lifecycle) commit(ctx context.Context, c hashring.Command) (*hashring.State, error) {
+func (pr *proposer) commit(ctx context.Context, c hashring.Command) (*hashring.State, error) {
 	last := errors.New("no other node can be reached")
 	for {
-		parts := l.parts.Load()
-		if parts == nil {
+		if !pr.links.started() {
 			return nil, fmt.Errorf("%w: %w", hashring.ErrNotProposed, errStarting)
 		}
-		st, err := l.proposeHere(ctx, parts, c)
-		var not *ringraft.NotLeaderError
-		if !errors.As(err, &not) {
+		st, err := pr.proposeHere(ctx, c)
+		var notLeader *ringraft.NotLeaderError
+		if !errors.As(err, &notLeader) {
 			return st, err
 		}
-		for _, addr := range l.leaderAddrs(parts, not) {
-			st, err := l.proposeAt(ctx, addr, c)
+		for _, addr := range pr.group.leaderAddrs(notLeader) {
+			st, err := pr.proposeAt(ctx, addr, c)
 			if err == nil || !errors.Is(err, hashring.ErrNotProposed) {
 				return st, err
 			}
 			last = err
 		}
-		if !l.sleep(ctx, l.cfg.Times.Poll) {
+		if !sleep(ctx, pr.cfg.Times.Poll) {
 			return nil, fmt.Errorf("%w: %w", hashring.ErrNotProposed, last)
 		}
 	}
 }
 
 // proposeHere commits c if this node is the Raft leader. Its errors are those of ringraft.Raft.Propose.
-func (l *Lifecycle) proposeHere(ctx context.Context, parts *components, c hashring.Command) (*hashring.State, error) {
-	c.Seed = l.seed()
-	return parts.raft.Propose(ctx, c)
+func (pr *proposer) proposeHere(ctx context.Context, c hashring.Command) (*hashring.State, error) {
+	c.Seed = newSeed(pr.cfg)
+	return pr.links.raft().Propose(ctx, c)
 }
 
-// seed returns the time and the random number from which the ring issues an incarnation (S16).
-func (l *Lifecycle) seed() hashring.Seed {
-	return hashring.Seed{TimeMS: l.cfg.ClusterMS(), Random: rand.Uint32()}
-}
-
-// leaderAddrs returns the addresses to try, the likeliest first.
-func (l *Lifecycle) leaderAddrs(parts *components, not *ringraft.NotLeaderError) []string {
-	var out []string
-	add := func(addr string) {
-		if addr != "" && addr != l.cfg.Peer && !slices.Contains(out, addr) {
-			out = append(out, addr)
-		}
-	}
-	l.mu.Lock()
-	sid, at := l.leaderSID, l.leaderAt
-	l.mu.Unlock()
-	if !not.Leader.IsZero() {
-		sid, at = not.Leader, not.Addr
-	}
-	if parts.gossip.View().Alive(sid) { // calling a dead machine would time out with an unknown outcome
-		add(l.PeerAddr(sid))
-		add(at)
-	}
-	for _, m := range parts.gossip.View().Members {
-		if m.State == gossip.Alive && m.SID != l.self && !m.Cluster.IsZero() {
-			add(m.Peer)
-		}
-	}
-	return out
+// newSeed returns the time and the random number from which the ring issues an incarnation (S16).
+func newSeed(cfg *Config) hashring.Seed {
+	return hashring.Seed{TimeMS: cfg.ClusterMS(), Random: rand.Uint32()}
 }
 
 // needsExactState are the commands whose caller needs the state they produced, not a later one.
-var needsExactState = map[hashring.CommandKind]bool{hashring.KindCreateBucket: true, hashring.KindUpdateBucket: true, hashring.KindStrong: true}
+var needsExactState = map[hashring.CommandKind]bool{
+	hashring.KindCreateBucket: true,
+	hashring.KindUpdateBucket: true,
+	hashring.KindStrong:       true,
+}
 
 // committed applies the changes returned for this node's command. If that fails, it fetches the ring from
 // addr.
-func (l *Lifecycle) committed(ctx context.Context, addr string, changes [][]byte) (*hashring.State, error) {
-	if err := l.follow(changes); err != nil {
-		l.log.Debug("ring changes not applied", "error", err)
-		if err := l.fetch(ctx, addr, false); err != nil {
+func (pr *proposer) committed(ctx context.Context, addr string, changes [][]byte) (*hashring.State, error) {
+	if err := pr.rings.follow(changes); err != nil {
+		pr.log.Debug("ring changes not applied", "error", err)
+		if err := pr.fetcher.fetch(ctx, addr, false); err != nil {
 			return nil, fmt.Errorf("%w: committed at %s, but this node could not fetch the new ring: %w", ringraft.ErrUnknown, addr, err)
 		}
 	}
-	return l.ring.Load().State, nil
+	return pr.rings.current().State, nil
 }
 
 // proposeAt proposes c at addr and follows one redirect.
-func (l *Lifecycle) proposeAt(ctx context.Context, addr string, c hashring.Command) (*hashring.State, error) {
+func (pr *proposer) proposeAt(ctx context.Context, addr string, c hashring.Command) (*hashring.State, error) {
 	b, err := hashring.EncodeCommand(c)
 	if err != nil {
 		return nil, err
 	}
-	ask := proposeRequest{head: head{payloadFormat}, Command: b}
-	if r := l.ring.Load(); r != nil && r.Feature >= hashring.FeatureMoves && !needsExactState[c.Kind] {
+	ask := proposeRequest{head: currentHead, Command: b}
+	if r := pr.rings.current(); r != nil && !needsExactState[c.Kind] {
 		ask.Have = r.Version
 	}
 	for range 2 {
 		var out proposeResponse
-		if err := l.ask(ctx, addr, methodPropose, ask, &out); err != nil {
+		if err := pr.links.ask(ctx, addr, methodPropose, ask, &out); err != nil {
 			return nil, callFailed(err)
 		}
 		switch {
@@ -149,10 +133,11 @@ func (l *Lifecycle) proposeAt(ctx context.Context, addr string, c hashring.Comma
 		case len(out.State) > 0:
 			return hashring.DecodeState(out.State)
 		case len(out.Changes) > 0:
-			return l.committed(ctx, addr, out.Changes)
+			return pr.committed(ctx, addr, out.Changes)
 		}
-		l.hint(out.Leader, out.LeaderAt)
-		if addr = out.LeaderAt; addr == "" {
+		pr.group.hint(out.Leader, out.LeaderAt)
+		addr = out.LeaderAt
+		if addr == "" {
 			break
 		}
 	}
@@ -165,10 +150,84 @@ func callFailed(err error) error {
 	var remote *peer.RemoteError
 	var unreached *peer.UnreachedError
 	var op *net.OpError
-	switch {
-	case errors.As(err, &refused), errors.As(err, &remote), errors.Is(err, errStarting),
-		errors.As(err, &unreached), errors.As(err, &op) && op.Op == "dial":
+	dialFailed := errors.As(err, &op) && op.Op == "dial"
+	notSent := dialFailed || errors.Is(err, errStarting) || errors.As(err, &unreached)
+	turnedDown := errors.As(err, &refused) || errors.As(err, &remote)
+	if notSent || turnedDown {
 		return fmt.Errorf("%w: %w", hashring.ErrNotProposed, err)
 	}
 	return fmt.Errorf("%w: %w", ringraft.ErrUnknown, err)
+}
+
+// ensure commits a command. It also succeeds if the command has already taken effect.
+func (pr *proposer) ensure(ctx context.Context, c hashring.Command) error {
+	if _, err := pr.propose(ctx, c); err != nil && !errors.Is(err, hashring.ErrSame) {
+		return err
+	}
+	return nil
+}
+
+func (pr *proposer) onPropose(ctx context.Context, from peer.Hello, payload []byte) (versioned, error) {
+	var in proposeRequest
+	if err := errors.Join(decodePayload(payload, &in), pr.self.checkMember(from)); err != nil {
+		return nil, err
+	}
+	c, err := hashring.DecodeCommand(in.Command)
+	if err != nil {
+		return nil, err
+	}
+	if !remoteKinds[c.Kind] {
+		return nil, fmt.Errorf("command %s is not accepted from another node", c.Kind)
+	}
+	if err := checkVerified(c.Kind, from); err != nil {
+		return proposed(nil, err)
+	}
+	if err := errors.Join(checkName(&c, from), authorize(&c, from.SID, pr.links.view(), pr.rings.current())); err != nil {
+		return nil, err
+	}
+	st, err := pr.proposeHere(ctx, c)
+	if err == nil && in.Have != 0 {
+		pr.rings.learn(st)
+		if pushedLazily[c.Kind] {
+			pr.pusher.wake()
+		}
+		if changes := pr.rings.changesSince(in.Have); changes != nil {
+			return proposeResponse{head: currentHead, Changes: changes}, nil
+		}
+	}
+	return proposed(st, err)
+}
+
+// commitAsLeader commits c only if this node is the Raft leader, and starts pushing the new ring. It does not wait
+// for the push, so a hung node cannot delay later commands.
+func (pr *proposer) commitAsLeader(ctx context.Context, c hashring.Command) error {
+	st, err := pr.proposeHere(ctx, c)
+	if err != nil {
+		return err
+	}
+	pr.rings.learn(st)
+	pr.pusher.wake()
+	return nil
+}
+
+// proposed converts the result of a Raft proposal to a response.
+func proposed(st *hashring.State, err error) (versioned, error) {
+	out := proposeResponse{head: currentHead}
+	var notLeader *ringraft.NotLeaderError
+	switch {
+	case err == nil:
+		out.State, err = hashring.EncodeState(st)
+		if err != nil {
+			out.Unknown = err.Error() // committed, but the state cannot be sent
+		}
+	case errors.As(err, &out.Refusal):
+	case errors.As(err, &notLeader):
+		out.NotLeader = true
+		out.Leader, out.LeaderAt = notLeader.Leader, notLeader.Addr
+	case errors.Is(err, ringraft.ErrUnknown):
+		out.Unknown = err.Error()
+	default:
+		return nil, err
+	}
+	return out, nil
 }

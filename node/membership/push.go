@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/peer"
 )
 
 // toldMax bounds pusher.told, which would otherwise grow as stores come and go.
@@ -14,23 +15,33 @@ const toldMax = 2 * hashring.MaxStores
 // pusher sends the newest ring state to every live node. Each node has at most one push in flight, and a
 // slow node does not delay the others.
 type pusher struct {
-	signal chan struct{}
-	mu     sync.Mutex
-	busy   map[hashring.SID]bool   // a push is in flight
-	told   map[hashring.SID]uint64 // the version that each store is known to have
-	wg     sync.WaitGroup
+	cfg   *Config
+	log   *statusLog
+	rings *ringCopy
+	links *links
+
+	signal signal
+	wg     sync.WaitGroup // the pushes that run has started
+
+	mu   sync.Mutex              // guards the maps; never held during a call
+	busy map[hashring.SID]bool   // a push is in flight
+	told map[hashring.SID]uint64 // the version that each store is known to have
 }
 
-func newPusher() *pusher {
-	return &pusher{signal: make(chan struct{}, 1), busy: map[hashring.SID]bool{}, told: map[hashring.SID]uint64{}}
-}
-
-func (p *pusher) wake() {
-	select {
-	case p.signal <- struct{}{}:
-	default:
+func newPusher(cfg *Config, log *statusLog, rings *ringCopy, links *links) *pusher {
+	return &pusher{
+		cfg:    cfg,
+		log:    log,
+		rings:  rings,
+		links:  links,
+		signal: newSignal(),
+		busy:   map[hashring.SID]bool{},
+		told:   map[hashring.SID]uint64{},
 	}
 }
+
+// wake makes run push the current ring.
+func (p *pusher) wake() { p.signal.raise() }
 
 // claim reserves the push of version v to a store. It fails if the store is busy or up to date.
 func (p *pusher) claim(sid hashring.SID, v uint64) bool {
@@ -68,32 +79,86 @@ func (p *pusher) heard(sid hashring.SID, v uint64, err error) {
 	p.mu.Unlock()
 }
 
-// pushLoop pushes new ring states in the background. A node that misses one learns its version from gossip
+// run pushes new ring states in the background. A node that misses one learns its version from gossip
 // or from a message.
-func (l *Lifecycle) pushLoop(ctx context.Context) {
-	defer l.pusher.wg.Wait()
+func (p *pusher) run(ctx context.Context) {
+	defer p.wg.Wait()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.pusher.signal:
+		case <-p.signal:
 		}
-		r := l.ring.Load()
+		r := p.rings.current()
 		if r == nil {
 			continue
 		}
-		update := l.update(r)
-		for _, m := range l.parts.Load().gossip.View().Members {
-			if m.State != gossip.Alive || m.SID == l.self || m.SID == l.alias || m.Cluster.IsZero() || !l.pusher.claim(m.SID, r.Version) {
+		update := newRingUpdate(r)
+		for _, m := range p.links.view().Members {
+			if !p.links.isOtherMember(&m) || !p.claim(m.SID, r.Version) {
 				continue
 			}
-			l.pusher.wg.Go(func() {
-				version, err := update.tell(ctx, &m)
-				l.pusher.done(m.SID, max(r.Version, version), err)
-				if l.version() > r.Version {
-					l.pusher.wake() // the ring changed during the push
+			p.wg.Go(func() {
+				version, err := p.tell(ctx, &m, update)
+				p.done(m.SID, max(r.Version, version), err)
+				if p.rings.version() > r.Version {
+					p.wake() // the ring changed during the push
 				}
 			})
 		}
 	}
+}
+
+// pushAndWait sends the current ring to all live nodes, so that a client can use a new bucket on any node at
+// once. A node that misses the push catches up through gossip.
+func (p *pusher) pushAndWait(ctx context.Context) {
+	r := p.rings.current()
+	if r == nil {
+		return
+	}
+	update := newRingUpdate(r)
+	p.links.everyLive(func(m gossip.Member) {
+		if max(m.RingVersion, p.known(m.SID)) >= r.Version {
+			return
+		}
+		version, err := p.tell(ctx, &m, update)
+		p.heard(m.SID, version, err)
+	})
+}
+
+// tell sends the ring to m, incrementally if m has a recent version. It returns m's resulting ring version.
+func (p *pusher) tell(ctx context.Context, m *gossip.Member, update *ringUpdate) (version uint64, err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.cfg.RoundTrip().Stretch(p.cfg.Times.Push, 2*peer.CallTrips))
+	defer cancel()
+	if changes := p.rings.changesSince(max(m.RingVersion, p.known(m.SID))); changes != nil {
+		version, err = p.send(ctx, m, ringPush{head: currentHead, Changes: changes})
+		if err != nil || version >= update.ring.Version {
+			return version, err
+		}
+	}
+	state, err := update.whole()
+	if err != nil {
+		p.log.Error("ring state not pushed", "error", err)
+		return 0, err
+	}
+	return p.send(ctx, m, ringPush{head: currentHead, State: state})
+}
+
+func (p *pusher) send(ctx context.Context, m *gossip.Member, push ringPush) (version uint64, err error) {
+	var out ringResponse
+	err = p.links.ask(ctx, m.Peer, methodRingPush, push, &out)
+	if err != nil {
+		p.log.Debug("ring state not pushed", "to", m.Node, "error", err)
+	}
+	return out.Version, err
+}
+
+// ringUpdate is one ring on its way to other nodes.
+type ringUpdate struct {
+	ring  *hashring.Ring
+	whole func() ([]byte, error) // encodes the full state on first use
+}
+
+func newRingUpdate(r *hashring.Ring) *ringUpdate {
+	return &ringUpdate{ring: r, whole: sync.OnceValues(func() ([]byte, error) { return hashring.EncodeState(r.State) })}
 }

@@ -36,7 +36,7 @@ func (n *lifeNode) ends() {
 		}
 	case <-n.confirmed:
 	}
-	if n.life.confirmed.Load() {
+	if n.life.Confirmed() {
 		n.t.Fatal("a copy was confirmed")
 	}
 	n.stop()
@@ -59,7 +59,8 @@ func bootTimes(t *testing.T, dir string, times int) (id store.Identity) {
 	return id
 }
 
-func modernCluster(t *testing.T) []*lifeNode {
+// threeVoters returns a running cluster of three nodes, all of which vote.
+func threeVoters(t *testing.T) []*lifeNode {
 	nodes := lifeCluster(t, 3, 3)
 	for _, n := range nodes {
 		n.change = rebuilding
@@ -67,27 +68,21 @@ func modernCluster(t *testing.T) []*lifeNode {
 	startAll(nodes)
 	awaitRing(t, nodes, 3, 3)
 	awaitVoters(t, nodes, 3)
-	lifeEventually(t, "the feature level rises", func() bool {
-		for _, n := range nodes {
-			if n.life.Ring().Feature < hashring.FeatureNonce {
-				return false
-			}
-		}
-		return true
-	})
 	return nodes
 }
 
 // A copy of a store is never admitted, even if restarts raise its boot count above the registered one.
 func TestLifeACopyIsNeverConfirmed(t *testing.T) {
-	nodes := modernCluster(t)
+	nodes := threeVoters(t)
 	victim := nodes[2]
 	victim.stop()
-	early, late, original := copyOf(t, victim), copyOf(t, victim), victim.dir
+	early := copyOf(t, victim)
+	late := copyOf(t, victim)
+	original := victim.dir
 	victim.start() // boot 2 is registered
 	awaitRing(t, nodes, 3, 3)
 	st, _ := victim.life.Ring().Store(victim.sid)
-	if st.Boot != 2 || st.Nonce == 0 || st.Nonce != victim.life.nonce {
+	if st.Boot != 2 || st.Nonce == 0 || st.Nonce != victim.life.self.nonce {
 		t.Fatalf("registered %+v", st)
 	}
 	victim.stop()
@@ -109,7 +104,7 @@ func TestLifeACopyIsNeverConfirmed(t *testing.T) {
 // A store rolled back by several starts is refused everywhere. It must still learn why, or its node would
 // not replace it.
 func TestLifeAnOldCopyLearnsThatItIsOne(t *testing.T) {
-	nodes := modernCluster(t)
+	nodes := threeVoters(t)
 	victim := nodes[2]
 	victim.stop()
 	old := copyOf(t, victim)
@@ -121,34 +116,15 @@ func TestLifeAnOldCopyLearnsThatItIsOne(t *testing.T) {
 	victim.ends()
 }
 
-// Below FeatureNonce only the boot count detects a copy, and the quarantine is permanent.
-func TestLifeARefusedCopyStaysRefused(t *testing.T) {
-	nodes := lifeCluster(t, 3, 3)
-	startAll(nodes)
-	awaitRing(t, nodes, 3, 3)
-	awaitVoters(t, nodes, 3) // a copy of the only voter would elect itself
-	victim := nodes[2]
-	victim.stop()
-	twin := copyOf(t, victim)
-	victim.start() // boot 2 is registered, and the copy's first start is at 2
-	awaitRing(t, nodes, 3, 3)
-	if st, _ := victim.life.Ring().Store(victim.sid); st.Nonce != 0 {
-		t.Fatalf("a nonce below its level: %+v", st)
-	}
-	victim.stop()
-	victim.dir = twin
-	victim.ends()
-}
-
 // A start that was registered but crashed before learning of it does not lock the store out.
 func TestLifeARegistrationNobodyHeardOf(t *testing.T) {
-	nodes := modernCluster(t)
+	nodes := threeVoters(t)
 	victim := nodes[2]
-	if victim.life.raft.IsLeader() {
+	if victim.life.links.raft().IsLeader() {
 		nodes[2], nodes[0] = nodes[0], nodes[2]
 		victim = nodes[2]
 	}
-	reg := victim.life.me()
+	reg := victim.life.self.entry()
 	victim.stop()
 	id := bootTimes(t, victim.dir, 1)
 	reg.Boot, reg.Nonce = id.Boot, id.Nonce()
@@ -160,7 +136,7 @@ func TestLifeARegistrationNobodyHeardOf(t *testing.T) {
 				return true
 			}
 			c.Register.Expects, c.Register.ExpectsNonce = st.Boot, st.Nonce
-			if n.life.raft.IsLeader() {
+			if n.life.links.raft().IsLeader() {
 				_, _ = n.life.Propose(context.Background(), c)
 			}
 		}
@@ -169,7 +145,7 @@ func TestLifeARegistrationNobodyHeardOf(t *testing.T) {
 	bootTimes(t, victim.dir, 2) // and these never reached anybody
 	victim.start()
 	awaitRing(t, nodes, 3, 3)
-	if st, _ := victim.life.Ring().Store(victim.sid); st.Boot != id.Boot+3 || st.Nonce != victim.life.nonce {
+	if st, _ := victim.life.Ring().Store(victim.sid); st.Boot != id.Boot+3 || st.Nonce != victim.life.self.nonce {
 		t.Fatalf("registered %+v", st)
 	}
 }
@@ -180,9 +156,16 @@ func lineages(t *testing.T) (peers []*Lifecycle, start func(boot, ring uint64, n
 	cluster := hashring.SID{7}
 	all := fakeLives(3)
 	state := func(version uint64) *hashring.Ring {
-		st := &hashring.State{Version: version, Cluster: cluster, Feature: hashring.FeatureNonce, Replicas: 3}
+		st := &hashring.State{Version: version, Cluster: cluster, Feature: hashring.FeatureMin, Replicas: 3}
 		for _, l := range all {
-			st.Stores = append(st.Stores, hashring.Store{SID: l.self, Node: l.cfg.Name, Peer: l.cfg.Name, Boot: 1, State: hashring.StoreUp, FeatureMax: hashring.FeatureNonce})
+			st.Stores = append(st.Stores, hashring.Store{
+				SID:        l.self.sid,
+				Node:       l.cfg.Name,
+				Peer:       l.cfg.Name,
+				Boot:       1,
+				State:      hashring.StoreUp,
+				FeatureMax: hashring.FeatureMax,
+			})
 		}
 		st.Stores[2].Boot, st.Stores[2].Nonce = 3, 33
 		st.Partitions = hashring.Claim(4, st.Stores, 3)
@@ -191,18 +174,30 @@ func lineages(t *testing.T) (peers []*Lifecycle, start func(boot, ring uint64, n
 	var members []gossip.Member
 	for _, l := range all {
 		must(t, l.cfg.Store.SetCluster(cluster))
-		l.ring.Store(state(10))
+		l.rings.ring.Store(state(10))
 		members = append(members, gossip.Member{Meta: l.meta(), State: gossip.Alive})
 	}
 	routes := map[string]*Lifecycle{"a": all[0], "b": all[1]}
 	start = func(boot, ring uint64, nonces ...uint64) *Lifecycle {
-		id := store.Identity{SID: all[2].self, Cluster: cluster, Boot: boot}
+		id := store.Identity{SID: all[2].self.sid, Cluster: cluster, Boot: boot}
 		for i, n := range nonces {
 			id.Starts = append(id.Starts, store.Start{Boot: boot - uint64(len(nonces)-1-i), Nonce: n})
 		}
-		l := New(Config{Name: "c", Peer: "c", Expect: 3, Join: true, Store: &fakeStore{id}, Log: slog.New(slog.DiscardHandler), OnFatal: func(error) {}})
-		l.parts.Store(&components{gossip: fakeGossip{gossip.NewView(l.self, members)}, peer: &fakePeer{routes, l}, raft: fakeRaft{}})
-		l.ring.Store(state(ring))
+		l := New(Config{
+			Name:    "c",
+			Peer:    "c",
+			Expect:  3,
+			Join:    true,
+			Store:   &fakeStore{id},
+			Log:     slog.New(slog.DiscardHandler),
+			OnFatal: func(error) {},
+		})
+		l.links.parts.Store(&components{
+			gossip: fakeGossip{gossip.NewView(l.self.sid, members)},
+			peer:   &fakePeer{routes, l},
+			raft:   fakeRaft{},
+		})
+		l.rings.ring.Store(state(ring))
 		return l
 	}
 	return all[:2], start
@@ -227,13 +222,13 @@ func TestPeersCompareLineages(t *testing.T) {
 	} {
 		peers, start := lineages(t)
 		l := start(c.boot, c.ring, c.nonces...)
-		in := l.introduction()
+		in := l.links.introduction()
 		in.Starts = c.nonces
-		h := l.Hello(1, 1)
-		if err := peers[0].acceptStart(h, &in); (err == nil) != c.want {
+		h := hello(l)
+		if err := peers[0].admission.acceptStart(h, &in); (err == nil) != c.want {
 			t.Errorf("%s: %v", name, err)
 		}
-		if s, ok := peers[0].seen[h.SID]; ok != c.want || s.boot != 0 && s.boot != c.boot {
+		if s, ok := peers[0].admission.seen[h.SID]; ok != c.want || s.boot != 0 && s.boot != c.boot {
 			t.Errorf("%s: it was seen: %+v, %t", name, s, ok)
 		}
 	}
@@ -243,22 +238,22 @@ func TestPeersCompareLineages(t *testing.T) {
 func TestPeersCompareWithWhatTheySaw(t *testing.T) {
 	peers, start := lineages(t)
 	a := peers[0]
-	take := func(l *Lifecycle) error { in := l.introduction(); return a.acceptStart(l.Hello(1, 1), &in) }
+	take := func(l *Lifecycle) error { in := l.links.introduction(); return a.admission.acceptStart(hello(l), &in) }
 	must(t, take(start(5, 10, 33, 55)))
 	must(t, take(start(6, 10, 33, 55, 66)))
 	fork := start(7, 10, 33, 57)
-	if take(fork) == nil || take(start(90, 10, 33, 58)) == nil || a.seen[fork.self].boot != 6 {
-		t.Fatalf("a copy made before boot 5 was taken: %+v", a.seen)
+	if take(fork) == nil || take(start(90, 10, 33, 58)) == nil || a.admission.seen[fork.self.sid].boot != 6 {
+		t.Fatalf("a copy made before boot 5 was taken: %+v", a.admission.seen)
 	}
 	must(t, take(start(7, 10, 33, 55, 66, 77)))
-	seen := a.seen[fork.self]
-	a.seen[fork.self] = seenProcess{boot: 2, nonce: 21} // before what is registered by now, and forgotten
+	seen := a.admission.seen[fork.self.sid]
+	a.admission.seen[fork.self.sid] = seenProcess{boot: 2, nonce: 21} // before what is registered by now, and forgotten
 	must(t, take(start(4, 10, 33, 44)))
-	a.seen[fork.self] = seen
-	st := *a.ring.Load().State
+	a.admission.seen[fork.self.sid] = seen
+	st := *a.rings.ring.Load().State
 	st.Version, st.Stores = 12, append([]hashring.Store(nil), st.Stores...)
 	st.Stores[2].Boot, st.Stores[2].Nonce = 95, 59 // the fork's, through Raft
-	a.ring.Store(hashring.NewRing(&st))
+	a.rings.ring.Store(hashring.NewRing(&st))
 	must(t, take(start(95, 10, 33, 57, 59)))
 	if take(start(96, 10, 33, 55, 66, 77, 78)) == nil {
 		t.Fatal("the other branch was taken")
@@ -271,30 +266,35 @@ func TestACopyIsNotConfirmedByItsPeers(t *testing.T) {
 	for range 5 { // boots 70 to 74
 		taken := map[hashring.SID]uint64{}
 		l := start(70, 9, 22, 98)
-		l.ring.Load().Stores[2].Nonce, l.ring.Load().Stores[2].Boot = 22, 2 // as it was when the copy was made
-		l.mayVote.Store(true)                                               // by others who were set back too, and were heard first
-		if l.introduce(ctx, taken); len(taken) != 0 || l.acceptedByMajority(taken) {
+		l.rings.ring.Load().Stores[2].Nonce, l.rings.ring.Load().Stores[2].Boot = 22, 2 // as it was when the copy was made
+		// by others who were set back too, and were heard first
+		l.confirmer.mayVote.Store(true)
+		l.confirmer.introduce(ctx, taken)
+		if len(taken) != 0 || l.confirmer.acceptedByMajority(taken) {
 			t.Fatalf("taken by %v", taken)
 		}
-		if l.mayVote.Load() {
+		if l.confirmer.mayVote.Load() {
 			t.Fatal("it votes on though it is refused (D6c)")
 		}
 	}
 	taken := map[hashring.SID]uint64{}
 	l := start(4, 10, 33, 44)
-	if l.introduce(ctx, taken); len(taken) != 2 || !l.acceptedByMajority(taken) {
+	l.confirmer.introduce(ctx, taken)
+	if len(taken) != 2 || !l.confirmer.acceptedByMajority(taken) {
 		t.Fatalf("taken by %v only", taken)
 	}
 	l = start(4, 9, 33, 44) // one of the others may know more
 	clear(taken)
-	if l.introduce(ctx, taken); len(taken) != 0 {
+	l.confirmer.introduce(ctx, taken)
+	if len(taken) != 0 {
 		t.Fatalf("taken by %v, whose ring is newer", taken)
 	}
-	if l = start(3, 10, 33); l.acceptedByMajority(map[hashring.SID]uint64{{1}: 1, {2}: 1}) {
+	l = start(3, 10, 33)
+	if l.confirmer.acceptedByMajority(map[hashring.SID]uint64{{1}: 1, {2}: 1}) {
 		t.Fatal("confirmed at the boot count that is registered")
 	}
 	l = start(4, 10, 22, 98) // whatever the others say, its own ring says no
-	if l.acceptedByMajority(map[hashring.SID]uint64{{1}: 1, {2}: 1}) {
+	if l.confirmer.acceptedByMajority(map[hashring.SID]uint64{{1}: 1, {2}: 1}) {
 		t.Fatal("a copy that knows it was confirmed")
 	}
 }
@@ -303,11 +303,11 @@ func TestACopyIsNotConfirmedByItsPeers(t *testing.T) {
 func TestIntroductionsAreBounded(t *testing.T) {
 	peers, start := lineages(t)
 	for _, starts := range [][]uint64{make([]uint64, 1), make([]uint64, store.MaxStarts+1)} {
-		in := start(4, 10, 33, 44).introduction()
+		in := start(4, 10, 33, 44).links.introduction()
 		in.Starts = starts
 		b, err := encodePayload(in)
 		must(t, err)
-		if _, err := peers[0].Control(context.Background(), peers[1].Hello(1, 1), methodCluster, b); !errors.Is(err, errPayload) {
+		if _, err := peers[0].Control(context.Background(), hello(peers[1]), methodCluster, b); !errors.Is(err, errPayload) {
 			t.Fatalf("%d starts: %v", len(starts), err)
 		}
 	}
@@ -316,8 +316,8 @@ func TestIntroductionsAreBounded(t *testing.T) {
 // A refused store may make control calls to learn why (D6), but cannot change anything.
 func TestARefusedStoreMayOnlyAsk(t *testing.T) {
 	peers, start := lineages(t)
-	old := start(2, 9, 22).Hello(1, protocolChanges)
-	for method := range handlers {
+	old := hello(start(2, 9, 22))
+	for method := range peers[0].handlers {
 		if method == methodSurvey {
 			continue // as methodRing, and reads the store
 		}
@@ -334,12 +334,12 @@ func TestAStoreThatWasSetBackKeepsItsRing(t *testing.T) {
 	peers, start := lineages(t)
 	newest := peers[0].Ring().State
 	old, sound := start(4, 9, 22, 98), start(4, 9, 33, 44)
-	old.learn(newest)
-	sound.learn(newest)
-	if old.version() != 9 || old.cfg.Store.Identity().Quarantine == nil {
-		t.Errorf("ring %d, %+v", old.version(), old.cfg.Store.Identity())
+	old.rings.learn(newest)
+	sound.rings.learn(newest)
+	if old.rings.version() != 9 || old.cfg.Store.Identity().Quarantine == nil {
+		t.Errorf("ring %d, %+v", old.rings.version(), old.cfg.Store.Identity())
 	}
-	if sound.version() != newest.Version || sound.cfg.Store.Identity().Quarantine != nil {
-		t.Errorf("a sound one has ring %d", sound.version())
+	if sound.rings.version() != newest.Version || sound.cfg.Store.Identity().Quarantine != nil {
+		t.Errorf("a sound one has ring %d", sound.rings.version())
 	}
 }

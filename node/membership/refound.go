@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/quoratedb/quorate/gossip"
@@ -40,6 +40,8 @@ const surveyTimeout = 4 * time.Second
 // ErrRefounded stops a node whose votes and Raft log belong to a former Raft group. The next start
 // discards them.
 var ErrRefounded = errors.New("the Raft group was re-created by `quorate ring recover`")
+
+var errPlanOutdated = errors.New("the ring or the Raft group has changed in the meantime: try again")
 
 type surveyRequest struct{ head }
 
@@ -77,18 +79,31 @@ type foundResponse struct{ head }
 // independently the one with the higher version wins.
 const refoundGap = 1 << 20
 
-// Refound plans the recovery of a cluster whose Raft group has lost its majority, and with apply carries
-// it out. It returns nil if no recovery is needed. An error means that nothing has changed, unless it is
-// hashring.ErrMaybeProposed.
-func (l *Lifecycle) Refound(ctx context.Context, apply bool) (*protocol.Refound, error) {
-	if l.parts.Load() == nil {
+// refounder plans and carries out the founding of a new Raft group.
+type refounder struct {
+	cfg   *Config
+	log   *statusLog
+	self  *start
+	rings *ringCopy
+	links *links
+	group *votingGroup
+	// callSelf serves a control call without the network, for when this node is the founder.
+	callSelf   func(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error)
+	background *sync.WaitGroup // the goroutines that Stop waits for
+
+	founding atomic.Bool // this node is founding a new Raft group
+}
+
+// refound implements Lifecycle.Refound.
+func (rf *refounder) refound(ctx context.Context, apply bool) (*protocol.Refound, error) {
+	if !rf.links.started() {
 		return nil, errStarting
 	}
-	p, err := planRefound(l.survey(ctx))
+	p, err := planRefound(rf.survey(ctx))
 	if err != nil || p == nil {
 		return nil, err
 	}
-	p.how.Seed = l.seed()
+	p.how.Seed = newSeed(rf.cfg)
 	next, err := p.base.Refounded(p.base.Version+refoundGap+rand.Uint64N(refoundGap), &p.how)
 	if err != nil {
 		return nil, err
@@ -104,11 +119,11 @@ func (l *Lifecycle) Refound(ctx context.Context, apply bool) (*protocol.Refound,
 	if err != nil {
 		return nil, err
 	}
-	err = l.askSlow(ctx, p.founder.Peer, methodFound, foundRequest{head{payloadFormat}, p.founder.Known, b}, &foundResponse{})
+	err = rf.askSlow(ctx, p.founder.Peer, methodFound, foundRequest{currentHead, p.founder.Known, b}, &foundResponse{})
 	var remote *peer.RemoteError
 	switch {
 	case err == nil:
-		l.log.Warn("an operator has re-created the Raft group", "by", p.founder.Node, "ring_version", next.Version)
+		rf.log.Warn("an operator has re-created the Raft group", "by", p.founder.Node, "ring_version", next.Version)
 		return out, nil
 	case errors.As(err, &remote):
 		return nil, fmt.Errorf("node %s: %w", p.founder.Node, err)
@@ -118,8 +133,8 @@ func (l *Lifecycle) Refound(ctx context.Context, apply bool) (*protocol.Refound,
 
 // survey queries every address known to the ring or to gossip. hanging lists the nodes that accept
 // connections but do not answer.
-func (l *Lifecycle) survey(ctx context.Context) (answers []*surveyResponse, hanging []string) {
-	own := l.holdings(ctx)
+func (rf *refounder) survey(ctx context.Context) (answers []*surveyResponse, hanging []string) {
+	own := rf.holdings(ctx)
 	answers = append(answers, own)
 	nodes := map[string]string{} // by peer address
 	if st, err := hashring.DecodeState(own.Ring); err == nil {
@@ -129,12 +144,12 @@ func (l *Lifecycle) survey(ctx context.Context) (answers []*surveyResponse, hang
 			}
 		}
 	}
-	for _, m := range l.parts.Load().gossip.View().Members {
-		if m.State == gossip.Alive && m.Cluster == l.cluster() {
+	for _, m := range rf.links.view().Members {
+		if m.State == gossip.Alive && m.Cluster == rf.self.cluster() {
 			nodes[m.Peer] = m.Node
 		}
 	}
-	delete(nodes, l.cfg.Peer)
+	delete(nodes, rf.cfg.Peer)
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, callsMax)
@@ -143,7 +158,7 @@ func (l *Lifecycle) survey(ctx context.Context) (answers []*surveyResponse, hang
 		wg.Go(func() {
 			defer func() { <-slots }()
 			var a surveyResponse
-			err := l.askSlow(ctx, addr, methodSurvey, surveyRequest{head{payloadFormat}}, &a)
+			err := rf.askSlow(ctx, addr, methodSurvey, surveyRequest{currentHead}, &a)
 			mu.Lock()
 			defer mu.Unlock()
 			var dial *net.OpError
@@ -153,7 +168,7 @@ func (l *Lifecycle) survey(ctx context.Context) (answers []*surveyResponse, hang
 				answers = append(answers, &a)
 			case errors.As(err, &dial) && dial.Op == "dial", errors.As(err, &refused): // no node there, or one of another cluster
 			default:
-				l.log.Warn("a node did not report what its store holds", "other", node, "peer", addr, "error", err)
+				rf.log.Warn("a node did not report what its store holds", "other", node, "peer", addr, "error", err)
 				hanging = append(hanging, node)
 			}
 		})
@@ -165,7 +180,7 @@ func (l *Lifecycle) survey(ctx context.Context) (answers []*surveyResponse, hang
 }
 
 // askSlow is like ask, but waits for surveyTimeout and can call this node itself.
-func (l *Lifecycle) askSlow(ctx context.Context, addr, method string, in, out versioned) error {
+func (rf *refounder) askSlow(ctx context.Context, addr, method string, in, out versioned) error {
 	b, err := encodePayload(in)
 	if err != nil {
 		return err
@@ -173,114 +188,109 @@ func (l *Lifecycle) askSlow(ctx context.Context, addr, method string, in, out ve
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	var from peer.Hello
-	if addr == l.cfg.Peer {
-		b, err = l.Control(ctx, l.Hello(0, 0), method, b)
+	if addr == rf.cfg.Peer {
+		b, err = rf.callSelf(ctx, rf.self.hello(0, 0), method, b)
 	} else {
-		b, from, err = l.parts.Load().peer.Ask(ctx, addr, method, b)
+		b, from, err = rf.links.peers().Ask(ctx, addr, method, b)
 	}
 	if err != nil {
 		return err
 	}
-	return errors.Join(decodePayload(b, out), l.checkAnswer(out, from))
+	return errors.Join(decodePayload(b, out), rf.links.checkAnswer(out, from))
 }
 
 // holdings returns this node's response to a survey.
-func (l *Lifecycle) holdings(ctx context.Context) *surveyResponse {
-	id, raft := l.cfg.Store.Identity(), l.parts.Load().raft
+func (rf *refounder) holdings(ctx context.Context) *surveyResponse {
+	id, raft := rf.cfg.Store.Identity(), rf.links.raft()
 	leader, _ := raft.Leader()
-	a := &surveyResponse{head: head{payloadFormat}, SID: l.self, Node: l.cfg.Name, Peer: l.cfg.Peer, State: protocol.RefoundServes,
-		Boot: id.Boot, Led: !leader.IsZero(), Voters: raft.Voters()}
+	a := &surveyResponse{
+		head:   currentHead,
+		SID:    rf.self.sid,
+		Node:   rf.cfg.Name,
+		Peer:   rf.cfg.Peer,
+		State:  protocol.RefoundServes,
+		Boot:   id.Boot,
+		Led:    !leader.IsZero(),
+		Voters: raft.Voters(),
+	}
 	for _, s := range id.Starts {
 		a.Nonces = append(a.Nonces, s.Nonce)
 	}
-	h, err := l.cfg.Holdings(ctx)
-	if l.unfit() != nil {
+	h, err := rf.cfg.Holdings(ctx)
+	if rf.self.unfit() != nil {
 		a.State = protocol.RefoundDamaged
 		if id.Quarantine != nil && err == nil {
 			a.State, a.Boot = protocol.RefoundRolledBack, max(id.Boot, id.Quarantine.Registered)
 		}
 	}
 	if err != nil {
-		l.log.Warn("cannot read what this node's store holds", "error", err)
+		rf.log.Warn("cannot read what this node's store holds", "error", err)
 	}
 	newest := h.Ring
 	if newest != nil {
 		a.Own = newest.Version
 	}
-	if l.version() > a.Own {
-		newest = l.ring.Load().State
+	if rf.rings.version() > a.Own {
+		newest = rf.rings.current().State
 	}
 	if newest != nil {
 		a.Known = newest.Version
-		if a.Ring, err = hashring.EncodeState(newest); err != nil {
-			l.log.Error("cannot encode the ring state", "error", err)
+		a.Ring, err = hashring.EncodeState(newest)
+		if err != nil {
+			rf.log.Error("cannot encode the ring state", "error", err)
 		}
 	}
-	a.Keys, a.Bytes, a.Logs = h.Keys, h.Bytes, step.LogEnds(h.Logs)
+	a.Keys = h.Keys
+	a.Bytes = h.Bytes
+	a.Logs = step.LogEnds(h.Logs)
 	return a
 }
 
-func (l *Lifecycle) onSurvey(ctx context.Context, _ *components, from peer.Hello, payload []byte) (versioned, error) {
+func (rf *refounder) onSurvey(ctx context.Context, from peer.Hello, payload []byte) (versioned, error) {
 	var in surveyRequest
 	err := decodePayload(payload, &in)
-	if !l.cluster().IsZero() { // a node with an empty disk answers any caller
-		err = errors.Join(err, l.member(from))
+	if !rf.self.cluster().IsZero() { // a node with an empty disk answers any caller
+		err = errors.Join(err, rf.self.checkMember(from))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return l.holdings(ctx), nil
+	return rf.holdings(ctx), nil
 }
 
 // onFound leaves the old Raft group and makes this store the only voter of a new one.
-func (l *Lifecycle) onFound(ctx context.Context, _ *components, from peer.Hello, payload []byte) (versioned, error) {
+func (rf *refounder) onFound(ctx context.Context, from peer.Hello, payload []byte) (versioned, error) {
 	var in foundRequest
-	if err := errors.Join(decodePayload(payload, &in), l.member(from)); err != nil {
+	if err := errors.Join(decodePayload(payload, &in), rf.self.checkMember(from)); err != nil {
 		return nil, err
 	}
 	st, err := hashring.DecodeState(in.Ring)
 	if err != nil {
 		return nil, err
 	}
-	switch own := l.holdings(ctx); {
-	case st.Cluster != l.cluster() || st.Group != st.Version || st.Version <= own.Known:
+	own := rf.holdings(ctx)
+	beginsGroup := st.Group == st.Version
+	if st.Cluster != rf.self.cluster() || !beginsGroup || st.Version <= own.Known {
 		return nil, fmt.Errorf("%w: ring %d cannot follow ring %d", errPayload, st.Version, own.Known)
-	case own.Led, own.Known != in.Known, !l.founding.CompareAndSwap(false, true):
-		return nil, errors.New("the ring or the Raft group has changed in the meantime: try again")
 	}
-	if l.raft != nil {
-		if err := l.raft.Shutdown(); err != nil {
-			l.log.Warn("the former Raft group did not shut down cleanly", "error", err)
-		}
+	if own.Led || own.Known != in.Known {
+		return nil, errPlanOutdated
 	}
-	if err := ringraft.Found(l.raftDir, l.self, l.cfg.Peer, st, l.cfg.Spare); err != nil {
-		l.fatal(fmt.Errorf("this node could not re-create the Raft group: %w", err)) // it has already left the old one
+	alreadyFounding := rf.founding.Swap(true)
+	if alreadyFounding {
+		return nil, errPlanOutdated
+	}
+	if err := rf.group.leave(); err != nil {
+		rf.log.Warn("the former Raft group did not shut down cleanly", "error", err)
+	}
+	if err := ringraft.Found(rf.group.dir, rf.self.sid, rf.cfg.Peer, st, rf.cfg.Spare); err != nil {
+		rf.self.fatal(fmt.Errorf("this node could not re-create the Raft group: %w", err)) // it has already left the old one
 		return nil, err
 	}
-	l.log.Warn("this node has re-created the Raft group", "ring_version", st.Version)
-	l.wg.Go(func() {
-		l.sleep(context.Background(), l.cfg.Times.Poll) // let the response go out before this node restarts
-		l.learn(st)
+	rf.log.Warn("this node has re-created the Raft group", "ring_version", st.Version)
+	rf.background.Go(func() {
+		sleep(context.Background(), rf.cfg.Times.Poll) // let the response go out before this node restarts
+		rf.rings.learn(st)
 	})
-	return foundResponse{head{payloadFormat}}, nil
-}
-
-// regrouped returns ErrRefounded if the newest ring and this store's votes belong to different Raft
-// groups. A store without votes simply joins the new group.
-func (l *Lifecycle) regrouped() error {
-	r, raft := l.ring.Load(), l.inRaft.Load()
-	if raft == nil || r == nil || raft.Join(r.Group) {
-		return nil
-	}
-	return ErrRefounded
-}
-
-// takenBack reports whether the ring lets this rolled-back store serve again.
-func (l *Lifecycle) takenBack(st *hashring.Store) bool {
-	id := l.cfg.Store.Identity()
-	if !id.TakenBack(st) {
-		return false
-	}
-	l.logStatus(slog.LevelWarn, "an operator has taken this node's store back: it serves what its directory holds", "store", l.self.Short())
-	return true
+	return foundResponse{currentHead}, nil
 }

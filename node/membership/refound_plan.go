@@ -38,14 +38,15 @@ func planRefound(answers []*surveyResponse, hanging []string) (*refoundPlan, err
 	if newest == nil || newest.Known == 0 {
 		return nil, nil
 	}
-	var err error
-	if p.base, err = hashring.DecodeState(newest.Ring); err != nil {
+	base, err := hashring.DecodeState(newest.Ring)
+	if err != nil {
 		return nil, fmt.Errorf("the ring state of node %s: %w", newest.Node, err)
 	}
-	if len(p.base.Partitions) == 0 {
+	if len(base.Partitions) == 0 {
 		return nil, nil
 	}
-	p.sort()
+	p.base = base
+	p.classify()
 	if len(hanging) > 0 {
 		p.refuse("node %s accepts connections but does not answer: it may only be slow. Wait for it, or stop it", hanging[0])
 	}
@@ -64,9 +65,9 @@ func (p *refoundPlan) refuse(format string, args ...any) {
 	}
 }
 
-// sort classifies the ring's stores as serving, rolled-back copies, or away. The founder is a serving
+// classify lists the ring's stores as serving, rolled-back copies, or away. The founder is a serving
 // store if there is one, and otherwise the newest copy.
-func (p *refoundPlan) sort() {
+func (p *refoundPlan) classify() {
 	var copies []*surveyResponse
 	for i := range p.base.Stores {
 		st := &p.base.Stores[i]
@@ -135,7 +136,13 @@ func compareLogs(a, b protocol.LogEnd) int {
 
 // show presents the plan to the operator. next is the resulting ring.
 func (p *refoundPlan) show(next *hashring.State) *protocol.Refound {
-	out := &protocol.Refound{Refused: p.refused, Partitions: len(next.Partitions), Stores: []protocol.RefoundStore{}, PossibleLoss: []int{}, PossibleLossStrong: []int{}}
+	out := &protocol.Refound{
+		Refused:            p.refused,
+		Partitions:         len(next.Partitions),
+		Stores:             []protocol.RefoundStore{},
+		PossibleLoss:       []int{},
+		PossibleLossStrong: []int{},
+	}
 	for i := range next.Partitions {
 		part, was := &next.Partitions[i], &p.base.Partitions[i]
 		if part.Loss != was.Loss {
@@ -152,7 +159,10 @@ func (p *refoundPlan) show(next *hashring.State) *protocol.Refound {
 		}
 		row := protocol.RefoundStore{Node: st.Node, Store: st.SID.String(), State: protocol.RefoundSilent}
 		if a := p.heard[st.SID]; a != nil {
-			row.State, row.RingVersion, row.Keys, row.Bytes = a.State, a.Own, a.Keys, a.Bytes
+			row.State = a.State
+			row.RingVersion = a.Own
+			row.Keys = a.Keys
+			row.Bytes = a.Bytes
 			for _, log := range a.Logs {
 				if row.Log == nil || compareLogs(log, *row.Log) > 0 {
 					row.Log = &log

@@ -23,15 +23,37 @@ func surveyed(t *testing.T) []*surveyResponse {
 		}
 		st = next
 	}
-	apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.ClusterID{1}, Replicas: 3, Feature: hashring.FeatureRefound}})
+	apply(hashring.Command{
+		Kind: hashring.KindInit,
+		Init: &hashring.Init{Cluster: hashring.ClusterID{1}, Replicas: 3, Feature: hashring.FeatureMin},
+	})
 	first := &hashring.FirstRing{Partitions: 4}
 	var out []*surveyResponse
 	for i := byte(1); i <= 3; i++ {
 		name := "n" + string('0'+rune(i))
-		s := hashring.Store{SID: hashring.SID{i}, Node: name, API: name + ":1", Gossip: name + ":2", Peer: name + ":3", Boot: 2, Nonce: uint64(i), State: hashring.StoreUp, FeatureMax: hashring.FeatureRefound}
+		s := hashring.Store{
+			SID:        hashring.SID{i},
+			Node:       name,
+			API:        name + ":1",
+			Gossip:     name + ":2",
+			Peer:       name + ":3",
+			Boot:       2,
+			Nonce:      uint64(i),
+			State:      hashring.StoreUp,
+			FeatureMax: hashring.FeatureMax,
+		}
 		apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: s}})
 		first.Stores = append(first.Stores, s.SID)
-		out = append(out, &surveyResponse{SID: s.SID, Node: name, Peer: s.Peer, State: protocol.RefoundRolledBack, Boot: 2, Nonces: []uint64{uint64(10 * i)}, Own: uint64(i), Known: uint64(i)})
+		out = append(out, &surveyResponse{
+			SID:    s.SID,
+			Node:   name,
+			Peer:   s.Peer,
+			State:  protocol.RefoundRolledBack,
+			Boot:   2,
+			Nonces: []uint64{uint64(10 * i)},
+			Own:    uint64(i),
+			Known:  uint64(i),
+		})
 	}
 	apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: first})
 	b, err := hashring.EncodeState(st)
@@ -39,7 +61,12 @@ func surveyed(t *testing.T) []*surveyResponse {
 		t.Fatal(err)
 	}
 	last := out[2]
-	last.State, last.Nonces, last.Own, last.Known, last.Ring, last.Voters = protocol.RefoundServes, []uint64{3}, st.Version, st.Version, b, first.Stores
+	last.State = protocol.RefoundServes
+	last.Nonces = []uint64{3}
+	last.Own = st.Version
+	last.Known = st.Version
+	last.Ring = b
+	last.Voters = first.Stores
 	return out
 }
 
@@ -56,9 +83,13 @@ func TestPlanRefound(t *testing.T) {
 	for want, change := range map[string]func(a []*surveyResponse) ([]*surveyResponse, []string){
 		none: func(a []*surveyResponse) ([]*surveyResponse, []string) { a[2].Led = true; return a, nil },
 		"":   func(a []*surveyResponse) ([]*surveyResponse, []string) { return a[2:], nil }, // one is left
-		"n1 accepts connections but does not answer": func(a []*surveyResponse) ([]*surveyResponse, []string) { return a[1:], []string{"n1"} },
+		"n1 accepts connections but does not answer": func(a []*surveyResponse) ([]*surveyResponse, []string) {
+			return a[1:], []string{"n1"}
+		},
 		"2 of the Raft group's 3 voters answer": func(a []*surveyResponse) ([]*surveyResponse, []string) {
-			a[0].Voters, a[0].State, a[0].Nonces = a[2].Voters, protocol.RefoundServes, []uint64{1}
+			a[0].Voters = a[2].Voters
+			a[0].State = protocol.RefoundServes
+			a[0].Nonces = []uint64{1}
 			return a, nil
 		},
 		"both run copies": func(a []*surveyResponse) ([]*surveyResponse, []string) { b := *a[1]; return append(a, &b), nil },

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"slices"
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -37,28 +36,24 @@ func TestOnlyAPlanThatStillHoldsFoundsAGroup(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			peers, _ := lineages(t)
 			l := peers[0]
-			l.raftDir = t.TempDir()
+			l.group.dir = t.TempDir()
 			l.cfg.Holdings = func(context.Context) (store.Holdings, error) { return store.Holdings{Ring: l.Ring().State}, nil }
-			parts := *l.parts.Load()
+			parts := *l.links.parts.Load()
 			parts.raft = ledRaft{leader: c.leader}
-			l.parts.Store(&parts)
+			l.links.parts.Store(&parts)
 			next := *l.Ring().State
-			next.Version, next.Group, next.Feature = 1000, 1000, hashring.FeatureRefound
-			next.Stores = slices.Clone(next.Stores)
-			for i := range next.Stores {
-				next.Stores[i].FeatureMax = next.Feature
-			}
+			next.Version, next.Group = 1000, 1000
 			if c.change != nil {
 				c.change(&next)
 			}
 			ring, err := hashring.EncodeState(&next)
 			must(t, err)
-			in, err := encodePayload(foundRequest{head{payloadFormat}, c.known, ring})
+			in, err := encodePayload(foundRequest{currentHead, c.known, ring})
 			must(t, err)
-			_, err = l.Control(context.Background(), peers[1].Hello(1, protocolChanges), methodFound, in)
-			l.wg.Wait()
-			if (err == nil) != c.ok || (l.version() == 1000) != c.ok {
-				t.Errorf("ring %d: %v", l.version(), err)
+			_, err = l.Control(context.Background(), hello(peers[1]), methodFound, in)
+			l.background.Wait()
+			if (err == nil) != c.ok || (l.rings.version() == 1000) != c.ok {
+				t.Errorf("ring %d: %v", l.rings.version(), err)
 			}
 		})
 	}

@@ -12,8 +12,6 @@ import (
 
 // replacing is what a new store knows about the store that holds its node name.
 type replacing struct {
-	able     bool // Config.Rebuild
-	feature  uint16
 	alive    bool // gossip sees the other store alive
 	answered bool // a process has just answered under its id
 	waited   time.Duration
@@ -33,10 +31,8 @@ const (
 // The ring makes the final check: the old store's boot count must be the one seen here, and every
 // partition must keep a full owner.
 func (r replacing) verdict() replaceVerdict {
-	live := r.alive || r.answered
-	can := r.able && r.feature >= hashring.FeatureBuilding
 	switch {
-	case can && !live:
+	case !r.alive && !r.answered:
 		return replaceNow
 	case r.waited >= r.patience:
 		return replaceEnd
@@ -45,56 +41,45 @@ func (r replacing) verdict() replaceVerdict {
 }
 
 // nameTaken handles a registration that was refused because another store has the node name.
-func (l *Lifecycle) nameTaken(ctx context.Context, other hashring.Store, reg *registration) (bool, error) {
+func (rg *registrar) nameTaken(ctx context.Context, other hashring.Store) (bool, error) {
 	now := time.Now()
-	if reg.taken.IsZero() {
-		reg.taken = now
+	if rg.takenSince.IsZero() {
+		rg.takenSince = now
 	}
-	r := replacing{able: l.cfg.Rebuild, alive: l.parts.Load().gossip.View().Alive(other.SID), waited: now.Sub(reg.taken), patience: l.cfg.Times.Name}
-	if ring := l.ring.Load(); ring != nil {
-		r.feature = ring.Feature
-	}
-	if r.able && !r.alive {
-		r.answered = l.answers(ctx, &other)
+	r := replacing{alive: rg.links.view().Alive(other.SID), waited: now.Sub(rg.takenSince), patience: rg.cfg.Times.Name}
+	if !r.alive {
+		r.answered = rg.links.answers(ctx, &other)
 	}
 	switch r.verdict() {
 	case replaceNow:
-		return l.replace(ctx, &other, reg)
+		return rg.replace(ctx, &other)
 	case replaceEnd:
-		return false, &nameTakenError{Node: l.cfg.Name, Other: other, Alive: r.alive || r.answered}
+		return false, &nameTakenError{Node: rg.cfg.Name, Other: other}
 	}
-	l.logStatus(slog.LevelWarn, "the node name is taken; waiting for it to become free", "name", l.cfg.Name, "other_store", other.SID.Short(),
-		"other_peer", other.Peer, "other_alive", r.alive || r.answered, "at_most", l.cfg.Times.Name)
+	rg.log.status(slog.LevelWarn, "the node name is taken; waiting for it to become free",
+		"name", rg.cfg.Name, "other_store", other.SID.Short(),
+		"other_peer", other.Peer, "other_alive", r.alive || r.answered, "at_most", rg.cfg.Times.Name)
 	return false, nil
 }
 
-// answers reports whether a process runs the store at its registered address. This node may have taken
-// over that address.
-func (l *Lifecycle) answers(ctx context.Context, st *hashring.Store) bool {
-	if st.Peer == l.cfg.Peer {
-		return false
-	}
-	var out clusterResponse
-	return l.ask(ctx, st.Peer, methodCluster, l.introduction(), &out) == nil && out.SID == st.SID
-}
-
 // replace proposes that this store replace the dead one.
-func (l *Lifecycle) replace(ctx context.Context, old *hashring.Store, reg *registration) (bool, error) {
-	_, err := l.Propose(ctx, hashring.Command{Kind: hashring.KindReplaceStore,
-		ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: l.me()}})
+func (rg *registrar) replace(ctx context.Context, old *hashring.Store) (bool, error) {
+	_, err := rg.proposer.propose(ctx, hashring.Command{Kind: hashring.KindReplaceStore,
+		ReplaceStore: &hashring.ReplaceStore{Old: old.SID, Boot: old.Boot, Store: rg.self.entry()}})
 	switch {
 	case err == nil:
-		l.log.Info("this store replaces the node's dead store", "dead_store", old.SID.Short(), "store", l.self.Short())
+		rg.log.Info("this store replaces the node's dead store", "dead_store", old.SID.Short(), "store", rg.self.sid.Short())
 	case errors.Is(err, hashring.ErrSame):
 		return true, nil
 	case errors.Is(err, hashring.ErrLastFull):
-		l.logStatus(slog.LevelWarn, "the dead store of this node cannot be replaced yet: bring its data directory back, or wait for the other replicas",
+		rg.log.status(slog.LevelWarn,
+			"the dead store of this node cannot be replaced yet: bring its data directory back, or wait for the other replicas",
 			"dead_store", old.SID.Short(), "reason", err)
 		return false, nil
 	case errors.Is(err, hashring.ErrUnknownStore), errors.Is(err, hashring.ErrNameTaken):
 		return false, nil // the ring has changed; the next try sees it
 	}
-	return l.registerAnswer(ctx, err, reg)
+	return rg.registerAnswer(ctx, err)
 }
 
 // errReplaced stops a process whose store was presumed dead and replaced.
@@ -106,23 +91,12 @@ var ErrRemoved = errors.New("this node was removed from its cluster")
 // replacedError returns the error that stops a retired store.
 func replacedError(me *hashring.Store) error {
 	if me.Successor.IsZero() {
-		return fmt.Errorf("%w: store %s of node %s is retired, and its data directory is no longer needed. To run a node here again, start it with an "+
+		return fmt.Errorf("%w: store %s of node %s is retired, and its data directory is no longer needed. "+
+			"To run a node here again, start it with an "+
 			"empty data directory", ErrRemoved, me.SID.Short(), me.Node)
 	}
-	return fmt.Errorf("%w: store %s of node %s was presumed dead, and store %s replaced it. This data directory is no longer of use to the "+
+	return fmt.Errorf("%w: store %s of node %s was presumed dead, and store %s replaced it. "+
+		"This data directory is no longer of use to the "+
 		"cluster: to run a node here, start it with an empty data directory, and with another --name if the replacement runs elsewhere",
 		errReplaced, me.SID.Short(), me.Node, me.Successor.Short())
-}
-
-// growLists adds one store to each replica list that is too short.
-func (l *Lifecycle) growLists(ctx context.Context, places []hashring.Place) error {
-	if len(places) == 0 {
-		return nil
-	}
-	places = places[:min(len(places), hashring.MaxPlaces)]
-	err := l.ensure(ctx, hashring.Command{Kind: hashring.KindGrow, Grow: &hashring.Grow{Places: places}})
-	if err == nil {
-		l.log.Info("replica lists extended", "partitions", len(places))
-	}
-	return err
 }

@@ -12,8 +12,7 @@ import (
 )
 
 func TestReplaceVerdict(t *testing.T) {
-	const level = hashring.FeatureBuilding
-	dead := replacing{able: true, feature: level, patience: time.Minute}
+	dead := replacing{patience: time.Minute}
 	with := func(change func(*replacing)) replacing {
 		r := dead
 		change(&r)
@@ -30,10 +29,6 @@ func TestReplaceVerdict(t *testing.T) {
 		"answers, though not in gossip": {with(func(r *replacing) { r.answered = true }), replaceWait},
 		"alive for too long":            {with(func(r *replacing) { r.alive = true; late(r) }), replaceEnd},
 		"answers for too long":          {with(func(r *replacing) { r.answered = true; late(r) }), replaceEnd},
-		"switched off":                  {with(func(r *replacing) { r.able = false }), replaceWait},
-		"switched off for too long":     {with(func(r *replacing) { r.able = false; late(r) }), replaceEnd},
-		"an old binary in the ring":     {with(func(r *replacing) { r.feature-- }), replaceWait},
-		"an old binary for too long":    {with(func(r *replacing) { r.feature--; late(r) }), replaceEnd},
 	} {
 		if got := c.r.verdict(); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
@@ -45,12 +40,19 @@ func TestAStoreSpeaksForItself(t *testing.T) {
 	me, other := hashring.SID{1}, hashring.SID{2}
 	v := gossip.NewView(me, []gossip.Member{{Meta: gossip.Meta{SID: other}, State: gossip.Alive}})
 	dead, built := hashring.SID{3}, hashring.SID{4}
-	ring := hashring.NewRing(&hashring.State{Version: 2, Feature: hashring.FeatureBuilding,
-		Stores: []hashring.Store{{SID: me, State: hashring.StoreUp}, {SID: other, State: hashring.StoreUp}, {SID: built, State: hashring.StoreUp}},
+	ring := hashring.NewRing(&hashring.State{
+		Version: 2,
+		Feature: hashring.FeatureMin,
+		Stores: []hashring.Store{
+			{SID: me, State: hashring.StoreUp},
+			{SID: other, State: hashring.StoreUp},
+			{SID: built, State: hashring.StoreUp},
+		},
 		Partitions: []hashring.Partition{
 			{Epoch: 1, Replicas: []hashring.SID{me, built}, Building: []hashring.SID{built}, Session: 1},
 			{Epoch: 1, Replicas: []hashring.SID{other, built}, Building: []hashring.SID{built}, Session: 1},
-			{Epoch: 1, Replicas: []hashring.SID{other, me}, Building: []hashring.SID{me}, Session: 1}}})
+			{Epoch: 1, Replicas: []hashring.SID{other, me}, Building: []hashring.SID{me}, Session: 1}},
+	})
 	filled := func(sid hashring.SID, partitions ...uint32) hashring.Command {
 		c := &hashring.Filled{}
 		for _, p := range partitions {
@@ -59,17 +61,35 @@ func TestAStoreSpeaksForItself(t *testing.T) {
 		return hashring.Command{Kind: hashring.KindFilled, Filled: c}
 	}
 	place := func(kind hashring.PlaceKind, partition uint32, from hashring.SID) hashring.Command {
-		return hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{{Kind: kind, Partition: partition, From: from}}}}
+		return hashring.Command{
+			Kind:   hashring.KindPlaces,
+			Places: &hashring.Places{Changes: []hashring.PlaceChange{{Kind: kind, Partition: partition, From: from}}},
+		}
 	}
 	for name, c := range map[string]struct {
 		c  hashring.Command
 		ok bool
 	}{
-		"registers":             {hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: me}}}, true},
-		"registers another":     {hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: other}}}, false},
-		"replaces the dead":     {hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: dead, Store: hashring.Store{SID: me}}}, true},
-		"replaces the living":   {hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: other, Store: hashring.Store{SID: me}}}, false},
-		"replaces for another":  {hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: dead, Store: hashring.Store{SID: other}}}, false},
+		"registers": {hashring.Command{
+			Kind:     hashring.KindRegister,
+			Register: &hashring.Register{Store: hashring.Store{SID: me}},
+		}, true},
+		"registers another": {hashring.Command{
+			Kind:     hashring.KindRegister,
+			Register: &hashring.Register{Store: hashring.Store{SID: other}},
+		}, false},
+		"replaces the dead": {hashring.Command{
+			Kind:         hashring.KindReplaceStore,
+			ReplaceStore: &hashring.ReplaceStore{Old: dead, Store: hashring.Store{SID: me}},
+		}, true},
+		"replaces the living": {hashring.Command{
+			Kind:         hashring.KindReplaceStore,
+			ReplaceStore: &hashring.ReplaceStore{Old: other, Store: hashring.Store{SID: me}},
+		}, false},
+		"replaces for another": {hashring.Command{
+			Kind:         hashring.KindReplaceStore,
+			ReplaceStore: &hashring.ReplaceStore{Old: dead, Store: hashring.Store{SID: other}},
+		}, false},
 		"has filled":            {filled(built, 0), true},
 		"no owner has filled":   {filled(built, 0, 1), false},
 		"a builder has filled":  {filled(built, 2), false},
@@ -83,7 +103,10 @@ func TestAStoreSpeaksForItself(t *testing.T) {
 		"without the place":     {place(hashring.PlaceReturned, 1, dead), false}, // V13: only a full owner has all of it
 		"while it is built":     {place(hashring.PlaceReturned, 2, dead), false},
 		"hands itself over":     {place(hashring.PlaceReturned, 0, me), false},
-		"reports another's end": {hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: other, State: hashring.StoreSuspect}}, true},
+		"reports another's end": {hashring.Command{
+			Kind:          hashring.KindSetStoreState,
+			SetStoreState: &hashring.SetStoreState{SID: other, State: hashring.StoreSuspect},
+		}, true},
 	} {
 		if err := authorize(&c.c, me, v, ring); (err == nil) != c.ok {
 			t.Errorf("%s: %v", name, err)
@@ -91,10 +114,11 @@ func TestAStoreSpeaksForItself(t *testing.T) {
 	}
 }
 
-// rebuilding switches a node on for building replicas. A wiped node waits for its name as
+// rebuilding lets the leader give places to other stores. A wiped node waits for its name as
 // long as gossip may need to see that its old store is gone.
 func rebuilding(c *Config) {
-	c.Rebuild, c.Feature, c.Times.Name = true, hashring.FeatureBuilding, 20*time.Second
+	c.Reaches = nil
+	c.Times.Name = 20 * time.Second
 }
 
 func TestLifeWipedNodeTakesItsStoresPlace(t *testing.T) {
@@ -105,7 +129,6 @@ func TestLifeWipedNodeTakesItsStoresPlace(t *testing.T) {
 	startAll(nodes)
 	awaitRing(t, nodes, 3, 3)
 	awaitVoters(t, nodes, 3)
-	lifeEventually(t, "the feature level rises", func() bool { return nodes[0].life.Ring().Feature >= hashring.FeatureBuilding })
 
 	victim := nodes[2]
 	old := victim.sid
@@ -142,13 +165,14 @@ func TestLifeALiveStoreIsNotReplaced(t *testing.T) {
 	nodes[0].change = rebuilding
 	startAll(nodes)
 	awaitRing(t, nodes, 1, 1)
-	lifeEventually(t, "the feature level rises", func() bool { return nodes[0].life.Ring().Feature >= hashring.FeatureBuilding })
 	twin := newLifeNode(t, "twin", 0)
-	twin.name, twin.join, twin.change = "n1", []string{nodes[0].gossipAddr}, rebuilding
+	twin.name = "n1"
+	twin.join = []string{nodes[0].gossipAddr}
+	twin.change = rebuilding
 	twin.start()
 	err := <-twin.fatal
 	var taken *nameTakenError
-	if !errors.As(err, &taken) || !taken.Alive {
+	if !errors.As(err, &taken) {
 		t.Fatalf("got %v", err)
 	}
 	if st, _ := nodes[0].life.Ring().Store(nodes[0].sid); st.State != hashring.StoreUp {
@@ -162,7 +186,6 @@ func TestLifeAReplacedStoreEnds(t *testing.T) {
 	nodes[0].change = rebuilding
 	startAll(nodes)
 	awaitRing(t, nodes, 1, 1)
-	lifeEventually(t, "the feature level rises", func() bool { return nodes[0].life.Ring().Feature >= hashring.FeatureBuilding })
 	next := *nodes[0].life.Ring().State
 	next.Version += 1000 // as if it came from elsewhere
 	next.Stores = slices.Clone(next.Stores)
@@ -174,7 +197,7 @@ func TestLifeAReplacedStoreEnds(t *testing.T) {
 	for p := range next.Partitions {
 		next.Partitions[p].Replicas = []hashring.SID{fresh.SID}
 	}
-	nodes[0].life.learn(&next)
+	nodes[0].life.rings.learn(&next)
 	if err := <-nodes[0].fatal; !errors.Is(err, errReplaced) {
 		t.Fatalf("got %v", err)
 	}

@@ -45,11 +45,11 @@ type queuedReport struct {
 type reportQueue struct {
 	mu     sync.Mutex
 	held   map[reportKey]queuedReport
-	signal chan struct{} // holds a token while the queue may be non-empty
+	signal signal // raised while the queue may be non-empty
 }
 
 func newReportQueue() *reportQueue {
-	return &reportQueue{held: map[reportKey]queuedReport{}, signal: make(chan struct{}, 1)}
+	return &reportQueue{held: map[reportKey]queuedReport{}, signal: newSignal()}
 }
 
 // add queues reports. It does not retain the slice.
@@ -63,14 +63,7 @@ func (w *reportQueue) add(reports []strong.Report) {
 		}
 	}
 	w.mu.Unlock()
-	w.wake()
-}
-
-func (w *reportQueue) wake() {
-	select {
-	case w.signal <- struct{}{}:
-	default:
-	}
+	w.signal.raise()
 }
 
 // take empties the queue and returns the reports sorted by partition and kind, omitting those that r has
@@ -87,7 +80,8 @@ func (w *reportQueue) take(r *hashring.Ring) []queuedReport {
 		}
 	}
 	slices.SortFunc(out, func(a, b queuedReport) int {
-		return cmp.Or(cmp.Compare(a.report.Partition, b.report.Partition), cmp.Compare(a.report.Kind, b.report.Kind), a.report.Prefer.Compare(b.report.Prefer))
+		return cmp.Or(cmp.Compare(a.report.Partition, b.report.Partition), cmp.Compare(a.report.Kind, b.report.Kind),
+			a.report.Prefer.Compare(b.report.Prefer))
 	})
 	return out
 }
@@ -112,5 +106,9 @@ func outdated(r *hashring.Ring, w *strong.Report) bool {
 		return false
 	}
 	c := r.Partitions[w.Partition].Strong
-	return c != nil && (c.Epoch > w.Epoch || c.Epoch == w.Epoch && c.Activated && w.Kind == strong.Activate)
+	if c == nil {
+		return false
+	}
+	alreadyActive := w.Kind == strong.Activate && c.Epoch == w.Epoch && c.Activated
+	return c.Epoch > w.Epoch || alreadyActive
 }

@@ -16,14 +16,13 @@ import (
 // goes to its successor.
 const reportTimeout = 700 * time.Millisecond
 
-// methodReports delivers reports on strong partitions to the Raft leader. The name "words", here and in
-// reportsRequest, is part of the wire format and must not change.
-const methodReports = "words"
+// methodReports delivers reports on strong partitions to the Raft leader.
+const methodReports = "reports"
 
 // reportsRequest carries reports from the caller's own store.
 type reportsRequest struct {
 	head
-	Reports []strong.Report `json:"words"`
+	Reports []strong.Report `json:"reports"`
 }
 
 // reportsResponse says that the leader accepted the call, or names the likely leader.
@@ -36,27 +35,45 @@ type reportsResponse struct {
 
 var errNoLeader = errors.New("no leader of the Raft group is known")
 
-// Report queues a shard's reports for the failover controller. It does not block or retain the slice.
-func (l *Lifecycle) Report(reports []strong.Report) { l.reports.add(reports) }
+// failoverController is the part of *leader.Leader that a reporter uses. Both methods return false unless this
+// node is the Raft leader.
+type failoverController interface {
+	Take(reports []strong.Report) bool
+	Move(partition uint32, to hashring.SID) bool
+}
 
-// reportLoop delivers the shards' reports to the Raft leader. New reports queue up during a delivery.
-func (l *Lifecycle) reportLoop(ctx context.Context) {
+// reporter carries the shards' reports and the operator's requests to the failover controller, which runs on the
+// Raft leader.
+type reporter struct {
+	cfg        *Config
+	log        *statusLog
+	self       *start
+	rings      *ringCopy
+	links      *links
+	group      *votingGroup
+	controller failoverController
+
+	queue *reportQueue
+}
+
+// run delivers the shards' reports to the Raft leader. New reports queue up during a delivery.
+func (rp *reporter) run(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.reports.signal:
+		case <-rp.queue.signal:
 		}
-		todo := l.reports.take(l.ring.Load())
+		todo := rp.queue.take(rp.rings.current())
 		for len(todo) > 0 {
 			n := min(len(todo), reportsPerCall)
-			if err := l.deliver(ctx, todo[:n]); err != nil {
-				l.log.Debug("reports on strong partitions not delivered yet", "reports", len(todo), "error", err)
-				l.reports.putBack(todo)
-				if !l.sleep(ctx, l.cfg.Times.Report) {
+			if err := rp.deliver(ctx, todo[:n]); err != nil {
+				rp.log.Debug("reports on strong partitions not delivered yet", "reports", len(todo), "error", err)
+				rp.queue.putBack(todo)
+				if !sleep(ctx, rp.cfg.Times.Report) {
 					return
 				}
-				l.reports.wake()
+				rp.queue.signal.raise()
 				break
 			}
 			todo = todo[n:]
@@ -67,26 +84,26 @@ func (l *Lifecycle) reportLoop(ctx context.Context) {
 // deliver passes reports to the failover controller, on this node or on the leader. A non-voter is not
 // told about elections and may know only a former leader, so it tries the other nodes in turn and follows
 // their redirects.
-func (l *Lifecycle) deliver(ctx context.Context, held []queuedReport) error {
+func (rp *reporter) deliver(ctx context.Context, held []queuedReport) error {
 	reports := make([]strong.Report, len(held))
 	for i := range held {
 		reports[i] = held[i].report
 	}
-	if l.acceptReports(reports) {
+	if rp.controller.Take(reports) {
 		return nil
 	}
-	parts := l.parts.Load()
-	if parts == nil {
+	if !rp.links.started() {
 		return errNoLeader
 	}
 	var known ringraft.NotLeaderError
-	known.Leader, known.Addr = parts.raft.Leader()
-	timeout := l.cfg.RoundTrip().Stretch(reportTimeout, 2*peer.CallTrips+2) // a call, and another after a redirect
+	known.Leader, known.Addr = rp.links.raft().Leader()
+	timeout := rp.cfg.RoundTrip().Stretch(reportTimeout, 2*peer.CallTrips+2) // a call, and another after a redirect
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := errNoLeader
-	for _, addr := range l.leaderAddrs(parts, &known) {
-		if err = l.reportAt(ctx, addr, reports); err == nil || ctx.Err() != nil {
+	for _, addr := range rp.group.leaderAddrs(&known) {
+		err = rp.reportAt(ctx, addr, reports)
+		if err == nil || ctx.Err() != nil {
 			break
 		}
 	}
@@ -94,33 +111,28 @@ func (l *Lifecycle) deliver(ctx context.Context, held []queuedReport) error {
 }
 
 // reportAt sends reports to addr and follows one redirect.
-func (l *Lifecycle) reportAt(ctx context.Context, addr string, reports []strong.Report) error {
+func (rp *reporter) reportAt(ctx context.Context, addr string, reports []strong.Report) error {
 	for range 2 {
 		var out reportsResponse
-		if err := l.ask(ctx, addr, methodReports, reportsRequest{head{payloadFormat}, reports}, &out); err != nil {
+		if err := rp.links.ask(ctx, addr, methodReports, reportsRequest{currentHead, reports}, &out); err != nil {
 			return err
 		}
 		if out.Taken {
 			return nil
 		}
-		l.hint(out.Leader, out.LeaderAt)
-		if addr = out.LeaderAt; addr == "" || addr == l.cfg.Peer {
+		rp.group.hint(out.Leader, out.LeaderAt)
+		addr = out.LeaderAt
+		if addr == "" || addr == rp.cfg.Peer {
 			break
 		}
 	}
 	return errNoLeader
 }
 
-// acceptReports passes reports to the local controller. It returns false if this node is not the leader.
-func (l *Lifecycle) acceptReports(reports []strong.Report) bool {
-	b := l.session.Load()
-	return b != nil && b.accept(reports)
-}
-
 // onReports serves methodReports. A store may send only its own reports.
-func (l *Lifecycle) onReports(_ context.Context, _ *components, from peer.Hello, payload []byte) (versioned, error) {
+func (rp *reporter) onReports(_ context.Context, from peer.Hello, payload []byte) (versioned, error) {
 	var in reportsRequest
-	if err := errors.Join(decodePayload(payload, &in), l.member(from)); err != nil {
+	if err := errors.Join(decodePayload(payload, &in), rp.self.checkMember(from)); err != nil {
 		return nil, err
 	}
 	if len(in.Reports) > reportsPerCall {
@@ -131,9 +143,9 @@ func (l *Lifecycle) onReports(_ context.Context, _ *components, from peer.Hello,
 			return nil, fmt.Errorf("store %s may not act for store %s", from.SID.Short(), w.From.Short())
 		}
 	}
-	out := reportsResponse{head: head{payloadFormat}, Taken: l.acceptReports(in.Reports)}
+	out := reportsResponse{head: currentHead, Taken: rp.controller.Take(in.Reports)}
 	if !out.Taken {
-		out.Leader, out.LeaderAt = l.Leader()
+		out.Leader, out.LeaderAt = rp.group.leader()
 	}
 	return out, nil
 }

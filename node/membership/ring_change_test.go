@@ -35,7 +35,13 @@ func newChangeNode(b *testing.B, name string) *changeNode {
 	n := &changeNode{began: time.Now()}
 	sid := s.Identity().SID
 	for i := range 2 {
-		n.cores = append(n.cores, core.New(step.Config{Self: sid, Shard: i, Shards: 2, Rand: rand.New(rand.NewPCG(1, uint64(i))), Starts: 1}, s))
+		n.cores = append(n.cores, core.New(step.Config{
+			Self:   sid,
+			Shard:  i,
+			Shards: 2,
+			Rand:   rand.New(rand.NewPCG(1, uint64(i))),
+			Starts: 1,
+		}, s))
 		n.step(step.Event{Confirmed: true})
 	}
 	n.life = New(Config{Name: name, Peer: name, Store: s, Feature: hashring.FeatureMax, Log: slog.New(slog.DiscardHandler),
@@ -83,13 +89,17 @@ func BenchmarkRingChange(b *testing.B) {
 			}
 			members := []gossip.Member{{Meta: from.life.meta(), State: gossip.Alive}, {Meta: to.life.meta(), State: gossip.Alive}}
 			for _, n := range []*changeNode{from, to} {
-				n.life.parts.Store(&components{gossip: fakeGossip{gossip.NewView(n.life.self, members)}, peer: &fakePeer{routes, n.life}, raft: fakeRaft{}})
+				n.life.links.parts.Store(&components{
+					gossip: fakeGossip{gossip.NewView(n.life.self.sid, members)},
+					peer:   &fakePeer{routes, n.life},
+					raft:   fakeRaft{},
+				})
 			}
 			change := func() {
-				from.life.learn(st)
-				from.life.push(context.Background())
-				if to.life.version() != st.Version {
-					b.Fatalf("ring %d is not known, %d is", st.Version, to.life.version())
+				from.life.rings.learn(st)
+				from.life.pusher.pushAndWait(context.Background())
+				if to.life.rings.version() != st.Version {
+					b.Fatalf("ring %d is not known, %d is", st.Version, to.life.rings.version())
 				}
 				st = moved(st, 4)
 			}
@@ -124,13 +134,18 @@ func changeRing(b *testing.B, partitions, stores int, nodes ...*changeNode) *has
 		must(b, err)
 		st = next
 	}
-	apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.SID{0xc}, Replicas: 3, Feature: hashring.FeatureMax}})
+	apply(hashring.Command{
+		Kind: hashring.KindInit,
+		Init: &hashring.Init{Cluster: hashring.SID{0xc}, Replicas: 3, Feature: hashring.FeatureMax},
+	})
 	first := &hashring.FirstRing{Partitions: partitions}
 	for i := range stores {
 		s := hashring.Store{SID: hashring.SID{byte(i + 1), 1}, Node: fmt.Sprintf("n%02d", i), API: fmt.Sprintf("10.0.0.%d:7400", i),
 			Gossip: fmt.Sprintf("10.0.0.%d:7401", i), Peer: fmt.Sprintf("10.0.0.%d:7402", i), Boot: 1, FeatureMax: hashring.FeatureMax}
 		if i < len(nodes) {
-			s.SID, s.Node, s.Peer = nodes[i].life.self, nodes[i].life.cfg.Name, nodes[i].life.cfg.Peer
+			s.SID = nodes[i].life.self.sid
+			s.Node = nodes[i].life.cfg.Name
+			s.Peer = nodes[i].life.cfg.Peer
 		}
 		apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: s}})
 		first.Stores = append(first.Stores, s.SID)

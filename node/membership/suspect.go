@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/hashring/ringraft"
 	"github.com/quoratedb/quorate/node/store"
 )
 
@@ -24,67 +23,76 @@ import (
 // errOriginal stops a copy of a store whose original is running.
 var errOriginal = errors.New("another process runs this store")
 
-// unfit returns why the store must not serve, or nil.
-func (l *Lifecycle) unfit() error { return l.cfg.Unfit }
+// retirement takes an unfit store out of service, as far as its data and its vote can be spared.
+type retirement struct {
+	cfg      *Config
+	log      *statusLog
+	self     *start
+	rings    *ringCopy
+	links    *links
+	group    *votingGroup
+	fetcher  *fetcher
+	proposer *proposer
+}
 
-// suspectLoop waits until the store can be replaced.
-func (l *Lifecycle) suspectLoop(ctx context.Context) {
-	if err := l.AwaitReplaceable(ctx); err == nil {
-		l.cfg.OnReplaceable()
+// run waits until the store can be replaced.
+func (rt *retirement) run(ctx context.Context) {
+	if err := rt.awaitReplaceable(ctx); err == nil {
+		rt.cfg.OnReplaceable()
 	} else if ctx.Err() == nil {
-		l.fatal(err)
+		rt.self.fatal(err)
 	}
 }
 
-// AwaitReplaceable returns once this store is suspect or out of the ring, and its peers hold all its data.
+// awaitReplaceable returns once this store is suspect or out of the ring, and its peers hold all its data.
 // A store found damaged while serving is marked suspect only at that point, because it may hold the last
 // copy of what it can still read.
-func (l *Lifecycle) AwaitReplaceable(ctx context.Context) error {
+func (rt *retirement) awaitReplaceable(ctx context.Context) error {
 	began := time.Now()
 	for {
-		done, err := l.replaceable(ctx, time.Since(began))
+		done, err := rt.replaceable(ctx, time.Since(began))
 		if done || err != nil {
 			return err
 		}
-		if !l.sleep(ctx, l.cfg.Times.Poll) {
+		if !sleep(ctx, rt.cfg.Times.Poll) {
 			return ctx.Err()
 		}
 	}
 }
 
 // replaceable makes one attempt for AwaitReplaceable.
-func (l *Lifecycle) replaceable(ctx context.Context, waited time.Duration) (bool, error) {
-	l.Refresh(ctx)
-	r := l.ring.Load()
+func (rt *retirement) replaceable(ctx context.Context, waited time.Duration) (bool, error) {
+	rt.fetcher.refresh(ctx)
+	r := rt.rings.current()
 	if r == nil {
-		l.logStatus(slog.LevelWarn, "this node's store must not serve; waiting for a member of the cluster to provide the ring", "store", l.self.Short())
+		rt.log.status(slog.LevelWarn, "this node's store must not serve; waiting for a member of the cluster to provide the ring",
+			"store", rt.self.sid.Short())
 		return false, nil
 	}
-	st, ok := r.Store(l.self)
+	st, ok := r.Store(rt.self.sid)
 	if !ok || st.State == hashring.StoreRetired {
-		return ok || l.unfit() != nil, nil
+		return ok || rt.self.unfit() != nil, nil
 	}
-	if l.takenBack(st) {
+	if rt.takenBack(st) {
 		return true, nil
 	}
-	if busy, err := l.runsElsewhere(ctx, st, waited); busy || err != nil {
+	if busy, err := rt.runsElsewhere(ctx, st, waited); busy || err != nil {
 		return false, err
 	}
-	if r.Feature < hashring.FeatureBuilding {
-		l.logStatus(slog.LevelWarn, "this node's store must not serve, and cannot be replaced until every node runs a version that supports replacement", "feature_level", r.Feature)
-		return false, nil
-	}
-	last := r.LastFull(l.self)
+	last := r.LastFull(rt.self.sid)
 	switch {
-	case st.State != hashring.StoreSuspect && (l.unfit() != nil || last == nil):
-		l.markSuspect(ctx, st, r.Feature)
+	case st.State != hashring.StoreSuspect && (rt.self.unfit() != nil || last == nil):
+		rt.markSuspect(ctx, st)
 		return false, nil
 	case last != nil:
-		l.logStatus(slog.LevelError, "this node's store is damaged and keeps its data: its peers do not hold all of it yet", "reason", last)
+		rt.log.status(slog.LevelError, "this node's store is damaged and keeps its data: its peers do not hold all of it yet",
+			"reason", last)
 		return false, nil
 	}
-	if l.unfit() != nil && !voteSpared(l.self, l.Voters(ctx), r, l.parts.Load().gossip.View().Alive) {
-		l.logStatus(slog.LevelWarn, "this node's store is damaged and keeps its data: the Raft group needs its vote until another store has one", "store", l.self.Short())
+	if rt.self.unfit() != nil && !voteSpared(rt.self.sid, rt.group.voters(ctx), r, rt.links.view().Alive) {
+		rt.log.status(slog.LevelWarn,
+			"this node's store is damaged and keeps its data: the Raft group needs its vote until another store has one",
+			"store", rt.self.sid.Short())
 		return false, nil
 	}
 	return true, nil
@@ -112,52 +120,46 @@ func voteSpared(self hashring.SID, voters []hashring.SID, r *hashring.Ring, aliv
 }
 
 // markSuspect takes the store out of service in the whole cluster.
-func (l *Lifecycle) markSuspect(ctx context.Context, st *hashring.Store, feature uint16) {
-	ctx, cancel := context.WithTimeout(ctx, 2*l.callTimeout())
+func (rt *retirement) markSuspect(ctx context.Context, st *hashring.Store) {
+	ctx, cancel := context.WithTimeout(ctx, 2*rt.links.callTimeout())
 	defer cancel()
-	c := &hashring.SetStoreState{SID: l.self, State: hashring.StoreSuspect}
-	if feature >= hashring.FeatureRefound {
-		c.Boot = st.Boot // an operator may have taken the store back meanwhile
-	}
-	err := l.ensure(ctx, hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: c})
+	// The boot count makes it fail if an operator has taken the store back meanwhile.
+	c := &hashring.SetStoreState{SID: rt.self.sid, State: hashring.StoreSuspect, Boot: st.Boot}
+	err := rt.proposer.ensure(ctx, hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: c})
 	if err != nil {
-		l.logStatus(slog.LevelWarn, "this node's store must not serve; waiting for the Raft group to mark it suspect (if the group has permanently lost its majority, see `quorate ring recover`)", "error", err)
+		rt.log.status(slog.LevelWarn,
+			"this node's store must not serve; waiting for the Raft group to mark it suspect (if the group has "+
+				"permanently lost its majority, see `quorate ring recover`)", "error", err)
 		return
 	}
-	l.log.Warn("this node's store is marked suspect: it serves nothing until a new one takes its place", "store", l.self.Short())
+	rt.log.Warn("this node's store is marked suspect: it serves nothing until a new one takes its place", "store", rt.self.sid.Short())
 }
 
 // runsElsewhere reports whether another process runs this quarantined store. After Times.Name it returns
 // an error, which stops this process.
-func (l *Lifecycle) runsElsewhere(ctx context.Context, st *hashring.Store, waited time.Duration) (bool, error) {
+func (rt *retirement) runsElsewhere(ctx context.Context, st *hashring.Store, waited time.Duration) (bool, error) {
 	var q *store.QuarantinedError
-	if !errors.As(l.unfit(), &q) {
+	if !errors.As(rt.self.unfit(), &q) {
 		return false, nil
 	}
-	if !l.parts.Load().gossip.View().Alive(l.self) && !l.answers(ctx, st) {
+	if !rt.links.view().Alive(rt.self.sid) && !rt.links.answers(ctx, st) {
 		return false, nil
 	}
-	if waited >= l.cfg.Times.Name {
-		return true, fmt.Errorf("%w, node %s at %s: %w", errOriginal, st.Node, st.Peer, l.unfit())
+	if waited >= rt.cfg.Times.Name {
+		return true, fmt.Errorf("%w, node %s at %s: %w", errOriginal, st.Node, st.Peer, rt.self.unfit())
 	}
-	l.logStatus(slog.LevelWarn, "this store was rolled back or cloned, and another process may be running it; waiting to be sure", "store", l.self.Short(), "at_most", l.cfg.Times.Name)
+	rt.log.status(slog.LevelWarn, "this store was rolled back or cloned, and another process may be running it; waiting to be sure",
+		"store", rt.self.sid.Short(), "at_most", rt.cfg.Times.Name)
 	return true, nil
 }
 
-// noRaft is the raftGroup of a store whose Raft log cannot be trusted.
-type noRaft struct{}
-
-func (noRaft) HasState() bool                 { return false }
-func (noRaft) Bootstrap() error               { return errors.New("this store takes no part in the Raft group") }
-func (noRaft) Leader() (hashring.SID, string) { return hashring.SID{}, "" }
-func (noRaft) IsLeader() bool                 { return false }
-func (noRaft) LeaderCh() <-chan bool          { return nil }
-func (noRaft) Barrier(context.Context) error  { return &ringraft.NotLeaderError{} }
-func (noRaft) State() *hashring.State         { return nil }
-func (noRaft) Voters() []hashring.SID         { return nil }
-func (noRaft) Propose(context.Context, hashring.Command) (*hashring.State, error) {
-	return nil, &ringraft.NotLeaderError{}
-}
-func (noRaft) ReconcileVoters(context.Context, []hashring.SID, func(hashring.SID) string) error {
-	return &ringraft.NotLeaderError{}
+// takenBack reports whether the ring lets this rolled-back store serve again.
+func (rt *retirement) takenBack(st *hashring.Store) bool {
+	id := rt.cfg.Store.Identity()
+	if !id.TakenBack(st) {
+		return false
+	}
+	rt.log.status(slog.LevelWarn, "an operator has taken this node's store back: it serves what its directory holds",
+		"store", rt.self.sid.Short())
+	return true
 }

@@ -23,27 +23,31 @@ func (a answering) Ask(context.Context, string, string, []byte) ([]byte, peer.He
 
 func TestACertificateSpeaksOnlyForItsNode(t *testing.T) {
 	all := fakeLives(3)
-	a, b, c := all[0], all[1], all[2]
-	st := &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureTrust, Replicas: 3}
+	a := all[0]
+	b := all[1]
+	c := all[2]
+	st := &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureMin, Replicas: 3}
 	for _, l := range all {
 		must(t, l.cfg.Store.SetCluster(st.Cluster))
-		st.Stores = append(st.Stores, l.me())
+		st.Stores = append(st.Stores, l.self.entry())
 	}
-	a.publish(hashring.NewRing(st))
+	a.rings.publish(hashring.NewRing(st))
 	verified := func(l *Lifecycle, sid hashring.SID, boot uint64) peer.Hello {
-		h := l.Hello(1, hashring.FeatureMax)
-		h.SID, h.Boot, h.Verified = sid, boot, true
+		h := hello(l)
+		h.SID = sid
+		h.Boot = boot
+		h.Verified = true
 		return h
 	}
 	unregistered := hashring.SID{9}
 	owns := a.PeerHooks(peer.Config{}).Owns
-	if owns("c", a.self) || owns("c", b.self) || !owns("c", c.self) || !owns("c", unregistered) {
+	if owns("c", a.self.sid) || owns("c", b.self.sid) || !owns("c", c.self.sid) || !owns("c", unregistered) {
 		t.Error("wrong owners")
 	}
 
 	// c claims a late boot of a store that b is about to register.
-	must(t, a.recordProcess(verified(c, unregistered, 99), &clusterRequest{}))
-	must(t, a.acceptStart(verified(b, unregistered, 1), &clusterRequest{}))
+	must(t, a.admission.recordProcess(verified(c, unregistered, 99), &clusterRequest{}))
+	must(t, a.admission.acceptStart(verified(b, unregistered, 1), &clusterRequest{}))
 
 	// c takes b's name for a store of its own.
 	taken := hashring.Store{SID: unregistered, Node: "b", API: "h:1", Gossip: "h:2", Peer: "h:3", Boot: 1, State: hashring.StoreUp}
@@ -51,23 +55,25 @@ func TestACertificateSpeaksOnlyForItsNode(t *testing.T) {
 		{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: hashring.SID{8}, Boot: 1, Store: taken}}} {
 		encoded, err := hashring.EncodeCommand(cmd)
 		must(t, err)
-		payload, err := encodePayload(proposeRequest{head: head{payloadFormat}, Command: encoded})
+		payload, err := encodePayload(proposeRequest{head: currentHead, Command: encoded})
 		must(t, err)
-		if _, err := a.Control(t.Context(), verified(c, unregistered, 1), methodPropose, payload); err == nil || !strings.Contains(err.Error(), "may not act for node b") {
+		if _, err := a.Control(t.Context(), verified(c, unregistered, 1), methodPropose,
+			payload); err == nil || !strings.Contains(err.Error(), "may not act for node b") {
 			t.Errorf("%s: %v", cmd.Kind, err)
 		}
 	}
 
 	// c answers as if it ran b's store, or a copy of a's.
-	parts := *a.parts.Load()
-	a.parts.Store(&parts)
-	for sid, believed := range map[hashring.SID]bool{a.self: false, b.self: false, c.self: true} {
-		parts.peer = answering{with: clusterResponse{head: head{payloadFormat}, SID: sid}}
-		if err := a.ask(t.Context(), "c", methodCluster, a.introduction(), &clusterResponse{}); (err == nil) != believed {
+	parts := *a.links.parts.Load()
+	a.links.parts.Store(&parts)
+	for sid, believed := range map[hashring.SID]bool{a.self.sid: false, b.self.sid: false, c.self.sid: true} {
+		parts.peer = answering{with: clusterResponse{head: currentHead, SID: sid}}
+		if err := a.links.ask(t.Context(), "c", methodCluster, a.links.introduction(), &clusterResponse{}); (err == nil) != believed {
 			t.Errorf("an introduction answered for %s: %v", sid.Short(), err)
 		}
-		parts.peer = answering{with: surveyResponse{head: head{payloadFormat}, SID: sid}}
-		if err := a.askSlow(t.Context(), "c", methodSurvey, surveyRequest{head: head{payloadFormat}}, &surveyResponse{}); (err == nil) != believed {
+		parts.peer = answering{with: surveyResponse{head: currentHead, SID: sid}}
+		if err := a.refounder.askSlow(t.Context(), "c", methodSurvey, surveyRequest{head: currentHead},
+			&surveyResponse{}); (err == nil) != believed {
 			t.Errorf("a survey answered for %s: %v", sid.Short(), err)
 		}
 	}
@@ -77,23 +83,28 @@ func TestACertificateSpeaksOnlyForItsNode(t *testing.T) {
 func TestAPlainPeerCannotChangeAccess(t *testing.T) {
 	all := fakeLives(2)
 	a, b := all[0], all[1]
-	st := &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureTrust, Replicas: 3}
+	st := &hashring.State{Version: 1, Cluster: hashring.SID{7}, Feature: hashring.FeatureMin, Replicas: 3}
 	for _, l := range all {
 		must(t, l.cfg.Store.SetCluster(st.Cluster))
-		st.Stores = append(st.Stores, l.me())
+		st.Stores = append(st.Stores, l.self.entry())
 	}
-	a.publish(hashring.NewRing(st))
-	parts, leader := *a.parts.Load(), &committing{state: st}
+	a.rings.publish(hashring.NewRing(st))
+	parts, leader := *a.links.parts.Load(), &committing{state: st}
 	parts.raft = leader
-	a.parts.Store(&parts)
-	for _, cmd := range []hashring.Command{{Kind: hashring.KindCreateToken, CreateToken: &access.Token{Name: "t", Rules: access.Everything}},
-		{Kind: hashring.KindRevokeToken, RevokeToken: &hashring.RevokeToken{Name: "t"}}, {Kind: hashring.KindRequireTrust, RequireTrust: &hashring.RequireTrust{}}} {
+	a.links.parts.Store(&parts)
+	for _, cmd := range []hashring.Command{
+		{Kind: hashring.KindCreateToken, CreateToken: &access.Token{Name: "t", Rules: access.Everything}},
+		{Kind: hashring.KindRevokeToken, RevokeToken: &hashring.RevokeToken{Name: "t"}},
+		{Kind: hashring.KindRequireTrust, RequireTrust: &hashring.RequireTrust{}},
+	} {
 		encoded, err := hashring.EncodeCommand(cmd)
 		must(t, err)
-		payload, err := encodePayload(proposeRequest{head: head{payloadFormat}, Command: encoded})
+		payload, err := encodePayload(proposeRequest{head: currentHead, Command: encoded})
 		must(t, err)
 		for _, verified := range []bool{false, true} {
-			from, before, out := b.Hello(1, hashring.FeatureMax), leader.commands, proposeResponse{}
+			from := hello(b)
+			before := leader.commands
+			out := proposeResponse{}
 			from.Verified = verified
 			answer, err := a.Control(t.Context(), from, methodPropose, payload)
 			must(t, err)

@@ -54,8 +54,8 @@ func (f *fakePeer) Ask(ctx context.Context, addr, method string, payload []byte)
 	if to == nil {
 		return nil, peer.Hello{}, errors.New("no route to " + addr)
 	}
-	b, err := to.Control(ctx, f.from.Hello(1, hashring.FeatureMax), method, payload)
-	return b, to.Hello(1, hashring.FeatureMax), err
+	b, err := to.Control(ctx, hello(f.from), method, payload)
+	return b, hello(to), err
 }
 
 // fakeRaft is never the leader.
@@ -73,14 +73,25 @@ func fakeLives(n int) []*Lifecycle {
 	var members []gossip.Member
 	for i := range n {
 		name := string(rune('a' + i))
-		l := New(Config{Name: name, Peer: name, Expect: n, Join: true, Store: &fakeStore{store.Identity{SID: hashring.SID{byte(i + 1)}, Boot: 1}},
-			Log: slog.New(slog.DiscardHandler), OnFatal: func(error) {}})
+		l := New(Config{
+			Name:    name,
+			Peer:    name,
+			Expect:  n,
+			Join:    true,
+			Store:   &fakeStore{store.Identity{SID: hashring.SID{byte(i + 1)}, Boot: 1}},
+			Log:     slog.New(slog.DiscardHandler),
+			OnFatal: func(error) {},
+		})
 		routes[name] = l
 		all = append(all, l)
 		members = append(members, gossip.Member{Meta: l.meta(), State: gossip.Alive})
 	}
 	for _, l := range all {
-		l.parts.Store(&components{gossip: fakeGossip{gossip.NewView(l.self, members)}, peer: &fakePeer{routes, l}, raft: fakeRaft{}})
+		l.links.parts.Store(&components{
+			gossip: fakeGossip{gossip.NewView(l.self.sid, members)},
+			peer:   &fakePeer{routes, l},
+			raft:   fakeRaft{},
+		})
 	}
 	return all
 }
@@ -95,8 +106,8 @@ func promiseOf(l *Lifecycle) store.Promise {
 func askPromise(t *testing.T, from, to *Lifecycle, set hashring.SID) promiseResponse {
 	t.Helper()
 	var out promiseResponse
-	err := from.ask(context.Background(), to.cfg.Name, methodPromise,
-		promiseRequest{head{payloadFormat}, set, []hashring.SID{from.self, to.self}}, &out)
+	err := from.links.ask(context.Background(), to.cfg.Name, methodPromise,
+		promiseRequest{currentHead, set, []hashring.SID{from.self.sid, to.self.sid}}, &out)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,11 +116,13 @@ func askPromise(t *testing.T, from, to *Lifecycle, set hashring.SID) promiseResp
 
 func TestPromiseIsToOneSetOnly(t *testing.T) {
 	l := fakeLives(3)
-	a, b, c := l[0], l[1], l[2]
+	a := l[0]
+	b := l[1]
+	c := l[2]
 	setC, setB := hashring.SID{0xc}, hashring.SID{0xb}
 	// c initiates and gets a's promise; then b wants a too and is refused.
-	must(t, c.cfg.Store.SetPromise(store.Promise{Set: setC, Initiator: c.self}))
-	if out := askPromise(t, c, a, setC); out.Set != setC || promiseOf(a).Initiator != c.self {
+	must(t, c.cfg.Store.SetPromise(store.Promise{Set: setC, Initiator: c.self.sid}))
+	if out := askPromise(t, c, a, setC); out.Set != setC || promiseOf(a).Initiator != c.self.sid {
 		t.Fatalf("%+v", out)
 	}
 	if out := askPromise(t, c, a, setC); out.Set != setC {
@@ -126,7 +139,7 @@ func TestPromiseIsToOneSetOnly(t *testing.T) {
 		t.Fatalf("a is still bound to a dead set: %+v", out)
 	}
 	// b, an initiator itself, does not give way to the higher c.
-	must(t, b.cfg.Store.SetPromise(store.Promise{Set: setB, Initiator: b.self}))
+	must(t, b.cfg.Store.SetPromise(store.Promise{Set: setB, Initiator: b.self.sid}))
 	if out := askPromise(t, c, b, setC); out.Set != setB {
 		t.Fatalf("the lower initiator gave way: %+v", out)
 	}
@@ -142,8 +155,8 @@ func TestPromiseIsRefusedInACluster(t *testing.T) {
 
 func TestPromiseHoldsWhenItsInitiatorIsSilent(t *testing.T) {
 	l := fakeLives(3)
-	must(t, l[1].cfg.Store.SetPromise(store.Promise{Set: hashring.SID{9}, Initiator: l[2].self}))
-	delete(l[1].parts.Load().peer.(*fakePeer).to, "c") // the initiator does not answer
+	must(t, l[1].cfg.Store.SetPromise(store.Promise{Set: hashring.SID{9}, Initiator: l[2].self.sid}))
+	delete(l[1].links.parts.Load().peer.(*fakePeer).to, "c") // the initiator does not answer
 	if out := askPromise(t, l[0], l[1], hashring.SID{5}); out.Set != (hashring.SID{9}) {
 		t.Fatalf("%+v", out)
 	}
@@ -153,33 +166,33 @@ func TestOnlyTheLowestBeginsAndOnlyWithAllPromises(t *testing.T) {
 	l := fakeLives(3)
 	ctx := context.Background()
 	for _, x := range l[1:] {
-		must(t, x.tryCluster(ctx, x.parts.Load()))
-		if !promiseOf(x).Set.IsZero() || !x.cluster().IsZero() {
+		must(t, x.founder.tryCluster(ctx))
+		if !promiseOf(x).Set.IsZero() || !x.self.cluster().IsZero() {
 			t.Fatal("a higher store id began")
 		}
 	}
 	must(t, l[2].cfg.Store.SetPromise(store.Promise{Set: hashring.SID{9}, Initiator: hashring.SID{0xff}}))
-	must(t, l[0].tryCluster(ctx, l[0].parts.Load()))
-	if !l[0].cluster().IsZero() {
+	must(t, l[0].founder.tryCluster(ctx))
+	if !l[0].self.cluster().IsZero() {
 		t.Fatal("begun with two promises of three")
 	}
 	must(t, l[2].cfg.Store.SetPromise(store.Promise{}))
 	set := promiseOf(l[0]).Set
-	must(t, l[0].tryCluster(ctx, l[0].parts.Load()))
-	if l[0].cluster() != set || set.IsZero() {
+	must(t, l[0].founder.tryCluster(ctx))
+	if l[0].self.cluster() != set || set.IsZero() {
 		t.Fatal("the cluster's id must be the promised set's")
 	}
 	// A node that merely promised does not count as the cluster's creator.
-	must(t, l[1].joinCluster(set))
-	if p := promiseOf(l[1]); p.Initiator == l[1].self {
+	must(t, l[1].founder.joinCluster(set))
+	if p := promiseOf(l[1]); p.Initiator == l[1].self.sid {
 		t.Fatal("a follower would bootstrap at its next start")
 	}
 }
 
 func TestJoiningGivesOwnSetUp(t *testing.T) {
 	l := fakeLives(1)[0]
-	must(t, l.cfg.Store.SetPromise(store.Promise{Set: hashring.SID{4}, Initiator: l.self}))
-	must(t, l.joinCluster(hashring.SID{4})) // even if the ids were the same
+	must(t, l.cfg.Store.SetPromise(store.Promise{Set: hashring.SID{4}, Initiator: l.self.sid}))
+	must(t, l.founder.joinCluster(hashring.SID{4})) // even if the ids were the same
 	if !promiseOf(l).Set.IsZero() {
 		t.Fatal("resume would bootstrap a second Raft group")
 	}
@@ -188,17 +201,17 @@ func TestJoiningGivesOwnSetUp(t *testing.T) {
 func TestSecondProcessAtOneBootIsRefused(t *testing.T) {
 	l := fakeLives(1)[0]
 	h := peer.Hello{SID: hashring.SID{9}, Boot: 5}
-	must(t, l.recordProcess(h, &clusterRequest{Run: hashring.SID{1}}))
-	must(t, l.recordProcess(h, &clusterRequest{Run: hashring.SID{1}}))
-	if err := l.recordProcess(h, &clusterRequest{Run: hashring.SID{2}}); err == nil {
+	must(t, l.admission.recordProcess(h, &clusterRequest{Run: hashring.SID{1}}))
+	must(t, l.admission.recordProcess(h, &clusterRequest{Run: hashring.SID{1}}))
+	if err := l.admission.recordProcess(h, &clusterRequest{Run: hashring.SID{2}}); err == nil {
 		t.Fatal("a clone was taken")
 	}
 	h.Boot = 4
-	if l.recordProcess(h, &clusterRequest{Run: hashring.SID{3}}) == nil || l.check(h) == nil {
+	if l.admission.recordProcess(h, &clusterRequest{Run: hashring.SID{3}}) == nil || l.admission.check(h) == nil {
 		t.Fatal("an older boot was taken")
 	}
 	h.Boot = 6
-	must(t, l.recordProcess(h, &clusterRequest{Run: hashring.SID{3}}))
+	must(t, l.admission.recordProcess(h, &clusterRequest{Run: hashring.SID{3}}))
 }
 
 func TestCallsBeforeStartAreRefused(t *testing.T) {
@@ -206,7 +219,7 @@ func TestCallsBeforeStartAreRefused(t *testing.T) {
 	if _, err := l.Control(context.Background(), peer.Hello{}, methodRing, nil); !errors.Is(err, errStarting) {
 		t.Fatalf("got %v", err)
 	}
-	if handlers["status"] != nil || handlers[methodPropose] == nil {
+	if l.handlers["status"] != nil || l.handlers[methodPropose] == nil {
 		t.Fatal("wrong methods")
 	}
 	must(t, l.Stop())
@@ -224,7 +237,7 @@ func FuzzLifecycleControl(f *testing.F) {
 	f.Fuzz(func(t *testing.T, method string, payload []byte) {
 		l := fakeLives(2)
 		must(t, l[0].cfg.Store.SetCluster(hashring.SID{7}))
-		from := l[1].Hello(1, 1)
+		from := hello(l[1])
 		from.Cluster = hashring.SID{7}
 		out, err := l[0].Control(context.Background(), from, method, payload)
 		if err == nil && !strings.HasPrefix(string(out), `{"v":1`) {
@@ -244,9 +257,13 @@ func TestASetIsWhomItsInitiatorSeesNow(t *testing.T) {
 	l := fakeLives(3)
 	ctx := context.Background()
 	// An earlier try saw two nodes, of which one is gone for good.
-	must(t, l[0].cfg.Store.SetPromise(store.Promise{Set: hashring.SID{4}, Initiator: l[0].self, Members: []hashring.SID{l[0].self, {77}}}))
-	must(t, l[0].tryCluster(ctx, l[0].parts.Load()))
-	if l[0].cluster() != (hashring.SID{4}) {
+	must(t, l[0].cfg.Store.SetPromise(store.Promise{
+		Set:       hashring.SID{4},
+		Initiator: l[0].self.sid,
+		Members:   []hashring.SID{l[0].self.sid, {77}},
+	}))
+	must(t, l[0].founder.tryCluster(ctx))
+	if l[0].self.cluster() != (hashring.SID{4}) {
 		t.Fatal("those who came later are not asked")
 	}
 }

@@ -12,7 +12,7 @@ import (
 // A voter restarts at the same address with an empty disk. The new store lacks the old one's votes and
 // log, and must not vote in its place.
 func TestLifeAWipedVoterDoesNotVote(t *testing.T) {
-	nodes := modernCluster(t)
+	nodes := threeVoters(t)
 	awaitVoters(t, nodes, 3)
 	for _, n := range nodes {
 		n.stop()
@@ -25,7 +25,7 @@ func TestLifeAWipedVoterDoesNotVote(t *testing.T) {
 	}
 	startAll(nodes)
 	lifeEventually(t, "elections without a leader", func() bool {
-		if nodes[0].life.raft.IsLeader() {
+		if nodes[0].life.links.raft().IsLeader() {
 			t.Fatal("the new store has voted for the old one")
 		}
 		return strings.Count(nodes[0].logs.String(), "restarting election") > 2
@@ -35,7 +35,7 @@ func TestLifeAWipedVoterDoesNotVote(t *testing.T) {
 // D6c: two of three voters are restored from backups older than their last start. Although they are a
 // majority, they must not revive the old Raft state.
 func TestLifeVotersThatWereSetBackElectNobody(t *testing.T) {
-	nodes := modernCluster(t)
+	nodes := threeVoters(t)
 	for _, n := range nodes {
 		n.stop()
 	}
@@ -49,7 +49,7 @@ func TestLifeVotersThatWereSetBackElectNobody(t *testing.T) {
 	nodes[2].start() // who knows better is there to be asked
 	startAll(nodes[:2])
 	led := func() bool {
-		return slices.ContainsFunc(nodes, func(n *lifeNode) bool { return n.life.raft.IsLeader() })
+		return slices.ContainsFunc(nodes, func(n *lifeNode) bool { return n.life.links.raft().IsLeader() })
 	}
 	for _, n := range nodes[:2] {
 		lifeEventually(t, n.name+" learns that it was set back", func() bool { return led() || len(n.fatal) > 0 })
@@ -94,17 +94,17 @@ func TestWhoMayVote(t *testing.T) {
 		for i := range c.voters {
 			group.voters = append(group.voters, hashring.SID{byte(i + 1)})
 		}
-		l.group = group
+		l.group.member = group
 		for _, by := range c.taken {
-			l.verdict(hashring.SID{by}, "")
+			l.confirmer.verdict(hashring.SID{by}, "")
 		}
 		for _, by := range c.refused {
-			l.verdict(hashring.SID{by}, "it was rolled back")
+			l.confirmer.verdict(hashring.SID{by}, "it was rolled back")
 		}
 		if c.newer {
 			l.Want(5, hashring.SID{2})
 		}
-		if got := l.vouchedFor(); got != c.want {
+		if got := l.confirmer.vouchedFor(); got != c.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

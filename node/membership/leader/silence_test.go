@@ -1,4 +1,4 @@
-package membership
+package leader
 
 import (
 	"testing"
@@ -12,8 +12,12 @@ import (
 func TestSilenceOutlivesALeader(t *testing.T) {
 	const minute, hour = time.Minute, time.Hour
 	sid, now := hashring.SID{1}, time.Now()
-	l := New(Config{Store: &fakeStore{}, ReplaceAfter: 15 * minute, ClusterMS: func() int64 { return 1000 * minute.Milliseconds() }})
-	ago := func(d time.Duration) int64 { return l.cfg.ClusterMS() - d.Milliseconds() }
+	cfg := &Config{
+		ReplaceAfter: 15 * minute,
+		Times:        Times{Silence: minute},
+		ClusterMS:    func() int64 { return 1000 * minute.Milliseconds() },
+	}
+	ago := func(d time.Duration) int64 { return cfg.ClusterMS() - d.Milliseconds() }
 	for name, c := range map[string]struct {
 		term, dead time.Duration // ages of the term and of what gossip found; 0: it lives
 		said, says int64         // by the ring, before and after
@@ -34,15 +38,15 @@ func TestSilenceOutlivesALeader(t *testing.T) {
 			m.State = gossip.Alive
 		}
 		view := gossip.NewView(hashring.SID{9}, []gossip.Member{m})
-		term := &term{began: now.Add(-c.term), alive: map[hashring.SID]time.Time{}}
+		term := &term{cfg: cfg, began: now.Add(-c.term), alive: map[hashring.SID]time.Time{}}
 		if c.term > c.dead {
 			term.alive[sid] = now.Add(-c.dead)
 		}
 		st := &hashring.State{Stores: []hashring.Store{{SID: sid, State: hashring.StoreUp, SilentMS: c.said}}}
-		if got := silentSince(c.said, term.silent(view, sid), l.silenceAfter(), l.cfg.ClusterMS()); (got-c.says)/1000 != 0 {
+		if got := silentSince(c.said, term.silent(view, sid), term.silenceAfter(), cfg.ClusterMS()); (got-c.says)/1000 != 0 {
 			t.Errorf("%s: the ring is to say %d s ago", name, (ago(0)-got)/1000)
 		}
-		if got := l.gone(term, view, st, sid); got != c.gone {
+		if got := term.gone(view, st, sid); got != c.gone {
 			t.Errorf("%s: gone %v", name, got)
 		}
 	}

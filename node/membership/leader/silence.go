@@ -1,4 +1,4 @@
-package membership
+package leader
 
 import (
 	"context"
@@ -30,24 +30,25 @@ func (t *term) silent(v *gossip.View, sid hashring.SID) time.Duration {
 
 // silenceAfter returns how long a store must be silent before the ring records it: longer than most
 // restarts, but only a fraction of ReplaceAfter.
-func (l *Lifecycle) silenceAfter() time.Duration {
-	if l.cfg.ReplaceAfter > 0 {
-		return min(l.cfg.Times.Silence, l.cfg.ReplaceAfter/4)
+func (t *term) silenceAfter() time.Duration {
+	if t.cfg.ReplaceAfter > 0 {
+		return min(t.cfg.Times.Silence, t.cfg.ReplaceAfter/4)
 	}
-	return l.cfg.Times.Silence
+	return t.cfg.Times.Silence
 }
 
-// noteSilence updates the stores' silence times in the ring. It runs on the Raft leader.
-func (l *Lifecycle) noteSilence(ctx context.Context, t *term, st *hashring.State) (err error) {
-	if st.Feature < hashring.FeatureMoves {
-		return nil
-	}
-	view, now := l.parts.Load().gossip.View(), l.cfg.ClusterMS()
+// recordSilences updates the stores' silence times in the ring.
+func (t *term) recordSilences(ctx context.Context, st *hashring.State) (err error) {
+	view := t.cfg.View()
+	nowMS := t.cfg.ClusterMS()
 	for i := range st.Stores {
 		s := &st.Stores[i]
-		if since := silentSince(s.SilentMS, t.silent(view, s.SID), l.silenceAfter(), now); since != s.SilentMS && s.State != hashring.StoreRetired {
-			err = errors.Join(err, l.ensure(ctx, hashring.Command{Kind: hashring.KindSilence, Silence: &hashring.Silence{SID: s.SID, Boot: s.Boot, SinceMS: since}}))
+		sinceMS := silentSince(s.SilentMS, t.silent(view, s.SID), t.silenceAfter(), nowMS)
+		if sinceMS == s.SilentMS || s.State == hashring.StoreRetired {
+			continue
 		}
+		silence := &hashring.Silence{SID: s.SID, Boot: s.Boot, SinceMS: sinceMS}
+		err = errors.Join(err, t.cfg.Ensure(ctx, hashring.Command{Kind: hashring.KindSilence, Silence: silence}))
 	}
 	return err
 }
@@ -66,7 +67,12 @@ func silentSince(recorded int64, silent, after time.Duration, now int64) int64 {
 
 // gone reports whether a store has been silent long enough to lose its places. This node's own observation
 // must agree with the ring, because the store may have been back in between.
-func (l *Lifecycle) gone(t *term, v *gossip.View, st *hashring.State, sid hashring.SID) bool {
+func (t *term) gone(v *gossip.View, st *hashring.State, sid hashring.SID) bool {
 	s, ok := st.Store(sid)
-	return ok && l.cfg.ReplaceAfter > 0 && s.SilentMS != 0 && t.silent(v, sid) >= l.silenceAfter() && l.cfg.ClusterMS()-s.SilentMS >= l.cfg.ReplaceAfter.Milliseconds()
+	if !ok || t.cfg.ReplaceAfter <= 0 || s.SilentMS == 0 {
+		return false
+	}
+	silentHere := t.silent(v, sid) >= t.silenceAfter()
+	silentInRing := t.cfg.ClusterMS()-s.SilentMS >= t.cfg.ReplaceAfter.Milliseconds()
+	return silentHere && silentInRing
 }

@@ -1,4 +1,4 @@
-package membership
+package leader
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// controller is the failover controller: it turns the stores' reports on strong partitions into ring
+// Controller is the failover controller, a *failover.Controller. It turns the stores' reports on strong partitions into ring
 // changes.
-type controller interface {
+type Controller interface {
 	Take(now time.Duration, w strong.Report)
 	Move(now time.Duration, p uint32, to hashring.SID)
 	// Changes returns the contents of one command. Next returns when to call it again if no report
@@ -41,17 +41,17 @@ const (
 type failoverSession struct {
 	began      time.Time
 	mu         sync.Mutex
-	controller controller
+	controller Controller
 	wake       chan struct{}
 	over       bool
 }
 
-func newFailoverSession(j controller) *failoverSession {
-	return &failoverSession{began: time.Now(), controller: j, wake: make(chan struct{}, 1)}
+func newFailoverSession(c Controller) *failoverSession {
+	return &failoverSession{began: time.Now(), controller: c, wake: make(chan struct{}, 1)}
 }
 
 // tell calls f with the controller and wakes the loop. It returns false if the session has ended.
-func (s *failoverSession) tell(f func(now time.Duration, j controller)) bool {
+func (s *failoverSession) tell(f func(now time.Duration, c Controller)) bool {
 	s.mu.Lock()
 	over := s.over
 	if !over {
@@ -66,14 +66,6 @@ func (s *failoverSession) tell(f func(now time.Duration, j controller)) bool {
 	default:
 	}
 	return true
-}
-
-func (s *failoverSession) accept(reports []strong.Report) bool {
-	return s.tell(func(now time.Duration, j controller) {
-		for i := range reports {
-			j.Take(now, reports[i])
-		}
-	})
 }
 
 // changes returns the controller's decisions, and how long to wait if no report arrives.
@@ -97,28 +89,28 @@ func (s *failoverSession) end() {
 // failoverLoop commits the controller's decisions while this node is the Raft leader. It runs when reports
 // arrive, and periodically. It does not wait for a new state to reach every node, so a hung node cannot
 // delay later failovers.
-func (l *Lifecycle) failoverLoop(ctx context.Context) {
-	s := newFailoverSession(l.cfg.newController())
+func (l *Leader) failoverLoop(ctx context.Context, raft Raft) {
+	s := newFailoverSession(l.cfg.NewController())
 	l.session.Store(s)
-	defer func() { s.end(); l.session.CompareAndSwap(s, nil) }()
-	raft := l.parts.Load().raft
-	for wait := failoverIdle; raft.IsLeader() && s.awaitReport(ctx, min(wait, failoverIdle)); {
+	defer l.session.CompareAndSwap(s, nil)
+	defer s.end()
+	wait := failoverIdle
+	for raft.IsLeader() && s.awaitReport(ctx, min(wait, failoverIdle)) {
 		st := raft.State()
-		if st == nil || st.Feature < hashring.FeatureStrong {
-			wait = failoverIdle
+		if st == nil || st.Version == 0 { // there is no cluster yet
 			continue
 		}
 		var changes []hashring.StrongChange
-		if changes, wait = s.changes(st, l.aliveOrSelf); len(changes) == 0 {
+		changes, wait = s.changes(st, l.aliveOrSelf)
+		if len(changes) == 0 {
 			continue
 		}
+		pause := failoverPause
 		if err := l.commitStrong(ctx, changes); err != nil {
-			l.logStatus(slog.LevelWarn, "changes to strong partitions are not committed yet", "changes", len(changes), "error", err)
-			if !l.sleep(ctx, l.cfg.Times.Report) {
-				return
-			}
+			l.cfg.Status(slog.LevelWarn, "changes to strong partitions are not committed yet", "changes", len(changes), "error", err)
+			pause += l.cfg.Times.FailoverRetry
 		}
-		if !l.sleep(ctx, failoverPause) {
+		if !sleep(ctx, pause) {
 			return
 		}
 		wait = failoverGather // there may be more than one command
@@ -147,19 +139,17 @@ func (s *failoverSession) awaitReport(ctx context.Context, most time.Duration) b
 
 // commitStrong commits changes and starts pushing the new state. It is not an error if another command has
 // made them all obsolete.
-func (l *Lifecycle) commitStrong(ctx context.Context, changes []hashring.StrongChange) error {
+func (l *Leader) commitStrong(ctx context.Context, changes []hashring.StrongChange) error {
 	ctx, cancel := context.WithTimeout(ctx, failoverTimeout)
 	defer cancel()
 	began := time.Now()
-	st, err := l.proposeHere(ctx, l.parts.Load(), hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
+	err := l.cfg.CommitAsLeader(ctx, hashring.Command{Kind: hashring.KindStrong, Strong: &hashring.StrongChanges{Changes: changes}})
+	if errors.Is(err, hashring.ErrStaleEpoch) || errors.Is(err, hashring.ErrSame) {
+		return nil
+	}
 	if err != nil {
-		if errors.Is(err, hashring.ErrStaleEpoch) || errors.Is(err, hashring.ErrSame) {
-			return nil
-		}
 		return err
 	}
-	l.learn(st)
-	l.pusher.wake()
 	if l.cfg.OnStrongChanges != nil {
 		l.cfg.OnStrongChanges(changes)
 	}
@@ -169,7 +159,7 @@ func (l *Lifecycle) commitStrong(ctx context.Context, changes []hashring.StrongC
 
 // logStrong logs the number of changes by kind: at info level if they include a new primary or an abort,
 // otherwise at debug level.
-func (l *Lifecycle) logStrong(changes []hashring.StrongChange, took time.Duration) {
+func (l *Leader) logStrong(changes []hashring.StrongChange, took time.Duration) {
 	kinds := map[hashring.StrongKind]int{}
 	for i := range changes {
 		kinds[changes[i].Kind]++
@@ -179,19 +169,20 @@ func (l *Lifecycle) logStrong(changes []hashring.StrongChange, took time.Duratio
 		level = slog.LevelInfo
 	}
 	args := []any{"commit_ms", took.Milliseconds()}
-	for _, k := range []hashring.StrongKind{hashring.StrongPrimary, hashring.StrongJoint, hashring.StrongSettle, hashring.StrongAbort, hashring.StrongLearners, hashring.StrongActivate} {
+	for _, k := range []hashring.StrongKind{hashring.StrongPrimary, hashring.StrongJoint, hashring.StrongSettle,
+		hashring.StrongAbort, hashring.StrongLearners, hashring.StrongActivate} {
 		if kinds[k] > 0 {
 			args = append(args, string(k), kinds[k])
 		}
 	}
-	l.log.Log(context.Background(), level, "strong partitions changed", args...)
+	l.cfg.Log.Log(context.Background(), level, "strong partitions changed", args...)
 }
 
 // aliveOrSelf reports whether gossip sees a store alive. This node's own store counts as alive unless it
 // is unfit, so a Raft leader never assigns a role to its own unfit store.
-func (l *Lifecycle) aliveOrSelf(sid hashring.SID) bool {
-	if sid == l.self {
-		return l.unfit() == nil
+func (l *Leader) aliveOrSelf(sid hashring.SID) bool {
+	if sid == l.cfg.Self {
+		return !l.cfg.Unfit
 	}
-	return l.parts.Load().gossip.View().Alive(sid)
+	return l.cfg.View().Alive(sid)
 }
