@@ -108,11 +108,11 @@ func (s *State) firstRing(c *FirstRing) error {
 	}
 	stores := make([]Store, 0, len(c.Stores))
 	for _, sid := range c.Stores {
-		i, ok := s.find(sid)
+		i, ok := s.StoreIndex(sid)
 		if !ok {
 			return refuse(ErrUnknownStore, "store %s", sid.Short())
 		}
-		if !s.Stores[i].takesData() {
+		if !s.Stores[i].TakesData() {
 			return refuse(ErrInvalid, "store %s is %s", sid.Short(), s.Stores[i].State)
 		}
 		stores = append(stores, s.Stores[i])
@@ -195,7 +195,7 @@ func set[T any](to, from *T) {
 }
 
 func (s *State) setBucket(b Bucket) error {
-	if err := s.mayHave(&b, s.targetReplicas()); err != nil {
+	if err := s.mayHave(&b, s.TargetReplicas()); err != nil {
 		return err
 	}
 	next := make(map[string]Bucket, len(s.Buckets)+1)
@@ -215,14 +215,14 @@ func (s *State) deleteBucket(name string) error {
 	return nil
 }
 
-// find returns the index of a store in Stores, or the index at which to insert it.
-func (s *State) find(sid SID) (int, bool) {
+// StoreIndex returns the index of a store in Stores, or the index at which to insert it.
+func (s *State) StoreIndex(sid SID) (int, bool) {
 	return slices.BinarySearchFunc(s.Stores, sid, func(st Store, sid SID) int { return st.SID.Compare(sid) })
 }
 
 // Store finds a registered store, retired ones included.
 func (s *State) Store(sid SID) (*Store, bool) {
-	i, ok := s.find(sid)
+	i, ok := s.StoreIndex(sid)
 	if !ok {
 		return nil, false
 	}

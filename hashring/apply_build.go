@@ -7,7 +7,7 @@ import (
 )
 
 func (s *State) replaceStore(c *ReplaceStore) error {
-	i, ok := s.find(c.Old)
+	i, ok := s.StoreIndex(c.Old)
 	if !ok || s.Stores[i].Node != c.Store.Node {
 		return refuse(ErrUnknownStore, "cannot replace store %s: it is not registered for node %s", c.Old.Short(), c.Store.Node)
 	}
@@ -39,7 +39,7 @@ func (s *State) admit(st Store) error {
 	if err := s.checkFeature(&st); err != nil {
 		return err
 	}
-	i, known := s.find(st.SID)
+	i, known := s.StoreIndex(st.SID)
 	switch {
 	case known && s.Stores[i].State != StoreUp:
 		return refuse(ErrInvalid, "store %s is %s", st.SID.Short(), s.Stores[i].State).because(&s.Stores[i])
@@ -102,7 +102,7 @@ func (s *State) grow(c *Grow) error {
 		if err != nil {
 			return err
 		}
-		i, ok := s.find(pl.SID)
+		i, ok := s.StoreIndex(pl.SID)
 		switch {
 		case !ok:
 			return refuse(ErrUnknownStore, "store %s", pl.SID.Short())
@@ -110,12 +110,12 @@ func (s *State) grow(c *Grow) error {
 			return refuse(ErrInvalid, "store %s is %s", pl.SID.Short(), s.Stores[i].State)
 		case slices.Contains(part.Replicas, pl.SID):
 			return refuse(ErrSame, "partition %d already has store %s", pl.Partition, pl.SID.Short())
-		case len(part.Replicas) >= s.targetReplicas():
+		case len(part.Replicas) >= s.TargetReplicas():
 			return refuse(ErrTooMany, "partition %d has %d replicas", pl.Partition, len(part.Replicas))
 		case len(part.Building) > 0:
 			return refuse(ErrUnsettled, "partition %d is building %s", pl.Partition, part.Building[0].Short())
 		}
-		if err := part.mayReturn(pl.Partition, pl.SID); err != nil {
+		if err := part.MayReturn(pl.Partition, pl.SID); err != nil {
 			return err
 		}
 		part.Replicas = append(slices.Clone(part.Replicas), pl.SID)
@@ -127,7 +127,7 @@ func (s *State) grow(c *Grow) error {
 
 func (s *State) filled(c *Filled) error {
 	s.editPartitions()
-	widths := s.widths()
+	widths := s.BucketWidths()
 	for _, pl := range c.Places {
 		part, err := s.at(pl.Partition, pl.Epoch)
 		if err != nil {
@@ -136,10 +136,10 @@ func (s *State) filled(c *Filled) error {
 		if !slices.Contains(part.Building, pl.SID) || part.Session != pl.Session && !plant.Is(plant.FilledOldSession) {
 			return refuse(ErrStaleEpoch, "store %s is not building partition %d in session %d", pl.SID.Short(), pl.Partition, pl.Session)
 		}
-		if i, _ := s.find(pl.SID); !s.Stores[i].State.serves() {
+		if i, _ := s.StoreIndex(pl.SID); !s.Stores[i].State.serves() {
 			return refuse(ErrInvalid, "store %s is %s", pl.SID.Short(), s.Stores[i].State)
 		}
-		if n, alone := s.alone(part, slices.Index(part.Replicas, pl.SID), widths); alone {
+		if n, alone := s.Alone(part, slices.Index(part.Replicas, pl.SID), widths); alone {
 			return refuse(ErrUnsettled, "partition %d has no full owner with n=%d that could have filled %s", pl.Partition, n, pl.SID.Short())
 		}
 		part.built(pl.SID)
@@ -204,7 +204,7 @@ func (s *State) unsettled(part *Partition) (sid SID, how string) {
 		return part.Absent[0], "absent"
 	}
 	for _, sid := range part.Replicas {
-		i, _ := s.find(sid) // State.Check: every replica is registered
+		i, _ := s.StoreIndex(sid) // State.Check: every replica is registered
 		if state := s.Stores[i].State; state != StoreUp && state != StoreDraining {
 			return sid, string(state)
 		}

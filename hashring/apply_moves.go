@@ -107,7 +107,7 @@ func (s *State) mayMove(part *Partition, c *PlaceChange) error {
 	if i < 0 {
 		return refuse(ErrStaleEpoch, "partition %d has no store %s", c.Partition, c.From.Short())
 	}
-	if !s.full(part, i) {
+	if !s.FullAt(part, i) {
 		return refuse(ErrUnsettled, "partition %d: store %s is not full: its place can be rebuilt but not moved", c.Partition, c.From.Short())
 	}
 	return s.mayJoin(part, c)
@@ -115,7 +115,7 @@ func (s *State) mayMove(part *Partition, c *PlaceChange) error {
 
 // mayJoin checks that c.To can receive a place in part.
 func (s *State) mayJoin(part *Partition, c *PlaceChange) error {
-	i, ok := s.find(c.To)
+	i, ok := s.StoreIndex(c.To)
 	switch {
 	case !ok:
 		return refuse(ErrUnknownStore, "store %s", c.To.Short())
@@ -124,11 +124,11 @@ func (s *State) mayJoin(part *Partition, c *PlaceChange) error {
 	case slices.Contains(part.Replicas, c.To):
 		return refuse(ErrSame, "partition %d already has store %s", c.Partition, c.To.Short())
 	}
-	return part.mayReturn(c.Partition, c.To)
+	return part.MayReturn(c.Partition, c.To)
 }
 
-// mayReturn refuses a store that still holds old data of the partition (V9).
-func (part *Partition) mayReturn(p uint32, sid SID) error {
+// MayReturn refuses a store that still holds old data of the partition (V9).
+func (part *Partition) MayReturn(p uint32, sid SID) error {
 	switch {
 	case slices.Contains(part.Absent, sid):
 		return refuse(ErrUnsettled, "partition %d: store %s was absent and has not yet handed over its data", p, sid.Short())
@@ -146,7 +146,7 @@ func (s *State) rebuild(part *Partition, c *PlaceChange) error {
 	if i < 0 {
 		return refuse(ErrStaleEpoch, "partition %d has no store %s", c.Partition, c.From.Short())
 	}
-	at, _ := s.find(c.From)
+	at, _ := s.StoreIndex(c.From)
 	retired := s.Stores[at].State == StoreRetired
 	for _, sid := range part.Building {
 		if sid != c.From {
@@ -156,7 +156,7 @@ func (s *State) rebuild(part *Partition, c *PlaceChange) error {
 	if !retired && len(part.Replicas) < 3 {
 		return refuse(ErrUnsettled, "partition %d has %d replicas: too few to replace a silent one automatically", c.Partition, len(part.Replicas))
 	}
-	if n, alone := s.alone(part, i, s.widths()); alone {
+	if n, alone := s.Alone(part, i, s.BucketWidths()); alone {
 		return refuse(ErrLastFull, "partition %d has no other full owner with n=%d", c.Partition, n)
 	}
 	if err := s.mayJoin(part, c); err != nil {
@@ -214,14 +214,14 @@ func (s *State) endMove(part *Partition) {
 		return
 	}
 	i, serves, has := slices.Index(part.Replicas, m.From), s.serves(m.To), slices.Contains(part.Replicas, m.To)
-	if i >= 0 && s.full(part, i) && serves && !has {
+	if i >= 0 && s.FullAt(part, i) && serves && !has {
 		return
 	}
 	part.Moving = nil
 	if !serves || has {
 		return
 	}
-	if s.ownerless(part, s.widths(), nil) > 0 {
+	if s.ownerless(part, s.BucketWidths(), nil) > 0 {
 		s.await(part, i, m.To)
 	} else {
 		part.Left = withSID(part.Left, m.To)

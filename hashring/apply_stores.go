@@ -8,7 +8,7 @@ func (s *State) register(c *Register) error {
 	if err := s.checkFeature(&st); err != nil {
 		return err
 	}
-	i, known := s.find(st.SID)
+	i, known := s.StoreIndex(st.SID)
 	if known {
 		if err := s.Stores[i].reboot(&st, c); err != nil {
 			return err
@@ -78,7 +78,7 @@ func (s *State) setStore(i int, st Store) {
 }
 
 func (s *State) setStoreState(c *SetStoreState) error {
-	i, ok := s.find(c.SID)
+	i, ok := s.StoreIndex(c.SID)
 	if !ok {
 		return refuse(ErrUnknownStore, "store %s", c.SID.Short())
 	}

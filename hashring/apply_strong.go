@@ -156,7 +156,7 @@ func (part *Partition) reconfigure(primary SID, next StrongConfig) {
 func (s *State) recovered(old *StrongConfig, stores []SID) StrongConfig {
 	next := StrongConfig{Recoveries: old.Recoveries + 1, Sets: [][]SID{slices.Clone(stores)}, PossibleLoss: old.PossibleLoss}
 	for _, sid := range slices.Concat(old.Lost, old.Members(), old.Learners) {
-		i, ok := s.find(sid)
+		i, ok := s.StoreIndex(sid)
 		if ok && s.Stores[i].State != StoreRetired && !slices.Contains(stores, sid) && !slices.Contains(next.Lost, sid) {
 			next.Lost = append(next.Lost, sid)
 		}
@@ -173,7 +173,7 @@ func (s *State) inService(cfg *StrongConfig, c *StrongChange) error {
 		return refuse(ErrTooMany, "partition %d: %d stores, the limit is %d", c.Partition, len(c.Stores), s.Replicas)
 	}
 	for _, sid := range c.Stores {
-		i, ok := s.find(sid)
+		i, ok := s.StoreIndex(sid)
 		if !ok {
 			return refuse(ErrUnknownStore, "store %s", sid.Short())
 		}
@@ -189,7 +189,7 @@ func (s *State) inService(cfg *StrongConfig, c *StrongChange) error {
 
 // mayLead reports whether a store may become primary. The failover controller checks liveness.
 func (s *State) mayLead(sid SID) bool {
-	i, ok := s.find(sid)
+	i, ok := s.StoreIndex(sid)
 	return ok && (s.Stores[i].State == StoreUp || s.Stores[i].State == StoreDraining)
 }
 

@@ -120,7 +120,7 @@ func (h *history) draw(t *rapid.T) Command {
 		}
 		return filledCommand(places...)
 	case "grow":
-		places := PlanGrow(s, func(SID) bool { return rapid.IntRange(0, 5).Draw(t, "alive") > 0 })
+		places := placesToGrow(s, func(SID) bool { return rapid.IntRange(0, 5).Draw(t, "alive") > 0 })
 		return growCommand(places...)
 	case "state":
 		states := []StoreState{StoreUp, StoreSuspect, StoreDown, StoreDraining, StoreRetired}
@@ -262,7 +262,7 @@ func TestGrowingEnds(t *testing.T) {
 			s = must(t, s, registerCommand(h.fresh(t, "")))
 		}
 		for range 2 * MaxReplicas {
-			places := PlanGrow(s, func(SID) bool { return true })
+			places := placesToGrow(s, func(SID) bool { return true })
 			if len(places) == 0 {
 				break
 			}

@@ -141,9 +141,6 @@ func TestOneBuilderAtATime(t *testing.T) {
 	if _, err := s.Apply(99, growCommand(Place{0, 2, sidOf("d"), 0})); !errors.Is(err, ErrUnsettled) {
 		t.Errorf("a second builder: %v", err)
 	}
-	if places := PlanGrow(s, func(SID) bool { return true }); len(places) != 0 {
-		t.Errorf("planned: %v", places)
-	}
 }
 
 // The fourth owner is irrelevant to a bucket with n=2, so it may be replaced although neither of the first
@@ -204,7 +201,7 @@ func TestASuccessorInTheListOfABuilder(t *testing.T) {
 	s := namedRing(t, 1, 3, 0, "a", "b", "c")
 	c := s.Partitions[0].Replicas[2]
 	s.Stores[slices.IndexFunc(s.Stores, func(st Store) bool { return st.SID == c })].Node = "b"
-	i, _ := s.find(sidOf("b"))
+	i, _ := s.StoreIndex(sidOf("b"))
 	s.Stores[i].State = StoreRetired
 	s.Partitions[0].Building, s.Partitions[0].Session = []SID{sidOf("b")}, s.Version
 	fresh := s.Stores[2]
@@ -217,7 +214,7 @@ func TestASuccessorInTheListOfABuilder(t *testing.T) {
 // The state that the proposer gives the new store is ignored.
 func TestAReplacementIsUp(t *testing.T) {
 	s := must(t, namedRing(t, 1, 3, 0, "a", "b", "c"), replaceCommand("b", "b2", func(c *ReplaceStore) { c.Store.State = StoreRetired }))
-	if i, ok := s.find(sidOf("b2")); !ok || s.Stores[i].State != StoreUp {
+	if i, ok := s.StoreIndex(sidOf("b2")); !ok || s.Stores[i].State != StoreUp {
 		t.Errorf("%+v", s.Stores)
 	}
 }

@@ -129,7 +129,7 @@ func (s *State) take(c *change) error {
 	}
 	*s = next
 	for _, st := range c.State.Stores {
-		if i, ok := s.find(st.SID); ok {
+		if i, ok := s.StoreIndex(st.SID); ok {
 			s.Stores[i] = st
 		} else {
 			s.Stores = slices.Insert(s.Stores, i, st)

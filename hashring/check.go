@@ -315,7 +315,7 @@ func (s *State) checkPartitions() error {
 			return refuse(ErrInvalid, "partition %d has a primary outside its list", p)
 		}
 		for _, sid := range part.Replicas {
-			i, ok := s.find(sid)
+			i, ok := s.StoreIndex(sid)
 			if !ok {
 				return refuse(ErrUnknownStore, "partition %d names store %s", p, sid.Short())
 			}

@@ -63,7 +63,7 @@ func (s *State) checkSuccessor(st *Store) error {
 	if st.Successor.IsZero() {
 		return nil
 	}
-	next, ok := s.find(st.Successor)
+	next, ok := s.StoreIndex(st.Successor)
 	if !ok || st.State != StoreRetired || s.Stores[next].Node != st.Node {
 		return refuse(ErrInvalid, "store %s, %s, has successor %s", st.SID.Short(), st.State, st.Successor.Short())
 	}
@@ -71,7 +71,7 @@ func (s *State) checkSuccessor(st *Store) error {
 		if s.Stores[next].Successor.IsZero() {
 			return nil
 		}
-		if next, ok = s.find(s.Stores[next].Successor); !ok {
+		if next, ok = s.StoreIndex(s.Stores[next].Successor); !ok {
 			break
 		}
 	}
@@ -96,7 +96,7 @@ func (part *Partition) checkMove(s *State, p int) error {
 	}
 	for _, list := range [][]SID{part.Absent, part.Left} {
 		for i, sid := range list {
-			at, ok := s.find(sid)
+			at, ok := s.StoreIndex(sid)
 			if !ok || s.Stores[at].State == StoreRetired || slices.Contains(part.Replicas, sid) || i > 0 && list[i-1].Compare(sid) >= 0 {
 				return refuse(ErrInvalid, "partition %d: store %s is invalid in the absent or left list", p, sid.Short())
 			}

@@ -64,7 +64,7 @@ func (s *State) checkConfig(p int, part *Partition) error {
 
 func (s *State) registered(p int, sids []SID) error {
 	for _, sid := range sids {
-		if _, ok := s.find(sid); !ok {
+		if _, ok := s.StoreIndex(sid); !ok {
 			return refuse(ErrUnknownStore, "partition %d names store %s", p, sid.Short())
 		}
 	}

@@ -34,7 +34,7 @@ const (
 
 func newCircle(stores []Store, partitions, n int) *circle {
 	c := &circle{stores: len(stores), n: n}
-	c.zone, c.zones = zoneNumbers(stores)
+	c.zone, c.zones = ZoneNumbers(stores)
 	c.head = make([]int, partitions)
 	c.flat = make([]int, partitions*n)
 	c.reach = make([]int, partitions)

@@ -38,8 +38,8 @@ func Claim(partitions int, stores []Store, replicas int) []Partition {
 	return out
 }
 
-// zoneNumbers numbers the zones in order of appearance and returns each store's zone number.
-func zoneNumbers(stores []Store) (of []int, zones int) {
+// ZoneNumbers numbers the zones in order of appearance and returns each store's zone number.
+func ZoneNumbers(stores []Store) (of []int, zones int) {
 	of = make([]int, 0, len(stores))
 	names := make(map[string]int)
 	for i := range stores {

@@ -23,7 +23,7 @@ type Place struct {
 	Session   uint64 `json:"session,omitempty"` // the stream's session for Filled; 0 for Grow
 }
 
-// Grow atomically appends building replicas to lists that are shorter than State.Replicas. See PlanGrow.
+// Grow atomically appends building replicas to lists that are shorter than State.Replicas.
 type Grow struct {
 	Places []Place `json:"places"` // 1..MaxPlaces, partitions ascending
 }

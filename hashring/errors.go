@@ -77,3 +77,6 @@ func (r *Refusal) because(of *Store) *Refusal {
 	r.Other = &other
 	return r
 }
+
+// NoRoom returns an ErrNoRoom with a formatted detail, for a refusal that is found by planning instead of by Apply.
+func NoRoom(format string, args ...any) *Refusal { return refuse(ErrNoRoom, format, args...) }

@@ -60,7 +60,7 @@ type walker struct {
 func newWalker(r *Ring) *walker {
 	s := r.State
 	w := &walker{s: s, lists: r.lists, seen: make([]int, len(s.Stores))}
-	zone, zones := zoneNumbers(s.Stores)
+	zone, zones := ZoneNumbers(s.Stores)
 	w.zone, w.zoned = zone, make([]int, zones)
 	owns := make([]bool, len(s.Stores))
 	for _, list := range w.lists {
@@ -83,7 +83,7 @@ func newWalker(r *Ring) *walker {
 func (s *State) indices(sids []SID) []int {
 	list := make([]int, 0, len(sids))
 	for _, sid := range sids {
-		if at, ok := s.find(sid); ok { // State.Check rejects unknown stores, but a lookup must not crash on one
+		if at, ok := s.StoreIndex(sid); ok { // State.Check rejects unknown stores, but a lookup must not crash on one
 			list = append(list, at)
 		}
 	}

@@ -65,7 +65,7 @@ func (s *State) forceOne(c *ForcePlace) error {
 			return refuse(ErrInvalid, "partition %d: store %s is not an owner", c.Partition, sid.Short())
 		}
 	}
-	n := s.ownerless(part, s.widths(), c.GiveUp)
+	n := s.ownerless(part, s.BucketWidths(), c.GiveUp)
 	if n == 0 && !plant.Is(plant.ForceAnyway) {
 		return refuse(ErrUnsettled, "partition %d still has full owners that can fill the others", c.Partition)
 	}
@@ -98,7 +98,7 @@ func (s *State) forceOne(c *ForcePlace) error {
 func (s *State) ownerless(part *Partition, widths uint32, given []SID) (most int) {
 	full := 0
 	for at, sid := range part.Replicas {
-		if s.full(part, at) && !slices.Contains(given, sid) {
+		if s.FullAt(part, at) && !slices.Contains(given, sid) {
 			full++
 		}
 		n := at + 1
@@ -124,7 +124,7 @@ func (s *State) promoted(part *Partition, n int, given []SID) (out []SID) {
 // given up all others. It is false if a store is out of service but not given up, since that store may
 // hold the only copy of some data.
 func (s *State) hasNoSource(part *Partition, i int) bool {
-	n := s.ownerless(part, s.widths(), part.Replicas[i:i+1])
+	n := s.ownerless(part, s.BucketWidths(), part.Replicas[i:i+1])
 	if part.Loss == 0 || n <= i {
 		return false
 	}
@@ -152,7 +152,7 @@ type Forced struct {
 // n. answers reports whether a store is reachable. It omits partitions that Force would not change; they
 // need new stores.
 func PlanForce(s *State, answers func(SID) bool) (out []Forced) {
-	widths := s.widths()
+	widths := s.BucketWidths()
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
 		f := Forced{ForcePlace: ForcePlace{Partition: uint32(p), Epoch: part.PlanEpoch()}}

@@ -2,6 +2,7 @@ package hashring
 
 import (
 	"fmt"
+	"slices"
 
 	"pgregory.net/rapid"
 )
@@ -118,4 +119,21 @@ func wrongList(list []SID, zone map[SID]string, among []SID) string {
 		return fmt.Sprintf("a zone twice, though only %d of %d are used", len(used), len(all))
 	}
 	return ""
+}
+
+// placesToGrow returns a new place for each list that is too short and builds none, on the first store that may have it.
+func placesToGrow(s *State, alive func(SID) bool) (places []Place) {
+	for p := range s.Partitions {
+		part := &s.Partitions[p]
+		if len(part.Replicas) >= s.Replicas || len(part.Building) > 0 {
+			continue
+		}
+		for _, st := range s.Stores {
+			if st.State == StoreUp && !slices.Contains(part.Replicas, st.SID) && alive(st.SID) {
+				places = append(places, Place{Partition: uint32(p), Epoch: part.PlanEpoch(), SID: st.SID})
+				break
+			}
+		}
+	}
+	return places
 }

@@ -277,7 +277,7 @@ func TestMovesAnyOrder(t *testing.T) {
 			case -2:
 				c = growCommand(Place{0, s.Partitions[0].PlanEpoch(), sidOf(to), 0})
 			case -1:
-				if i, _ := s.find(sidOf(from)); s.Stores[i].Successor.IsZero() {
+				if i, _ := s.StoreIndex(sidOf(from)); s.Stores[i].Successor.IsZero() {
 					c = replaceCommand(from, from+"2", nil)
 				}
 			case 0:
@@ -393,9 +393,7 @@ func TestMoreReplicas(t *testing.T) {
 	if err := s.Check(); err != nil || s.Replicas != 5 || s.Buckets[DefaultBucket].N != 5 || s.Buckets["two"].N != 2 || s.Buckets["strong"].N != 5 {
 		t.Errorf("%d replicas, %+v %v", s.Replicas, s.Buckets, err)
 	}
-	if plan := PlanBalance(s, Aims{}); len(plan.Grow) != 1 {
-		t.Errorf("no list grows: %+v", plan)
-	}
+	must(t, s, growCommand(placesToGrow(s, func(SID) bool { return true })...))
 	if _, err := s.Apply(s.Version+1, replicasCommand(1)); !errors.Is(err, ErrUnsettled) {
 		t.Errorf("fewer than a bucket has: %v", err)
 	}

@@ -36,7 +36,7 @@ func (r *Ring) PreferenceString(p uint32, n int, alive func(SID) bool) string {
 		}
 		out.WriteString(r.name(sid, alive))
 		if alive(sid) && len(missing) > 0 {
-			out.WriteString(" for " + r.nodeName(missing[0]))
+			out.WriteString(" for " + r.NodeName(missing[0]))
 			missing = missing[1:]
 		}
 	}
@@ -44,20 +44,21 @@ func (r *Ring) PreferenceString(p uint32, n int, alive func(SID) bool) string {
 		if i == 0 {
 			out.WriteString(" ! nobody for")
 		}
-		out.WriteString(" " + r.nodeName(sid))
+		out.WriteString(" " + r.NodeName(sid))
 	}
 	return out.String()
 }
 
 func (r *Ring) name(sid SID, alive func(SID) bool) string {
 	if alive(sid) {
-		return r.nodeName(sid)
+		return r.NodeName(sid)
 	}
-	return r.nodeName(sid) + "(down)"
+	return r.NodeName(sid) + "(down)"
 }
 
-func (s *State) nodeName(sid SID) string {
-	if i, ok := s.find(sid); ok {
+// NodeName returns the name of a store's node, or the short id of a store that is not registered.
+func (s *State) NodeName(sid SID) string {
+	if i, ok := s.StoreIndex(sid); ok {
 		return s.Stores[i].Node
 	}
 	return sid.Short()
@@ -98,12 +99,12 @@ func (s *State) drawPartition(part *Partition) string {
 		if i > 0 {
 			out.WriteByte(' ')
 		}
-		out.WriteString(s.nodeName(sid))
+		out.WriteString(s.NodeName(sid))
 		if slices.Contains(part.Building, sid) {
 			fmt.Fprintf(&out, "(building, session %d)", part.Session)
 		}
 		if m := part.Moving; m != nil && m.From == sid {
-			out.WriteString("(moving to " + s.nodeName(m.To) + ")")
+			out.WriteString("(moving to " + s.NodeName(m.To) + ")")
 		}
 	}
 	if g := part.Purge; g != nil {
@@ -128,7 +129,7 @@ func (s *State) drawStrong(primary SID, c *StrongConfig) string {
 	for i, set := range c.Sets {
 		names := make([]string, len(set))
 		for j, sid := range set {
-			if names[j] = s.nodeName(sid); sid == primary {
+			if names[j] = s.NodeName(sid); sid == primary {
 				names[j] += "*"
 			}
 		}
@@ -173,39 +174,10 @@ func (s *State) drawStores(w *tabwriter.Writer) {
 	}
 }
 
-// PlanPicture formats a plan with one change per line.
-func (s *State) PlanPicture(p Plan) string {
-	var out strings.Builder
-	fmt.Fprintf(&out, "%d changes at ring %d", len(p.Changes)+len(p.Grow), p.Version)
-	for _, n := range []struct {
-		n    int
-		what string
-	}{{p.Moving, "moving"}, {p.Later, "later"}, {p.Stuck, "without a store to go to"}, {len(p.Long), "lists too long"}, {len(p.Silent), "stores permanently silent"}} {
-		if n.n > 0 {
-			fmt.Fprintf(&out, ", %d %s", n.n, n.what)
-		}
-	}
-	if p.Held {
-		out.WriteString(": too many to rebuild")
-	}
-	out.WriteByte('\n')
-	for _, c := range p.Changes {
-		fmt.Fprintf(&out, "p%d epoch %d: %s %s", c.Partition, c.Epoch, c.Kind, s.nodeName(c.From))
-		if !c.To.IsZero() {
-			out.WriteString(" -> " + s.nodeName(c.To))
-		}
-		out.WriteByte('\n')
-	}
-	for _, pl := range p.Grow {
-		fmt.Fprintf(&out, "p%d epoch %d: + %s\n", pl.Partition, pl.Epoch, s.nodeName(pl.SID))
-	}
-	return out.String()
-}
-
 func (s *State) names(sids []SID) string {
 	names := make([]string, len(sids))
 	for i, sid := range sids {
-		names[i] = s.nodeName(sid)
+		names[i] = s.NodeName(sid)
 	}
 	return strings.Join(names, " ")
 }

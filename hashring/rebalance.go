@@ -23,7 +23,7 @@ func (s *State) rebalance(c *Rebalance) error {
 func (s *State) mayDrain(sid SID) error {
 	longest, left := 0, 0
 	for p := range s.Partitions {
-		longest = max(longest, min(len(s.Partitions[p].Replicas), s.targetReplicas()))
+		longest = max(longest, min(len(s.Partitions[p].Replicas), s.TargetReplicas()))
 	}
 	for i := range s.Stores {
 		if st := &s.Stores[i]; st.SID != sid && st.canBeFallback() {

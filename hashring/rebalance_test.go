@@ -71,3 +71,16 @@ func TestADrainAlone(t *testing.T) {
 	}
 	must(t, s, drain("a"))
 }
+
+func TestCapacityIsLimited(t *testing.T) {
+	st := storeOf("a", "")
+	st.Capacity = 200
+	s := ringOf(t, 1, 1, 0, []Store{st})
+	if err := s.Check(); err != nil {
+		t.Error(err)
+	}
+	st.Capacity, st.Boot = MaxCapacity+1, 2
+	if _, err := s.Apply(s.Version+1, registerCommand(st)); err == nil {
+		t.Error("a capacity above the limit was accepted")
+	}
+}

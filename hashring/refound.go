@@ -45,7 +45,7 @@ func (s *State) Refounded(version uint64, r *Refound) (*State, error) {
 	}
 	next.Stores = slices.Clone(s.Stores)
 	for _, c := range r.Copies {
-		i, ok := next.find(c.SID)
+		i, ok := next.StoreIndex(c.SID)
 		if !ok || next.Stores[i].State == StoreRetired {
 			return nil, refuse(ErrUnknownStore, "cannot restore store %s: it is unknown or retired", c.SID.Short())
 		}
@@ -109,7 +109,7 @@ func (s *State) refoundPlaces(p int, r *Refound) {
 			part.build(sid)
 		}
 	}
-	widths := s.widths()
+	widths := s.BucketWidths()
 	for n := s.ownerless(part, widths, nil); n > 0; n = s.ownerless(part, widths, nil) {
 		heir := r.newest(part.Replicas[:n], part.Building, was)
 		if heir.IsZero() {

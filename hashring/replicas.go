@@ -62,8 +62,8 @@ func (s *State) cancelLeaving() {
 	}
 }
 
-// targetReplicas returns the target length of replica lists.
-func (s *State) targetReplicas() int {
+// TargetReplicas returns the target length of replica lists.
+func (s *State) TargetReplicas() int {
 	if s.Fewer != 0 {
 		return s.Fewer
 	}
@@ -127,13 +127,13 @@ func (s *State) leave(part *Partition, c *PlaceChange) error {
 	switch {
 	case s.Fewer == 0 || len(part.Replicas) <= s.Fewer:
 		return refuse(ErrSame, "partition %d has %d replicas", c.Partition, len(part.Replicas))
-	case i < 0 || i < len(part.Replicas)-1 && !s.superfluous(part, i, s.widths()):
+	case i < 0 || i < len(part.Replicas)-1 && !s.Superfluous(part, i, s.BucketWidths()):
 		return refuse(ErrStaleEpoch, "partition %d: store %s does not have the last place", c.Partition, c.From.Short())
 	case part.Leaving:
 		return refuse(ErrSame, "partition %d is already removing its last place", c.Partition)
 	}
 	part.Replicas = append(slices.Delete(slices.Clone(part.Replicas), i, i+1), c.From)
-	if s.retired(c.From) {
+	if s.IsRetired(c.From) {
 		part.built(c.From)
 	}
 	if !s.mayLeave(part) {
@@ -143,19 +143,20 @@ func (s *State) leave(part *Partition, c *PlaceChange) error {
 	return nil
 }
 
-// superfluous reports whether the store at place i is retired and the stores after it can move up. They
+// Superfluous reports whether the store at place i is retired and the stores after it can move up. They
 // can if every bucket that uses place i uses the whole list, because then they hold the same data.
-func (s *State) superfluous(part *Partition, i int, widths uint32) bool {
+func (s *State) Superfluous(part *Partition, i int, widths uint32) bool {
 	for n := max(i+1, 2); n < len(part.Replicas); n++ {
 		if part.hasWidth(widths, n) {
 			return false
 		}
 	}
-	return s.retired(part.Replicas[i]) && part.Resize.Stage == "" // a resize stage identifies its store by position
+	return s.IsRetired(part.Replicas[i]) && part.Resize.Stage == "" // a resize stage identifies its store by position
 }
 
-func (s *State) retired(sid SID) bool {
-	i, ok := s.find(sid)
+// IsRetired reports whether sid is a registered store that is retired.
+func (s *State) IsRetired(sid SID) bool {
+	i, ok := s.StoreIndex(sid)
 	return ok && s.Stores[i].State == StoreRetired
 }
 
@@ -163,11 +164,11 @@ func (s *State) retired(sid SID) bool {
 // except that the last may be retired.
 func (s *State) mayLeave(part *Partition) bool {
 	last := len(part.Replicas) - 1
-	if last < 1 || part.Moving != nil || !s.full(part, last) && !s.retired(part.Replicas[last]) {
+	if last < 1 || part.Moving != nil || !s.FullAt(part, last) && !s.IsRetired(part.Replicas[last]) {
 		return false
 	}
 	for i := range last {
-		if !s.full(part, i) {
+		if !s.FullAt(part, i) {
 			return false
 		}
 	}
@@ -188,7 +189,7 @@ func (s *State) endLeaving(part *Partition, c *PlaceChange) error {
 		return refuse(ErrStaleEpoch, "partition %d: the pass belongs to session %d, but the current session is %d", c.Partition, c.Session, part.Session)
 	}
 	part.Leaving = false
-	if !s.retired(c.From) {
+	if !s.IsRetired(c.From) {
 		part.Left = withSID(part.Left, c.From)
 	}
 	part.Replicas = slices.Clone(part.Replicas[:last])

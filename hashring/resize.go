@@ -125,7 +125,7 @@ func (s *State) resizeStep(part *Partition, c *PlaceChange) error {
 	z, list := &part.Resize, len(part.Replicas)
 	switch ends := c.From == part.ResizeStore(); {
 	case ends && c.Kind == PlaceCleared && z.Stage == ResizeClear:
-		if z.Stage = ""; z.N < b.N && s.mayResize(part) {
+		if z.Stage = ""; z.N < b.N && s.MayResize(part) {
 			z.Stage = ResizeFill
 		}
 	case ends && c.Kind == PlaceResized && z.Stage == ResizeFill:
@@ -136,7 +136,7 @@ func (s *State) resizeStep(part *Partition, c *PlaceChange) error {
 		z.cancel()
 	case !ok || c.Kind != PlaceResize || z.Stage != "" || z.N == b.N:
 		return refuse(ErrStaleEpoch, "partition %d does not expect %s of store %s", c.Partition, c.Kind, c.From.Short())
-	case !s.mayResize(part):
+	case !s.MayResize(part):
 		return refuse(ErrUnsettled, "partition %d: its replica list is changing", c.Partition)
 	case min(z.N, b.N) >= list: // the bucket has the whole list either way
 		z.N = b.N
@@ -148,8 +148,8 @@ func (s *State) resizeStep(part *Partition, c *PlaceChange) error {
 	return nil
 }
 
-// mayResize reports whether all owners are full and no other change is in progress.
-func (s *State) mayResize(part *Partition) bool {
+// MayResize reports whether all owners are full and no other change is in progress.
+func (s *State) MayResize(part *Partition) bool {
 	return s.settled(part) && !part.Leaving && len(part.Absent) == 0
 }
 
@@ -167,10 +167,10 @@ func (z *Resize) cancel() {
 // interacts with fills and moves. The planner restarts the step afterwards.
 func (s *State) yieldResize(part *Partition) {
 	z := &part.Resize
-	if z.Compares() && (!s.mayResize(part) || z.width() > len(part.Replicas)) {
+	if z.Compares() && (!s.MayResize(part) || z.width() > len(part.Replicas)) {
 		z.cancel()
 	}
-	if z.Stage == ResizeClear && (z.N >= len(part.Replicas) || s.retired(part.Replicas[z.N])) {
+	if z.Stage == ResizeClear && (z.N >= len(part.Replicas) || s.IsRetired(part.Replicas[z.N])) {
 		z.Stage = ""
 	}
 }

@@ -75,38 +75,3 @@ func TestResizeGivesWay(t *testing.T) {
 		t.Errorf("c counts as a copy of the bucket: %v", err)
 	}
 }
-
-func TestResizeWaitsForOwnersAndRoom(t *testing.T) {
-	s, _ := resizeTo(t, movingRing(t, 3), 2)
-	s = must(t, s, resizeCommand(3))
-	if plan := PlanBalance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != PlaceResize || plan.Changes[0].From != sidOf("c") {
-		t.Errorf("%+v", plan)
-	}
-	for _, aims := range []Aims{{Alive: func(sid SID) bool { return sid != sidOf("b") }}, {Full: func(sid SID) bool { return sid == sidOf("c") }}} {
-		if plan := PlanBalance(s, aims); !plan.Empty() {
-			t.Errorf("%+v", plan)
-		}
-	}
-}
-
-// In the stage leave a write needs a majority of the owners that stay, even with w=1. The stage
-// cannot end while an owner is down, so it must not last.
-func TestResizeLeaverStaysWhileAnOwnerIsDown(t *testing.T) {
-	s := must(t, movingRing(t, 3), resizeCommand(2))
-	s = must(t, s, nextResizeStep(s))
-	if plan := PlanBalance(s, Aims{}); len(plan.Changes) > 0 {
-		t.Errorf("all answer: %+v", plan)
-	}
-	down := Aims{Alive: func(sid SID) bool { return sid != sidOf("b") }}
-	plan := PlanBalance(s, down)
-	if len(plan.Changes) != 1 || plan.Changes[0].Kind != PlaceStay {
-		t.Fatalf("b is down: %+v", plan)
-	}
-	s = must(t, s, Command{Kind: KindPlaces, Places: &Places{plan.Changes}})
-	if got := s.Partitions[0].Resize; got != (Resize{N: 3}) || len(PlanBalance(s, down).Changes) > 0 {
-		t.Errorf("%+v, then %+v", got, PlanBalance(s, down))
-	}
-	if plan := PlanBalance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != PlaceResize {
-		t.Errorf("b is back: %+v", plan)
-	}
-}

@@ -200,17 +200,17 @@ func (r *Ring) Owns(p uint32, n int, sid SID) bool {
 
 const usualCapacity = 100
 
-// weight returns the store's capacity, or the default if it is unset.
-func (s *Store) weight() int64 {
+// Weight returns the store's capacity, or the default if it is unset.
+func (s *Store) Weight() int64 {
 	if s.Capacity == 0 {
 		return usualCapacity
 	}
 	return int64(s.Capacity)
 }
 
-// takesData reports whether a store may receive new data.
-func (s *Store) takesData() bool { return s.State != StoreDraining && s.State != StoreRetired }
+// TakesData reports whether a store may receive new data.
+func (s *Store) TakesData() bool { return s.State != StoreDraining && s.State != StoreRetired }
 
 // canBeFallback reports whether a store may be a fallback. A suspect store may not, because its
 // acknowledgements cannot be trusted (D2).
-func (s *Store) canBeFallback() bool { return s.takesData() && s.State.serves() }
+func (s *Store) canBeFallback() bool { return s.TakesData() && s.State.serves() }

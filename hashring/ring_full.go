@@ -56,7 +56,7 @@ func newRoleTable(s *State, part *Partition) roleTable {
 	st := roleTable{roles: make([]Role, len(list)), first: make([]int, 1, len(list)+1)}
 	for i, sid := range list {
 		switch {
-		case s.full(part, i):
+		case s.FullAt(part, i):
 			st.full = append(st.full, sid)
 		case s.serves(sid):
 			st.roles[i] = Building
@@ -93,7 +93,7 @@ func (s *State) settled(part *Partition) bool {
 		return false
 	}
 	for i := range part.Replicas {
-		if !s.full(part, i) {
+		if !s.FullAt(part, i) {
 			return false
 		}
 	}
@@ -102,7 +102,7 @@ func (s *State) settled(part *Partition) bool {
 
 // serves reports whether a store is registered and in service.
 func (s *State) serves(sid SID) bool {
-	i, ok := s.find(sid)
+	i, ok := s.StoreIndex(sid)
 	return ok && s.Stores[i].State.serves()
 }
 

@@ -50,7 +50,7 @@ func dumbFallbacks(s *State, p, n int) (out []SID) {
 		out = append(out, idle[(p+i)%len(idle)])
 	}
 	return slices.DeleteFunc(out, func(sid SID) bool {
-		i, _ := s.find(sid)
+		i, _ := s.StoreIndex(sid)
 		return slices.Contains(neverFallbacks, s.Stores[i].State)
 	})
 }
@@ -64,7 +64,7 @@ func TestOwnersAndFallbacks(t *testing.T) {
 		for _, st := range stores {
 			state := rapid.SampledFrom([]StoreState{StoreUp, StoreUp, StoreDown, StoreSuspect, StoreDraining, StoreRetired}).Draw(t, "state")
 			// Set directly: the lookups must also hold in states that commands refuse, such as all stores retired.
-			i, _ := s.find(st.SID)
+			i, _ := s.StoreIndex(st.SID)
 			s.Stores[i].State = state
 		}
 		r := NewRing(s)

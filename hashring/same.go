@@ -35,7 +35,7 @@ func (s *State) sameStates(newer *State) bool {
 		return true
 	}
 	for i := range s.Stores {
-		at, ok := newer.find(s.Stores[i].SID)
+		at, ok := newer.StoreIndex(s.Stores[i].SID)
 		if !ok || newer.Stores[at].State != s.Stores[i].State {
 			return false
 		}

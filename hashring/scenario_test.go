@@ -2,6 +2,7 @@ package hashring
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,7 +17,7 @@ var scenarios = golden.Scenarios{Glob: "testdata/scenarios/*.txt", Min: 6, Start
 func TestScenarios(t *testing.T) { scenarios.Run(t) }
 
 func startScenario(_ *testing.T, out *strings.Builder) golden.Interpreter {
-	st := &stage{replicas: 3, s: &State{}, down: map[SID]bool{}, gone: map[SID]bool{}}
+	st := &stage{replicas: 3, s: &State{}, down: map[SID]bool{}}
 	return func(name string, args []string) bool {
 		c, ok := commands[name]
 		if !ok || len(args) < c.words {
@@ -32,7 +33,6 @@ type stage struct {
 	replicas int
 	s        *State
 	down     map[SID]bool
-	gone     map[SID]bool // permanently silent
 }
 
 // commands holds each command with its minimum number of arguments.
@@ -40,34 +40,20 @@ var commands = map[string]struct {
 	words int
 	do    func(st *stage, words []string) string
 }{
-	"replicas":   {1, func(st *stage, w []string) string { st.replicas = number(w[0]); return "" }},
-	"stores":     {1, (*stage).stores},
-	"first-ring": {1, func(st *stage, w []string) string { return st.firstRing(number(w[0])) }},
-	"join":       {1, (*stage).stores}, // a store that comes after the first ring
-	"ring":       {0, func(st *stage, _ []string) string { return st.s.Picture() }},
-	"down":       {1, func(st *stage, w []string) string { st.down[sidOf(w[0])] = true; return "" }},
-	"up":         {1, func(st *stage, w []string) string { delete(st.down, sidOf(w[0])); return "" }},
-	"set":        {2, (*stage).set},
-	"bucket":     {2, (*stage).bucket},
-	"preference": {2, (*stage).preference},
-	"gone":       {1, (*stage).silent},
-	"returned":   {1, (*stage).returned},
-	"noted":      {1, (*stage).noted},
-	"capacity":   {2, (*stage).capacity},
-	"plan":       {0, func(st *stage, _ []string) string { return st.s.PlanPicture(st.plan()) }},
-	"set-replicas": {1, func(st *stage, w []string) string {
-		return st.apply(Command{Kind: KindSetReplicas, SetReplicas: &SetReplicas{number(w[0])}})
-	}},
-	"begin":         {1, func(st *stage, w []string) string { return st.begin(number(w[0])) }},
-	"joint":         {1, func(st *stage, w []string) string { return st.joint(number(w[0])) }},
-	"settle":        {0, (*stage).settle},
-	"forecast":      {2, (*stage).forecast},
+	"replicas":      {1, func(st *stage, w []string) string { st.replicas = number(w[0]); return "" }},
+	"stores":        {1, (*stage).stores},
+	"first-ring":    {1, func(st *stage, w []string) string { return st.firstRing(number(w[0])) }},
+	"join":          {1, (*stage).stores}, // a store that comes after the first ring
+	"ring":          {0, func(st *stage, _ []string) string { return st.s.Picture() }},
+	"down":          {1, func(st *stage, w []string) string { st.down[sidOf(w[0])] = true; return "" }},
+	"up":            {1, func(st *stage, w []string) string { delete(st.down, sidOf(w[0])); return "" }},
+	"set":           {2, (*stage).set},
+	"bucket":        {2, (*stage).bucket},
+	"preference":    {2, (*stage).preference},
 	"stop-check":    {1, (*stage).stopCheck},
 	"voters":        {0, (*stage).voters},
 	"replace":       {2, (*stage).replace},
 	"filled":        {3, (*stage).filled},
-	"plan-grow":     {0, (*stage).planGrow},
-	"grow":          {0, (*stage).grow},
 	"purge":         {4, (*stage).purge},
 	"quorum":        {2, (*stage).quorum},
 	"successor":     {1, (*stage).successor},
@@ -111,11 +97,11 @@ func (st *stage) stores(words []string) (out string) {
 // replace OLD NEW: the node of OLD runs on NEW now.
 func (st *stage) replace(words []string) string {
 	old := Store{Node: words[0], Boot: 1}
-	if i, ok := st.s.find(sidOf(words[0])); ok {
+	if i, ok := st.s.StoreIndex(sidOf(words[0])); ok {
 		old = st.s.Stores[i]
 	}
 	fresh := storeOf(words[1], old.Zone)
-	if i, ok := st.s.find(fresh.SID); ok {
+	if i, ok := st.s.StoreIndex(fresh.SID); ok {
 		fresh.Boot = st.s.Stores[i].Boot
 	}
 	fresh.Node = old.Node
@@ -134,17 +120,6 @@ func (st *stage) filled(words []string) string {
 		c.Places = append(c.Places, pl)
 	}
 	return st.apply(Command{Kind: KindFilled, Filled: c})
-}
-
-func (st *stage) planGrow([]string) (out string) {
-	for _, pl := range PlanGrow(st.s, st.alive) {
-		out += fmt.Sprintf("p%d epoch %d: + %s\n", pl.Partition, pl.Epoch, st.s.nodeName(pl.SID))
-	}
-	return out
-}
-
-func (st *stage) grow([]string) string {
-	return st.apply(Command{Kind: KindGrow, Grow: &Grow{PlanGrow(st.s, st.alive)}})
 }
 
 // purge PARTITION GENERATION MS ACTOR:COUNTER...
@@ -211,4 +186,22 @@ func TestScenariosCanFail(t *testing.T) {
 	if startScenario(t, new(strings.Builder))("dance", nil) {
 		t.Error("an unknown command was accepted")
 	}
+}
+
+// stop-check STORE...
+func (st *stage) stopCheck(words []string) string {
+	var stop []SID
+	for _, word := range words {
+		stop = append(stop, sidOf(word))
+	}
+	r := NewRing(st.s)
+	each := r.StopEach(st.alive)
+	for _, store := range st.s.Stores {
+		one := r.StopCheck(st.alive, []SID{store.SID})
+		if want := len(slices.Compact(slices.Sorted(slices.Values(slices.Concat(one.Eventual, one.Strong))))); each[store.SID] != want {
+			return fmt.Sprintf("StopEach counts %d partitions for %s, and StopCheck %d\n", each[store.SID], store.Node, want)
+		}
+	}
+	c := r.StopCheck(st.alive, stop)
+	return fmt.Sprintf("safe %t; eventual %v, strong %v, already %v\n", c.Safe(), c.Eventual, c.Strong, c.Already)
 }

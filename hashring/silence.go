@@ -9,7 +9,7 @@ type Silence struct {
 }
 
 func (s *State) silence(c *Silence) error {
-	i, ok := s.find(c.SID)
+	i, ok := s.StoreIndex(c.SID)
 	switch {
 	case !ok:
 		return refuse(ErrUnknownStore, "store %s", c.SID.Short())

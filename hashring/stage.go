@@ -56,24 +56,24 @@ func (part *Partition) built(sid SID) { part.Building = withoutSID(part.Building
 // store may have lost writes (D2), and a retired one is gone.
 func (s StoreState) serves() bool { return s != StoreSuspect && s != StoreRetired }
 
-// full reports whether the store at place i is a full replica: in service and not building.
-func (s *State) full(part *Partition, i int) bool {
+// FullAt reports whether the store at place i is a full replica: in service and not building.
+func (s *State) FullAt(part *Partition, i int) bool {
 	sid := part.Replicas[i]
 	if slices.Contains(part.Building, sid) {
 		return false
 	}
-	at, ok := s.find(sid)
+	at, ok := s.StoreIndex(sid)
 	return ok && s.Stores[at].State.serves()
 }
 
-// alone looks for an n such that the first n owners include place i but no other full replica. A bucket's
+// Alone looks for an n such that the first n owners include place i but no other full replica. A bucket's
 // objects live only on its first n owners, so it tests every bucket's n and the whole list. It skips n=1
 // in a longer list, because such buckets never had a second copy.
-func (s *State) alone(part *Partition, i int, widths uint32) (n int, alone bool) {
+func (s *State) Alone(part *Partition, i int, widths uint32) (n int, alone bool) {
 	list := len(part.Replicas)
 	full := 0
 	for at := range list {
-		if at != i && s.full(part, at) {
+		if at != i && s.FullAt(part, at) {
 			full++
 		}
 		n := at + 1
@@ -85,9 +85,9 @@ func (s *State) alone(part *Partition, i int, widths uint32) (n int, alone bool)
 	return 0, false
 }
 
-// widths returns the n of all eventual buckets as a bit set. It omits a bucket being resized, which
-// hasWidth adds per partition.
-func (s *State) widths() (set uint32) {
+// BucketWidths returns the n of all eventual buckets as a bit set. It omits a bucket being resized, whose n
+// differs from partition to partition. Alone and Superfluous take the result, so that it is computed once for many calls.
+func (s *State) BucketWidths() (set uint32) {
 	for name := range s.Buckets {
 		if b := s.Buckets[name]; b.Mode != Strong && b.ID != s.Resizing {
 			set |= 1 << b.N
@@ -104,7 +104,7 @@ func (part *Partition) hasWidth(widths uint32, n int) bool {
 // LastFull returns ErrLastFull if the ring would refuse to replace or retire sid, and nil otherwise. A
 // damaged store calls it before giving up its data.
 func (s *State) LastFull(sid SID) error {
-	widths, count := s.widths(), 0
+	widths, count := s.BucketWidths(), 0
 	var first, of int
 	for p := range s.Partitions {
 		part := &s.Partitions[p]
@@ -112,7 +112,7 @@ func (s *State) LastFull(sid SID) error {
 		if i < 0 || slices.Contains(part.Building, sid) {
 			continue // losing a building replica loses no data
 		}
-		if n, alone := s.alone(part, i, widths); alone {
+		if n, alone := s.Alone(part, i, widths); alone {
 			if count == 0 {
 				first, of = p, n
 			}

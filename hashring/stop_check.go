@@ -22,7 +22,7 @@ func (r *Ring) StopCheck(alive func(SID) bool, stop []SID) StopCheck {
 	var out StopCheck
 	now := func(sid SID) bool { return alive(sid) && r.serves(sid) }
 	then := func(sid SID) bool { return now(sid) && !slices.Contains(stop, sid) }
-	widths, strong := r.widths(), r.hasStrongBucket()
+	widths, strong := r.BucketWidths(), r.hasStrongBucket()
 	for p := range r.Partitions {
 		eventual := !r.meets(uint32(p), widths, then)
 		ordered := strong && !r.Partitions[p].Strong.meets(then)
@@ -49,7 +49,7 @@ func (r *Ring) StopEach(alive func(SID) bool) map[SID]int {
 	}
 	var stopped SID
 	answers := func(sid SID) bool { return sid != stopped && up[sid] }
-	widths, strong := r.widths(), r.hasStrongBucket()
+	widths, strong := r.BucketWidths(), r.hasStrongBucket()
 	survives := func(p uint32, without SID) bool {
 		stopped = without
 		return r.meets(p, widths, answers) && (!strong || r.Partitions[p].Strong.meets(answers))

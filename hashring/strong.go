@@ -65,7 +65,7 @@ func (s *State) balancePrimaries(begun []*Partition, led map[SID]int) {
 func (s *State) firstConfig(part *Partition) StrongConfig {
 	var set, former []SID
 	for _, sid := range part.Replicas {
-		i, _ := s.find(sid)
+		i, _ := s.StoreIndex(sid)
 		switch {
 		case s.Stores[i].State == StoreRetired || part.Strong != nil && slices.Contains(part.Strong.Lost, sid):
 		case part.Strong != nil && part.Strong.IsMember(sid) && s.Stores[i].State.serves():
@@ -107,7 +107,7 @@ func (s *State) leastBusy(set []SID, led map[SID]int) SID {
 }
 
 func (s *State) isUp(sid SID) bool {
-	i, ok := s.find(sid)
+	i, ok := s.StoreIndex(sid)
 	return ok && s.Stores[i].State == StoreUp
 }
 

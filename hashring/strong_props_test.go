@@ -177,7 +177,7 @@ func (h *history) checkMajorities(t *rapid.T, c Command, was *Partition, p int, 
 }
 
 func stateOf(s *State, sid SID) StoreState {
-	i, _ := s.find(sid)
+	i, _ := s.StoreIndex(sid)
 	return s.Stores[i].State
 }
 

@@ -20,7 +20,7 @@ func Voters(s *State, alive func(SID) bool, current []SID) []SID {
 	var left []candidate
 	for i := range s.Stores {
 		st := &s.Stores[i]
-		if !st.takesData() {
+		if !st.TakesData() {
 			continue
 		}
 		c := candidate{sid: st.SID, zone: st.Zone}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/planner"
 )
 
 // moveFaults change ownership (PROTOCOLS.md, 2.2). The Raft group may lose its leader at any stage.
@@ -208,7 +209,7 @@ func (a *authority) finishPlans() {
 	if !a.planned {
 		return
 	}
-	plan := hashring.PlanBalance(a.state, hashring.Aims{})
+	plan := planner.Balance(a.state, planner.Aims{})
 	a.place(slices.DeleteFunc(plan.Changes, func(c hashring.PlaceChange) bool { return c.Kind == hashring.PlaceCopy })...)
 	a.grow(plan.Grow)
 }
@@ -229,14 +230,14 @@ func (w *World) damaged() bool {
 func (a *authority) rebalance(f *Fault, gone *node) {
 	r := f.rand()
 	a.planned = true
-	aims := hashring.Aims{
+	aims := planner.Aims{
 		Alive: func(sid hashring.SID) bool { n := a.w.holder(sid); return n != nil && n != gone && n.up },
 		Gone:  func(sid hashring.SID) bool { return gone != nil && gone.sid == sid },
 	}
 	var again func()
 	again = func() {
 		if gone == nil || !a.w.damaged() { // giving up one copy while another is damaged could leave none
-			plan := hashring.PlanBalance(a.state, aims)
+			plan := planner.Balance(a.state, aims)
 			a.place(plan.Changes[:min(len(plan.Changes), 1+r.IntN(4))]...)
 			a.grow(plan.Grow[:min(1, len(plan.Grow))])
 		}

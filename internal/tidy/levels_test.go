@@ -57,6 +57,7 @@ var table = []unit{
 	{dir: "protocol", level: 5, class: pure},
 	{dir: "hashring", level: 10, class: pure},
 	{dir: "quorum/version", level: 10, class: pure},
+	{dir: "hashring/planner", level: 20, class: pure},
 	{dir: "hashring/bootstrap", level: 20, class: pure},
 	{dir: "quorum", level: 20, class: pure},
 	{dir: "quorum/strong", level: 20, class: pure},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/planner"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -15,7 +16,7 @@ import (
 // forecast estimates the remaining moves and their cost. It assumes that all replicas have the average size, because
 // a store's disk usage may include replicas that it has already handed over.
 type forecast struct {
-	hashring.Forecast
+	planner.Forecast
 	ring   *hashring.Ring
 	survey *Survey
 	manual bool // rebalancing waits for "quorate ring apply"
@@ -46,9 +47,9 @@ func (s *surveyor) forecast(state *hashring.State, survey *Survey) *forecast {
 		raftStalled: survey.raftStalls(nil),
 	}
 	f.readSurvey()
-	aims := hashring.Aims{Alive: f.serves, Gone: f.gone}
-	disks := hashring.Disks{Bytes: func(uint32) int64 { return f.replicaBytes }, Free: f.roomOf}
-	f.Forecast = hashring.ForecastBalance(state, aims, disks)
+	aims := planner.Aims{Alive: f.serves, Gone: f.gone}
+	disks := planner.Disks{Bytes: func(uint32) int64 { return f.replicaBytes }, Free: f.roomOf}
+	f.Forecast = planner.Predict(state, aims, disks)
 	f.shareOutMoves()
 	return f
 }

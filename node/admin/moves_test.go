@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/planner"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -184,7 +185,7 @@ func TestOperationsSayForWhomTheyWait(t *testing.T) {
 	drain := func(_ *fakeCluster, a *Admin) { must(a.Moves.Drain(t.Context(), 0, "n1", false)) }
 	grow := func(_ *fakeCluster, a *Admin) { must(a.Moves.SetReplicas(t.Context(), 0, 4)) }
 	beginMove := func(c *fakeCluster, _ *Admin) {
-		c.advance(hashring.PlanBalance(c.ring.State, hashring.Aims{}).Changes[0], hashring.PlaceCopy)
+		c.advance(planner.Balance(c.ring.State, planner.Aims{}).Changes[0], hashring.PlaceCopy)
 	}
 	for name, test := range map[string]struct {
 		before    func(*fakeCluster, *Admin)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/planner"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -93,7 +94,7 @@ func (c *fakeCluster) makeStrong(p int) {
 func (c *fakeCluster) settle() {
 	c.t.Helper()
 	for range 30 {
-		changes := hashring.PlanBalance(c.ring.State, hashring.Aims{}).Changes
+		changes := planner.Balance(c.ring.State, planner.Aims{}).Changes
 		if len(changes) == 0 {
 			return
 		}

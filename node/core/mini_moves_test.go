@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/planner"
 )
 
 // TestMiniMoves plays short random runs in which places move between stores amid all the
@@ -100,7 +101,7 @@ func (w *miniFills) resize(replicas int) {
 	if w.command(hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &c}) == nil {
 		w.note("%d replicas", c.Replicas)
 	}
-	plan := hashring.PlanBalance(w.ring.State, hashring.Aims{})
+	plan := planner.Balance(w.ring.State, planner.Aims{})
 	for _, c := range plan.Changes {
 		if c.Kind == hashring.PlaceLeave && w.command(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{c}}}) == nil {
 			w.note("partition %d gives up %s", c.Partition, c.From.Short())

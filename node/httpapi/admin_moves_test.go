@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/planner"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -16,7 +17,7 @@ import (
 func (r *rig) settle() {
 	r.t.Helper()
 	for range 30 {
-		changes := hashring.PlanBalance(r.b.ring.State, hashring.Aims{}).Changes
+		changes := planner.Balance(r.b.ring.State, planner.Aims{}).Changes
 		if len(changes) == 0 {
 			return
 		}

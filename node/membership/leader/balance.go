@@ -10,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/planner"
 )
 
 // movesAtOnce is how many places a store gives up or receives at a time. Moves share the stores' pacers,
@@ -100,13 +101,13 @@ func (t *term) balance(ctx context.Context, st *hashring.State) error {
 }
 
 // plan asks the planner, and again after looking at the disks if the last look is too old to go by.
-func (t *term) plan(ctx context.Context, st *hashring.State, view *gossip.View) hashring.Plan {
-	aims := hashring.Aims{
+func (t *term) plan(ctx context.Context, st *hashring.State, view *gossip.View) planner.Plan {
+	aims := planner.Aims{
 		Alive: view.Alive,
 		Gone:  func(sid hashring.SID) bool { return t.gone(view, st, sid) },
 		Full:  t.takesNoPlaces,
 	}
-	plan := hashring.PlanBalance(st, aims)
+	plan := planner.Balance(st, aims)
 	if plan.Held {
 		t.cfg.Status(slog.LevelError, "so many nodes are silent that the network may be at fault: "+
 			"their data is not rebuilt elsewhere; bring them back, or remove those that are lost",
@@ -115,7 +116,7 @@ func (t *term) plan(ctx context.Context, st *hashring.State, view *gossip.View) 
 	disksMatter := !st.Paused && (!plan.Empty() || t.disks.anyFull()) // a full disk may be why the plan is empty
 	if disksMatter && t.cfg.Room != nil && time.Since(t.disks.checked) >= t.cfg.Times.Disk {
 		t.disks = diskCheck{checked: time.Now(), room: t.cfg.Room(ctx, st)}
-		plan = hashring.PlanBalance(st, aims)
+		plan = planner.Balance(st, aims)
 	}
 	return plan
 }
@@ -141,7 +142,7 @@ func (t *term) growLists(ctx context.Context, places []hashring.Place) error {
 
 // startable selects the changes of a plan that may start now: the most urgent first, and at most moveLimit
 // per store. While moves are paused it selects only cancellations. The changes are sorted by partition.
-func startable(st *hashring.State, plan *hashring.Plan, manual bool) (changes []hashring.PlaceChange, grow []hashring.Place) {
+func startable(st *hashring.State, plan *planner.Plan, manual bool) (changes []hashring.PlaceChange, grow []hashring.Place) {
 	load := currentLoad(st)
 	for _, c := range plan.Changes {
 		if len(changes) == hashring.MaxMoved {
@@ -217,7 +218,7 @@ func draining(st *hashring.State, sid hashring.SID) bool {
 }
 
 // endAccepted clears the operator's approval once the approved moves are done.
-func (t *term) endAccepted(ctx context.Context, st *hashring.State, plan *hashring.Plan) error {
+func (t *term) endAccepted(ctx context.Context, st *hashring.State, plan *planner.Plan) error {
 	if !st.Accepted || !plan.Empty() || plan.Moving+plan.Later > 0 {
 		return nil
 	}

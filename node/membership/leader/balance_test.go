@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/hashring/planner"
 )
 
 // Rebalancing waits for an operator's approval and stops while moves are paused. A drain needs no
@@ -20,7 +21,7 @@ func TestBeginTakesWhatItMay(t *testing.T) {
 		},
 		Partitions: make([]hashring.Partition, 40),
 	}
-	plan := &hashring.Plan{}
+	plan := &planner.Plan{}
 	for p := range uint32(40) {
 		from := a
 		if p >= 20 {
@@ -77,7 +78,7 @@ func TestStalledStagesHoldUpNoRebuild(t *testing.T) {
 		for range movesAtOnce {
 			st.Partitions = append(st.Partitions, part)
 		}
-		plan := hashring.Plan{Changes: []hashring.PlaceChange{
+		plan := planner.Plan{Changes: []hashring.PlaceChange{
 			{Partition: 20, Kind: hashring.PlaceRebuild, From: dead, To: c},
 			{Partition: 21, Kind: kind, From: c},
 		}}
@@ -90,7 +91,7 @@ func TestStalledStagesHoldUpNoRebuild(t *testing.T) {
 func TestSmallerPartitionsMoveMoreAtOnce(t *testing.T) {
 	for partitions, want := range map[int]int{16: 8, 64: 8, 256: 32, 1024: 32} {
 		st := &hashring.State{Partitions: make([]hashring.Partition, partitions)}
-		var plan hashring.Plan
+		var plan planner.Plan
 		for p := range st.Partitions {
 			plan.Changes = append(plan.Changes, hashring.PlaceChange{
 				Partition: uint32(p),

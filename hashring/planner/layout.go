@@ -1,8 +1,9 @@
-package hashring
+package planner
 
 import (
 	"slices"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
@@ -18,7 +19,7 @@ import (
 // The goal depends only on the participating stores, not on the history of the lists, and replanning a
 // partly executed layout yields the remainder. So plans do not oscillate.
 type layout struct {
-	s      *State
+	s      *hashring.State
 	stores []member
 	number []int // by index in State.Stores: the index in stores, or noIndex
 	lists  [][]placePlan
@@ -33,7 +34,7 @@ type layout struct {
 
 // member is a store that has places or may get some.
 type member struct {
-	sid    SID
+	sid    hashring.SID
 	zone   int
 	weight int64
 	load   int64
@@ -43,11 +44,10 @@ type member struct {
 
 // placePlan is one place of a list. The stores are indices into layout.stores, or noIndex.
 type placePlan struct {
-	was  int  // the current store
-	home int  // the current store, if it may keep the place
-	way  int  // the destination of a move in progress
-	at   int  // the target store
-	held bool // the place must not move
+	was  int // the current store
+	home int // the current store, if it may keep the place
+	way  int // the destination of a move in progress
+	at   int // the target store
 }
 
 type seated struct{ i, at int }
@@ -65,19 +65,19 @@ func (st *placePlan) cost(at int) int {
 
 // newLayout loads the current lists. role reports whether a store may have places, and whether it can
 // receive one now.
-func newLayout(s *State, role func(*Store) (takes, now bool)) *layout {
+func newLayout(s *hashring.State, role func(*hashring.Store) (takes, now bool)) *layout {
 	l := &layout{s: s, number: make([]int, len(s.Stores)), lists: make([][]placePlan, len(s.Partitions))}
-	zones, _ := zoneNumbers(s.Stores)
-	owns := s.owning()
+	zones, _ := hashring.ZoneNumbers(s.Stores)
+	owns := owning(s)
 	for i := range s.Stores {
 		st := &s.Stores[i]
 		takes, now := role(st)
 		if l.number[i] = noIndex; takes || owns[i] {
 			l.number[i] = len(l.stores)
-			l.stores = append(l.stores, member{sid: st.SID, zone: zones[i], weight: st.weight(), takes: takes, now: takes && now})
+			l.stores = append(l.stores, member{sid: st.SID, zone: zones[i], weight: st.Weight(), takes: takes, now: takes && now})
 		}
 	}
-	l.cross = make([][]int, MaxReplicas)
+	l.cross = make([][]int, hashring.MaxReplicas)
 	for i := range l.cross {
 		l.cross[i] = make([]int, len(l.stores))
 	}
@@ -91,10 +91,10 @@ func newLayout(s *State, role func(*Store) (takes, now bool)) *layout {
 }
 
 // owning reports, for each store, whether it has or is receiving a place.
-func (s *State) owning() []bool {
+func owning(s *hashring.State) []bool {
 	owns := make([]bool, len(s.Stores))
-	mark := func(sid SID) {
-		if i, ok := s.find(sid); ok {
+	mark := func(sid hashring.SID) {
+		if i, ok := s.StoreIndex(sid); ok {
 			owns[i] = true
 		}
 	}
@@ -109,8 +109,8 @@ func (s *State) owning() []bool {
 	return owns
 }
 
-func (l *layout) member(sid SID) int {
-	i, ok := l.s.find(sid)
+func (l *layout) member(sid hashring.SID) int {
+	i, ok := l.s.StoreIndex(sid)
 	if !ok {
 		return noIndex
 	}
@@ -191,7 +191,7 @@ func (l *layout) back(p int, was [2]seated) {
 func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 	list, to := l.lists[p], &l.stores[t]
 	st := &list[i]
-	if !to.takes || st.held || st.at == t {
+	if !to.takes || st.at == t {
 		return noIndex, 0, false
 	}
 	k = noIndex
@@ -228,7 +228,7 @@ func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 
 // ready reports whether store t can be given a place of list p now.
 func (l *layout) ready(p, t int) bool {
-	return l.stores[t].now && l.s.Partitions[p].mayReturn(uint32(p), l.stores[t].sid) == nil
+	return l.stores[t].now && l.s.Partitions[p].MayReturn(uint32(p), l.stores[t].sid) == nil
 }
 
 // fresh reports whether t's zone is absent from list p, ignoring place i.
@@ -328,4 +328,11 @@ func (l *layout) spreadOne(p int) bool {
 		l.give(p, best, to)
 	}
 	return best != noIndex
+}
+
+// lengthen pads list p to length n with empty places.
+func (l *layout) lengthen(p, n int) {
+	for len(l.lists[p]) < n {
+		l.lists[p] = append(l.lists[p], placePlan{was: noIndex, home: noIndex, way: noIndex, at: noIndex})
+	}
 }

@@ -1,10 +1,12 @@
-package hashring
+package planner
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/quoratedb/quorate/hashring"
 )
 
 // A cluster grows from three nodes to ten and shrinks back, one node at a time. After each
@@ -26,20 +28,20 @@ func TestEvenAfterEachChange(t *testing.T) {
 // steps returns a line for each change: the nodes, the busiest by the mean, places moved.
 func steps(t *testing.T, partitions int) (lines []string) {
 	const replicas, least, most = 3, 3, 10
-	var stores []Store
+	var stores []hashring.Store
 	for i := range most {
-		stores = append(stores, movingStore(fmt.Sprintf("n%02d", i), ""))
+		stores = append(stores, storeOf(fmt.Sprintf("n%02d", i), ""))
 	}
 	s := roomyRing(t, partitions, replicas, 0, stores[:least])
 	nodes, was := least, least
 	places := replicas * partitions
 	next := func() {
 		moved := 0
-		for plan := PlanBalance(s, Aims{}); !plan.Empty(); plan = PlanBalance(s, Aims{}) {
+		for plan := Balance(s, Aims{}); !plan.Empty(); plan = Balance(s, Aims{}) {
 			moved += len(plan.Changes)
 			s = together(t, s, plan.Changes)
 		}
-		loads := s.loads()
+		loads := loadsOf(s)
 		busiest := 0
 		for _, n := range loads { // order-free
 			busiest = max(busiest, n)
@@ -58,22 +60,22 @@ func steps(t *testing.T, partitions int) (lines []string) {
 		next()
 	}
 	for nodes = most - 1; nodes >= least; nodes-- {
-		s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: stores[nodes].SID, State: StoreDraining}})
+		s = must(t, s, hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: stores[nodes].SID, State: hashring.StoreDraining}})
 		next()
 	}
 	return lines
 }
 
 // together brings moves to their end, many with one command.
-func together(t *testing.T, s *State, moves []PlaceChange) *State {
-	for some := range slices.Chunk(moves, MaxMoved) {
-		for _, kind := range []PlaceKind{PlaceCopy, PlaceJoint, PlaceGone, PlaceDropped} {
+func together(t *testing.T, s *hashring.State, moves []hashring.PlaceChange) *hashring.State {
+	for some := range slices.Chunk(moves, hashring.MaxMoved) {
+		for _, kind := range []hashring.PlaceKind{hashring.PlaceCopy, hashring.PlaceJoint, hashring.PlaceGone, hashring.PlaceDropped} {
 			step := slices.Clone(some)
 			for i := range step {
 				part := &s.Partitions[step[i].Partition]
 				step[i].Kind, step[i].Epoch, step[i].Session = kind, part.PlanEpoch(), part.Session
-				if kind == PlaceDropped {
-					step[i].To, step[i].Session = SID{}, 0
+				if kind == hashring.PlaceDropped {
+					step[i].To, step[i].Session = hashring.SID{}, 0
 				}
 			}
 			s = must(t, s, placesCommand(step...))

@@ -1,4 +1,4 @@
-package hashring
+package planner
 
 import (
 	"fmt"
@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/quoratedb/quorate/hashring"
 )
 
 // drawCapacities makes some stores larger or smaller than usual.
-func drawCapacities(t *rapid.T, stores []Store) {
+func drawCapacities(t *rapid.T, stores []hashring.Store) {
 	for i := range stores {
 		stores[i].Capacity = rapid.SampledFrom([]uint32{0, 0, 50, 200}).Draw(t, "capacity")
 	}
@@ -27,7 +29,7 @@ func TestPlanIsTheBestThereIs(t *testing.T) {
 			s.Partitions[p].Replicas = rapid.Permutation(sids(stores)).Draw(t, "list")[:n]
 		}
 		for i := range rapid.IntRange(0, min(2, len(stores)-1)).Draw(t, "draining") {
-			s.Stores[i].State = StoreDraining
+			s.Stores[i].State = hashring.StoreDraining
 		}
 		l := &life{s: s}
 		uneven, least := best(s)
@@ -39,10 +41,10 @@ func TestPlanIsTheBestThereIs(t *testing.T) {
 }
 
 // checkForecast checks that the forecast has no extra moves and that the per-store figures add up.
-func checkForecast(t *rapid.T, s *State, least int) {
-	f := ForecastBalance(s, Aims{}, Disks{
+func checkForecast(t *rapid.T, s *hashring.State, least int) {
+	f := Predict(s, Aims{}, Disks{
 		Bytes: func(p uint32) int64 { return int64(p) + 1 },
-		Free:  func(SID) (int64, bool) { return 1000, true },
+		Free:  func(hashring.SID) (int64, bool) { return 1000, true },
 	})
 	var in int64
 	grown := 0
@@ -63,19 +65,19 @@ func checkForecast(t *rapid.T, s *State, least int) {
 
 // life is a ring that receives random events while plans are executed.
 type life struct {
-	s     *State
+	s     *hashring.State
 	names int
-	dead  map[SID]bool // silent; gone for good once it has been so for an event
-	gone  map[SID]bool
+	dead  map[hashring.SID]bool // silent; gone for good once it has been so for an event
+	gone  map[hashring.SID]bool
 }
 
 func (l *life) aims() Aims {
-	return Aims{Alive: func(sid SID) bool { return !l.dead[sid] }, Gone: func(sid SID) bool { return l.gone[sid] }, MaxGone: 2}
+	return Aims{Alive: func(sid hashring.SID) bool { return !l.dead[sid] }, Gone: func(sid hashring.SID) bool { return l.gone[sid] }, MaxGone: 2}
 }
 
 func (l *life) plan(t *rapid.T) Plan {
-	plan := PlanBalance(l.s, l.aims())
-	if !reflect.DeepEqual(plan, PlanBalance(l.s, l.aims())) {
+	plan := Balance(l.s, l.aims())
+	if !reflect.DeepEqual(plan, Balance(l.s, l.aims())) {
 		t.Fatal("equal calls, two answers")
 	}
 	return plan
@@ -85,7 +87,7 @@ func (l *life) plan(t *rapid.T) Plan {
 func left(plan Plan) int {
 	n := plan.Later + len(plan.Grow)
 	for _, c := range plan.Changes {
-		if c.Kind != PlaceAbort {
+		if c.Kind != hashring.PlaceAbort {
 			n++
 		}
 	}
@@ -99,7 +101,7 @@ func (l *life) some(t *rapid.T, plan Plan) (moves int) {
 	take := func() bool { return rapid.IntRange(0, 2).Draw(t, "take") > 0 }
 	var part Plan
 	for _, c := range plan.Changes {
-		if take() || c.Kind == PlaceAbort {
+		if take() || c.Kind == hashring.PlaceAbort {
 			part.Changes = append(part.Changes, c)
 		}
 	}
@@ -119,13 +121,13 @@ func (l *life) some(t *rapid.T, plan Plan) (moves int) {
 	moves = left(part)
 	// What had to go to a store that answers may have to move on once another one is back.
 	if next := l.plan(t); left(next) > before-moves && len(l.dead) == 0 {
-		t.Fatalf("%d moves were left, %d were made, now %d are left\n%s%s\n%s%s", before, moves, left(next), was.Picture(), was.PlanPicture(plan), l.s.Picture(), l.s.PlanPicture(next))
+		t.Fatalf("%d moves were left, %d were made, now %d are left\n%s%s\n%s%s", before, moves, left(next), was.Picture(), plan.Picture(was), l.s.Picture(), next.Picture(l.s))
 	}
 	return moves
 }
 
 func (l *life) drop(t *rapid.T) {
-	l.s = mustApply(t).drop(l.s, func(sid SID) bool { return !l.dead[sid] })
+	l.s = mustApply(t).drop(l.s, func(sid hashring.SID) bool { return !l.dead[sid] })
 }
 
 // settle goes on until there is nothing to do.
@@ -166,16 +168,16 @@ func (l *life) event(t *rapid.T) string {
 		return what
 	}
 	st := rapid.SampledFrom(l.s.Stores).Draw(t, "store")
-	set := func(state StoreState) {
-		if next, err := l.s.Apply(l.s.Version+1, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: st.SID, State: state}}); err == nil {
+	set := func(state hashring.StoreState) {
+		if next, err := l.s.Apply(l.s.Version+1, hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: st.SID, State: state}}); err == nil {
 			l.s = next
 		}
 	}
 	switch what {
 	case "drain":
-		set(StoreDraining)
+		set(hashring.StoreDraining)
 	case "undrain":
-		set(StoreUp)
+		set(hashring.StoreUp)
 	case "capacity":
 		st.Capacity, st.Boot = rapid.SampledFrom([]uint32{0, 50, 200}).Draw(t, "capacity"), st.Boot+1
 		l.s = must(t, l.s, registerCommand(st))
@@ -191,28 +193,28 @@ func (l *life) event(t *rapid.T) string {
 
 func (l *life) join(t *rapid.T) {
 	l.names++
-	st := movingStore(fmt.Sprintf("n%d", l.names), rapid.SampledFrom([]string{"", "z1", "z2"}).Draw(t, "zone"))
+	st := storeOf(fmt.Sprintf("n%d", l.names), rapid.SampledFrom([]string{"", "z1", "z2"}).Draw(t, "zone"))
 	l.s = must(t, l.s, registerCommand(st))
 }
 
 // back ends the silence of a store, which hands over what it has.
-func (l *life) back(t *rapid.T, sid SID) {
+func (l *life) back(t *rapid.T, sid hashring.SID) {
 	delete(l.dead, sid)
 	delete(l.gone, sid)
 	for p := range l.s.Partitions {
 		if part := &l.s.Partitions[p]; slices.Contains(part.Absent, sid) {
-			l.s = must(t, l.s, placesCommand(PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: PlaceReturned, From: sid}))
+			l.s = must(t, l.s, placesCommand(hashring.PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: hashring.PlaceReturned, From: sid}))
 		}
 	}
 }
 
 // leaving is the ring with the stores that are gone for good as draining ones.
-func (l *life) leaving() *State {
+func (l *life) leaving() *hashring.State {
 	s := *l.s
 	s.Stores = slices.Clone(s.Stores)
 	for i := range s.Stores {
 		if l.gone[s.Stores[i].SID] {
-			s.Stores[i].State = StoreDraining
+			s.Stores[i].State = hashring.StoreDraining
 		}
 	}
 	return &s
@@ -224,7 +226,7 @@ func TestPlansEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		stores := drawStores(t, 1, 5)
 		l := &life{s: roomyRing(t, rapid.IntRange(1, 6).Draw(t, "partitions"), rapid.IntRange(1, 3).Draw(t, "replicas"), 0, stores),
-			names: len(stores), dead: map[SID]bool{}, gone: map[SID]bool{}}
+			names: len(stores), dead: map[hashring.SID]bool{}, gone: map[hashring.SID]bool{}}
 		var story []string
 		for range rapid.IntRange(1, 12).Draw(t, "events") {
 			before := l.plan(t)
@@ -254,12 +256,12 @@ func TestPlansEnd(t *testing.T) {
 func TestAGoneStoreWithoutPlacesGetsNoShare(t *testing.T) {
 	stores := mixedStores(5, 1, false)
 	s, lost := roomyRing(t, 20, 3, 2, stores), stores[4].SID
-	aims := Aims{Alive: func(sid SID) bool { return sid != lost }, Gone: func(sid SID) bool { return sid == lost }}
-	plan := PlanBalance(s, aims)
-	for ; !plan.Empty(); plan = PlanBalance(s, aims) {
+	aims := Aims{Alive: func(sid hashring.SID) bool { return sid != lost }, Gone: func(sid hashring.SID) bool { return sid == lost }}
+	plan := Balance(s, aims)
+	for ; !plan.Empty(); plan = Balance(s, aims) {
 		s = mustApply(t).drop(mustApply(t).carryOut(s, plan), aims.Alive)
 	}
-	if got := s.loads()[stores[3].SID]; got != 15 || plan.Later != 0 {
+	if got := loadsOf(s)[stores[3].SID]; got != 15 || plan.Later != 0 {
 		t.Fatalf("the store that joined has %d of 60 places, and %d moves wait\n%s", got, plan.Later, s.Picture())
 	}
 }
@@ -267,22 +269,22 @@ func TestAGoneStoreWithoutPlacesGetsNoShare(t *testing.T) {
 // half begins some moves of a plan.
 func (l *life) half(t *rapid.T) {
 	for _, c := range l.plan(t).Changes {
-		if c.Kind != PlaceCopy || rapid.Bool().Draw(t, "not this one") {
+		if c.Kind != hashring.PlaceCopy || rapid.Bool().Draw(t, "not this one") {
 			continue
 		}
 		l.s = must(t, l.s, placesCommand(c))
 		if part := &l.s.Partitions[c.Partition]; rapid.Bool().Draw(t, "joint") {
-			c.Kind, c.Epoch, c.Session = PlaceJoint, part.PlanEpoch(), part.Session
+			c.Kind, c.Epoch, c.Session = hashring.PlaceJoint, part.PlanEpoch(), part.Session
 			l.s = must(t, l.s, placesCommand(c))
 		}
 	}
 }
 
 // mixedStores are n stores over zones, every third one of double capacity if mixed.
-func mixedStores(n, zones int, mixed bool) []Store {
-	stores := make([]Store, n)
+func mixedStores(n, zones int, mixed bool) []hashring.Store {
+	stores := make([]hashring.Store, n)
 	for i := range stores {
-		stores[i] = movingStore(fmt.Sprintf("n%02d", i), fmt.Sprintf("z%d", i%zones))
+		stores[i] = storeOf(fmt.Sprintf("n%02d", i), fmt.Sprintf("z%d", i%zones))
 		if mixed && i%3 == 0 {
 			stores[i].Capacity = 200
 		}
@@ -291,10 +293,10 @@ func mixedStores(n, zones int, mixed bool) []Store {
 }
 
 // settledRing skips the intermediate stages, which are slow on large rings.
-func settledRing(tb testing.TB, s *State) (after *State, moves int) {
-	for plan := PlanBalance(s, Aims{}); !plan.Empty(); plan = PlanBalance(s, Aims{}) {
-		s = s.after(&plan, func(uint32, SID, SID) { moves++ })
-		if moves > MaxReplicas*len(s.Partitions) {
+func settledRing(tb testing.TB, s *hashring.State) (after *hashring.State, moves int) {
+	for plan := Balance(s, Aims{}); !plan.Empty(); plan = Balance(s, Aims{}) {
+		s = s.AfterMoves(plan.Changes, plan.Grow, func(uint32, hashring.SID, hashring.SID) { moves++ })
+		if moves > hashring.MaxReplicas*len(s.Partitions) {
 			tb.Fatal("no end")
 		}
 	}
@@ -319,13 +321,13 @@ func TestPlanOfLargeRings(t *testing.T) {
 	}
 }
 
-func checkEven(t *testing.T, s *State, what string) {
+func checkEven(t *testing.T, s *hashring.State, what string) {
 	t.Helper()
-	load := s.loads()
+	load := loadsOf(s)
 	alike := map[string][2]int{}
 	for i := range s.Stores {
 		st := &s.Stores[i]
-		kind, n := fmt.Sprint(st.Zone, st.weight()), load[st.SID]
+		kind, n := fmt.Sprint(st.Zone, st.Weight()), load[st.SID]
 		if r, ok := alike[kind]; ok {
 			alike[kind] = [2]int{min(r[0], n), max(r[1], n)}
 		} else {
@@ -358,24 +360,24 @@ func TestPlanOfAJoin(t *testing.T) {
 }
 
 // emptying is s with a store that drains though it may not: others have gone since.
-func emptying(s *State, name string) *State {
+func emptying(s *hashring.State, name string) *hashring.State {
 	next := *s
 	next.Stores = slices.Clone(next.Stores)
-	i, _ := next.find(sidOf(name))
-	next.Stores[i].State = StoreDraining
+	i, _ := next.StoreIndex(sidOf(name))
+	next.Stores[i].State = hashring.StoreDraining
 	return &next
 }
 
-func TestPlanBalancePlansNothing(t *testing.T) {
-	for name, s := range map[string]*State{
+func TestBalancePlansNothing(t *testing.T) {
+	for name, s := range map[string]*hashring.State{
 		"no ring":          must(t, nil, initCommand(3)),
 		"an even ring":     roomyRing(t, 64, 3, 0, mixedStores(5, 1, false)),
 		"nobody to go to":  emptying(roomyRing(t, 8, 3, 0, mixedStores(3, 1, false)), "n01"),
 		"the last one":     emptying(roomyRing(t, 8, 3, 0, mixedStores(1, 1, false)), "n00"),
 		"even, some alike": roomyRing(t, 64, 3, 0, mixedStores(6, 3, false)),
 	} {
-		if plan := PlanBalance(s, Aims{}); !plan.Empty() {
-			t.Errorf("%s: %s", name, s.PlanPicture(plan))
+		if plan := Balance(s, Aims{}); !plan.Empty() {
+			t.Errorf("%s: %s", name, plan.Picture(s))
 		}
 	}
 }
@@ -384,26 +386,25 @@ func TestPlanBalancePlansNothing(t *testing.T) {
 // partition from a majority: a joint place needs both its stores.
 func TestPlanGivesUpAJointMoveThatStalls(t *testing.T) {
 	s := roomyRing(t, 1, 3, 1, mixedStores(4, 1, false))
-	s = must(t, s, stateCommand("n00", StoreDraining))
-	away := map[SID]bool{}
-	aims := Aims{Alive: func(sid SID) bool { return !away[sid] }}
-	kinds := func() (kinds []PlaceKind) {
-		for _, c := range PlanBalance(s, aims).Changes {
+	s = must(t, s, stateCommand("n00", hashring.StoreDraining))
+	away := map[hashring.SID]bool{}
+	aims := Aims{Alive: func(sid hashring.SID) bool { return !away[sid] }}
+	kinds := func() (kinds []hashring.PlaceKind) {
+		for _, c := range Balance(s, aims).Changes {
 			kinds = append(kinds, c.Kind)
 		}
 		return kinds
 	}
-	if s.Partitions[0].Replicas = []SID{sidOf("n00"), sidOf("n01"), sidOf("n02")}; !slices.Equal(kinds(), []PlaceKind{PlaceCopy}) {
+	if s.Partitions[0].Replicas = []hashring.SID{sidOf("n00"), sidOf("n01"), sidOf("n02")}; !slices.Equal(kinds(), []hashring.PlaceKind{hashring.PlaceCopy}) {
 		t.Fatal(kinds())
 	}
-	s = must(t, s, placesCommand(PlanBalance(s, aims).Changes[0]))
+	s = must(t, s, placesCommand(Balance(s, aims).Changes[0]))
 	away[sidOf("n03")], away[sidOf("n01")] = true, true
 	if len(kinds()) != 0 {
 		t.Errorf("%v of a copy", kinds())
 	}
-	part := &s.Partitions[0]
-	s = must(t, s, placesCommand(PlaceChange{0, part.PlanEpoch(), PlaceJoint, sidOf("n00"), sidOf("n03"), part.Session}))
-	if !slices.Equal(kinds(), []PlaceKind{PlaceAbort}) {
+	s = must(t, s, placesCommand(nextStage(s, 0, hashring.PlaceJoint)))
+	if !slices.Equal(kinds(), []hashring.PlaceKind{hashring.PlaceAbort}) {
 		t.Errorf("%v while one of three places answers", kinds())
 	}
 	if delete(away, sidOf("n01")); len(kinds()) != 0 {
@@ -411,27 +412,14 @@ func TestPlanGivesUpAJointMoveThatStalls(t *testing.T) {
 	}
 }
 
-func TestCapacityIsLimited(t *testing.T) {
-	st := storeOf("a", "")
-	st.Capacity = 200
-	s := roomyRing(t, 1, 1, 0, []Store{st})
-	if err := s.Check(); err != nil {
-		t.Error(err)
-	}
-	st.Capacity, st.Boot = MaxCapacity+1, 2
-	if _, err := s.Apply(s.Version+1, registerCommand(st)); err == nil {
-		t.Error("a capacity above the limit was accepted")
-	}
-}
-
 // At rest, after a join, and at rest where zones keep the loads from being even.
-func BenchmarkPlanBalance(b *testing.B) {
-	rest, _ := settledRing(b, roomyRing(b, MaxPartitions, 3, 1, mixedStores(41, 1, true)))
-	zones, _ := settledRing(b, roomyRing(b, MaxPartitions, 3, 0, mixedStores(40, 3, false)))
-	for name, s := range map[string]*State{"rest": rest, "zones": zones, "join": must(b, rest, registerCommand(movingStore("new", "z0")))} {
+func BenchmarkBalance(b *testing.B) {
+	rest, _ := settledRing(b, roomyRing(b, hashring.MaxPartitions, 3, 1, mixedStores(41, 1, true)))
+	zones, _ := settledRing(b, roomyRing(b, hashring.MaxPartitions, 3, 0, mixedStores(40, 3, false)))
+	for name, s := range map[string]*hashring.State{"rest": rest, "zones": zones, "join": must(b, rest, registerCommand(storeOf("new", "z0")))} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				PlanBalance(s, Aims{})
+				Balance(s, Aims{})
 			}
 		})
 	}
@@ -440,16 +428,66 @@ func BenchmarkPlanBalance(b *testing.B) {
 // A store that has yet to drop what it held of a partition can have a place there afterwards:
 // a drain that is asked for while places move is not refused.
 func TestForecastAfterPlacesWereLeft(t *testing.T) {
-	s := &State{Version: 9, Feature: FeatureMin, Replicas: 3, Partitions: []Partition{{Replicas: []SID{{1}, {2}, {3}}, Left: []SID{{4}}}}}
+	s := &hashring.State{Version: 9, Feature: hashring.FeatureMin, Replicas: 3, Partitions: []hashring.Partition{{Replicas: []hashring.SID{{1}, {2}, {3}}, Left: []hashring.SID{{4}}}}}
 	for i := range 4 {
-		s.Stores = append(s.Stores, Store{SID: SID{byte(i + 1)}, Node: string(rune('a' + i)), State: StoreUp, FeatureMax: FeatureMax, Boot: 1})
+		s.Stores = append(s.Stores, hashring.Store{SID: hashring.SID{byte(i + 1)}, Node: string(rune('a' + i)), State: hashring.StoreUp, FeatureMax: hashring.FeatureMax, Boot: 1})
 	}
-	s.Stores[1].State = StoreDraining
-	f := ForecastBalance(s, Aims{}, Disks{Bytes: func(uint32) int64 { return 1 }, Free: func(SID) (int64, bool) { return 0, false }})
+	s.Stores[1].State = hashring.StoreDraining
+	f := Predict(s, Aims{}, Disks{Bytes: func(uint32) int64 { return 1 }, Free: func(hashring.SID) (int64, bool) { return 0, false }})
 	if len(f.Refusals) > 0 || len(f.Moves) != 1 {
 		t.Fatalf("%d moves, refused: %v", len(f.Moves), f.Refusals)
 	}
 	if len(s.Partitions[0].Left) != 1 {
 		t.Fatal("the forecast has changed the ring")
+	}
+}
+
+func TestResizeWaitsForOwnersAndRoom(t *testing.T) {
+	s := must(t, onePartition(t), resizeCommand(2))
+	for s.Resizing != 0 {
+		s = must(t, s, nextResizeStep(s))
+	}
+	s = must(t, s, resizeCommand(3))
+	if plan := Balance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != hashring.PlaceResize || plan.Changes[0].From != sidOf("c") {
+		t.Errorf("%+v", plan)
+	}
+	for _, aims := range []Aims{{Alive: func(sid hashring.SID) bool { return sid != sidOf("b") }}, {Full: func(sid hashring.SID) bool { return sid == sidOf("c") }}} {
+		if plan := Balance(s, aims); !plan.Empty() {
+			t.Errorf("%+v", plan)
+		}
+	}
+}
+
+// In the stage leave a write needs a majority of the owners that stay, even with w=1. The stage
+// cannot end while an owner is down, so it must not last.
+func TestResizeLeaverStaysWhileAnOwnerIsDown(t *testing.T) {
+	s := must(t, onePartition(t), resizeCommand(2))
+	s = must(t, s, nextResizeStep(s))
+	if plan := Balance(s, Aims{}); len(plan.Changes) > 0 {
+		t.Errorf("all answer: %+v", plan)
+	}
+	down := Aims{Alive: func(sid hashring.SID) bool { return sid != sidOf("b") }}
+	plan := Balance(s, down)
+	if len(plan.Changes) != 1 || plan.Changes[0].Kind != hashring.PlaceStay {
+		t.Fatalf("b is down: %+v", plan)
+	}
+	s = must(t, s, hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: plan.Changes}})
+	if got := s.Partitions[0].Resize; got != (hashring.Resize{N: 3}) || len(Balance(s, down).Changes) > 0 {
+		t.Errorf("%+v, then %+v", got, Balance(s, down))
+	}
+	if plan := Balance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != hashring.PlaceResize {
+		t.Errorf("b is back: %+v", plan)
+	}
+}
+
+func TestAListGrowsByOneStoreAtATime(t *testing.T) {
+	s := must(t, roomyRing(t, 1, 2, 2, mixedStores(4, 1, false)), hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: 4}})
+	plan := Balance(s, Aims{})
+	if len(plan.Grow) != 1 {
+		t.Fatalf("after the number of replicas has risen, one store must be added: %s", plan.Picture(s))
+	}
+	s = must(t, s, growCommand(plan.Grow...))
+	if plan := Balance(s, Aims{}); len(plan.Grow) != 0 {
+		t.Errorf("a second store is added while the first is building: %s", plan.Picture(s))
 	}
 }

@@ -1,34 +1,35 @@
-package hashring
+package planner
 
 import (
 	"slices"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// PlanBalance plans the next steps toward the target replica lists: State.Replicas places per list, none
+// Balance plans the next steps toward the target replica lists: State.Replicas places per list, none
 // on draining, retired or gone stores, as many zones per list as possible, and loads proportional to
 // capacity. See layout for how the target is chosen and why plans converge.
 //
 // Briefly silent stores keep their share, so a restart moves nothing; moves to or from them wait. The
-// result is deterministic. It is empty below FeatureMoves.
-func PlanBalance(s *State, aims Aims) Plan {
-	plan := Plan{Version: s.Version, Changes: []PlaceChange{}}
-	if s.Feature < FeatureMoves || len(s.Partitions) == 0 {
+// result is deterministic.
+func Balance(s *hashring.State, aims Aims) Plan {
+	plan := Plan{Version: s.Version, Changes: []hashring.PlaceChange{}}
+	if len(s.Partitions) == 0 {
 		return plan
 	}
 	resizing, _ := s.ResizingBucket()
-	b := &balance{plan: &plan, alive: aims.Alive, widths: s.widths(), resizeTo: resizing.N}
-	b.room = func(sid SID) bool { return aims.Full == nil || !aims.Full(sid) }
+	b := &balancer{plan: &plan, alive: aims.Alive, widths: s.BucketWidths(), resizeTo: resizing.N}
+	b.room = func(sid hashring.SID) bool { return aims.Full == nil || !aims.Full(sid) }
 	if b.alive == nil {
-		b.alive = func(SID) bool { return true }
+		b.alive = func(hashring.SID) bool { return true }
 	}
 	b.findGone(s, aims)
-	b.layout = newLayout(s, func(st *Store) (takes, now bool) {
-		return st.takesData() && !b.gone[st.SID] && !slices.Contains(b.replaced, st.SID), st.State == StoreUp && b.alive(st.SID) && b.room(st.SID)
+	b.layout = newLayout(s, func(st *hashring.Store) (takes, now bool) {
+		return st.TakesData() && !b.gone[st.SID] && !slices.Contains(b.replaced, st.SID), st.State == hashring.StoreUp && b.alive(st.SID) && b.room(st.SID)
 	})
 	for p := range s.Partitions {
-		b.lengthen(p, s.targetReplicas())
+		b.lengthen(p, s.TargetReplicas())
 	}
 	b.seatAll()
 	b.spreadZones()
@@ -40,7 +41,7 @@ func PlanBalance(s *State, aims Aims) Plan {
 // findGone decides which silent stores to replace. When many fall silent together, a switch or rack is
 // probably cut off and will return, and rebuilding would only load the rest. Stores recorded as silent
 // count toward the limit too, because the stores of a rack reach the timeout a few seconds apart.
-func (b *balance) findGone(s *State, aims Aims) {
+func (b *balancer) findGone(s *hashring.State, aims Aims) {
 	if aims.Gone == nil {
 		return
 	}
@@ -49,7 +50,7 @@ func (b *balance) findGone(s *State, aims Aims) {
 	zone, silent := map[string]int{}, map[string]int{}
 	for i := range s.Stores {
 		st := &s.Stores[i]
-		if st.State == StoreRetired {
+		if st.State == hashring.StoreRetired {
 			continue
 		}
 		inService++
@@ -60,7 +61,7 @@ func (b *balance) findGone(s *State, aims Aims) {
 		}
 		silent[st.Zone]++
 		if owns == nil {
-			owns = s.owning()
+			owns = owning(s)
 		}
 		if !owns[i] { // its places have been rebuilt
 			if gone {
@@ -86,7 +87,7 @@ func (b *balance) findGone(s *State, aims Aims) {
 	if b.plan.Held && !plant.Is(plant.PlanStorm) {
 		return
 	}
-	b.gone = make(map[SID]bool, len(b.plan.Silent))
+	b.gone = make(map[hashring.SID]bool, len(b.plan.Silent))
 	for _, sid := range b.plan.Silent {
 		b.gone[sid] = true
 	}

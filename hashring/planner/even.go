@@ -1,4 +1,4 @@
-package hashring
+package planner
 
 import (
 	"cmp"
@@ -57,7 +57,7 @@ func (l *layout) uneven() bool {
 	}
 	for p := range l.lists {
 		for i := range l.lists[p] {
-			if st := &l.lists[p][i]; st.at != st.was && !st.held {
+			if st := &l.lists[p][i]; st.at != st.was {
 				return true
 			}
 		}
@@ -69,7 +69,7 @@ func (l *layout) uneven() bool {
 func (l *layout) count(p int, by int32) {
 	for i := range l.lists[p] {
 		st := &l.lists[p][i]
-		if st.at == noIndex || st.held {
+		if st.at == noIndex {
 			continue
 		}
 		for t := range l.stores {
