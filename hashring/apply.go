@@ -97,7 +97,10 @@ func (s *State) apply(c Command) error {
 }
 
 func (s *State) init(c *Init) error {
-	s.Cluster, s.Replicas, s.Feature, s.TrustRequired = c.Cluster, c.Replicas, c.Feature, c.TrustRequired
+	s.Cluster = c.Cluster
+	s.Replicas = c.Replicas
+	s.Feature = c.Feature
+	s.TrustRequired = c.TrustRequired
 	s.Buckets = nil
 	return s.createBucket(Bucket{Name: DefaultBucket, Sloppy: true}, Seed{})
 }
@@ -141,7 +144,8 @@ func (s *State) createBucket(b Bucket, seed Seed) error {
 		return refuse(ErrExists, "bucket %s exists with different properties", b.Name)
 	}
 	if len(s.Buckets) >= MaxBuckets {
-		return refuse(ErrTooMany, "a cluster can have at most %d buckets: delete one, or let users share a bucket and prefix each key with its user", MaxBuckets)
+		return refuse(ErrTooMany,
+			"a cluster can have at most %d buckets: delete one, or let users share a bucket and prefix each key with its user", MaxBuckets)
 	}
 	if b.Mode == Strong && !s.hasStrongBucket() {
 		if err := s.beginStrong(); err != nil {
@@ -165,7 +169,8 @@ func (s *State) updateBucket(c *UpdateBucket, seed Seed) error {
 	set(&b.Sloppy, c.Sloppy)
 	set(&b.TTL, c.TTL)
 	set(&b.Cache, c.Cache)
-	if set(&b.Restore, c.Restore); b.Restore.Incarnation < old.Restore.Incarnation {
+	set(&b.Restore, c.Restore)
+	if b.Restore.Incarnation < old.Restore.Incarnation {
 		return refuse(ErrExists, "a later restore into bucket %s has begun", c.Name)
 	}
 	if b == old {

@@ -18,7 +18,8 @@ func (s *State) replaceStore(c *ReplaceStore) error {
 	case !old.Successor.IsZero():
 		return refuse(ErrStaleEpoch, "store %s was replaced by %s", c.Old.Short(), old.Successor.Short())
 	case old.Boot != c.Boot:
-		return refuse(ErrStaleEpoch, "store %s is at boot %d, but the replacement is for boot %d", c.Old.Short(), old.Boot, c.Boot).because(&old)
+		return refuse(ErrStaleEpoch, "store %s is at boot %d, but the replacement is for boot %d",
+			c.Old.Short(), old.Boot, c.Boot).because(&old)
 	}
 	if err := s.LastFull(c.Old); err != nil {
 		return err
@@ -43,8 +44,9 @@ func (s *State) admit(st Store) error {
 	switch {
 	case known && s.Stores[i].State != StoreUp:
 		return refuse(ErrInvalid, "store %s is %s", st.SID.Short(), s.Stores[i].State).because(&s.Stores[i])
-	case known && (s.Stores[i].Boot != st.Boot || s.Stores[i].Nonce != st.Nonce || s.Stores[i].Node != st.Node):
-		return refuse(ErrStaleEpoch, "store %s is registered at boot %d under node %s", st.SID.Short(), s.Stores[i].Boot, s.Stores[i].Node).because(&s.Stores[i])
+	case known && !sameStart(&s.Stores[i], &st):
+		return refuse(ErrStaleEpoch, "store %s is registered at boot %d under node %s",
+			st.SID.Short(), s.Stores[i].Boot, s.Stores[i].Node).because(&s.Stores[i])
 	case known:
 		return nil
 	}
@@ -140,7 +142,8 @@ func (s *State) filled(c *Filled) error {
 			return refuse(ErrInvalid, "store %s is %s", pl.SID.Short(), s.Stores[i].State)
 		}
 		if n, alone := s.Alone(part, slices.Index(part.Replicas, pl.SID), widths); alone {
-			return refuse(ErrUnsettled, "partition %d has no full owner with n=%d that could have filled %s", pl.Partition, n, pl.SID.Short())
+			return refuse(ErrUnsettled, "partition %d has no full owner with n=%d that could have filled %s",
+				pl.Partition, n, pl.SID.Short())
 		}
 		part.built(pl.SID)
 		s.newStage(int(pl.Partition))
@@ -169,17 +172,20 @@ func (s *State) purgeOne(c *PurgeRound) error {
 		was = *part.Purge
 	}
 	if was.Generation+1 != c.Generation {
-		return refuse(ErrStaleEpoch, "partition %d is at purge generation %d, but the round is for generation %d", c.Partition, was.Generation, c.Generation)
+		return refuse(ErrStaleEpoch, "partition %d is at purge generation %d, but the round is for generation %d",
+			c.Partition, was.Generation, c.Generation)
 	}
 	if c.Stores != 0 && c.Stores != len(s.Stores) {
-		return refuse(ErrStaleEpoch, "partition %d: the purge round covered %d stores, but %d are registered", c.Partition, c.Stores, len(s.Stores))
+		return refuse(ErrStaleEpoch, "partition %d: the purge round covered %d stores, but %d are registered",
+			c.Partition, c.Stores, len(s.Stores))
 	}
 	if sid, how := s.unsettled(part); how != "" {
 		return refuse(ErrUnsettled, "partition %d: store %s is %s", c.Partition, sid.Short(), how)
 	}
 	next := &Purge{Generation: c.Generation, Clock: was.Clock.Join(c.Clock), TimeMS: max(was.TimeMS, c.TimeMS)}
 	if n, most := next.Clock.Bytes(), clockLimit(len(s.Partitions)); n > most {
-		return refuse(ErrTooMany, "the purge clock of partition %d would have %d actors in %d bytes, the limit is %d", c.Partition, len(next.Clock), n, most)
+		return refuse(ErrTooMany, "the purge clock of partition %d would have %d actors in %d bytes, the limit is %d",
+			c.Partition, len(next.Clock), n, most)
 	}
 	if next.TimeMS == was.TimeMS && slices.Equal(next.Clock, was.Clock) {
 		return refuse(ErrSame, "partition %d is already purged up to that point", c.Partition)
@@ -211,3 +217,6 @@ func (s *State) unsettled(part *Partition) (sid SID, how string) {
 	}
 	return SID{}, ""
 }
+
+// sameStart reports whether two entries of a store come from the same start, under the same node name.
+func sameStart(a, b *Store) bool { return a.Boot == b.Boot && a.Nonce == b.Nonce && a.Node == b.Node }

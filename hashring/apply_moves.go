@@ -72,7 +72,8 @@ func (s *State) step(part *Partition, c *PlaceChange) error {
 		return nil
 	}
 	if c.Session != part.Session && !plant.Is(plant.MoveOldSession) {
-		return refuse(ErrStaleEpoch, "partition %d: the pass belongs to session %d, but the current session is %d", c.Partition, c.Session, part.Session)
+		return refuse(ErrStaleEpoch, "partition %d: the pass belongs to session %d, but the current session is %d",
+			c.Partition, c.Session, part.Session)
 	}
 	if joint := c.Kind == PlaceGone; m.Joint != joint && !plant.Is(plant.MoveSkipsJoint) {
 		return refuse(ErrUnsettled, "partition %d: step %s is not allowed with joint=%v", c.Partition, c.Kind, m.Joint)
@@ -98,7 +99,8 @@ func (part *Partition) give(from, to SID) {
 // mayMove checks the preconditions of the copy stage.
 func (s *State) mayMove(part *Partition, c *PlaceChange) error {
 	if part.Moving != nil {
-		return refuse(ErrUnsettled, "partition %d: a place is already moving from store %s to %s", c.Partition, part.Moving.From.Short(), part.Moving.To.Short())
+		return refuse(ErrUnsettled, "partition %d: a place is already moving from store %s to %s",
+			c.Partition, part.Moving.From.Short(), part.Moving.To.Short())
 	}
 	if part.Leaving {
 		return refuse(ErrUnsettled, "partition %d is already removing its last place", c.Partition)
@@ -108,7 +110,8 @@ func (s *State) mayMove(part *Partition, c *PlaceChange) error {
 		return refuse(ErrStaleEpoch, "partition %d has no store %s", c.Partition, c.From.Short())
 	}
 	if !s.FullAt(part, i) {
-		return refuse(ErrUnsettled, "partition %d: store %s is not full: its place can be rebuilt but not moved", c.Partition, c.From.Short())
+		return refuse(ErrUnsettled, "partition %d: store %s is not full: its place can be rebuilt but not moved",
+			c.Partition, c.From.Short())
 	}
 	return s.mayJoin(part, c)
 }
@@ -154,7 +157,8 @@ func (s *State) rebuild(part *Partition, c *PlaceChange) error {
 		}
 	}
 	if !retired && len(part.Replicas) < 3 {
-		return refuse(ErrUnsettled, "partition %d has %d replicas: too few to replace a silent one automatically", c.Partition, len(part.Replicas))
+		return refuse(ErrUnsettled, "partition %d has %d replicas: too few to replace a silent one automatically",
+			c.Partition, len(part.Replicas))
 	}
 	if n, alone := s.Alone(part, i, s.BucketWidths()); alone {
 		return refuse(ErrLastFull, "partition %d has no other full owner with n=%d", c.Partition, n)
@@ -181,7 +185,8 @@ func (s *State) await(part *Partition, i int, sid SID) {
 
 // forget stops waiting for the data of sid.
 func (part *Partition) forget(sid SID) {
-	if part.Absent = withoutSID(part.Absent, sid); len(part.Absent) == 0 {
+	part.Absent = withoutSID(part.Absent, sid)
+	if len(part.Absent) == 0 {
 		part.Sole = 0
 	}
 }
@@ -213,7 +218,9 @@ func (s *State) endMove(part *Partition) {
 	if m == nil {
 		return
 	}
-	i, serves, has := slices.Index(part.Replicas, m.From), s.serves(m.To), slices.Contains(part.Replicas, m.To)
+	i := slices.Index(part.Replicas, m.From)
+	serves := s.serves(m.To)
+	has := slices.Contains(part.Replicas, m.To)
 	if i >= 0 && s.FullAt(part, i) && serves && !has {
 		return
 	}

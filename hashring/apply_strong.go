@@ -59,8 +59,10 @@ func (s *State) strongOne(c *StrongChange) error {
 	case !c.Primary.IsZero() && !s.mayLead(c.Primary):
 		return refuse(ErrInvalid, "partition %d: store %s cannot be primary: it is not in service", c.Partition, primary.Short())
 	}
-	if next.Learners = without(next.Learners, &next); len(next.Lost) > MaxLost {
-		return refuse(ErrTooMany, "partition %d: %d stores lost by recoveries, the limit is %d: wipe some", c.Partition, len(next.Lost), MaxLost)
+	next.Learners = without(next.Learners, &next)
+	if len(next.Lost) > MaxLost {
+		return refuse(ErrTooMany, "partition %d: %d stores lost by recoveries, the limit is %d: wipe some",
+			c.Partition, len(next.Lost), MaxLost)
 	}
 	part.reconfigure(primary, next)
 	return nil
@@ -118,7 +120,8 @@ func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, erro
 		return next, err
 	case StrongRecover: // T5
 		if len(c.Stores) > 2 {
-			return next, refuse(ErrInvalid, "partition %d: %d stores, but a recovery uses the logs of one or two", c.Partition, len(c.Stores))
+			return next, refuse(ErrInvalid, "partition %d: %d stores, but a recovery uses the logs of one or two",
+				c.Partition, len(c.Stores))
 		}
 		err := s.inService(part.Strong, c)
 		next = s.recovered(part.Strong, c.Stores)
@@ -130,7 +133,8 @@ func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, erro
 		return next, refuse(ErrUnsettled, "partition %d is not in a joint configuration", c.Partition)
 	case c.Kind == StrongAbort && !plant.Is(plant.StrongAbortForward):
 		next.Sets = next.Sets[:1:1]
-	case !next.Activated && !plant.Is(plant.StrongJointUnactivated) && !plant.Is(plant.StrongAbortForward): // S7: the new set may lack writes that the old set acknowledged
+	case !next.Activated && !plant.Is(plant.StrongJointUnactivated) && !plant.Is(plant.StrongAbortForward):
+		// The new set may lack writes that the old set acknowledged (S7).
 		return next, refuse(ErrUnsettled, "partition %d: the joint epoch %d is not active", c.Partition, c.Epoch)
 	default:
 		next.Sets = next.Sets[1:]
@@ -142,7 +146,8 @@ func (s *State) nextConfig(part *Partition, c *StrongChange) (StrongConfig, erro
 // unaffected.
 func (part *Partition) reconfigure(primary SID, next StrongConfig) {
 	part.Placed = part.PlanEpoch()
-	if part.Epoch++; plant.Is(plant.StrongEpochKept) && len(next.Sets) == 1 && next.Activated {
+	part.Epoch++
+	if plant.Is(plant.StrongEpochKept) && len(next.Sets) == 1 && next.Activated {
 		part.Epoch--
 	}
 	next.Epoch, next.Activated = part.Epoch, false
@@ -181,7 +186,8 @@ func (s *State) inService(cfg *StrongConfig, c *StrongChange) error {
 			return refuse(ErrInvalid, "store %s is %s", sid.Short(), s.Stores[i].State)
 		}
 		if slices.Contains(cfg.Lost, sid) {
-			return refuse(ErrInvalid, "partition %d was recovered without store %s: wipe the store before it rejoins", c.Partition, sid.Short())
+			return refuse(ErrInvalid, "partition %d was recovered without store %s: wipe the store before it rejoins",
+				c.Partition, sid.Short())
 		}
 	}
 	return nil

@@ -39,67 +39,93 @@ func TestApplyRefusals(t *testing.T) {
 		return Command{Kind: KindFirstRing, FirstRing: &FirstRing{partitions, stores}}
 	}
 	noRing := must(t, must(t, nil, initCommand(3)), registerCommand(storeOf("a", "")))
-	draining := must(t, must(t, noRing, registerCommand(storeOf("b", ""))), Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreDraining}})
+	draining := must(t, must(t, noRing, registerCommand(storeOf("b", ""))), Command{
+		Kind:          KindSetStoreState,
+		SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreDraining},
+	})
 
 	for name, c := range map[string]struct {
 		state *State
 		do    Command
 		want  error
 	}{
-		"nothing":                   {three, Command{}, ErrInvalid},
-		"unknown kind":              {three, Command{Kind: "split", DeleteBucket: &DeleteBucket{"default"}}, ErrInvalid},
-		"member of another kind":    {three, Command{Kind: KindInit, DeleteBucket: &DeleteBucket{"default"}}, ErrInvalid},
-		"two members":               {three, Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"default"}, SetFeature: &SetFeature{FeatureMax + 1}}, ErrInvalid},
-		"before init":               {nil, registerCommand(storeOf("a", "")), ErrNoCluster},
-		"init without an id":        {nil, Command{Kind: KindInit, Init: &Init{Replicas: 3}}, ErrInvalid},
-		"init with no replicas":     {nil, initCommand(0), ErrInvalid},
-		"init with many replicas":   {nil, initCommand(MaxReplicas + 1), ErrInvalid},
-		"init again":                {three, initCommand(3), ErrSame},
-		"init of another":           {three, initCommand(2), ErrExists},
-		"boot as registered":        {three, registerCommand(storeOf("a", "")), ErrBootNotNewer},
-		"boot below the registered": {must(t, three, with("a", func(s *Store) { s.Boot = 9 })), with("a", func(s *Store) { s.Boot = 8 }), ErrBootNotNewer},
-		"boot 0":                    {three, with("d", func(s *Store) { s.Boot = 0 }), ErrInvalid},
-		"name taken":                {three, with("d", func(s *Store) { s.Node = "a" }), ErrNameTaken},
-		"name taken at a new boot":  {three, with("b", func(s *Store) { s.Node, s.Boot = "a", 2 }), ErrNameTaken},
-		"retired store again":       {three, with("c", func(s *Store) { s.Boot = 2 }), ErrRetired},
-		"an old binary":             {three, with("d", func(s *Store) { s.FeatureMax = FeatureMin - 1 }), ErrInvalid},
-		"no sid":                    {three, with("", func(s *Store) { s.Node = "d" }), ErrInvalid},
-		"node name with a space":    {three, with("d", func(s *Store) { s.Node = "d d" }), ErrInvalid},
-		"node name too long":        {three, with("d", func(s *Store) { s.Node = strings.Repeat("d", MaxName+1) }), ErrInvalid},
-		"zone not text":             {three, with("d", func(s *Store) { s.Zone = "z\xff" }), ErrInvalid},
-		"address too long":          {three, with("d", func(s *Store) { s.Peer = strings.Repeat("p", MaxAddress+1) }), ErrInvalid},
-		"expects another boot":      {three, Command{Kind: KindRegister, Register: &Register{Store: Store{SID: sidOf("a"), Node: "a", Boot: 9, FeatureMax: FeatureMax}, Expects: 3}}, ErrStaleEpoch},
-		"expects, not registered":   {three, Command{Kind: KindRegister, Register: &Register{Store: storeOf("d", ""), Expects: 3}}, ErrStaleEpoch},
-		"ring again":                {three, ring(20, sidOf("a")), ErrStaleEpoch},
-		"ring of nobody":            {noRing, ring(20), ErrInvalid},
-		"ring without partitions":   {noRing, ring(0, sidOf("a")), ErrInvalid},
-		"ring too large":            {noRing, ring(MaxPartitions+1, sidOf("a")), ErrInvalid},
-		"ring of one store twice":   {noRing, ring(20, sidOf("a"), sidOf("a")), ErrInvalid},
-		"ring of an unknown store":  {noRing, ring(20, sidOf("x")), ErrUnknownStore},
-		"ring of a draining store":  {draining, ring(20, sidOf("a")), ErrInvalid},
-		"bucket name":               {three, bucket(Bucket{Name: "Default"}), ErrInvalid},
-		"bucket name too long":      {three, bucket(Bucket{Name: strings.Repeat("b", MaxName+1)}), ErrInvalid},
-		"bucket with an id":         {three, bucket(Bucket{Name: "b", ID: 4}), ErrInvalid},
-		"bucket n too large":        {three, bucket(Bucket{Name: "b", N: 4}), ErrInvalid},
-		"bucket n negative":         {three, bucket(Bucket{Name: "b", N: -1}), ErrInvalid},
-		"bucket r too large":        {three, bucket(Bucket{Name: "b", N: 2, R: 3}), ErrInvalid},
-		"bucket w negative":         {three, bucket(Bucket{Name: "b", W: -1}), ErrInvalid},
-		"bucket ttl negative":       {three, bucket(Bucket{Name: "b", TTL: -1}), ErrInvalid},
-		"bucket mode":               {three, bucket(Bucket{Name: "b", Mode: "weak"}), ErrInvalid},
-		"bucket conflict":           {three, bucket(Bucket{Name: "b", Conflict: "first"}), ErrInvalid},
-		"same bucket":               {three, bucket(Bucket{Name: "default", Sloppy: true}), ErrSame},
-		"other bucket":              {three, bucket(Bucket{Name: "default"}), ErrExists},
-		"update of nothing":         {three, update(UpdateBucket{Name: "default"}), ErrSame},
-		"update, unknown":           {three, update(UpdateBucket{Name: "b"}), ErrUnknownBucket},
-		"update r too large":        {three, update(UpdateBucket{Name: "default", R: ptr(4)}), ErrInvalid},
-		"delete, unknown":           {three, Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"b"}}, ErrUnknownBucket},
-		"state of an unknown store": {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("x"), State: StoreDown}}, ErrUnknownStore},
-		"state unknown":             {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: "asleep"}}, ErrInvalid},
-		"state as it is":            {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreUp}}, ErrSame},
-		"retired is final":          {three, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("c"), State: StoreUp}}, ErrRetired},
-		"feature as it is":          {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMin}}, ErrSame},
-		"feature back":              {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMin - 1}}, ErrInvalid},
-		"feature nobody speaks":     {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMax + 1}}, ErrInvalid},
+		"nothing":                {three, Command{}, ErrInvalid},
+		"unknown kind":           {three, Command{Kind: "split", DeleteBucket: &DeleteBucket{"default"}}, ErrInvalid},
+		"member of another kind": {three, Command{Kind: KindInit, DeleteBucket: &DeleteBucket{"default"}}, ErrInvalid},
+		"two members": {three, Command{
+			Kind:         KindDeleteBucket,
+			DeleteBucket: &DeleteBucket{"default"},
+			SetFeature:   &SetFeature{FeatureMax + 1},
+		}, ErrInvalid},
+		"before init":             {nil, registerCommand(storeOf("a", "")), ErrNoCluster},
+		"init without an id":      {nil, Command{Kind: KindInit, Init: &Init{Replicas: 3}}, ErrInvalid},
+		"init with no replicas":   {nil, initCommand(0), ErrInvalid},
+		"init with many replicas": {nil, initCommand(MaxReplicas + 1), ErrInvalid},
+		"init again":              {three, initCommand(3), ErrSame},
+		"init of another":         {three, initCommand(2), ErrExists},
+		"boot as registered":      {three, registerCommand(storeOf("a", "")), ErrBootNotNewer},
+		"boot below the registered": {must(t, three, with("a", func(s *Store) { s.Boot = 9 })),
+			with("a", func(s *Store) { s.Boot = 8 }), ErrBootNotNewer},
+		"boot 0":                   {three, with("d", func(s *Store) { s.Boot = 0 }), ErrInvalid},
+		"name taken":               {three, with("d", func(s *Store) { s.Node = "a" }), ErrNameTaken},
+		"name taken at a new boot": {three, with("b", func(s *Store) { s.Node, s.Boot = "a", 2 }), ErrNameTaken},
+		"retired store again":      {three, with("c", func(s *Store) { s.Boot = 2 }), ErrRetired},
+		"an old binary":            {three, with("d", func(s *Store) { s.FeatureMax = FeatureMin - 1 }), ErrInvalid},
+		"no sid":                   {three, with("", func(s *Store) { s.Node = "d" }), ErrInvalid},
+		"node name with a space":   {three, with("d", func(s *Store) { s.Node = "d d" }), ErrInvalid},
+		"node name too long":       {three, with("d", func(s *Store) { s.Node = strings.Repeat("d", MaxName+1) }), ErrInvalid},
+		"zone not text":            {three, with("d", func(s *Store) { s.Zone = "z\xff" }), ErrInvalid},
+		"address too long":         {three, with("d", func(s *Store) { s.Peer = strings.Repeat("p", MaxAddress+1) }), ErrInvalid},
+		"expects another boot": {three, Command{
+			Kind:     KindRegister,
+			Register: &Register{Store: Store{SID: sidOf("a"), Node: "a", Boot: 9, FeatureMax: FeatureMax}, Expects: 3},
+		}, ErrStaleEpoch},
+		"expects, not registered": {three, Command{
+			Kind:     KindRegister,
+			Register: &Register{Store: storeOf("d", ""), Expects: 3},
+		}, ErrStaleEpoch},
+		"ring again":               {three, ring(20, sidOf("a")), ErrStaleEpoch},
+		"ring of nobody":           {noRing, ring(20), ErrInvalid},
+		"ring without partitions":  {noRing, ring(0, sidOf("a")), ErrInvalid},
+		"ring too large":           {noRing, ring(MaxPartitions+1, sidOf("a")), ErrInvalid},
+		"ring of one store twice":  {noRing, ring(20, sidOf("a"), sidOf("a")), ErrInvalid},
+		"ring of an unknown store": {noRing, ring(20, sidOf("x")), ErrUnknownStore},
+		"ring of a draining store": {draining, ring(20, sidOf("a")), ErrInvalid},
+		"bucket name":              {three, bucket(Bucket{Name: "Default"}), ErrInvalid},
+		"bucket name too long":     {three, bucket(Bucket{Name: strings.Repeat("b", MaxName+1)}), ErrInvalid},
+		"bucket with an id":        {three, bucket(Bucket{Name: "b", ID: 4}), ErrInvalid},
+		"bucket n too large":       {three, bucket(Bucket{Name: "b", N: 4}), ErrInvalid},
+		"bucket n negative":        {three, bucket(Bucket{Name: "b", N: -1}), ErrInvalid},
+		"bucket r too large":       {three, bucket(Bucket{Name: "b", N: 2, R: 3}), ErrInvalid},
+		"bucket w negative":        {three, bucket(Bucket{Name: "b", W: -1}), ErrInvalid},
+		"bucket ttl negative":      {three, bucket(Bucket{Name: "b", TTL: -1}), ErrInvalid},
+		"bucket mode":              {three, bucket(Bucket{Name: "b", Mode: "weak"}), ErrInvalid},
+		"bucket conflict":          {three, bucket(Bucket{Name: "b", Conflict: "first"}), ErrInvalid},
+		"same bucket":              {three, bucket(Bucket{Name: "default", Sloppy: true}), ErrSame},
+		"other bucket":             {three, bucket(Bucket{Name: "default"}), ErrExists},
+		"update of nothing":        {three, update(UpdateBucket{Name: "default"}), ErrSame},
+		"update, unknown":          {three, update(UpdateBucket{Name: "b"}), ErrUnknownBucket},
+		"update r too large":       {three, update(UpdateBucket{Name: "default", R: ptr(4)}), ErrInvalid},
+		"delete, unknown":          {three, Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"b"}}, ErrUnknownBucket},
+		"state of an unknown store": {three, Command{
+			Kind:          KindSetStoreState,
+			SetStoreState: &SetStoreState{SID: sidOf("x"), State: StoreDown},
+		}, ErrUnknownStore},
+		"state unknown": {three, Command{
+			Kind:          KindSetStoreState,
+			SetStoreState: &SetStoreState{SID: sidOf("a"), State: "asleep"},
+		}, ErrInvalid},
+		"state as it is": {three, Command{
+			Kind:          KindSetStoreState,
+			SetStoreState: &SetStoreState{SID: sidOf("a"), State: StoreUp},
+		}, ErrSame},
+		"retired is final": {three, Command{
+			Kind:          KindSetStoreState,
+			SetStoreState: &SetStoreState{SID: sidOf("c"), State: StoreUp},
+		}, ErrRetired},
+		"feature as it is":      {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMin}}, ErrSame},
+		"feature back":          {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMin - 1}}, ErrInvalid},
+		"feature nobody speaks": {three, Command{Kind: KindSetFeature, SetFeature: &SetFeature{FeatureMax + 1}}, ErrInvalid},
 	} {
 		version := uint64(1)
 		if c.state != nil {
@@ -111,7 +137,10 @@ func TestApplyRefusals(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
-	if _, err := three.Apply(three.Version, Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"default"}}); !errors.Is(err, ErrInvalid) {
+	if _, err := three.Apply(three.Version, Command{
+		Kind:         KindDeleteBucket,
+		DeleteBucket: &DeleteBucket{"default"},
+	}); !errors.Is(err, ErrInvalid) {
 		t.Errorf("a version that does not grow: %v", err)
 	}
 }
@@ -150,7 +179,9 @@ func TestRegisterKeepsWhatTheGroupKnows(t *testing.T) {
 			s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("a"), State: before}})
 		}
 		again := storeOf("a", "z2")
-		again.Boot, again.State, again.Peer = 7, StoreRetired, "elsewhere:1"
+		again.Boot = 7
+		again.State = StoreRetired
+		again.Peer = "elsewhere:1"
 		s = must(t, s, Command{Kind: KindRegister, Register: &Register{Store: again, Expects: 1}})
 		again.State = after
 		if s.Stores[0] != again {
@@ -167,8 +198,20 @@ func TestBucketsGetNewIDs(t *testing.T) {
 	if first.ID != BucketID(s.Version) {
 		t.Errorf("id %d at ring version %d", first.ID, s.Version)
 	}
-	s = must(t, s, Command{Kind: KindUpdateBucket, UpdateBucket: &UpdateBucket{Name: "b", R: ptr(2), W: ptr(0), Sloppy: ptr(true), TTL: ptr(time.Minute)}})
-	if b, want := s.Buckets["b"], (Bucket{ID: first.ID, Name: "b", Mode: Eventual, Conflict: LWW, N: 2, R: 2, Sloppy: true, TTL: time.Minute}); b != want {
+	s = must(t, s, Command{
+		Kind:         KindUpdateBucket,
+		UpdateBucket: &UpdateBucket{Name: "b", R: ptr(2), W: ptr(0), Sloppy: ptr(true), TTL: ptr(time.Minute)},
+	})
+	if b, want := s.Buckets["b"], (Bucket{
+		ID:       first.ID,
+		Name:     "b",
+		Mode:     Eventual,
+		Conflict: LWW,
+		N:        2,
+		R:        2,
+		Sloppy:   true,
+		TTL:      time.Minute,
+	}); b != want {
 		t.Errorf("%+v, want %+v", b, want)
 	}
 	s = must(t, s, Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{"b"}})
@@ -221,7 +264,8 @@ func TestTheLargestStateIsEncoded(t *testing.T) {
 		part.Strong = &StrongConfig{Epoch: part.Epoch - 1, Incarnation: 1 << 63, Boot: 1 << 60, Recoveries: 1 << 60,
 			Sets: [][]SID{other(0), other(1)}, Learners: learners, PossibleLoss: true, Lost: lost}
 	}
-	if b, err = EncodeState(s); err != nil {
+	b, err = EncodeState(s)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Logf("%d bytes of %d", len(b), MaxStateBytes)
@@ -241,9 +285,19 @@ func largest(replicas int) *State {
 			Zone: name, Boot: 1 << 60, Nonce: 1<<64 - 1, State: StoreDraining, FeatureMax: 65000})
 	}
 	for i := range access.MaxTokens {
-		rule := access.Rule{Verbs: access.Read, Bucket: "b", Prefix: strings.Repeat("p", access.MaxRuleBytes/access.MaxRules-len("read:b/"))}
-		s.Tokens = append(s.Tokens, access.Token{Name: fmt.Sprintf("%063d", i), Hash: access.Hash{1}, Rules: slices.Repeat(access.Rules{rule}, access.MaxRules),
-			Limits: access.Limits{Requests: access.MaxLimit, Bytes: access.MaxLimit, Connections: access.MaxLimit}, CreatedMS: 1 << 62, ExpiresMS: 1 << 62})
+		rule := access.Rule{
+			Verbs:  access.Read,
+			Bucket: "b",
+			Prefix: strings.Repeat("p", access.MaxRuleBytes/access.MaxRules-len("read:b/")),
+		}
+		s.Tokens = append(s.Tokens, access.Token{
+			Name:      fmt.Sprintf("%063d", i),
+			Hash:      access.Hash{1},
+			Rules:     slices.Repeat(access.Rules{rule}, access.MaxRules),
+			Limits:    access.Limits{Requests: access.MaxLimit, Bytes: access.MaxLimit, Connections: access.MaxLimit},
+			CreatedMS: 1 << 62,
+			ExpiresMS: 1 << 62,
+		})
 	}
 	var k Clock // the encoding is the longer the longer the counters
 	for actor := uint64(1); k.Bytes()+18 <= clockLimit(MaxPartitions); actor++ {
@@ -261,7 +315,17 @@ func largest(replicas int) *State {
 	}
 	for i := range MaxBuckets {
 		name := fmt.Sprintf("%063d", i)
-		s.Buckets[name] = Bucket{ID: BucketID(i + 1), Name: name, Mode: Eventual, Conflict: Siblings, N: replicas, R: replicas, W: replicas, Sloppy: true, TTL: 1 << 62}
+		s.Buckets[name] = Bucket{
+			ID:       BucketID(i + 1),
+			Name:     name,
+			Mode:     Eventual,
+			Conflict: Siblings,
+			N:        replicas,
+			R:        replicas,
+			W:        replicas,
+			Sloppy:   true,
+			TTL:      1 << 62,
+		}
 	}
 	return s
 }
@@ -334,12 +398,22 @@ func drawCommand(t *rapid.T) Command {
 		return Command{Kind: kind, CreateBucket: &Bucket{Name: name.Draw(t, "name"), N: small.Draw(t, "n"), R: small.Draw(t, "r"),
 			W: small.Draw(t, "w"), Conflict: rapid.SampledFrom([]Conflict{"", LWW}).Draw(t, "conflict")}}
 	case KindUpdateBucket:
-		return Command{Kind: kind, UpdateBucket: &UpdateBucket{Name: name.Draw(t, "name"), R: ptr(small.Draw(t, "r")), Sloppy: ptr(rapid.Bool().Draw(t, "sloppy"))}}
+		return Command{
+			Kind: kind,
+			UpdateBucket: &UpdateBucket{
+				Name:   name.Draw(t, "name"),
+				R:      ptr(small.Draw(t, "r")),
+				Sloppy: ptr(rapid.Bool().Draw(t, "sloppy")),
+			},
+		}
 	case KindDeleteBucket:
 		return Command{Kind: kind, DeleteBucket: &DeleteBucket{name.Draw(t, "name")}}
 	case KindSetStoreState:
 		states := []StoreState{StoreUp, StoreSuspect, StoreDown, StoreDraining, StoreRetired, "odd"}
-		return Command{Kind: kind, SetStoreState: &SetStoreState{SID: sidOf(name.Draw(t, "sid")), State: rapid.SampledFrom(states).Draw(t, "state")}}
+		return Command{
+			Kind:          kind,
+			SetStoreState: &SetStoreState{SID: sidOf(name.Draw(t, "sid")), State: rapid.SampledFrom(states).Draw(t, "state")},
+		}
 	default:
 		return Command{Kind: KindSetFeature, SetFeature: &SetFeature{rapid.Uint16Range(FeatureMin-1, FeatureMax+2).Draw(t, "feature")}}
 	}
@@ -368,7 +442,9 @@ func TestCheckFindsWhatApplyNeverMakes(t *testing.T) {
 		"bucket n":          func(s *State) { b := s.Buckets["default"]; b.N = 3; s.Buckets["default"] = b },
 	} {
 		bad := *good
-		bad.Stores, bad.Partitions, bad.Buckets = slices.Clone(good.Stores), slices.Clone(good.Partitions), maps.Clone(good.Buckets)
+		bad.Stores = slices.Clone(good.Stores)
+		bad.Partitions = slices.Clone(good.Partitions)
+		bad.Buckets = maps.Clone(good.Buckets)
 		spoil(&bad)
 		if err := bad.Check(); err == nil {
 			t.Errorf("%s: not found", name)

@@ -108,14 +108,16 @@ func (h *history) draw(t *rapid.T) Command {
 	store := rapid.SampledFrom(s.Stores).Draw(t, "store")
 	p := rapid.IntRange(0, len(s.Partitions)-1).Draw(t, "partition")
 	part := &s.Partitions[p]
-	switch rapid.SampledFrom([]string{"replace", "filled", "filled", "filled", "grow", "state", "purge", "join", "boot", "late", "bucket"}).Draw(t, "kind") {
+	switch rapid.SampledFrom([]string{"replace", "filled", "filled", "filled", "grow", "state", "purge", "join",
+		"boot", "late", "bucket"}).Draw(t, "kind") {
 	case "replace":
 		return Command{Kind: KindReplaceStore, ReplaceStore: &ReplaceStore{Old: store.SID, Boot: store.Boot, Store: h.fresh(t, store.Node)}}
 	case "filled":
 		var places []Place
 		for p := range s.Partitions {
 			if part := &s.Partitions[p]; len(part.Building) > 0 && rapid.IntRange(0, 3).Draw(t, "in the batch") > 0 {
-				places = append(places, Place{uint32(p), part.PlanEpoch(), rapid.SampledFrom(part.Building).Draw(t, "builder"), part.Session})
+				places = append(places, Place{uint32(p), part.PlanEpoch(),
+					rapid.SampledFrom(part.Building).Draw(t, "builder"), part.Session})
 			}
 		}
 		return filledCommand(places...)
@@ -124,9 +126,18 @@ func (h *history) draw(t *rapid.T) Command {
 		return growCommand(places...)
 	case "state":
 		states := []StoreState{StoreUp, StoreSuspect, StoreDown, StoreDraining, StoreRetired}
-		return Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: store.SID, State: rapid.SampledFrom(states).Draw(t, "state")}}
+		return Command{
+			Kind:          KindSetStoreState,
+			SetStoreState: &SetStoreState{SID: store.SID, State: rapid.SampledFrom(states).Draw(t, "state")},
+		}
 	case "purge":
-		c := PurgeRound{Partition: uint32(p), Epoch: part.PlanEpoch(), Clock: drawClock(t, "cut"), TimeMS: rapid.Int64Range(0, 9).Draw(t, "ms"), Generation: 1}
+		c := PurgeRound{
+			Partition:  uint32(p),
+			Epoch:      part.PlanEpoch(),
+			Clock:      drawClock(t, "cut"),
+			TimeMS:     rapid.Int64Range(0, 9).Draw(t, "ms"),
+			Generation: 1,
+		}
 		if part.Purge != nil {
 			c.Generation += part.Purge.Generation
 		}
@@ -147,7 +158,10 @@ func (h *history) draw(t *rapid.T) Command {
 		store.Boot++
 		return registerCommand(store)
 	case "bucket":
-		return Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: fmt.Sprintf("b%d", h.names), N: rapid.IntRange(1, s.Replicas).Draw(t, "n")}}
+		return Command{
+			Kind:         KindCreateBucket,
+			CreateBucket: &Bucket{Name: fmt.Sprintf("b%d", h.names), N: rapid.IntRange(1, s.Replicas).Draw(t, "n")},
+		}
 	default:
 		if len(h.late) == 0 {
 			return registerCommand(h.fresh(t, ""))
@@ -192,7 +206,8 @@ func (h *history) checkStage(t *rapid.T, c Command, next *State, p int) {
 	old, now := h.s.Partitions[p], next.Partitions[p]
 	all := MaxReplicas
 	was, is := fullOf(h.s, p, all), fullOf(next, p, all)
-	same := slices.Equal(old.Replicas, now.Replicas) && slices.Equal(old.Building, now.Building) && slices.Equal(was, is) && old.Session == now.Session
+	same := slices.Equal(old.Replicas, now.Replicas) && slices.Equal(old.Building, now.Building) &&
+		slices.Equal(was, is) && old.Session == now.Session
 	if now.PlanEpoch() < old.PlanEpoch() || now.PlanEpoch() == old.PlanEpoch() && !same {
 		t.Fatalf("%s changed p%d within epoch %d:\n%s%s", c.Kind, p, now.PlanEpoch(), h.s.Picture(), next.Picture())
 	}
@@ -296,7 +311,8 @@ func TestStandings(t *testing.T) {
 		for _, p := range []uint32{uint32(len(h.s.Partitions)), 1 << 31} {
 			read, write := r.Quorum(p, 3)
 			_, building := r.Building(p, h.s.Stores[0].SID)
-			if r.Full(p, 3) != nil && len(r.Full(p, 3)) > 0 || len(r.Roles(p, 3)) > 0 || read+write > 0 || building || isSettled(r, p) || r.PurgeClock(p) != nil {
+			if r.Full(p, 3) != nil && len(r.Full(p, 3)) > 0 || len(r.Roles(p, 3)) > 0 || read+write > 0 || building ||
+				isSettled(r, p) || r.PurgeClock(p) != nil {
 				t.Fatal("a partition that is not there answers something")
 			}
 		}
@@ -333,7 +349,8 @@ func compareStanding(t *rapid.T, r *Ring, p uint32, n int) {
 		if !ok || role != want || i < n && roles[i] != want {
 			t.Fatalf("%s in p%d is %v, want %v", sid.Short(), p, role, want)
 		}
-		if session, building := r.Building(p, sid); building != (want == Building) || building && session != part.Session || !building && session != 0 {
+		if session, building := r.Building(p, sid); building != (want == Building) ||
+			building && session != part.Session || !building && session != 0 {
 			t.Fatalf("%s builds p%d: %d, %t", sid.Short(), p, session, building)
 		}
 	}
@@ -370,7 +387,10 @@ func TestQuorumsMeet(t *testing.T) {
 				st, _ := r.Store(victim)
 				fresh := storeOf(fmt.Sprintf("r%03d", i), "")
 				fresh.Node = st.Node
-				next, err := s.Apply(s.Version+1, Command{Kind: KindReplaceStore, ReplaceStore: &ReplaceStore{Old: victim, Boot: 1, Store: fresh}})
+				next, err := s.Apply(s.Version+1, Command{
+					Kind:         KindReplaceStore,
+					ReplaceStore: &ReplaceStore{Old: victim, Boot: 1, Store: fresh},
+				})
 				if err != nil {
 					continue // the last full one
 				}
@@ -423,7 +443,8 @@ func checkMeets(t *rapid.T, r *Ring, writes []*modelWrite) {
 			}
 		}
 		if w.lost < w.w && lack >= read {
-			t.Fatalf("a write acked by %d in epoch %d, %d of them lost, is missed by a read of %d:\n%s", w.w, w.epoch, w.lost, read, r.Picture())
+			t.Fatalf("a write acked by %d in epoch %d, %d of them lost, is missed by a read of %d:\n%s",
+				w.w, w.epoch, w.lost, read, r.Picture())
 		}
 	}
 }

@@ -52,7 +52,11 @@ func TestBuildRefusals(t *testing.T) {
 	growing := must(t, short, growCommand(Place{0, 1, sidOf("c"), 0}))
 	sick := must(t, must(t, short, stateCommand("c", StoreSuspect)), stateCommand("d", StoreDraining))
 	full := Place{0, 2, sidOf("b2"), built.Version}
-	renamed := must(t, must(t, whole, stateCommand("b", StoreRetired)), registerCommand(func() Store { s := storeOf("b2", ""); s.Node = "b"; return s }()))
+	renamed := must(t, must(t, whole, stateCommand("b", StoreRetired)), registerCommand(func() Store {
+		s := storeOf("b2", "")
+		s.Node = "b"
+		return s
+	}()))
 	spoilt := must(t, built, stateCommand("b2", StoreSuspect))
 	with := func(pl Place, change func(*Place)) Place { change(&pl); return pl }
 	boot := func(n uint64) func(*ReplaceStore) { return func(c *ReplaceStore) { c.Boot = n } }
@@ -70,25 +74,33 @@ func TestBuildRefusals(t *testing.T) {
 		do    Command
 		want  error
 	}{
-		"register with a successor":  {whole, registerCommand(func() Store { s := storeOf("e", ""); s.Successor = sidOf("a"); return s }()), ErrInvalid},
-		"replace nobody":             {whole, replaceCommand("b", "b2", func(c *ReplaceStore) { c.Old = SID{} }), ErrInvalid},
-		"replace by itself":          {whole, replaceCommand("b", "b", nil), ErrInvalid},
-		"replace at boot 0":          {whole, replaceCommand("b", "b2", boot(0)), ErrInvalid},
-		"replace by boot 0":          {whole, replaceCommand("b", "b2", store(func(s *Store) { s.Boot = 0 })), ErrInvalid},
-		"replace, with a successor":  {whole, replaceCommand("b", "b2", store(func(s *Store) { s.Successor = sidOf("c") })), ErrInvalid},
-		"replace an unknown store":   {whole, replaceCommand("x", "x2", nil), ErrUnknownStore},
-		"replace another node's":     {whole, replaceCommand("b", "b2", store(func(s *Store) { s.Node = "a" })), ErrUnknownStore},
-		"replace a newer start":      {whole, replaceCommand("b", "b2", boot(2)), ErrStaleEpoch},
-		"replace again":              {built, replaceCommand("b", "b2", nil), ErrSame},
-		"replace by a third":         {built, replaceCommand("b", "b3", nil), ErrStaleEpoch},
-		"replace by an old binary":   {whole, replaceCommand("b", "b2", store(func(s *Store) { s.FeatureMax = FeatureMin - 1 })), ErrInvalid},
+		"register with a successor": {whole, registerCommand(func() Store {
+			s := storeOf("e", "")
+			s.Successor = sidOf("a")
+			return s
+		}()), ErrInvalid},
+		"replace nobody":            {whole, replaceCommand("b", "b2", func(c *ReplaceStore) { c.Old = SID{} }), ErrInvalid},
+		"replace by itself":         {whole, replaceCommand("b", "b", nil), ErrInvalid},
+		"replace at boot 0":         {whole, replaceCommand("b", "b2", boot(0)), ErrInvalid},
+		"replace by boot 0":         {whole, replaceCommand("b", "b2", store(func(s *Store) { s.Boot = 0 })), ErrInvalid},
+		"replace, with a successor": {whole, replaceCommand("b", "b2", store(func(s *Store) { s.Successor = sidOf("c") })), ErrInvalid},
+		"replace an unknown store":  {whole, replaceCommand("x", "x2", nil), ErrUnknownStore},
+		"replace another node's":    {whole, replaceCommand("b", "b2", store(func(s *Store) { s.Node = "a" })), ErrUnknownStore},
+		"replace a newer start":     {whole, replaceCommand("b", "b2", boot(2)), ErrStaleEpoch},
+		"replace again":             {built, replaceCommand("b", "b2", nil), ErrSame},
+		"replace by a third":        {built, replaceCommand("b", "b3", nil), ErrStaleEpoch},
+		"replace by an old binary": {whole, replaceCommand("b", "b2", store(func(s *Store) {
+			s.FeatureMax = FeatureMin - 1
+		})), ErrInvalid},
 		"replace by a retired store": {built, replaceCommand("b2", "b", func(c *ReplaceStore) { c.Store.Node = "b" }), ErrInvalid},
 		"replace by another's store": {whole, replaceCommand("b", "c", store(func(s *Store) { s.Boot = 1 })), ErrStaleEpoch},
 		"replace under a taken name": {renamed, replaceCommand("b", "b3", nil), ErrNameTaken},
-		"replace the last full one":  {must(t, must(t, whole, stateCommand("a", StoreSuspect)), stateCommand("b", StoreSuspect)), replaceCommand("c", "c2", nil), ErrLastFull},
-		"retire the last full one":   {must(t, must(t, whole, stateCommand("a", StoreSuspect)), stateCommand("b", StoreSuspect)), stateCommand("c", StoreRetired), ErrLastFull},
-		"trust a suspect store":      {must(t, whole, stateCommand("a", StoreSuspect)), stateCommand("a", StoreUp), ErrInvalid},
-		"suspect, then draining":     {must(t, whole, stateCommand("a", StoreSuspect)), stateCommand("a", StoreDraining), ErrInvalid},
+		"replace the last full one": {must(t, must(t, whole, stateCommand("a", StoreSuspect)), stateCommand("b", StoreSuspect)),
+			replaceCommand("c", "c2", nil), ErrLastFull},
+		"retire the last full one": {must(t, must(t, whole, stateCommand("a", StoreSuspect)), stateCommand("b", StoreSuspect)),
+			stateCommand("c", StoreRetired), ErrLastFull},
+		"trust a suspect store":  {must(t, whole, stateCommand("a", StoreSuspect)), stateCommand("a", StoreUp), ErrInvalid},
+		"suspect, then draining": {must(t, whole, stateCommand("a", StoreSuspect)), stateCommand("a", StoreDraining), ErrInvalid},
 
 		"grow by nothing":         {short, growCommand(), ErrInvalid},
 		"grow by too much":        {short, growCommand(many...), ErrInvalid},
@@ -119,12 +131,21 @@ func TestBuildRefusals(t *testing.T) {
 		"purge another partition": {whole, purgeCommand(PurgeRound{Partition: 4, Epoch: 1, Generation: 1, Clock: k}), ErrInvalid},
 		"purge, no rounds":        {whole, purgeCommand(), ErrInvalid},
 		"purge, too many rounds":  {whole, purgeCommand(rounds...), ErrInvalid},
-		"purge twice in one":      {whole, purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: k}, PurgeRound{Epoch: 1, Generation: 2, Clock: k}), ErrInvalid},
-		"purge, one of two stale": {whole, purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: k}, PurgeRound{Partition: 1, Epoch: 9, Generation: 1, Clock: k}), ErrStaleEpoch},
-		"purge nothing":           {whole, purgeCommand(PurgeRound{Epoch: 1, Generation: 1}), ErrSame},
-		"purge while building":    {built, purgeCommand(PurgeRound{Epoch: 2, Generation: 1, Clock: k}), ErrUnsettled},
-		"purge with a suspect":    {must(t, whole, stateCommand("a", StoreSuspect)), purgeCommand(PurgeRound{Epoch: 2, Generation: 1, Clock: k}), ErrUnsettled},
-		"purge with one down":     {must(t, whole, stateCommand("a", StoreDown)), purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: k}), ErrUnsettled},
+		"purge twice in one": {whole,
+			purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: k}, PurgeRound{Epoch: 1, Generation: 2, Clock: k}), ErrInvalid},
+		"purge, one of two stale": {whole,
+			purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: k}, PurgeRound{
+				Partition:  1,
+				Epoch:      9,
+				Generation: 1,
+				Clock:      k,
+			}), ErrStaleEpoch},
+		"purge nothing":        {whole, purgeCommand(PurgeRound{Epoch: 1, Generation: 1}), ErrSame},
+		"purge while building": {built, purgeCommand(PurgeRound{Epoch: 2, Generation: 1, Clock: k}), ErrUnsettled},
+		"purge with a suspect": {must(t, whole, stateCommand("a", StoreSuspect)),
+			purgeCommand(PurgeRound{Epoch: 2, Generation: 1, Clock: k}), ErrUnsettled},
+		"purge with one down": {must(t, whole, stateCommand("a", StoreDown)),
+			purgeCommand(PurgeRound{Epoch: 1, Generation: 1, Clock: k}), ErrUnsettled},
 	} {
 		next, err := c.state.Apply(c.state.Version+1, c.do)
 		var refusal *Refusal
@@ -173,7 +194,11 @@ func TestAFullClockIsRefused(t *testing.T) {
 	if _, err := s.Apply(99, purgeCommand(PurgeRound{Epoch: 1, Generation: 2, Clock: one})); !errors.Is(err, ErrTooMany) {
 		t.Errorf("one actor more than %d: %v", len(k), err)
 	}
-	if err := s.Partitions[0].checkStage(&State{Version: 99, Feature: FeatureMin, Partitions: make([]Partition, MaxPartitions)}, 0); !errors.Is(err, ErrTooMany) {
+	if err := s.Partitions[0].checkStage(&State{
+		Version:    99,
+		Feature:    FeatureMin,
+		Partitions: make([]Partition, MaxPartitions),
+	}, 0); !errors.Is(err, ErrTooMany) {
 		t.Errorf("over its share: %v", err)
 	}
 }
@@ -188,7 +213,8 @@ func TestASuccessorThatIsInTheList(t *testing.T) {
 	s = must(t, s, growCommand(Place{0, 2, sidOf("b2"), 0}))
 	s = must(t, s, replaceCommand("b", "b2", nil))
 	part := s.Partitions[0]
-	if want := []SID{sidOf("a"), sidOf("b2")}; !slices.Equal(part.Replicas, want) || !slices.Equal(part.Building, want[1:]) || part.Epoch != 4 || part.Session != s.Version {
+	if want := []SID{sidOf("a"), sidOf("b2")}; !slices.Equal(part.Replicas, want) ||
+		!slices.Equal(part.Building, want[1:]) || part.Epoch != 4 || part.Session != s.Version {
 		t.Errorf("%+v", part)
 	}
 	if err := s.Check(); err != nil {
@@ -255,7 +281,10 @@ func TestCheckFindsBrokenStages(t *testing.T) {
 		"purge clock":         func(s *State, p *Partition) { p.Purge.Clock = Clock{{2, 1}, {1, 1}} },
 		"lists the replaced":  func(s *State, p *Partition) { p.Replicas[0], p.Building = sidOf("a"), nil; p.Session = 0 },
 		"unknown successor":   func(s *State, p *Partition) { s.Stores[0].Successor = sidOf("x") },
-		"successor in use":    func(s *State, p *Partition) { s.Stores[0].State, s.Stores[1].State = StoreDown, StoreRetired },
+		"successor in use": func(s *State, p *Partition) {
+			s.Stores[0].State = StoreDown
+			s.Stores[1].State = StoreRetired
+		},
 		"another's successor": func(s *State, p *Partition) { s.Stores[0].Successor = sidOf("c") },
 		"circle": func(s *State, p *Partition) {
 			s.Stores[1].State, s.Stores[1].Successor = StoreRetired, s.Stores[0].SID
@@ -267,7 +296,9 @@ func TestCheckFindsBrokenStages(t *testing.T) {
 		},
 	} {
 		bad := *good
-		bad.Stores, bad.Partitions, bad.Buckets = slices.Clone(good.Stores), slices.Clone(good.Partitions), maps.Clone(good.Buckets)
+		bad.Stores = slices.Clone(good.Stores)
+		bad.Partitions = slices.Clone(good.Partitions)
+		bad.Buckets = maps.Clone(good.Buckets)
 		part := &bad.Partitions[0]
 		part.Replicas, part.Building = slices.Clone(part.Replicas), slices.Clone(part.Building)
 		purge := *part.Purge
@@ -321,7 +352,14 @@ func TestTheLongestBatchIsEncoded(t *testing.T) {
 	for actor := uint64(1); k.Bytes() < MaxClockBytes-20; actor++ {
 		k = append(k, Dot{math.MaxUint64 - 2000 + actor, math.MaxUint64})
 	}
-	if _, err := EncodeCommand(purgeCommand(PurgeRound{Partition: math.MaxUint32, Epoch: math.MaxUint64, Generation: math.MaxUint64, Clock: k, TimeMS: math.MaxInt64, Stores: math.MaxInt64})); err != nil {
+	if _, err := EncodeCommand(purgeCommand(PurgeRound{
+		Partition:  math.MaxUint32,
+		Epoch:      math.MaxUint64,
+		Generation: math.MaxUint64,
+		Clock:      k,
+		TimeMS:     math.MaxInt64,
+		Stores:     math.MaxInt64,
+	})); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -330,9 +368,11 @@ func TestTheLongestBatchIsEncoded(t *testing.T) {
 const (
 	goldenReplace = "\x01" + `{"kind":"replace_store","replace_store":{"old":"62000000000000000000000000000000","boot":1,"store":{` +
 		`"sid":"62320000000000000000000000000000","node":"b","api":"b2:7400","gossip":"b2:7401","peer":"b2:7402","boot":1,"state":"up","feature_max":13}}}`
-	goldenFilled = "\x01" + `{"kind":"filled","filled":{"places":[{"partition":0,"epoch":2,"sid":"62320000000000000000000000000000","session":7}]}}`
-	goldenGrow   = "\x01" + `{"kind":"grow","grow":{"places":[{"partition":3,"epoch":1,"sid":"63000000000000000000000000000000"}]}}`
-	goldenPurge  = "\x01" + `{"kind":"purge","purge":{"rounds":[{"partition":1,"epoch":1,"generation":1,"clock":"AAAAAAAAAAcFAAAAAAAAAAmsAg","time_ms":1000}]}}`
+	goldenFilled = "\x01" +
+		`{"kind":"filled","filled":{"places":[{"partition":0,"epoch":2,"sid":"62320000000000000000000000000000","session":7}]}}`
+	goldenGrow  = "\x01" + `{"kind":"grow","grow":{"places":[{"partition":3,"epoch":1,"sid":"63000000000000000000000000000000"}]}}`
+	goldenPurge = "\x01" +
+		`{"kind":"purge","purge":{"rounds":[{"partition":1,"epoch":1,"generation":1,"clock":"AAAAAAAAAAcFAAAAAAAAAAmsAg","time_ms":1000}]}}`
 	goldenStages = `"partitions":[{"epoch":2,"primary":"00000000000000000000000000000000","replicas":["61000000000000000000000000000000",` +
 		`"62320000000000000000000000000000"],"building":["62320000000000000000000000000000"],"session":6,` +
 		`"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1000},"placed":2}]`

@@ -40,7 +40,9 @@ func (r *Ring) Change(old *Ring) ([]byte, error) {
 		return nil, fmt.Errorf("%w: ring %d", ErrNotFollowed, r.Version)
 	}
 	c := change{From: old.Version, Sum: r.Sum(), State: *r.State}
-	c.State.Stores, c.State.Partitions, c.State.Buckets = nil, nil, nil
+	c.State.Stores = nil
+	c.State.Partitions = nil
+	c.State.Buckets = nil
 	c.State.FormerStarts = startsNotIn(r.FormerStarts, old.FormerStarts)
 	if len(r.Tokens) > 0 && r.KeptTokens(old) {
 		c.State.Tokens, c.SameTokens = nil, true
@@ -88,7 +90,9 @@ func (r *Ring) Follow(changes [][]byte) (*Ring, error) {
 		return nil, fmt.Errorf("%w: none is known", ErrNotFollowed)
 	}
 	next := *r.State
-	next.Stores, next.Partitions, next.Buckets = slices.Clone(r.Stores), slices.Clone(r.Partitions), maps.Clone(r.Buckets)
+	next.Stores = slices.Clone(r.Stores)
+	next.Partitions = slices.Clone(r.Partitions)
+	next.Buckets = maps.Clone(r.Buckets)
 	sum := uint64(0)
 	for _, b := range changes {
 		var c change
@@ -122,7 +126,9 @@ func (s *State) take(c *change) error {
 		return fmt.Errorf("ring change: %w: %d partitions but %d indices", ErrMalformed, len(c.State.Partitions), len(c.At))
 	}
 	next := c.State
-	next.Stores, next.Partitions, next.Buckets = s.Stores, s.Partitions, s.Buckets
+	next.Stores = s.Stores
+	next.Partitions = s.Partitions
+	next.Buckets = s.Buckets
 	next.FormerStarts = newestStarts(s.FormerStarts, startsNotIn(c.State.FormerStarts, s.FormerStarts))
 	if c.SameTokens {
 		next.Tokens = s.Tokens
@@ -183,7 +189,10 @@ type sums struct {
 func (r *Ring) Sum() uint64 {
 	s := r.sums
 	top := *r.State
-	top.Stores, top.Partitions, top.Buckets, top.Tokens = nil, nil, nil, nil
+	top.Stores = nil
+	top.Partitions = nil
+	top.Buckets = nil
+	top.Tokens = nil
 	var partitions uint64
 	for _, one := range s.partitions {
 		partitions += one

@@ -34,7 +34,10 @@ func (t term) applyTo(part Partition) Partition {
 	}
 	cfg.Epoch, cfg.Activated = t.Epoch, t.Activated
 	cfg.Incarnation, cfg.Boot = t.Incarnation, t.Boot
-	part.Primary, part.Epoch, part.Placed, part.Strong = t.Primary, t.Epoch, t.Placed, &cfg
+	part.Primary = t.Primary
+	part.Epoch = t.Epoch
+	part.Placed = t.Placed
+	part.Strong = &cfg
 	return part
 }
 
@@ -61,7 +64,8 @@ func (s *State) takeTerms(terms []termChange) error {
 	count := 0
 	for _, t := range terms {
 		for _, p := range t.At {
-			if count++; p >= uint32(len(s.Partitions)) || count > len(s.Partitions) {
+			count++
+			if p >= uint32(len(s.Partitions)) || count > len(s.Partitions) {
 				return fmt.Errorf("ring change: %w: term %d refers to partition %d of %d", ErrMalformed, count, p, len(s.Partitions))
 			}
 			s.Partitions[p] = t.applyTo(s.Partitions[p])

@@ -18,7 +18,8 @@ func TestChangesLeadToTheSameState(t *testing.T) {
 		all := []*State{h.s}           // every state there was
 		var changes [][]byte
 		for step := range rapid.IntRange(1, 30).Draw(t, "steps") {
-			if h.step(t, uint64(step)*3+100); h.s != all[len(all)-1] {
+			h.step(t, uint64(step)*3+100)
+			if h.s != all[len(all)-1] {
 				all = append(all, h.s)
 			}
 			last := rings[len(rings)-1]
@@ -46,7 +47,8 @@ func TestChangesLeadToTheSameState(t *testing.T) {
 		}
 		for _, s := range all { // states between two of the node's
 			got, err := NewRing(s).Follow(changes)
-			if err == nil && s.Version <= newest.Version && !bytes.Equal(encoded(t, got.State), encoded(t, newest.State)) || err != nil && !errors.Is(err, ErrNotFollowed) && !errors.Is(err, ErrMalformed) {
+			if err == nil && s.Version <= newest.Version && !bytes.Equal(encoded(t, got.State), encoded(t, newest.State)) ||
+				err != nil && !errors.Is(err, ErrNotFollowed) && !errors.Is(err, ErrMalformed) {
 				t.Fatalf("from ring %d to %d: %v", s.Version, newest.Version, err)
 			}
 		}

@@ -32,7 +32,8 @@ func (part *Partition) checkStage(s *State, p int) error {
 	case !inOrder(part.Building, part.Replicas):
 		return refuse(ErrInvalid, "the building stores of partition %d are not a subsequence of its replicas", p)
 	case (part.Session != 0) != part.staged(), part.Session > s.Version:
-		return refuse(ErrInvalid, "partition %d has session %d, %d building stores, ring version %d", p, part.Session, len(part.Building), s.Version)
+		return refuse(ErrInvalid, "partition %d has session %d, %d building stores, ring version %d",
+			p, part.Session, len(part.Building), s.Version)
 	}
 	if err := part.checkMove(s, p); err != nil {
 		return err
@@ -71,7 +72,8 @@ func (s *State) checkSuccessor(st *Store) error {
 		if s.Stores[next].Successor.IsZero() {
 			return nil
 		}
-		if next, ok = s.StoreIndex(s.Stores[next].Successor); !ok {
+		next, ok = s.StoreIndex(s.Stores[next].Successor)
+		if !ok {
 			break
 		}
 	}
@@ -86,18 +88,22 @@ func (part *Partition) checkMove(s *State, p int) error {
 		return refuse(ErrInvalid, "partition %d cannot give up its last place", p)
 	}
 	if part.Sole > s.Version || part.Sole != 0 && len(part.Absent) == 0 {
-		return refuse(ErrInvalid, "partition %d has sole=%d, which is invalid at ring %d with %d absent stores", p, part.Sole, s.Version, len(part.Absent))
+		return refuse(ErrInvalid, "partition %d has sole=%d, which is invalid at ring %d with %d absent stores",
+			p, part.Sole, s.Version, len(part.Absent))
 	}
 	if m := part.Moving; m != nil {
 		after := *part
-		if s.endMove(&after); after.Moving == nil || slices.Contains(part.Absent, m.To) || slices.Contains(part.Left, m.To) {
+		s.endMove(&after)
+		if after.Moving == nil || slices.Contains(part.Absent, m.To) || slices.Contains(part.Left, m.To) {
 			return refuse(ErrInvalid, "partition %d: a place cannot move from store %s to %s", p, m.From.Short(), m.To.Short())
 		}
 	}
 	for _, list := range [][]SID{part.Absent, part.Left} {
 		for i, sid := range list {
 			at, ok := s.StoreIndex(sid)
-			if !ok || s.Stores[at].State == StoreRetired || slices.Contains(part.Replicas, sid) || i > 0 && list[i-1].Compare(sid) >= 0 {
+			inService := ok && s.Stores[at].State != StoreRetired
+			inOrder := i == 0 || list[i-1].Compare(sid) < 0
+			if !inService || !inOrder || slices.Contains(part.Replicas, sid) {
 				return refuse(ErrInvalid, "partition %d: store %s is invalid in the absent or left list", p, sid.Short())
 			}
 		}

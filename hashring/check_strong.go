@@ -40,12 +40,14 @@ func (s *State) checkConfig(p int, part *Partition) error {
 	case part.Placed == 0 || c.Epoch == 0 || part.Placed == c.Epoch || max(part.Placed, c.Epoch) != part.Epoch:
 		return refuse(ErrInvalid, "partition %d has epoch %d, plan epoch %d and strong epoch %d", p, part.Epoch, part.Placed, c.Epoch)
 	case c.Incarnation == 0 || c.PossibleLoss && c.Recoveries == 0:
-		return refuse(ErrInvalid, "partition %d has incarnation %d, %d recoveries, possible loss %v", p, c.Incarnation, c.Recoveries, c.PossibleLoss)
+		return refuse(ErrInvalid, "partition %d has incarnation %d, %d recoveries, possible loss %v",
+			p, c.Incarnation, c.Recoveries, c.PossibleLoss)
 	case len(c.Sets) < 1 || len(c.Sets) > 2:
 		return refuse(ErrInvalid, "partition %d has %d sets", p, len(c.Sets))
 	case !c.IsMember(part.Primary):
 		return refuse(ErrInvalid, "partition %d has a primary outside its sets", p)
-	case len(c.Learners) > s.Replicas || !slices.IsSortedFunc(c.Learners, SID.Compare) || !distinct(c.Learners) || slices.ContainsFunc(c.Learners, c.IsMember):
+	case len(c.Learners) > s.Replicas || !slices.IsSortedFunc(c.Learners, SID.Compare) || !distinct(c.Learners) ||
+		slices.ContainsFunc(c.Learners, c.IsMember):
 		return refuse(ErrInvalid, "partition %d has %d learners: too many, unsorted, or also members", p, len(c.Learners))
 	}
 	if len(c.Lost) > MaxLost || !slices.IsSortedFunc(c.Lost, SID.Compare) || !distinct(c.Lost) || slices.ContainsFunc(c.Lost, c.Holds) {

@@ -67,7 +67,11 @@ func (c *circle) walk(p int) {
 	c.reach[p] = 1
 	for newZone := 1; newZone >= 0; newZone-- {
 		zonesMissing := min(c.zones, c.n) - 1
-		for i := 1; i < len(c.head) && got < c.n && (newZone == 0 || got <= zonesMissing); i++ {
+		want := c.n
+		if newZone == 1 {
+			want = min(c.n, zonesMissing+1)
+		}
+		for i := 1; i < len(c.head) && got < want; i++ {
 			s := c.head[(p+i)%len(c.head)]
 			c.reach[p] = max(c.reach[p], i+1)
 			if c.inList[s] != c.mark && (newZone == 0 || c.inZone[c.zone[s]] != c.mark) {

@@ -185,7 +185,8 @@ func bruteForce(partitions int, stores []Store, replicas int) int {
 				continue
 			}
 			more := extra
-			if left[i]--; left[i] < 0 {
+			left[i]--
+			if left[i] < 0 {
 				more--
 			}
 			ring[p] = all[i]

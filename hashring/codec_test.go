@@ -106,7 +106,8 @@ func FuzzDecodeCommand(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	var starts []*State
-	for _, text := range []string{goldenState, strings.NewReplacer(`"feature":13`, `"feature":13`, `"feature_max":13`, `"feature_max":13`).Replace(goldenState)} {
+	for _, text := range []string{goldenState,
+		strings.NewReplacer(`"feature":13`, `"feature":13`, `"feature_max":13`, `"feature_max":13`).Replace(goldenState)} {
 		start, err := DecodeState([]byte(text))
 		if err != nil {
 			f.Fatal(err)
@@ -137,10 +138,13 @@ func FuzzDecodeCommand(f *testing.F) {
 
 func FuzzDecodeState(f *testing.F) {
 	f.Add([]byte(goldenState))
-	f.Add([]byte("\x01" + `{"version":0,"cluster":"00000000000000000000000000000000","feature":0,"replicas":0,"stores":null,"partitions":null,"buckets":null}`))
+	f.Add([]byte("\x01" +
+		`{"version":0,"cluster":"00000000000000000000000000000000","feature":0,"replicas":0,"stores":null,"partitions":null,"buckets":null}`))
 	f.Add([]byte("\x01[]"))
-	f.Add(append([]byte{stateFormat}, strings.NewReplacer(`"feature":13`, `"feature":13`, `"feature_max":13`, `"feature_max":13`, `"replicas":["61000000000000000000000000000000"]`,
-		`"replicas":["61000000000000000000000000000000"],"building":["61000000000000000000000000000000"],"session":2,"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1}`).Replace(goldenState[1:])...))
+	f.Add(append([]byte{stateFormat},
+		strings.NewReplacer(`"feature":13`, `"feature":13`, `"feature_max":13`, `"feature_max":13`,
+			`"replicas":["61000000000000000000000000000000"]`,
+			`"replicas":["61000000000000000000000000000000"],"building":["61000000000000000000000000000000"],"session":2,"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1}`).Replace(goldenState[1:])...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := DecodeState(b)
 		if err != nil {

@@ -68,7 +68,8 @@ func (c *PlaceChange) check() error {
 		return refuse(ErrInvalid, "unknown place change %q", clip(string(c.Kind)))
 	}
 	if c.From.IsZero() || c.To.IsZero() != alone || c.From == c.To || (c.Session != 0) != proof {
-		return refuse(ErrInvalid, "partition %d: %s from store %s to %s in session %d", c.Partition, c.Kind, c.From.Short(), c.To.Short(), c.Session)
+		return refuse(ErrInvalid, "partition %d: %s from store %s to %s in session %d",
+			c.Partition, c.Kind, c.From.Short(), c.To.Short(), c.Session)
 	}
 	return nil
 }

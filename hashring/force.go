@@ -94,7 +94,7 @@ func (s *State) forceOne(c *ForcePlace) error {
 }
 
 // ownerless returns the largest n for which none of the first n owners is full, ignoring those in given,
-// or 0 if there is no such n. It tests the same values of n as alone.
+// or 0 if there is no such n. It tests the same values of n as Alone.
 func (s *State) ownerless(part *Partition, widths uint32, given []SID) (most int) {
 	full := 0
 	for at, sid := range part.Replicas {
@@ -102,7 +102,8 @@ func (s *State) ownerless(part *Partition, widths uint32, given []SID) (most int
 			full++
 		}
 		n := at + 1
-		if full == 0 && (n == len(part.Replicas) || n > 1 && part.hasWidth(widths, n)) {
+		used := n == len(part.Replicas) || n > 1 && part.hasWidth(widths, n)
+		if full == 0 && used {
 			most = n
 		}
 	}
@@ -163,10 +164,12 @@ func PlanForce(s *State, answers func(SID) bool) (out []Forced) {
 				newly = newly || !slices.Contains(part.Building, sid)
 			}
 		}
-		if f.N = s.ownerless(part, widths, f.GiveUp); f.N == 0 {
+		f.N = s.ownerless(part, widths, f.GiveUp)
+		if f.N == 0 {
 			continue
 		}
-		if f.Become = s.promoted(part, f.N, f.GiveUp); newly || len(f.Become) > 0 {
+		f.Become = s.promoted(part, f.N, f.GiveUp)
+		if newly || len(f.Become) > 0 {
 			out = append(out, f)
 		}
 	}

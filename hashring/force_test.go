@@ -10,7 +10,13 @@ import (
 // then c were lost, and the new ones are being built.
 func lossyRing(t *testing.T) *State {
 	t.Helper()
-	s := must(t, namedRing(t, 1, 3, 0, "a", "b", "c"), purgeCommand(PurgeRound{Partition: 0, Epoch: 1, Generation: 1, Clock: Clock{{Actor: 1, Counter: 5}}, TimeMS: 1000}))
+	s := must(t, namedRing(t, 1, 3, 0, "a", "b", "c"), purgeCommand(PurgeRound{
+		Partition:  0,
+		Epoch:      1,
+		Generation: 1,
+		Clock:      Clock{{Actor: 1, Counter: 5}},
+		TimeMS:     1000,
+	}))
 	return must(t, must(t, s, replaceCommand("b", "b2", nil)), replaceCommand("c", "c2", nil))
 }
 
@@ -73,7 +79,8 @@ func TestForceOfNothing(t *testing.T) {
 	s = must(t, s, replaceCommand("c2", "c3", nil))
 	s = must(t, s, replaceCommand("a", "a2", nil))
 	p := &s.Partitions[0]
-	if full := NewRing(s).Full(0, 3); !slices.Equal(full, []SID{sidOf("c3")}) || !slices.Equal(p.Building, []SID{sidOf("a2"), sidOf("b2")}) {
+	if full := NewRing(s).Full(0,
+		3); !slices.Equal(full, []SID{sidOf("c3")}) || !slices.Equal(p.Building, []SID{sidOf("a2"), sidOf("b2")}) {
 		t.Fatal(s.Picture())
 	}
 	must(t, s, filledCommand(Place{0, p.PlanEpoch(), sidOf("a2"), p.Session}))

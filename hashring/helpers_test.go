@@ -103,7 +103,9 @@ func listsOf(parts []Partition) (out [][]SID) {
 // wrongList says what is wrong with a list by the rules of placement: a store twice,
 // or a zone twice while another of the given zones is free.
 func wrongList(list []SID, zone map[SID]string, among []SID) string {
-	met, used, all := map[SID]bool{}, map[string]bool{}, map[string]bool{}
+	met := map[SID]bool{}
+	used := map[string]bool{}
+	all := map[string]bool{}
 	repeats := false
 	for _, sid := range list {
 		if met[sid] {

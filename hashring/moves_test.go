@@ -91,10 +91,15 @@ func TestMove(t *testing.T) {
 		if from, _ := r.Joint(0, 3); (from == sidOf("b")) != (at.kind == PlaceJoint) {
 			t.Errorf("%s: %s shares its place", at.kind, from.Short())
 		}
-		if _, err := s.Apply(s.Version+1, purgeCommand(PurgeRound{Epoch: s.Partitions[0].Epoch, Generation: 1, Clock: Clock{{1, 5}}})); !errors.Is(err, ErrUnsettled) {
+		if _, err := s.Apply(s.Version+1, purgeCommand(PurgeRound{
+			Epoch:      s.Partitions[0].Epoch,
+			Generation: 1,
+			Clock:      Clock{{1, 5}},
+		})); !errors.Is(err, ErrUnsettled) {
 			t.Errorf("%s: a purge round goes on: %v", at.kind, err)
 		}
-		if aborted := step(t, s, PlaceAbort, "b", "d"); who(aborted, 3) != "a full, b full, c full, " || aborted.Partitions[0].Session != 0 {
+		if aborted := step(t, s, PlaceAbort, "b",
+			"d"); who(aborted, 3) != "a full, b full, c full, " || aborted.Partitions[0].Session != 0 {
 			t.Errorf("%s, given up: %s", at.kind, who(aborted, 3))
 		}
 	}
@@ -143,7 +148,8 @@ func TestMoveEndsWithTheOnlyOwner(t *testing.T) {
 			t.Error(err)
 		}
 		part := &s.Partitions[0]
-		if kept, left := slices.Contains(part.Absent, sidOf("d")), slices.Contains(part.Left, sidOf("d")); kept != absent || left == absent {
+		if kept, left := slices.Contains(part.Absent,
+			sidOf("d")), slices.Contains(part.Left, sidOf("d")); kept != absent || left == absent {
 			t.Errorf("%d replicas: kept %v, left %v", replicas, kept, left)
 		}
 	}
@@ -165,25 +171,35 @@ func TestMoveRefusals(t *testing.T) {
 		do    Command
 		want  error
 	}{
-		"a second move in the list":    {copying, stepCommand(copying, PlaceCopy, "a", "e"), ErrUnsettled},
-		"from who has no place":        {idle, stepCommand(idle, PlaceCopy, "e", "d"), ErrStaleEpoch},
-		"to who has one":               {idle, stepCommand(idle, PlaceCopy, "b", "c"), ErrSame},
-		"to nobody":                    {idle, stepCommand(idle, PlaceCopy, "b", "x"), ErrUnknownStore},
-		"to a draining store":          {must(t, idle, stateCommand("d", StoreDraining)), stepCommand(idle, PlaceCopy, "b", "d"), ErrInvalid},
-		"from a suspect store":         {func() *State { return must(t, idle, stateCommand("b", StoreSuspect)) }(), but(stepCommand(idle, PlaceCopy, "b", "d"), func(c *PlaceChange) { c.Epoch++ }), ErrUnsettled},
-		"another epoch":                {copying, but(stepCommand(copying, PlaceJoint, "b", "d"), func(c *PlaceChange) { c.Epoch-- }), ErrStaleEpoch},
-		"the pass of another session":  {copying, but(stepCommand(copying, PlaceJoint, "b", "d"), func(c *PlaceChange) { c.Session-- }), ErrStaleEpoch},
-		"gone before joint":            {copying, stepCommand(copying, PlaceGone, "b", "d"), ErrUnsettled},
-		"joint twice":                  {joint, stepCommand(joint, PlaceJoint, "b", "d"), ErrUnsettled},
-		"another move's end":           {joint, stepCommand(joint, PlaceGone, "b", "e"), ErrStaleEpoch},
-		"two are rebuilt at once":      {absent, stepCommand(absent, PlaceRebuild, "a", "e"), ErrUnsettled},
-		"the only full owner's place":  {last, stepCommand(last, PlaceRebuild, "a", "d"), ErrLastFull},
-		"a silent store of two":        {two, stepCommand(two, PlaceRebuild, "a", "d"), ErrUnsettled},
-		"a place for an absent store":  {absent, stepCommand(absent, PlaceCopy, "a", "b"), ErrUnsettled},
-		"a place for who has left":     {step(t, copying, PlaceAbort, "b", "d"), stepCommand(step(t, copying, PlaceAbort, "b", "d"), PlaceCopy, "b", "d"), ErrUnsettled},
+		"a second move in the list": {copying, stepCommand(copying, PlaceCopy, "a", "e"), ErrUnsettled},
+		"from who has no place":     {idle, stepCommand(idle, PlaceCopy, "e", "d"), ErrStaleEpoch},
+		"to who has one":            {idle, stepCommand(idle, PlaceCopy, "b", "c"), ErrSame},
+		"to nobody":                 {idle, stepCommand(idle, PlaceCopy, "b", "x"), ErrUnknownStore},
+		"to a draining store": {must(t, idle, stateCommand("d", StoreDraining)),
+			stepCommand(idle, PlaceCopy, "b", "d"), ErrInvalid},
+		"from a suspect store": {func() *State {
+			return must(t, idle, stateCommand("b", StoreSuspect))
+		}(), but(stepCommand(idle, PlaceCopy, "b", "d"), func(c *PlaceChange) { c.Epoch++ }), ErrUnsettled},
+		"another epoch": {copying,
+			but(stepCommand(copying, PlaceJoint, "b", "d"), func(c *PlaceChange) { c.Epoch-- }), ErrStaleEpoch},
+		"the pass of another session": {copying,
+			but(stepCommand(copying, PlaceJoint, "b", "d"), func(c *PlaceChange) { c.Session-- }), ErrStaleEpoch},
+		"gone before joint":           {copying, stepCommand(copying, PlaceGone, "b", "d"), ErrUnsettled},
+		"joint twice":                 {joint, stepCommand(joint, PlaceJoint, "b", "d"), ErrUnsettled},
+		"another move's end":          {joint, stepCommand(joint, PlaceGone, "b", "e"), ErrStaleEpoch},
+		"two are rebuilt at once":     {absent, stepCommand(absent, PlaceRebuild, "a", "e"), ErrUnsettled},
+		"the only full owner's place": {last, stepCommand(last, PlaceRebuild, "a", "d"), ErrLastFull},
+		"a silent store of two":       {two, stepCommand(two, PlaceRebuild, "a", "d"), ErrUnsettled},
+		"a place for an absent store": {absent, stepCommand(absent, PlaceCopy, "a", "b"), ErrUnsettled},
+		"a place for who has left": {step(t, copying, PlaceAbort, "b", "d"),
+			stepCommand(step(t, copying, PlaceAbort, "b", "d"), PlaceCopy, "b", "d"), ErrUnsettled},
 		"dropped, and never had any":   {idle, stepCommand(idle, PlaceDropped, "b", ""), ErrSame},
 		"returned, and was never away": {idle, stepCommand(idle, PlaceReturned, "b", ""), ErrSame},
-		"a purge beside one":           {absent, purgeCommand(PurgeRound{Epoch: absent.Partitions[0].Epoch, Generation: 1, Clock: Clock{{1, 5}}}), ErrUnsettled},
+		"a purge beside one": {absent, purgeCommand(PurgeRound{
+			Epoch:      absent.Partitions[0].Epoch,
+			Generation: 1,
+			Clock:      Clock{{1, 5}},
+		}), ErrUnsettled},
 	} {
 		if next, err := c.state.Apply(c.state.Version+1, c.do); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, %v", name, next != nil, err)
@@ -231,15 +247,16 @@ func TestOnlyCopiesAreMissing(t *testing.T) {
 		bucket string
 		want   []SID
 	}{
-		"the first place":      {first, "one", []SID{sidOf("a")}},
-		"more than one copy":   {first, DefaultBucket, nil},
-		"another place":        {step(t, idle, PlaceRebuild, "b", "d"), "one", nil},
-		"a bucket made since":  {later, "later", nil},
-		"one beside it":        {later, "one", []SID{sidOf("a")}},
-		"handed over":          {step(t, first, PlaceReturned, "a", ""), "one", nil},
-		"removed":              {must(t, first, stateCommand("a", StoreRetired)), "one", nil},
-		"a retired store's":    {step(t, must(t, idle, stateCommand("a", StoreRetired)), PlaceRebuild, "a", "d"), "one", nil},
-		"the place moves away": {step(t, step(t, step(t, full(t, first), PlaceCopy, "d", "e"), PlaceJoint, "d", "e"), PlaceGone, "d", "e"), "one", []SID{sidOf("a")}},
+		"the first place":     {first, "one", []SID{sidOf("a")}},
+		"more than one copy":  {first, DefaultBucket, nil},
+		"another place":       {step(t, idle, PlaceRebuild, "b", "d"), "one", nil},
+		"a bucket made since": {later, "later", nil},
+		"one beside it":       {later, "one", []SID{sidOf("a")}},
+		"handed over":         {step(t, first, PlaceReturned, "a", ""), "one", nil},
+		"removed":             {must(t, first, stateCommand("a", StoreRetired)), "one", nil},
+		"a retired store's":   {step(t, must(t, idle, stateCommand("a", StoreRetired)), PlaceRebuild, "a", "d"), "one", nil},
+		"the place moves away": {step(t, step(t, step(t, full(t, first), PlaceCopy, "d", "e"), PlaceJoint, "d", "e"), PlaceGone, "d", "e"),
+			"one", []SID{sidOf("a")}},
 	} {
 		b := c.state.Buckets[c.bucket]
 		if got := NewRing(c.state).Missing(0, &b); !slices.Equal(got, c.want) {
@@ -281,7 +298,8 @@ func TestMovesAnyOrder(t *testing.T) {
 					c = replaceCommand(from, from+"2", nil)
 				}
 			case 0:
-				c = stateCommand(from, rapid.SampledFrom([]StoreState{StoreUp, StoreDown, StoreSuspect, StoreDraining, StoreRetired}).Draw(t, "state"))
+				c = stateCommand(from, rapid.SampledFrom([]StoreState{StoreUp, StoreDown, StoreSuspect, StoreDraining,
+					StoreRetired}).Draw(t, "state"))
 			case 1:
 				part := &s.Partitions[0]
 				if len(part.Building) == 0 {
@@ -289,7 +307,8 @@ func TestMovesAnyOrder(t *testing.T) {
 				}
 				c = filledCommand(Place{0, part.PlanEpoch(), part.Building[0], part.Session})
 			default:
-				kind := rapid.SampledFrom([]PlaceKind{PlaceCopy, PlaceCopy, PlaceJoint, PlaceGone, PlaceAbort, PlaceRebuild, PlaceReturned, PlaceDropped, PlaceLeave, PlaceShorter, PlaceStay}).Draw(t, "kind")
+				kind := rapid.SampledFrom([]PlaceKind{PlaceCopy, PlaceCopy, PlaceJoint, PlaceGone, PlaceAbort,
+					PlaceRebuild, PlaceReturned, PlaceDropped, PlaceLeave, PlaceShorter, PlaceStay}).Draw(t, "kind")
 				switch m, list := s.Partitions[0].Moving, s.Partitions[0].Replicas; {
 				case kind == PlaceLeave || kind == PlaceShorter || kind == PlaceStay:
 					from, to = string(list[len(list)-1][:1]), ""
@@ -298,7 +317,8 @@ func TestMovesAnyOrder(t *testing.T) {
 				case m != nil && kind != PlaceCopy && kind != PlaceRebuild:
 					from, to = string(m.From[:1]), string(m.To[:1])
 				}
-				if c = stepCommand(s, kind, from, to); c.check() != nil {
+				c = stepCommand(s, kind, from, to)
+				if c.check() != nil {
 					continue
 				}
 			}
@@ -309,7 +329,8 @@ func TestMovesAnyOrder(t *testing.T) {
 			if err := next.Check(); err != nil {
 				t.Fatalf("%s: %v", c.Kind, err)
 			}
-			if was, is := NewRing(s).Full(0, MaxReplicas), NewRing(next).Full(0, MaxReplicas); c.Places != nil && len(was) > 0 && len(is) == 0 {
+			if was, is := NewRing(s).Full(0,
+				MaxReplicas), NewRing(next).Full(0, MaxReplicas); c.Places != nil && len(was) > 0 && len(is) == 0 {
 				t.Fatalf("%+v leaves no full owner", c)
 			}
 			s, r = next, followed(t, r, next)
@@ -349,7 +370,8 @@ func TestFewerReplicas(t *testing.T) {
 	c := stepCommand(s, PlaceShorter, "d", "")
 	c.Places.Changes[0].Session = s.Partitions[0].Session
 	s = must(t, s, c)
-	if err := s.Check(); err != nil || s.Replicas != 3 || s.Fewer != 0 || s.Buckets[DefaultBucket].N != 3 || who(s, 4) != "a full, b full, c full, " {
+	if err := s.Check(); err != nil || s.Replicas != 3 || s.Fewer != 0 || s.Buckets[DefaultBucket].N != 3 ||
+		who(s, 4) != "a full, b full, c full, " {
 		t.Errorf("%d replicas, fewer %d, n=%d, %s %v", s.Replicas, s.Fewer, s.Buckets[DefaultBucket].N, who(s, 4), err)
 	}
 }
@@ -390,7 +412,8 @@ func TestFewerReplicasAndBuckets(t *testing.T) {
 func TestMoreReplicas(t *testing.T) {
 	s := must(t, movingRing(t, 3), Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "two", N: 2}})
 	s = must(t, must(t, s, Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "strong", Mode: Strong}}), replicasCommand(5))
-	if err := s.Check(); err != nil || s.Replicas != 5 || s.Buckets[DefaultBucket].N != 5 || s.Buckets["two"].N != 2 || s.Buckets["strong"].N != 5 {
+	if err := s.Check(); err != nil || s.Replicas != 5 || s.Buckets[DefaultBucket].N != 5 || s.Buckets["two"].N != 2 ||
+		s.Buckets["strong"].N != 5 {
 		t.Errorf("%d replicas, %+v %v", s.Replicas, s.Buckets, err)
 	}
 	must(t, s, growCommand(placesToGrow(s, func(SID) bool { return true })...))

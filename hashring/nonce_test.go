@@ -37,8 +37,11 @@ func TestRegisterComparesNonces(t *testing.T) {
 		"the nonce, at an older boot":      {marked, started(2, 33, 2, 22), ErrBootNotNewer},
 		"another boot expected":            {marked, started(3, 33, 1, 22), ErrStaleEpoch},
 		"no nonce any more":                {marked, started(3, 0, 2, 22), ErrInvalid},
-		"a newcomer that expects a nonce":  {plain, Command{Kind: KindRegister, Register: &Register{Store: storeOf("d", ""), ExpectsNonce: 1}}, ErrStaleEpoch},
-		"a replacement under a nonce":      {plain, replaced(5), nil},
+		"a newcomer that expects a nonce": {plain, Command{
+			Kind:     KindRegister,
+			Register: &Register{Store: storeOf("d", ""), ExpectsNonce: 1},
+		}, ErrStaleEpoch},
+		"a replacement under a nonce": {plain, replaced(5), nil},
 	} {
 		next, err := c.state.Apply(c.state.Version+1, c.do)
 		if !errors.Is(err, c.want) || (next != nil) != (c.want == nil) {

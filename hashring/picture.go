@@ -79,7 +79,8 @@ func (s *State) Picture() string {
 	_ = w.Flush()
 	for _, name := range sortedKeys(s.Buckets) {
 		b := s.Buckets[name]
-		fmt.Fprintf(w, "bucket %s\tid %d\t%s %s n=%d r=%d w=%d sloppy=%t ttl=%v", b.Name, b.ID, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL)
+		fmt.Fprintf(w, "bucket %s\tid %d\t%s %s n=%d r=%d w=%d sloppy=%t ttl=%v",
+			b.Name, b.ID, b.Mode, b.Conflict, b.N, b.R, b.W, b.Sloppy, b.TTL)
 		if b.Tags {
 			fmt.Fprint(w, " tags")
 		}
@@ -129,7 +130,8 @@ func (s *State) drawStrong(primary SID, c *StrongConfig) string {
 	for i, set := range c.Sets {
 		names := make([]string, len(set))
 		for j, sid := range set {
-			if names[j] = s.NodeName(sid); sid == primary {
+			names[j] = s.NodeName(sid)
+			if sid == primary {
 				names[j] += "*"
 			}
 		}

@@ -31,7 +31,8 @@ func (s *State) mayDrain(sid SID) error {
 		}
 	}
 	if left < max(longest, 1) {
-		return refuse(ErrNoRoom, "without store %s there are %d stores that take data, and partitions have %d replicas", sid.Short(), left, longest)
+		return refuse(ErrNoRoom, "without store %s there are %d stores that take data, and partitions have %d replicas",
+			sid.Short(), left, longest)
 	}
 	return nil
 }
@@ -45,7 +46,8 @@ func (s *State) OtherDrain(sid SID) *Refusal {
 			continue
 		}
 		if n := s.Holding(st.SID).Counted; n > 0 {
-			return refuse(ErrUnsettled, "node %s is draining and %d of %d partitions still count on it: nodes drain one at a time, so wait for it or undrain it",
+			return refuse(ErrUnsettled,
+				"node %s is draining and %d of %d partitions still count on it: nodes drain one at a time, so wait for it or undrain it",
 				st.Node, n, len(s.Partitions))
 		}
 	}

@@ -23,7 +23,8 @@ func TestOperatorsPauseMoves(t *testing.T) {
 		t.Errorf("paused %v, accepted %v", s.Paused, s.Accepted)
 	}
 	newcomer := storeOf("g", "")
-	if s = must(t, s, registerCommand(newcomer)); s.Accepted {
+	s = must(t, s, registerCommand(newcomer))
+	if s.Accepted {
 		t.Error("what was accepted did not count on the store that has joined")
 	}
 }

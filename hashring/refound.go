@@ -50,7 +50,9 @@ func (s *State) Refounded(version uint64, r *Refound) (*State, error) {
 			return nil, refuse(ErrUnknownStore, "cannot restore store %s: it is unknown or retired", c.SID.Short())
 		}
 		st := &next.Stores[i]
-		st.Boot, st.Nonce, st.State = max(c.Boot, st.Boot)+1, TakenBack(c.Nonce), StoreUp
+		st.Boot = max(c.Boot, st.Boot) + 1
+		st.Nonce = TakenBack(c.Nonce)
+		st.State = StoreUp
 	}
 	next.editPartitions()
 	for p := range next.Partitions {
@@ -164,7 +166,8 @@ func (s *State) refoundStrong(p int, r *Refound) {
 			lost = append(lost, sid)
 		}
 	}
-	if next.Lost, next.PossibleLoss = lost, next.PossibleLoss || !kept; len(lost) <= MaxLost {
+	next.Lost, next.PossibleLoss = lost, next.PossibleLoss || !kept
+	if len(lost) <= MaxLost {
 		part.reconfigure(logs[0], next)
 	}
 }

@@ -71,7 +71,8 @@ func TestRefoundTakesTheNewestCopies(t *testing.T) {
 			t.Errorf("partition %d: loss %d, purge %+v", p, part.Loss, part.Purge)
 		}
 		c := part.Strong
-		if len(c.Sets[0]) != 2 || c.Sets[0][0] != sidOf(want) || part.Primary != sidOf(want) || c.Recoveries != 1 || !c.PossibleLoss || len(c.Lost) != 0 {
+		if len(c.Sets[0]) != 2 || c.Sets[0][0] != sidOf(want) || part.Primary != sidOf(want) || c.Recoveries != 1 ||
+			!c.PossibleLoss || len(c.Lost) != 0 {
 			t.Errorf("partition %d: %+v", p, c)
 		}
 	}
@@ -114,7 +115,9 @@ func TestRefoundOfAnything(t *testing.T) {
 			answers := slices.ContainsFunc(full, func(sid SID) bool { return !slices.Contains(away, sid) })
 			most := count(sound) < 2 // a majority is away or was rolled back
 			switch {
-			case count(away) < 3 && !answers, count(sound) > 0 && count(taken) > 0 && slices.ContainsFunc(full, func(sid SID) bool { return slices.Contains(taken, sid) }):
+			case count(away) < 3 && !answers, count(sound) > 0 && count(taken) > 0 && slices.ContainsFunc(full, func(sid SID) bool {
+				return slices.Contains(taken, sid)
+			}):
 				t.Fatalf("taken %v, away %v: partition %d has the full owners %v\n%s", taken, away, p, full, next.Picture())
 			case (part.Loss != 0) != (most || count(taken) > 0), part.Strong.PossibleLoss != (most && count(away) < 3):
 				t.Fatalf("taken %v, away %v: partition %d: loss %d, strong %+v", taken, away, p, part.Loss, part.Strong)

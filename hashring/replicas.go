@@ -34,7 +34,8 @@ func (s *State) setReplicas(c *SetReplicas) error {
 		return nil
 	}
 	if n := len(s.Partitions) * c.Replicas; s.hasStrongBucket() && n > MaxStrongPlaces {
-		return refuse(ErrTooMany, "%d partitions with %d replicas, strong buckets allow %d places", len(s.Partitions), c.Replicas, MaxStrongPlaces)
+		return refuse(ErrTooMany, "%d partitions with %d replicas, strong buckets allow %d places",
+			len(s.Partitions), c.Replicas, MaxStrongPlaces)
 	}
 	s.Fewer = 0
 	s.cancelLeaving()
@@ -45,8 +46,11 @@ func (s *State) setReplicas(c *SetReplicas) error {
 // mayHave checks that a bucket's n, r and w fit the given replica count. A bucket that uses all replicas
 // adapts its n.
 func (s *State) mayHave(b *Bucket, replicas int) error {
-	if b.N < s.Replicas && b.N > replicas || b.R > replicas || b.W > replicas {
-		return refuse(ErrUnsettled, "bucket %s has n=%d, r=%d and w=%d, but partitions will have %d replicas", clip(b.Name), b.N, b.R, b.W, replicas)
+	keepsItsN := b.N < s.Replicas
+	tooWide := keepsItsN && b.N > replicas
+	if tooWide || b.R > replicas || b.W > replicas {
+		return refuse(ErrUnsettled, "bucket %s has n=%d, r=%d and w=%d, but partitions will have %d replicas",
+			clip(b.Name), b.N, b.R, b.W, replicas)
 	}
 	return nil
 }
@@ -164,7 +168,10 @@ func (s *State) IsRetired(sid SID) bool {
 // except that the last may be retired.
 func (s *State) mayLeave(part *Partition) bool {
 	last := len(part.Replicas) - 1
-	if last < 1 || part.Moving != nil || !s.FullAt(part, last) && !s.IsRetired(part.Replicas[last]) {
+	if last < 1 || part.Moving != nil {
+		return false
+	}
+	if !s.FullAt(part, last) && !s.IsRetired(part.Replicas[last]) {
 		return false
 	}
 	for i := range last {
@@ -186,7 +193,8 @@ func (s *State) endLeaving(part *Partition, c *PlaceChange) error {
 		part.Leaving = false
 		return nil
 	case c.Session != part.Session && !plant.Is(plant.MoveOldSession):
-		return refuse(ErrStaleEpoch, "partition %d: the pass belongs to session %d, but the current session is %d", c.Partition, c.Session, part.Session)
+		return refuse(ErrStaleEpoch, "partition %d: the pass belongs to session %d, but the current session is %d",
+			c.Partition, c.Session, part.Session)
 	}
 	part.Leaving = false
 	if !s.IsRetired(c.From) {

@@ -78,7 +78,8 @@ func (s *State) ResizeLeft() (partitions int) {
 // beginResize makes n the target of bucket b and cancels steps in the opposite direction.
 func (s *State) beginResize(b Bucket, n int) error {
 	if other, ok := s.ResizingBucket(); ok && other.ID != b.ID {
-		return refuse(ErrUnsettled, "n of bucket %s is still being changed in %d partitions; only one bucket changes at a time", other.Name, s.ResizeLeft())
+		return refuse(ErrUnsettled, "n of bucket %s is still being changed in %d partitions; only one bucket changes at a time",
+			other.Name, s.ResizeLeft())
 	}
 	s.editPartitions()
 	for p := range s.Partitions {
@@ -101,7 +102,9 @@ func (s *State) quorumsFit(b *Bucket) error {
 	}
 	for p := range s.Partitions {
 		if n := s.Partitions[p].Resize.N; max(b.R, b.W) > n {
-			return refuse(ErrUnsettled, "r is %d and w is %d, but keys of bucket %s still have %d replicas: change n first, then r and w once that is done", b.R, b.W, b.Name, n)
+			return refuse(ErrUnsettled,
+				"r is %d and w is %d, but keys of bucket %s still have %d replicas: change n first, then r and w once that is done",
+				b.R, b.W, b.Name, n)
 		}
 	}
 	return nil
@@ -125,7 +128,8 @@ func (s *State) resizeStep(part *Partition, c *PlaceChange) error {
 	z, list := &part.Resize, len(part.Replicas)
 	switch ends := c.From == part.ResizeStore(); {
 	case ends && c.Kind == PlaceCleared && z.Stage == ResizeClear:
-		if z.Stage = ""; z.N < b.N && s.MayResize(part) {
+		z.Stage = ""
+		if z.N < b.N && s.MayResize(part) {
 			z.Stage = ResizeFill
 		}
 	case ends && c.Kind == PlaceResized && z.Stage == ResizeFill:

@@ -15,15 +15,25 @@ func resizeCommand(n int) Command {
 // nextResizeStep ends the stage of partition 0, or begins one.
 func nextResizeStep(s *State) Command {
 	part := &s.Partitions[0]
-	kind := map[ResizeStage]PlaceKind{"": PlaceResize, ResizeClear: PlaceCleared, ResizeFill: PlaceResized, ResizeLeave: PlaceResized}[part.Resize.Stage]
-	return Command{Kind: KindPlaces, Places: &Places{[]PlaceChange{{Epoch: part.PlanEpoch(), Kind: kind, From: cmp.Or(part.ResizeStore(), part.Replicas[0])}}}}
+	kind := map[ResizeStage]PlaceKind{
+		"":          PlaceResize,
+		ResizeClear: PlaceCleared,
+		ResizeFill:  PlaceResized,
+		ResizeLeave: PlaceResized,
+	}[part.Resize.Stage]
+	return Command{
+		Kind:   KindPlaces,
+		Places: &Places{[]PlaceChange{{Epoch: part.PlanEpoch(), Kind: kind, From: cmp.Or(part.ResizeStore(), part.Replicas[0])}}},
+	}
 }
 
 // resizeTo carries a change out, and tells each stage with the places that count and that get writes.
 func resizeTo(t *testing.T, s *State, n int) (*State, string) {
 	var stages []string
 	for s = must(t, s, resizeCommand(n)); s.Resizing != 0; s = must(t, s, nextResizeStep(s)) {
-		r, b, part := NewRing(s), s.Buckets[DefaultBucket], &s.Partitions[0]
+		r := NewRing(s)
+		b := s.Buckets[DefaultBucket]
+		part := &s.Partitions[0]
 		if _, how := r.Unsettled(0); (how == "") != (part.Resize.Stage == "") {
 			t.Errorf("purge rounds in stage %q wait for %q", part.Resize.Stage, how)
 		}
@@ -39,10 +49,12 @@ func TestResizeGoesPlaceByPlace(t *testing.T) {
 	if got != "leave c 3/3, clear c 2/2, leave b 2/2, clear b 1/1" {
 		t.Error(got)
 	}
-	if s, got = resizeTo(t, s, 3); got != "clear b 1/1, fill b 1/2, clear c 2/2, fill c 2/3" {
+	s, got = resizeTo(t, s, 3)
+	if got != "clear b 1/1, fill b 1/2, clear c 2/2, fill c 2/3" {
 		t.Error(got)
 	}
-	if _, got = resizeTo(t, must(t, s, replicasCommand(5)), 4); got != "" {
+	_, got = resizeTo(t, must(t, s, replicasCommand(5)), 4)
+	if got != "" {
 		t.Errorf("places that the list does not have: %s", got)
 	}
 }

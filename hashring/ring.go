@@ -44,10 +44,13 @@ func (r *Ring) Next(s *State) *Ring {
 		r = &Ring{State: &State{}}
 	}
 	next := &Ring{State: s, since: since{stores: r.since.stores, buckets: r.since.buckets, tokens: r.since.tokens}}
-	if next.stores, next.nodes = r.stores, r.nodes; r.stores == nil || !slices.Equal(r.Stores, s.Stores) {
+	next.stores, next.nodes = r.stores, r.nodes
+	if r.stores == nil || !slices.Equal(r.Stores, s.Stores) {
 		next.findStores()
 	}
-	next.buckets, next.ids, next.fixedWidths = r.buckets, r.ids, r.fixedWidths
+	next.buckets = r.buckets
+	next.ids = r.ids
+	next.fixedWidths = r.fixedWidths
 	if r.buckets == nil || r.Resizing != s.Resizing || !maps.Equal(r.Buckets, s.Buckets) {
 		next.findBuckets()
 	}
@@ -86,7 +89,9 @@ func (r *Ring) findBuckets() {
 // findPartitions builds the per-partition tables. It reuses those of old if neither the partition nor any
 // store's state has changed.
 func (r *Ring) findPartitions(old *Ring) {
-	r.roleTables, r.since.partitions, r.lists = make([]roleTable, len(r.Partitions)), make([]uint64, len(r.Partitions)), make([][]int, len(r.Partitions))
+	r.roleTables = make([]roleTable, len(r.Partitions))
+	r.since.partitions = make([]uint64, len(r.Partitions))
+	r.lists = make([][]int, len(r.Partitions))
 	known := len(old.Partitions) == len(r.Partitions) && old.sameStates(r.State)
 	keptStores := r.KeptStores(old)
 	for p := range r.Partitions {

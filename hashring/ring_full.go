@@ -202,7 +202,8 @@ func (r *Ring) Owned(sid SID) (building, owned int) {
 		if owns {
 			owned++
 		}
-		if slices.Contains(part.Building, sid) || owns && strong && part.Strong.awaits(sid) {
+		notYetMember := owns && strong && part.Strong.awaits(sid)
+		if slices.Contains(part.Building, sid) || notYetMember {
 			building++
 		}
 	}

@@ -64,7 +64,8 @@ func (c *StrongConfig) IsMember(sid SID) bool {
 
 // awaits reports whether an owner has yet to become a member of every set. A lost one never will. c may be nil.
 func (c *StrongConfig) awaits(owner SID) bool {
-	return c != nil && !slices.Contains(c.Lost, owner) && slices.ContainsFunc(c.Sets, func(set []SID) bool { return !slices.Contains(set, owner) })
+	lacksOwner := func(set []SID) bool { return !slices.Contains(set, owner) }
+	return c != nil && !slices.Contains(c.Lost, owner) && slices.ContainsFunc(c.Sets, lacksOwner)
 }
 
 // Holds reports whether sid receives the log, as a member or a learner.

@@ -62,7 +62,8 @@ func TestOwnersAndFallbacks(t *testing.T) {
 		idle := rapid.IntRange(0, len(stores)-1).Draw(t, "idle")
 		s := ringOf(t, rapid.IntRange(1, 24).Draw(t, "partitions"), replicas, idle, stores)
 		for _, st := range stores {
-			state := rapid.SampledFrom([]StoreState{StoreUp, StoreUp, StoreDown, StoreSuspect, StoreDraining, StoreRetired}).Draw(t, "state")
+			state := rapid.SampledFrom([]StoreState{StoreUp, StoreUp, StoreDown, StoreSuspect, StoreDraining, StoreRetired}).Draw(t,
+				"state")
 			// Set directly: the lookups must also hold in states that commands refuse, such as all stores retired.
 			i, _ := s.StoreIndex(st.SID)
 			s.Stores[i].State = state

@@ -8,25 +8,41 @@ import "slices"
 // same reports whether two partitions are equal. It must compare every field, or nodes would miss changes
 // (TestSameSeesEveryMember).
 func (part *Partition) same(as *Partition) bool {
-	return part.Epoch == as.Epoch && part.Primary == as.Primary && part.Session == as.Session && part.Placed == as.Placed && part.Loss == as.Loss &&
-		part.Leaving == as.Leaving && part.Sole == as.Sole && sameList(part.Replicas, as.Replicas) && sameList(part.Building, as.Building) && part.Purge.same(as.Purge) && part.Strong.same(as.Strong) &&
-		part.Moving.same(as.Moving) && sameList(part.Absent, as.Absent) && sameList(part.Left, as.Left) && part.Resize == as.Resize
+	sameEpochs := part.Epoch == as.Epoch && part.Placed == as.Placed && part.Session == as.Session
+	sameOwners := part.Primary == as.Primary && sameList(part.Replicas, as.Replicas) && sameList(part.Building, as.Building)
+	sameStage := part.Moving.same(as.Moving) && part.Leaving == as.Leaving && part.Resize == as.Resize
+	sameFormerOwners := sameList(part.Absent, as.Absent) && sameList(part.Left, as.Left) && part.Sole == as.Sole
+	sameHistory := part.Loss == as.Loss && part.Purge.same(as.Purge)
+	return sameEpochs && sameOwners && sameStage && sameFormerOwners && sameHistory && part.Strong.same(as.Strong)
 }
 
 func (g *Purge) same(as *Purge) bool {
-	return g == as || g != nil && as != nil && g.Generation == as.Generation && g.TimeMS == as.TimeMS && slices.Equal(g.Clock, as.Clock)
+	if g == as || g == nil || as == nil {
+		return g == as
+	}
+	return g.Generation == as.Generation && g.TimeMS == as.TimeMS && slices.Equal(g.Clock, as.Clock)
 }
 
 func (c *StrongConfig) same(as *StrongConfig) bool {
-	return c == as || c != nil && as != nil && c.Epoch == as.Epoch && c.Incarnation == as.Incarnation && c.Activated == as.Activated &&
-		c.Boot == as.Boot && c.Recoveries == as.Recoveries &&
-		c.PossibleLoss == as.PossibleLoss && slices.EqualFunc(c.Sets, as.Sets, sameList) && sameList(c.Learners, as.Learners) && sameList(c.Lost, as.Lost)
+	if c == as || c == nil || as == nil {
+		return c == as
+	}
+	sameEpoch := c.Epoch == as.Epoch && c.Incarnation == as.Incarnation && c.Activated == as.Activated && c.Boot == as.Boot
+	sameStores := slices.EqualFunc(c.Sets, as.Sets, sameList) && sameList(c.Learners, as.Learners)
+	sameRecoveries := c.Recoveries == as.Recoveries && c.PossibleLoss == as.PossibleLoss && sameList(c.Lost, as.Lost)
+	return sameEpoch && sameStores && sameRecoveries
 }
 
-func (m *Moving) same(as *Moving) bool { return m == as || m != nil && as != nil && *m == *as }
+func (m *Moving) same(as *Moving) bool {
+	if m == nil || as == nil {
+		return m == as
+	}
+	return *m == *as
+}
 
 func sameList(a, b []SID) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || slices.Equal(a, b))
+	shared := len(a) == len(b) && len(a) > 0 && &a[0] == &b[0]
+	return shared || slices.Equal(a, b)
 }
 
 // sameStates reports whether every store of s has the same StoreState in newer.

@@ -34,7 +34,8 @@ func TestNextRing(t *testing.T) {
 }
 
 func compareRings(t *rapid.T, got, want *Ring) {
-	if !reflect.DeepEqual(got.stores, want.stores) || !reflect.DeepEqual(got.nodes, want.nodes) || !reflect.DeepEqual(got.buckets, want.buckets) ||
+	if !reflect.DeepEqual(got.stores, want.stores) || !reflect.DeepEqual(got.nodes, want.nodes) ||
+		!reflect.DeepEqual(got.buckets, want.buckets) ||
 		!reflect.DeepEqual(got.ids, want.ids) || !reflect.DeepEqual(got.joint, want.joint) {
 		t.Fatalf("lookups of ring %d differ:\n%s", got.Version, got.Picture())
 	}
@@ -57,7 +58,8 @@ func compareKept(t *rapid.T, old, now *Ring) {
 			t.Fatalf("p%d between %d and %d: same %t, kept %t", p, old.Version, now.Version, same, kept)
 		}
 	}
-	if reflect.DeepEqual(old.Stores, now.Stores) != now.KeptStores(old) || (reflect.DeepEqual(old.Buckets, now.Buckets) && old.Resizing == now.Resizing) != now.KeptBuckets(old) {
+	if reflect.DeepEqual(old.Stores, now.Stores) != now.KeptStores(old) ||
+		(reflect.DeepEqual(old.Buckets, now.Buckets) && old.Resizing == now.Resizing) != now.KeptBuckets(old) {
 		t.Fatalf("between %d and %d: stores kept %t, buckets kept %t", old.Version, now.Version, now.KeptStores(old), now.KeptBuckets(old))
 	}
 }

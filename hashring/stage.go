@@ -120,7 +120,8 @@ func (s *State) LastFull(sid SID) error {
 		}
 	}
 	if count > 0 {
-		return refuse(ErrLastFull, "without store %s no full owner is left in %d partitions, such as partition %d with n=%d", sid.Short(), count, first, of)
+		return refuse(ErrLastFull, "without store %s no full owner is left in %d partitions, such as partition %d with n=%d",
+			sid.Short(), count, first, of)
 	}
 	return s.lastMajority(sid)
 }

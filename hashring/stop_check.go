@@ -32,7 +32,9 @@ func (r *Ring) StopCheck(alive func(SID) bool, stop []SID) StopCheck {
 		if ordered {
 			out.Strong = append(out.Strong, uint32(p))
 		}
-		if eventual && !r.meets(uint32(p), widths, now) || ordered && !r.Partitions[p].Strong.meets(now) {
+		eventualAlready := eventual && !r.meets(uint32(p), widths, now)
+		strongAlready := ordered && !r.Partitions[p].Strong.meets(now)
+		if eventualAlready || strongAlready {
 			out.Already = append(out.Already, uint32(p))
 		}
 	}
@@ -99,7 +101,9 @@ func (r *Ring) meets(p uint32, widths uint32, answers func(SID) bool) bool {
 			}
 		}
 		read, write := r.Quorum(p, n)
-		if have == 0 || have < max(read, write) || !leaving.IsZero() && staying < min(write, Majority(n-1)) { // V12
+		// While an owner leaves, a write must also reach a majority of those that stay (V12).
+		tooFewStay := !leaving.IsZero() && staying < min(write, Majority(n-1))
+		if have == 0 || have < max(read, write) || tooFewStay {
 			return false
 		}
 	}

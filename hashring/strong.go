@@ -18,7 +18,8 @@ const MaxLost = 8
 // data, so it is recovered without recording a loss.
 func (s *State) beginStrong() error {
 	if n := len(s.Partitions) * s.Replicas; n > MaxStrongPlaces {
-		return refuse(ErrTooMany, "%d partitions with %d replicas, strong buckets allow %d places", len(s.Partitions), s.Replicas, MaxStrongPlaces)
+		return refuse(ErrTooMany, "%d partitions with %d replicas, strong buckets allow %d places",
+			len(s.Partitions), s.Replicas, MaxStrongPlaces)
 	}
 	s.editPartitions()
 	led := s.primaries()
@@ -99,7 +100,8 @@ func (s *State) leastBusy(set []SID, led map[SID]int) SID {
 	best := set[0]
 	for _, sid := range set[1:] {
 		up, was := s.isUp(sid), s.isUp(best)
-		if up && !was || up == was && led[sid] < led[best] {
+		lessBusy := up == was && led[sid] < led[best]
+		if up && !was || lessBusy {
 			best = sid
 		}
 	}
@@ -152,7 +154,8 @@ func (s *State) lastMajority(sid SID) error {
 		}
 	}
 	if count > 0 {
-		return refuse(ErrLastFull, "without store %s no majority is left in %d partitions with strong buckets, such as partition %d", sid.Short(), count, first)
+		return refuse(ErrLastFull, "without store %s no majority is left in %d partitions with strong buckets, such as partition %d",
+			sid.Short(), count, first)
 	}
 	return nil
 }

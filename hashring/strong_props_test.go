@@ -30,7 +30,10 @@ func TestStrongHistories(t *testing.T) {
 func (h *history) drawStrong(t *rapid.T) Command {
 	switch rapid.IntRange(0, 9).Draw(t, "strong kind") {
 	case 0, 1:
-		return Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: rapid.SampledFrom([]string{"s", "z"}).Draw(t, "name"), Mode: Strong}}
+		return Command{
+			Kind:         KindCreateBucket,
+			CreateBucket: &Bucket{Name: rapid.SampledFrom([]string{"s", "z"}).Draw(t, "name"), Mode: Strong},
+		}
 	case 2:
 		return Command{Kind: KindDeleteBucket, DeleteBucket: &DeleteBucket{rapid.SampledFrom([]string{"s", "z"}).Draw(t, "name")}}
 	}
@@ -48,9 +51,13 @@ func (h *history) drawChange(t *rapid.T, p int) StrongChange {
 	if cfg == nil {
 		return StrongChange{Partition: uint32(p), Epoch: 1, Kind: StrongActivate}
 	}
-	c := StrongChange{Partition: uint32(p), Epoch: cfg.Epoch - uint64(rapid.IntRange(0, 5).Draw(t, "late")/5),
-		Kind: rapid.SampledFrom([]StrongKind{StrongPrimary, StrongJoint, StrongJoint, StrongSettle, StrongSettle, StrongSettle, StrongAbort, StrongRecover,
-			StrongActivate, StrongActivate, StrongActivate, StrongLearners}).Draw(t, "change")}
+	c := StrongChange{
+		Partition: uint32(p),
+		Epoch:     cfg.Epoch - uint64(rapid.IntRange(0, 5).Draw(t, "late")/5),
+		Kind: rapid.SampledFrom([]StrongKind{StrongPrimary, StrongJoint, StrongJoint, StrongSettle, StrongSettle,
+			StrongSettle, StrongAbort, StrongRecover,
+			StrongActivate, StrongActivate, StrongActivate, StrongLearners}).Draw(t, "change"),
+	}
 	some := func() (out []SID) {
 		for _, st := range h.s.Stores {
 			if len(out) < h.s.Replicas && rapid.IntRange(0, 2).Draw(t, "store") > 0 {
@@ -141,7 +148,8 @@ func (h *history) checkTransition(t *rapid.T, c *StrongChange, was, is *Partitio
 	case StrongAbort:
 		ok = len(old) == 2 && equal(now, old[:1])
 	case StrongRecover:
-		ok = is.Strong.PossibleLoss && is.Strong.Recoveries == was.Strong.Recoveries+1 && equal(now, [][]SID{c.Stores}) && len(c.Stores) <= 2
+		ok = is.Strong.PossibleLoss && is.Strong.Recoveries == was.Strong.Recoveries+1 &&
+			equal(now, [][]SID{c.Stores}) && len(c.Stores) <= 2
 		for _, sid := range was.Strong.Members() { // who is left out is out for ever
 			ok = ok && (slices.Contains(c.Stores, sid) || slices.Contains(is.Strong.Lost, sid) || stateOf(next, sid) == StoreRetired)
 		}
@@ -149,10 +157,12 @@ func (h *history) checkTransition(t *rapid.T, c *StrongChange, was, is *Partitio
 	for _, sid := range slices.Concat(slices.Concat(now...), is.Strong.Learners) {
 		ok = ok && !slices.Contains(was.Strong.Lost, sid)
 	}
-	if ok = ok && (c.Kind == StrongRecover || is.Strong.Recoveries == was.Strong.Recoveries); !ok {
+	ok = ok && (c.Kind == StrongRecover || is.Strong.Recoveries == was.Strong.Recoveries)
+	if !ok {
 		t.Fatalf("%+v made %v of %v", c, now, old)
 	}
-	if st, _ := NewRing(next).Store(is.Primary); !is.Strong.IsMember(is.Primary) || !c.Primary.IsZero() && st.State != StoreUp && st.State != StoreDraining {
+	if st, _ := NewRing(next).Store(is.Primary); !is.Strong.IsMember(is.Primary) ||
+		!c.Primary.IsZero() && st.State != StoreUp && st.State != StoreDraining {
 		t.Fatalf("%+v made %s primary, which is %s", c, st.Node, st.State)
 	}
 }

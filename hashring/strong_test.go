@@ -50,7 +50,10 @@ func TestStrongBuckets(t *testing.T) {
 		"another mode":              {Bucket{Name: "x", Mode: "stronger"}, ErrInvalid},
 		"an eventual one beside it": {Bucket{Name: "x"}, nil},
 	} {
-		if _, err := s.Apply(s.Version+1, Command{Kind: KindCreateBucket, CreateBucket: &c.bucket}); !errors.Is(err, c.want) && err != c.want {
+		if _, err := s.Apply(s.Version+1, Command{
+			Kind:         KindCreateBucket,
+			CreateBucket: &c.bucket,
+		}); !errors.Is(err, c.want) && err != c.want {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
 		}
 	}
@@ -62,7 +65,9 @@ func TestStrongBuckets(t *testing.T) {
 		}
 	}
 	many := *s
-	many.Replicas, many.Partitions, many.Buckets = MaxReplicas, make([]Partition, MaxPartitions), maps.Clone(s.Buckets)
+	many.Replicas = MaxReplicas
+	many.Partitions = make([]Partition, MaxPartitions)
+	many.Buckets = maps.Clone(s.Buckets)
 	for p := range many.Partitions {
 		many.Partitions[p] = Partition{Epoch: 1, Replicas: sidsOf("a")}
 	}
@@ -110,36 +115,42 @@ func TestStrongBatches(t *testing.T) {
 	late := StrongChange{Partition: 0, Epoch: epoch - 1, Kind: StrongActivate}
 	off := StrongChange{Partition: 2, Epoch: epoch, Kind: StrongPrimary, Primary: sidOf("x")}
 	next := must(t, s, strongCommand(late, good, off))
-	if next.Partitions[0].Strong.Activated || !next.Partitions[1].Strong.Activated || !reflect.DeepEqual(next.Partitions[2], s.Partitions[2]) {
+	if next.Partitions[0].Strong.Activated || !next.Partitions[1].Strong.Activated ||
+		!reflect.DeepEqual(next.Partitions[2], s.Partitions[2]) {
 		t.Error(next.Picture())
 	}
 	for name, c := range map[string]struct {
 		changes []StrongChange
 		want    error
 	}{
-		"all late":             {[]StrongChange{late}, ErrStaleEpoch},
-		"late, then wrong":     {[]StrongChange{late, off}, ErrStaleEpoch},
-		"none":                 {nil, ErrInvalid},
-		"too many":             {make([]StrongChange, MaxPlaces+1), ErrInvalid},
-		"out of order":         {[]StrongChange{good, late}, ErrInvalid},
-		"a partition twice":    {[]StrongChange{good, good}, ErrInvalid},
-		"no such partition":    {[]StrongChange{{Partition: 4, Epoch: 1, Kind: StrongActivate}}, ErrInvalid},
-		"no epoch":             {[]StrongChange{{Kind: StrongActivate}}, ErrInvalid},
-		"unknown kind":         {[]StrongChange{{Epoch: epoch, Kind: "promote"}}, ErrInvalid},
-		"T1 for nobody":        {[]StrongChange{{Epoch: epoch, Kind: StrongPrimary}}, ErrInvalid},
-		"activate for one":     {[]StrongChange{{Epoch: epoch, Kind: StrongActivate, Primary: sidOf("a")}}, ErrInvalid},
-		"T2 without stores":    {[]StrongChange{{Epoch: epoch, Kind: StrongJoint}}, ErrInvalid},
-		"T2 with one twice":    {[]StrongChange{{Epoch: epoch, Kind: StrongJoint, Stores: sidsOf("a", "a")}}, ErrInvalid},
-		"T2 with no one":       {[]StrongChange{{Epoch: epoch, Kind: StrongJoint, Stores: []SID{{}}}}, ErrInvalid},
-		"T2 with a stranger":   {[]StrongChange{{Epoch: epoch, Kind: StrongJoint, Stores: sidsOf("x")}}, ErrUnknownStore},
-		"T3 with stores":       {[]StrongChange{{Epoch: epoch, Kind: StrongSettle, Stores: sidsOf("a")}}, ErrInvalid},
-		"T4 of nothing":        {[]StrongChange{{Epoch: epoch, Kind: StrongAbort}}, ErrUnsettled},
-		"T5 without stores":    {[]StrongChange{{Epoch: epoch, Kind: StrongRecover, Primary: sidOf("a")}}, ErrInvalid},
-		"T5 with three stores": {[]StrongChange{{Epoch: epoch, Kind: StrongRecover, Primary: sidOf("a"), Stores: sidsOf("a", "b", "c")}}, ErrInvalid},
-		"T5 without primary":   {[]StrongChange{{Epoch: epoch, Kind: StrongRecover, Stores: sidsOf("a")}}, ErrInvalid},
-		"T5, primary outside":  {[]StrongChange{{Epoch: epoch, Kind: StrongRecover, Primary: sidOf("b"), Stores: sidsOf("a")}}, ErrInvalid},
-		"no learners already":  {[]StrongChange{{Epoch: epoch, Kind: StrongLearners}}, ErrSame},
-		"learner unknown":      {[]StrongChange{{Epoch: epoch, Kind: StrongLearners, Stores: sidsOf("x")}}, ErrUnknownStore},
+		"all late":           {[]StrongChange{late}, ErrStaleEpoch},
+		"late, then wrong":   {[]StrongChange{late, off}, ErrStaleEpoch},
+		"none":               {nil, ErrInvalid},
+		"too many":           {make([]StrongChange, MaxPlaces+1), ErrInvalid},
+		"out of order":       {[]StrongChange{good, late}, ErrInvalid},
+		"a partition twice":  {[]StrongChange{good, good}, ErrInvalid},
+		"no such partition":  {[]StrongChange{{Partition: 4, Epoch: 1, Kind: StrongActivate}}, ErrInvalid},
+		"no epoch":           {[]StrongChange{{Kind: StrongActivate}}, ErrInvalid},
+		"unknown kind":       {[]StrongChange{{Epoch: epoch, Kind: "promote"}}, ErrInvalid},
+		"T1 for nobody":      {[]StrongChange{{Epoch: epoch, Kind: StrongPrimary}}, ErrInvalid},
+		"activate for one":   {[]StrongChange{{Epoch: epoch, Kind: StrongActivate, Primary: sidOf("a")}}, ErrInvalid},
+		"T2 without stores":  {[]StrongChange{{Epoch: epoch, Kind: StrongJoint}}, ErrInvalid},
+		"T2 with one twice":  {[]StrongChange{{Epoch: epoch, Kind: StrongJoint, Stores: sidsOf("a", "a")}}, ErrInvalid},
+		"T2 with no one":     {[]StrongChange{{Epoch: epoch, Kind: StrongJoint, Stores: []SID{{}}}}, ErrInvalid},
+		"T2 with a stranger": {[]StrongChange{{Epoch: epoch, Kind: StrongJoint, Stores: sidsOf("x")}}, ErrUnknownStore},
+		"T3 with stores":     {[]StrongChange{{Epoch: epoch, Kind: StrongSettle, Stores: sidsOf("a")}}, ErrInvalid},
+		"T4 of nothing":      {[]StrongChange{{Epoch: epoch, Kind: StrongAbort}}, ErrUnsettled},
+		"T5 without stores":  {[]StrongChange{{Epoch: epoch, Kind: StrongRecover, Primary: sidOf("a")}}, ErrInvalid},
+		"T5 with three stores": {[]StrongChange{{
+			Epoch:   epoch,
+			Kind:    StrongRecover,
+			Primary: sidOf("a"),
+			Stores:  sidsOf("a", "b", "c"),
+		}}, ErrInvalid},
+		"T5 without primary":  {[]StrongChange{{Epoch: epoch, Kind: StrongRecover, Stores: sidsOf("a")}}, ErrInvalid},
+		"T5, primary outside": {[]StrongChange{{Epoch: epoch, Kind: StrongRecover, Primary: sidOf("b"), Stores: sidsOf("a")}}, ErrInvalid},
+		"no learners already": {[]StrongChange{{Epoch: epoch, Kind: StrongLearners}}, ErrSame},
+		"learner unknown":     {[]StrongChange{{Epoch: epoch, Kind: StrongLearners, Stores: sidsOf("x")}}, ErrUnknownStore},
 	} {
 		if _, err := s.Apply(s.Version+1, strongCommand(c.changes...)); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", name, err, c.want)
@@ -165,7 +176,8 @@ func TestStrongLookups(t *testing.T) {
 	if r.Strong(2) != nil || !r.StrongPrimary(2).IsZero() || r.StrongMembers(2) != nil {
 		t.Error("a partition that is not there has something")
 	}
-	if none := NewRing(namedRing(t, 2, 3, 0, "a", "b", "c")); none.HasStrong() || none.Strong(0) != nil || !none.StrongPrimary(0).IsZero() || none.StrongMembers(0) != nil {
+	if none := NewRing(namedRing(t, 2, 3, 0, "a", "b", "c")); none.HasStrong() || none.Strong(0) != nil ||
+		!none.StrongPrimary(0).IsZero() || none.StrongMembers(0) != nil {
 		t.Error("configurations without strong mode")
 	}
 	if n := testing.AllocsPerRun(100, func() {
@@ -238,13 +250,20 @@ func spoilBucket(s *State, change func(*Bucket)) {
 func TestGoldenStrongForms(t *testing.T) {
 	hex := func(name string) string { return `"` + sidOf(name).String() + `"` }
 	for want, c := range map[string]StrongChange{
-		`{"partition":7,"epoch":9,"kind":"primary","primary":` + hex("a") + `}`:                             {7, 9, StrongPrimary, sidOf("a"), nil},
-		`{"partition":7,"epoch":9,"kind":"activate"}`:                                                       {7, 9, StrongActivate, SID{}, nil},
-		`{"partition":7,"epoch":9,"kind":"joint","stores":[` + hex("b") + `]}`:                              {7, 9, StrongJoint, SID{}, sidsOf("b")},
-		`{"partition":7,"epoch":9,"kind":"settle","primary":` + hex("a") + `}`:                              {7, 9, StrongSettle, sidOf("a"), nil},
-		`{"partition":7,"epoch":9,"kind":"abort"}`:                                                          {7, 9, StrongAbort, SID{}, nil},
-		`{"partition":7,"epoch":9,"kind":"learners"}`:                                                       {7, 9, StrongLearners, SID{}, nil},
-		`{"partition":7,"epoch":9,"kind":"recover","primary":` + hex("a") + `,"stores":[` + hex("a") + `]}`: {7, 9, StrongRecover, sidOf("a"), sidsOf("a")},
+		`{"partition":7,"epoch":9,"kind":"primary","primary":` + hex("a") +
+			`}`: {7, 9, StrongPrimary, sidOf("a"), nil},
+		`{"partition":7,"epoch":9,"kind":"activate"}`: {7, 9,
+			StrongActivate, SID{}, nil},
+		`{"partition":7,"epoch":9,"kind":"joint","stores":[` + hex("b") +
+			`]}`: {7, 9, StrongJoint, SID{}, sidsOf("b")},
+		`{"partition":7,"epoch":9,"kind":"settle","primary":` + hex("a") +
+			`}`: {7, 9, StrongSettle, sidOf("a"), nil},
+		`{"partition":7,"epoch":9,"kind":"abort"}`: {7, 9,
+			StrongAbort, SID{}, nil},
+		`{"partition":7,"epoch":9,"kind":"learners"}`: {7, 9,
+			StrongLearners, SID{}, nil},
+		`{"partition":7,"epoch":9,"kind":"recover","primary":` + hex("a") + `,"stores":[` + hex("a") +
+			`]}`: {7, 9, StrongRecover, sidOf("a"), sidsOf("a")},
 	} {
 		b, err := EncodeCommand(strongCommand(c))
 		want = "\x01" + `{"kind":"strong","strong":{"changes":[` + want + `]}}`
@@ -258,7 +277,8 @@ func TestGoldenStrongForms(t *testing.T) {
 	s := strongRing(t, 1, "a")
 	text := string(encoded(t, s))
 	for _, part := range []string{
-		`{"epoch":2,"primary":` + hex("a") + `,"replicas":[` + hex("a") + `],"placed":1,"strong":{"epoch":2,"incarnation":2,"boot":1,"sets":[[` + hex("a") + `]],"activated":false}}`,
+		`{"epoch":2,"primary":` + hex("a") + `,"replicas":[` + hex("a") +
+			`],"placed":1,"strong":{"epoch":2,"incarnation":2,"boot":1,"sets":[[` + hex("a") + `]],"activated":false}}`,
 		`"locks":{"id":4,"name":"locks","mode":"strong","conflict":"","n":3,"r":0,"w":0,"sloppy":false,"ttl":0,"incarnation":1}`,
 	} {
 		if !strings.Contains(text, part) {
@@ -276,7 +296,12 @@ func TestTheLongestStrongBatchFits(t *testing.T) {
 	for p := range MaxPlaces {
 		sid := SID{}
 		copy(sid[:], fmt.Sprintf("%016d", p+1))
-		c.Changes = append(c.Changes, StrongChange{Partition: uint32(MaxPartitions - MaxPlaces + p), Epoch: 1<<64 - 1, Kind: StrongPrimary, Primary: sid})
+		c.Changes = append(c.Changes, StrongChange{
+			Partition: uint32(MaxPartitions - MaxPlaces + p),
+			Epoch:     1<<64 - 1,
+			Kind:      StrongPrimary,
+			Primary:   sid,
+		})
 	}
 	b, err := EncodeCommand(Command{Kind: KindStrong, Strong: c})
 	if err != nil {

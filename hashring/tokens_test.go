@@ -11,7 +11,14 @@ import (
 )
 
 func createTokenCommand(name, secret string) Command {
-	return Command{Kind: KindCreateToken, CreateToken: &access.Token{Name: name, Hash: access.HashOf(secret), Rules: access.Rules{{Verbs: access.Read, Bucket: "b", Prefix: "\x00<é"}}}}
+	return Command{
+		Kind: KindCreateToken,
+		CreateToken: &access.Token{
+			Name:  name,
+			Hash:  access.HashOf(secret),
+			Rules: access.Rules{{Verbs: access.Read, Bucket: "b", Prefix: "\x00<é"}},
+		},
+	}
 }
 
 func revokeTokenCommand(name string) Command {
@@ -49,7 +56,8 @@ func TestChangesCarryTokens(t *testing.T) {
 	leader := NewRing(must(t, nil, initCommand(1)))
 	follower := leader
 	bucket := func(name string) Command { return Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: name}} }
-	for i, c := range []Command{createTokenCommand("a", "1"), bucket("x"), createTokenCommand("b", "2"), revokeTokenCommand("a"), bucket("y"), revokeTokenCommand("b"), bucket("z")} {
+	for i, c := range []Command{createTokenCommand("a", "1"), bucket("x"), createTokenCommand("b", "2"),
+		revokeTokenCommand("a"), bucket("y"), revokeTokenCommand("b"), bucket("z")} {
 		next := leader.Next(must(t, leader.State, c))
 		change, err := next.Change(leader)
 		if err == nil {
@@ -62,7 +70,8 @@ func TestChangesCarryTokens(t *testing.T) {
 			t.Errorf("command %d: %s", i, change)
 		}
 		without := *next.State
-		if without.Tokens = nil; (NewRing(&without).Sum() == next.Sum()) != (len(next.Tokens) == 0) {
+		without.Tokens = nil
+		if (NewRing(&without).Sum() == next.Sum()) != (len(next.Tokens) == 0) {
 			t.Errorf("command %d: the checksum does not cover the tokens", i)
 		}
 		leader = next

@@ -1,8 +1,3 @@
-// Package hashring defines which stores own which keys. It contains the ring state that the Raft group
-// commits (PROTOCOLS.md section 1), the function that applies commands to it, the preference lists that
-// route requests, and the rebalancing planner.
-//
-// The package is pure. A published State is immutable; Apply returns a new one.
 package hashring
 
 import (

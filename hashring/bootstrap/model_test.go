@@ -181,7 +181,11 @@ func (m *model) look(i int) {
 		return
 	}
 	m.drawn++
-	m.initiate(i, Promise{Set: hashring.SID{2, byte(m.drawn >> 16), byte(m.drawn >> 8), byte(m.drawn)}, Initiator: n.store.SID, Members: empty}, Promise{})
+	m.initiate(i, Promise{
+		Set:       hashring.SID{2, byte(m.drawn >> 16), byte(m.drawn >> 8), byte(m.drawn)},
+		Initiator: n.store.SID,
+		Members:   empty,
+	}, Promise{})
 }
 
 func (m *model) initiate(i int, p, released Promise) {
@@ -285,7 +289,8 @@ func (m *model) run(steps int) int {
 // lists with K above half.
 func drawShape(r *rand.Rand) shape {
 	s := shape{nodes: 1 + r.IntN(12)}
-	if s.free = r.IntN(4) == 0; s.free {
+	s.free = r.IntN(4) == 0
+	if s.free {
 		s.k = s.nodes/2 + 1 + r.IntN(s.nodes-s.nodes/2)
 		return s
 	}

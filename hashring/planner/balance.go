@@ -20,13 +20,15 @@ func Balance(s *hashring.State, aims Aims) Plan {
 	}
 	resizing, _ := s.ResizingBucket()
 	b := &balancer{plan: &plan, alive: aims.Alive, widths: s.BucketWidths(), resizeTo: resizing.N}
-	b.room = func(sid hashring.SID) bool { return aims.Full == nil || !aims.Full(sid) }
+	b.room = func(sid hashring.SID) bool { return aims.DiskFull == nil || !aims.DiskFull(sid) }
 	if b.alive == nil {
 		b.alive = func(hashring.SID) bool { return true }
 	}
 	b.findGone(s, aims)
 	b.layout = newLayout(s, func(st *hashring.Store) (takes, now bool) {
-		return st.TakesData() && !b.gone[st.SID] && !slices.Contains(b.replaced, st.SID), st.State == hashring.StoreUp && b.alive(st.SID) && b.room(st.SID)
+		takes = st.TakesData() && !b.gone[st.SID] && !slices.Contains(b.replaced, st.SID)
+		now = st.State == hashring.StoreUp && b.alive(st.SID) && b.room(st.SID)
+		return takes, now
 	})
 	for p := range s.Partitions {
 		b.lengthen(p, s.TargetReplicas())

@@ -35,7 +35,8 @@ func TestPlanIsTheBestThereIs(t *testing.T) {
 		uneven, least := best(s)
 		checkForecast(t, s, least)
 		if moves := l.settle(t); unevenOf(l.s) > uneven+1e-9 || moves > least {
-			t.Fatalf("%d moves, %d are enough; sum of squares %.4f, %.4f is the least\n%s\n%s", moves, least, unevenOf(l.s), uneven, s.Picture(), l.s.Picture())
+			t.Fatalf("%d moves, %d are enough; sum of squares %.4f, %.4f is the least\n%s\n%s",
+				moves, least, unevenOf(l.s), uneven, s.Picture(), l.s.Picture())
 		}
 	})
 }
@@ -72,7 +73,11 @@ type life struct {
 }
 
 func (l *life) aims() Aims {
-	return Aims{Alive: func(sid hashring.SID) bool { return !l.dead[sid] }, Gone: func(sid hashring.SID) bool { return l.gone[sid] }, MaxGone: 2}
+	return Aims{
+		Alive:   func(sid hashring.SID) bool { return !l.dead[sid] },
+		Gone:    func(sid hashring.SID) bool { return l.gone[sid] },
+		MaxGone: 2,
+	}
 }
 
 func (l *life) plan(t *rapid.T) Plan {
@@ -121,7 +126,8 @@ func (l *life) some(t *rapid.T, plan Plan) (moves int) {
 	moves = left(part)
 	// What had to go to a store that answers may have to move on once another one is back.
 	if next := l.plan(t); left(next) > before-moves && len(l.dead) == 0 {
-		t.Fatalf("%d moves were left, %d were made, now %d are left\n%s%s\n%s%s", before, moves, left(next), was.Picture(), plan.Picture(was), l.s.Picture(), next.Picture(l.s))
+		t.Fatalf("%d moves were left, %d were made, now %d are left\n%s%s\n%s%s",
+			before, moves, left(next), was.Picture(), plan.Picture(was), l.s.Picture(), next.Picture(l.s))
 	}
 	return moves
 }
@@ -169,7 +175,10 @@ func (l *life) event(t *rapid.T) string {
 	}
 	st := rapid.SampledFrom(l.s.Stores).Draw(t, "store")
 	set := func(state hashring.StoreState) {
-		if next, err := l.s.Apply(l.s.Version+1, hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: st.SID, State: state}}); err == nil {
+		if next, err := l.s.Apply(l.s.Version+1, hashring.Command{
+			Kind:          hashring.KindSetStoreState,
+			SetStoreState: &hashring.SetStoreState{SID: st.SID, State: state},
+		}); err == nil {
 			l.s = next
 		}
 	}
@@ -203,7 +212,12 @@ func (l *life) back(t *rapid.T, sid hashring.SID) {
 	delete(l.gone, sid)
 	for p := range l.s.Partitions {
 		if part := &l.s.Partitions[p]; slices.Contains(part.Absent, sid) {
-			l.s = must(t, l.s, placesCommand(hashring.PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: hashring.PlaceReturned, From: sid}))
+			l.s = must(t, l.s, placesCommand(hashring.PlaceChange{
+				Partition: uint32(p),
+				Epoch:     part.PlanEpoch(),
+				Kind:      hashring.PlaceReturned,
+				From:      sid,
+			}))
 		}
 	}
 }
@@ -338,7 +352,8 @@ func checkEven(t *testing.T, s *hashring.State, what string) {
 		if r[1]-r[0] > 1 {
 			t.Errorf("%s: stores of kind %s have %d to %d places", what, kind, r[0], r[1])
 		}
-		if twice, ok := alike[kind[:len(kind)-3]+"200"]; ok && kind[len(kind)-3:] == "100" && twice[1] < len(s.Partitions) && (twice[0] < 2*r[0]-2 || twice[1] > 2*r[1]+2) {
+		if twice, ok := alike[kind[:len(kind)-3]+"200"]; ok && kind[len(kind)-3:] == "100" &&
+			twice[1] < len(s.Partitions) && (twice[0] < 2*r[0]-2 || twice[1] > 2*r[1]+2) {
 			t.Errorf("%s: %v places at usual stores, %v at double ones", what, r, twice)
 		}
 	}
@@ -395,7 +410,8 @@ func TestPlanGivesUpAJointMoveThatStalls(t *testing.T) {
 		}
 		return kinds
 	}
-	if s.Partitions[0].Replicas = []hashring.SID{sidOf("n00"), sidOf("n01"), sidOf("n02")}; !slices.Equal(kinds(), []hashring.PlaceKind{hashring.PlaceCopy}) {
+	s.Partitions[0].Replicas = []hashring.SID{sidOf("n00"), sidOf("n01"), sidOf("n02")}
+	if !slices.Equal(kinds(), []hashring.PlaceKind{hashring.PlaceCopy}) {
 		t.Fatal(kinds())
 	}
 	s = must(t, s, placesCommand(Balance(s, aims).Changes[0]))
@@ -407,7 +423,8 @@ func TestPlanGivesUpAJointMoveThatStalls(t *testing.T) {
 	if !slices.Equal(kinds(), []hashring.PlaceKind{hashring.PlaceAbort}) {
 		t.Errorf("%v while one of three places answers", kinds())
 	}
-	if delete(away, sidOf("n01")); len(kinds()) != 0 {
+	delete(away, sidOf("n01"))
+	if len(kinds()) != 0 {
 		t.Errorf("%v while two of three places answer", kinds())
 	}
 }
@@ -416,7 +433,11 @@ func TestPlanGivesUpAJointMoveThatStalls(t *testing.T) {
 func BenchmarkBalance(b *testing.B) {
 	rest, _ := settledRing(b, roomyRing(b, hashring.MaxPartitions, 3, 1, mixedStores(41, 1, true)))
 	zones, _ := settledRing(b, roomyRing(b, hashring.MaxPartitions, 3, 0, mixedStores(40, 3, false)))
-	for name, s := range map[string]*hashring.State{"rest": rest, "zones": zones, "join": must(b, rest, registerCommand(storeOf("new", "z0")))} {
+	for name, s := range map[string]*hashring.State{
+		"rest":  rest,
+		"zones": zones,
+		"join":  must(b, rest, registerCommand(storeOf("new", "z0"))),
+	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
 				Balance(s, Aims{})
@@ -428,9 +449,20 @@ func BenchmarkBalance(b *testing.B) {
 // A store that has yet to drop what it held of a partition can have a place there afterwards:
 // a drain that is asked for while places move is not refused.
 func TestForecastAfterPlacesWereLeft(t *testing.T) {
-	s := &hashring.State{Version: 9, Feature: hashring.FeatureMin, Replicas: 3, Partitions: []hashring.Partition{{Replicas: []hashring.SID{{1}, {2}, {3}}, Left: []hashring.SID{{4}}}}}
+	s := &hashring.State{
+		Version:    9,
+		Feature:    hashring.FeatureMin,
+		Replicas:   3,
+		Partitions: []hashring.Partition{{Replicas: []hashring.SID{{1}, {2}, {3}}, Left: []hashring.SID{{4}}}},
+	}
 	for i := range 4 {
-		s.Stores = append(s.Stores, hashring.Store{SID: hashring.SID{byte(i + 1)}, Node: string(rune('a' + i)), State: hashring.StoreUp, FeatureMax: hashring.FeatureMax, Boot: 1})
+		s.Stores = append(s.Stores, hashring.Store{
+			SID:        hashring.SID{byte(i + 1)},
+			Node:       string(rune('a' + i)),
+			State:      hashring.StoreUp,
+			FeatureMax: hashring.FeatureMax,
+			Boot:       1,
+		})
 	}
 	s.Stores[1].State = hashring.StoreDraining
 	f := Predict(s, Aims{}, Disks{Bytes: func(uint32) int64 { return 1 }, Free: func(hashring.SID) (int64, bool) { return 0, false }})
@@ -448,10 +480,14 @@ func TestResizeWaitsForOwnersAndRoom(t *testing.T) {
 		s = must(t, s, nextResizeStep(s))
 	}
 	s = must(t, s, resizeCommand(3))
-	if plan := Balance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != hashring.PlaceResize || plan.Changes[0].From != sidOf("c") {
+	if plan := Balance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != hashring.PlaceResize ||
+		plan.Changes[0].From != sidOf("c") {
 		t.Errorf("%+v", plan)
 	}
-	for _, aims := range []Aims{{Alive: func(sid hashring.SID) bool { return sid != sidOf("b") }}, {Full: func(sid hashring.SID) bool { return sid == sidOf("c") }}} {
+	for _, aims := range []Aims{
+		{Alive: func(sid hashring.SID) bool { return sid != sidOf("b") }},
+		{DiskFull: func(sid hashring.SID) bool { return sid == sidOf("c") }},
+	} {
 		if plan := Balance(s, aims); !plan.Empty() {
 			t.Errorf("%+v", plan)
 		}
@@ -481,7 +517,10 @@ func TestResizeLeaverStaysWhileAnOwnerIsDown(t *testing.T) {
 }
 
 func TestAListGrowsByOneStoreAtATime(t *testing.T) {
-	s := must(t, roomyRing(t, 1, 2, 2, mixedStores(4, 1, false)), hashring.Command{Kind: hashring.KindSetReplicas, SetReplicas: &hashring.SetReplicas{Replicas: 4}})
+	s := must(t, roomyRing(t, 1, 2, 2, mixedStores(4, 1, false)), hashring.Command{
+		Kind:        hashring.KindSetReplicas,
+		SetReplicas: &hashring.SetReplicas{Replicas: 4},
+	})
 	plan := Balance(s, Aims{})
 	if len(plan.Grow) != 1 {
 		t.Fatalf("after the number of replicas has risen, one store must be added: %s", plan.Picture(s))

@@ -78,12 +78,17 @@ func (b *balancer) shorten(p uint32, part *hashring.Partition) bool {
 			away++
 		}
 	}
-	next := task{class: uneven, full: full, change: hashring.PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: hashring.PlaceLeave, From: last}}
+	next := task{
+		class:  uneven,
+		full:   full,
+		change: hashring.PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: hashring.PlaceLeave, From: last},
+	}
 	others := len(part.Replicas) - 1
+	lastIsAway := !b.alive(last) && !b.s.IsRetired(last)
 	switch {
 	case part.Leaving && others-away < hashring.Majority(others):
 		next.class, next.change.Kind = unwanted, hashring.PlaceStay
-	case part.Leaving || away > 0 || !b.alive(last) && !b.s.IsRetired(last) || part.Moving != nil:
+	case part.Leaving || away > 0 || lastIsAway || part.Moving != nil:
 		b.plan.Long = append(b.plan.Long, p)
 		return false
 	}
@@ -113,7 +118,10 @@ func (b *balancer) partition(p int, part *hashring.Partition) {
 			first, again = next, next.class == unwanted && st.at != st.was
 		}
 	}
-	if first.class > resized && b.resize(uint32(p), part) || first.class == later {
+	if first.class > resized && b.resize(uint32(p), part) {
+		return
+	}
+	if first.class == later {
 		return
 	}
 	if !again { // otherwise the place still has to move after the abort
@@ -141,11 +149,16 @@ func (b *balancer) resize(p uint32, part *hashring.Partition) bool {
 	}
 	store := part.Replicas[min(z.N, list)-1]
 	if z.N < min(b.resizeTo, list) {
-		if store = part.Replicas[z.N]; !b.room(store) {
+		store = part.Replicas[z.N]
+		if !b.room(store) {
 			return false
 		}
 	}
-	b.urgent = append(b.urgent, task{class: resized, full: list, change: hashring.PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: hashring.PlaceResize, From: store}})
+	b.urgent = append(b.urgent, task{
+		class:  resized,
+		full:   list,
+		change: hashring.PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: hashring.PlaceResize, From: store},
+	})
 	return true
 }
 
@@ -217,9 +230,12 @@ func (b *balancer) copy(part *hashring.Partition, i int, c hashring.PlaceChange,
 	if b.s.Stores[at].State == hashring.StoreDraining {
 		why = drained
 	}
-	switch {
-	case !now, part.Moving != nil, part.Leaving, !b.s.FullAt(part, i), !b.alive(c.From), full < hashring.Majority(len(part.Replicas)),
-		why == uneven && (full < len(part.Replicas) || b.s.Fewer != 0): // shrinking lists will change the loads
+	busy := part.Moving != nil || part.Leaving
+	bothReady := now && b.s.FullAt(part, i) && b.alive(c.From)
+	hasMajority := full >= hashring.Majority(len(part.Replicas))
+	atRest := full == len(part.Replicas) && b.s.Fewer == 0 // shrinking lists will change the loads
+	canWait := why == uneven && !atRest
+	if busy || !bothReady || !hasMajority || canWait {
 		return task{class: later}
 	}
 	return task{class: why, change: c}

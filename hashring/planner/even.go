@@ -101,7 +101,10 @@ const maxCandidates = 32
 // many places and v few, which also balances buckets with a smaller n. p is noIndex if there is no such
 // place.
 func (l *layout) pick(u, v, cost int) (p, i int) {
-	lists, from, seen, key := l.held[u], l.next[u], 0, 0
+	lists := l.held[u]
+	from := l.next[u]
+	seen := 0
+	key := 0
 	p = noIndex
 	for k := range lists {
 		at := (from + k) % len(lists)
@@ -117,9 +120,12 @@ func (l *layout) pick(u, v, cost int) (p, i int) {
 			l.next[u] = at // earlier entries are stale or rarely usable
 		}
 		if k := l.cross[j][u] - l.cross[j][v]; p == noIndex || k > key {
-			p, i, key = q, j, k
+			p = q
+			i = j
+			key = k
 		}
-		if seen++; seen == maxCandidates {
+		seen++
+		if seen == maxCandidates {
 			break
 		}
 	}
@@ -174,7 +180,9 @@ func (l *layout) findCycle() []int {
 		changed := false
 		relax := func(u, v int, cost int64) {
 			if dist[u]+cost < dist[v] {
-				dist[v], prev[v], changed = dist[u]+cost, u, true
+				dist[v] = dist[u] + cost
+				prev[v] = u
+				changed = true
 			}
 		}
 		for u := range n {

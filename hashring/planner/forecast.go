@@ -68,7 +68,8 @@ func Predict(s *hashring.State, aims Aims, disks Disks) Forecast {
 	end := s.AfterDrops()
 	for range 4 * hashring.MaxReplicas { // a partition moves one place at a time, and each place once or rarely twice
 		f.End = Balance(end, aims)
-		if f.End.Empty() && f.End.Moving == 0 && !slices.ContainsFunc(end.Partitions, func(p hashring.Partition) bool { return p.Leaving }) {
+		shrinking := slices.ContainsFunc(end.Partitions, func(p hashring.Partition) bool { return p.Leaving })
+		if f.End.Empty() && f.End.Moving == 0 && !shrinking {
 			break
 		}
 		end = end.AfterMoves(f.End.Changes, f.End.Grow, moved)

@@ -80,7 +80,10 @@ func listsOf(parts []hashring.Partition) (out [][]hashring.SID) {
 }
 
 func initCommand(replicas int) hashring.Command {
-	return hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: sidOf("c"), Replicas: replicas, Feature: hashring.FeatureMin}}
+	return hashring.Command{
+		Kind: hashring.KindInit,
+		Init: &hashring.Init{Cluster: sidOf("c"), Replicas: replicas, Feature: hashring.FeatureMin},
+	}
 }
 
 func registerCommand(st hashring.Store) hashring.Command {
@@ -106,8 +109,20 @@ func resizeCommand(n int) hashring.Command {
 // nextResizeStep ends the stage of partition 0, or begins one.
 func nextResizeStep(s *hashring.State) hashring.Command {
 	part := &s.Partitions[0]
-	kind := map[hashring.ResizeStage]hashring.PlaceKind{"": hashring.PlaceResize, hashring.ResizeClear: hashring.PlaceCleared, hashring.ResizeFill: hashring.PlaceResized, hashring.ResizeLeave: hashring.PlaceResized}[part.Resize.Stage]
-	return hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{{Epoch: part.PlanEpoch(), Kind: kind, From: cmp.Or(part.ResizeStore(), part.Replicas[0])}}}}
+	kind := map[hashring.ResizeStage]hashring.PlaceKind{
+		"":                   hashring.PlaceResize,
+		hashring.ResizeClear: hashring.PlaceCleared,
+		hashring.ResizeFill:  hashring.PlaceResized,
+		hashring.ResizeLeave: hashring.PlaceResized,
+	}[part.Resize.Stage]
+	return hashring.Command{
+		Kind: hashring.KindPlaces,
+		Places: &hashring.Places{Changes: []hashring.PlaceChange{{
+			Epoch: part.PlanEpoch(),
+			Kind:  kind,
+			From:  cmp.Or(part.ResizeStore(), part.Replicas[0]),
+		}}},
+	}
 }
 
 // apply is how a test or a scenario changes its ring.
@@ -128,7 +143,13 @@ func (do apply) carryOut(s *hashring.State, plan Plan) *hashring.State {
 			s = do.fill(s, c.Partition, c.To)
 		case hashring.PlaceLeave:
 			part := &s.Partitions[c.Partition]
-			s = do(s, placesCommand(hashring.PlaceChange{Partition: c.Partition, Epoch: part.PlanEpoch(), Kind: hashring.PlaceShorter, From: c.From, Session: part.Session}))
+			s = do(s, placesCommand(hashring.PlaceChange{
+				Partition: c.Partition,
+				Epoch:     part.PlanEpoch(),
+				Kind:      hashring.PlaceShorter,
+				From:      c.From,
+				Session:   part.Session,
+			}))
 		}
 	}
 	for _, pl := range plan.Grow {
@@ -142,7 +163,12 @@ func (do apply) drop(s *hashring.State, alive func(hashring.SID) bool) *hashring
 	for p := range s.Partitions {
 		for _, sid := range s.Partitions[p].Left {
 			if alive(sid) {
-				s = do(s, placesCommand(hashring.PlaceChange{Partition: uint32(p), Epoch: s.Partitions[p].PlanEpoch(), Kind: hashring.PlaceDropped, From: sid}))
+				s = do(s, placesCommand(hashring.PlaceChange{
+					Partition: uint32(p),
+					Epoch:     s.Partitions[p].PlanEpoch(),
+					Kind:      hashring.PlaceDropped,
+					From:      sid,
+				}))
 			}
 		}
 	}
@@ -185,7 +211,14 @@ func roomyRing(tb rapid.TB, partitions, replicas, idle int, stores []hashring.St
 // nextStage returns the change that takes the move of partition p to the given stage.
 func nextStage(s *hashring.State, p uint32, kind hashring.PlaceKind) hashring.PlaceChange {
 	part := &s.Partitions[p]
-	return hashring.PlaceChange{Partition: p, Epoch: part.PlanEpoch(), Kind: kind, From: part.Moving.From, To: part.Moving.To, Session: part.Session}
+	return hashring.PlaceChange{
+		Partition: p,
+		Epoch:     part.PlanEpoch(),
+		Kind:      kind,
+		From:      part.Moving.From,
+		To:        part.Moving.To,
+		Session:   part.Session,
+	}
 }
 
 // onePartition returns a ring whose only list is a, b, c.

@@ -72,7 +72,8 @@ func newLayout(s *hashring.State, role func(*hashring.Store) (takes, now bool)) 
 	for i := range s.Stores {
 		st := &s.Stores[i]
 		takes, now := role(st)
-		if l.number[i] = noIndex; takes || owns[i] {
+		l.number[i] = noIndex
+		if takes || owns[i] {
 			l.number[i] = len(l.stores)
 			l.stores = append(l.stores, member{sid: st.SID, zone: zones[i], weight: st.Weight(), takes: takes, now: takes && now})
 		}
@@ -144,7 +145,8 @@ func (l *layout) assign(p, i, to int) {
 		l.stores[st.at].load--
 		l.cross[i][st.at]--
 	}
-	if st.at = to; to != noIndex {
+	st.at = to
+	if to != noIndex {
 		l.stores[to].load++
 		l.cross[i][to]++
 		if l.held != nil {
@@ -220,7 +222,10 @@ func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 	if k != noIndex {
 		get, cost = list[k].at, -list[k].cost(list[k].at)
 	}
-	if get == noIndex || st.home == noIndex && st.way != get && !l.ready(p, get) {
+	if get == noIndex {
+		return noIndex, 0, false
+	}
+	if st.home == noIndex && st.way != get && !l.ready(p, get) {
 		return noIndex, 0, false // a departing store must not wait for one that is not ready
 	}
 	return k, max(-1, cost+st.cost(get)-st.cost(st.at)), true
@@ -254,7 +259,8 @@ func (l *layout) seatAll() {
 					continue
 				}
 				f := l.fresh(p, i, t)
-				if best == noIndex || f && !fresh || f == fresh && l.lighter(i, t, best) {
+				betterZone := f && !fresh
+				if best == noIndex || betterZone || f == fresh && l.lighter(i, t, best) {
 					best, fresh = t, f
 				}
 			}
@@ -320,7 +326,9 @@ func (l *layout) spreadOne(p int) bool {
 			}
 			key := [3]int64{int64(cost), l.stores[t].up() - l.stores[st.at].down(), int64(l.cross[i][t] - l.cross[i][st.at])}
 			if best == noIndex || slices.Compare(key[:], least[:]) < 0 {
-				best, to, least = i, t, key
+				best = i
+				to = t
+				least = key
 			}
 		}
 	}

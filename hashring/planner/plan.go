@@ -17,9 +17,9 @@ type Aims struct {
 	// MaxGone limits how many stores may be gone or silent (Store.SilentMS). Beyond it the planner assumes
 	// a network failure and rebuilds nothing. 0 means a quarter of the unretired stores, but at least one.
 	MaxGone int
-	// Full reports whether a store's disk is full. Such a store keeps its places but gets no new ones. Nil
+	// DiskFull reports whether a store's disk is full. Such a store keeps its places but gets no new ones. Nil
 	// means that no disk is full.
-	Full func(hashring.SID) bool
+	DiskFull func(hashring.SID) bool
 }
 
 // Plan lists the next steps toward the target replica lists, at most one per partition. A caller may
@@ -57,7 +57,13 @@ func (p Plan) Picture(s *hashring.State) string {
 	for _, n := range []struct {
 		n    int
 		what string
-	}{{p.Moving, "moving"}, {p.Later, "later"}, {p.Stuck, "without a store to go to"}, {len(p.Long), "lists too long"}, {len(p.Silent), "stores permanently silent"}} {
+	}{
+		{p.Moving, "moving"},
+		{p.Later, "later"},
+		{p.Stuck, "without a store to go to"},
+		{len(p.Long), "lists too long"},
+		{len(p.Silent), "stores permanently silent"},
+	} {
 		if n.n > 0 {
 			fmt.Fprintf(&out, ", %d %s", n.n, n.what)
 		}

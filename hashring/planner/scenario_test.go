@@ -95,7 +95,10 @@ func (st *stage) stores(words []string) (out string) {
 }
 
 func (st *stage) firstRing(partitions int) string {
-	out := st.apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: &hashring.FirstRing{Partitions: partitions, Stores: sids(st.s.Stores)}})
+	out := st.apply(hashring.Command{
+		Kind:      hashring.KindFirstRing,
+		FirstRing: &hashring.FirstRing{Partitions: partitions, Stores: sids(st.s.Stores)},
+	})
 	if out != "" {
 		return out
 	}
@@ -136,7 +139,12 @@ func (st *stage) filled(words []string) string {
 	var places []hashring.Place
 	for _, word := range words {
 		part := &st.s.Partitions[number(word)]
-		places = append(places, hashring.Place{Partition: uint32(number(word)), Epoch: part.PlanEpoch(), SID: part.Building[0], Session: part.Session})
+		places = append(places, hashring.Place{
+			Partition: uint32(number(word)),
+			Epoch:     part.PlanEpoch(),
+			SID:       part.Building[0],
+			Session:   part.Session,
+		})
 	}
 	return st.apply(filledCommand(places...))
 }
@@ -201,7 +209,12 @@ func (st *stage) returned(words []string) (out string) {
 	delete(st.gone, sid)
 	for p := range st.s.Partitions {
 		if part := &st.s.Partitions[p]; slices.Contains(part.Absent, sid) {
-			out += st.apply(placesCommand(hashring.PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch(), Kind: hashring.PlaceReturned, From: sid}))
+			out += st.apply(placesCommand(hashring.PlaceChange{
+				Partition: uint32(p),
+				Epoch:     part.PlanEpoch(),
+				Kind:      hashring.PlaceReturned,
+				From:      sid,
+			}))
 		}
 	}
 	return out
@@ -229,7 +242,8 @@ func (st *stage) forecast(words []string) string {
 	fmt.Fprintf(&out, "%d moves, %d bytes\n", len(f.Moves), f.Bytes)
 	for i := range f.Stores {
 		part := &f.Stores[i]
-		fmt.Fprintf(&out, "%s: %d places, then %d; %d bytes in, %d out, %d free at worst\n", st.s.NodeName(part.SID), part.Before, part.After, part.In, part.Out, *part.Free)
+		fmt.Fprintf(&out, "%s: %d places, then %d; %d bytes in, %d out, %d free at worst\n",
+			st.s.NodeName(part.SID), part.Before, part.After, part.In, part.Out, *part.Free)
 	}
 	if len(f.Exposed) > 0 {
 		fmt.Fprintf(&out, "one more store lost would stop %v\n", f.Exposed)

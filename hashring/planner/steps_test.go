@@ -20,7 +20,8 @@ func TestEvenAfterEachChange(t *testing.T) {
 	}
 	var b strings.Builder
 	for step := range table[0] {
-		b.WriteString("\n| " + table[0][step] + " | " + strings.Join([]string{strings.SplitN(table[1][step], " | ", 2)[1], strings.SplitN(table[2][step], " | ", 2)[1]}, " | ") + " |")
+		b.WriteString("\n| " + table[0][step] + " | " +
+			strings.Join([]string{strings.SplitN(table[1][step], " | ", 2)[1], strings.SplitN(table[2][step], " | ", 2)[1]}, " | ") + " |")
 	}
 	t.Log(b.String())
 }
@@ -49,7 +50,8 @@ func steps(t *testing.T, partitions int) (lines []string) {
 		bound := (places + nodes - 1) / nodes
 		needed := places / max(nodes, was) // of the one that comes or goes
 		if busiest != bound || 100*moved > 102*needed+100 {
-			t.Errorf("%d partitions, %d to %d nodes: the busiest has %d places, %d are possible; %d moved, %d were needed", partitions, was, nodes, busiest, bound, moved, needed)
+			t.Errorf("%d partitions, %d to %d nodes: the busiest has %d places, %d are possible; %d moved, %d were needed",
+				partitions, was, nodes, busiest, bound, moved, needed)
 		}
 		mean := float64(places) / float64(nodes)
 		lines = append(lines, fmt.Sprintf("%d to %d | %.3f (%.3f) | %d", was, nodes, float64(busiest)/mean, float64(bound)/mean, moved))
@@ -60,7 +62,10 @@ func steps(t *testing.T, partitions int) (lines []string) {
 		next()
 	}
 	for nodes = most - 1; nodes >= least; nodes-- {
-		s = must(t, s, hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: stores[nodes].SID, State: hashring.StoreDraining}})
+		s = must(t, s, hashring.Command{
+			Kind:          hashring.KindSetStoreState,
+			SetStoreState: &hashring.SetStoreState{SID: stores[nodes].SID, State: hashring.StoreDraining},
+		})
 		next()
 	}
 	return lines

@@ -38,7 +38,14 @@ func testDisk(t *testing.T) *disk {
 
 func entries(from, to uint64) (out []*raft.Log) {
 	for i := from; i <= to; i++ {
-		out = append(out, &raft.Log{Index: i, Term: i / 3, Type: raft.LogCommand, Data: []byte{byte(i), 2}, Extensions: []byte("e"), AppendedAt: time.Unix(5, int64(i))})
+		out = append(out, &raft.Log{
+			Index:      i,
+			Term:       i / 3,
+			Type:       raft.LogCommand,
+			Data:       []byte{byte(i), 2},
+			Extensions: []byte("e"),
+			AppendedAt: time.Unix(5, int64(i)),
+		})
 	}
 	return out
 }
@@ -199,7 +206,8 @@ func TestSnapshotStore(t *testing.T) {
 	if err := d.db.Put(snapshotKey(40, 4), []byte("garbage garbage"), nil); err != nil {
 		t.Fatal(err)
 	}
-	if metas, err = s.List(); err != nil || len(metas) != 1 || metas[0].Index != 30 {
+	metas, err = s.List()
+	if err != nil || len(metas) != 1 || metas[0].Index != 30 {
 		t.Fatalf("%+v %v", metas, err)
 	}
 	if _, _, err := s.Open("nonsense"); err == nil {
@@ -261,7 +269,12 @@ func FuzzDecodeEntry(f *testing.F) {
 }
 
 func FuzzDecodeSnapshot(f *testing.F) {
-	good, err := encodeSnapshot(&snapshotHeader{ID: "1-1", Index: 1, Term: 1, Configuration: raft.EncodeConfiguration(raft.Configuration{})}, []byte("x"))
+	good, err := encodeSnapshot(&snapshotHeader{
+		ID:            "1-1",
+		Index:         1,
+		Term:          1,
+		Configuration: raft.EncodeConfiguration(raft.Configuration{}),
+	}, []byte("x"))
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -82,8 +82,13 @@ func Found(dir string, sid hashring.SID, peerAddr string, s *hashring.State, spa
 	}
 	voters := raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: serverID(sid), Address: raft.ServerAddress(peerAddr)}}}
 	const term = 1
-	h := snapshotHeader{ID: snapshotID(s.Version, term), Index: s.Version, Term: term,
-		Configuration: raft.EncodeConfiguration(voters), ConfigIndex: s.Version}
+	h := snapshotHeader{
+		ID:            snapshotID(s.Version, term),
+		Index:         s.Version,
+		Term:          term,
+		Configuration: raft.EncodeConfiguration(voters),
+		ConfigIndex:   s.Version,
+	}
 	value, err := encodeSnapshot(&h, state)
 	if err != nil {
 		return err

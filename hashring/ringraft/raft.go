@@ -115,7 +115,8 @@ func Open(cfg Config) (*Raft, error) {
 	}
 	r.openTransport()
 	var err error
-	if r.raft, err = raft.NewRaft(r.config(), r.fsm, r.disk, r.disk, snapshots{r.disk}, r.transport); err != nil {
+	r.raft, err = raft.NewRaft(r.config(), r.fsm, r.disk, r.disk, snapshots{r.disk}, r.transport)
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("raft: %w", err), r.transport.Close(), r.closeDB())
 	}
 	r.wg.Add(1)
@@ -133,7 +134,8 @@ func (r *Raft) openDisk() error {
 	if bound == 0 {
 		bound = writeBound
 	}
-	if r.disk, err = openDisk(db, bound, r.fatal); err == nil {
+	r.disk, err = openDisk(db, bound, r.fatal)
+	if err == nil {
 		err = r.disk.enter(r.cfg.Group)
 	}
 	if err != nil {
@@ -171,7 +173,10 @@ func (r *Raft) fatal(err error) {
 func (r *Raft) openTransport() {
 	r.streams = newStreams(r.cfg.Layer, r.cfg.Paused, r.disk.group.Load)
 	c := &raft.NetworkTransportConfig{
-		Stream: r.streams, MaxPool: streamsMax, Timeout: rpcTimeout, Logger: newLogger(r.log),
+		Stream:          r.streams,
+		MaxPool:         streamsMax,
+		Timeout:         rpcTimeout,
+		Logger:          newLogger(r.log),
 		MaxRPCsInFlight: 1, // pipelining can deadlock a follower until the leader changes
 	}
 	c.ServerAddressProvider = addresses{r.addrOf}
@@ -283,8 +288,14 @@ type Status struct {
 
 // Status returns the current status, without contacting peers.
 func (r *Raft) Status() Status {
-	return Status{Leader: r.IsLeader(), Voter: slices.Contains(r.Voters(), r.Voter()), Term: r.raft.CurrentTerm(),
-		LastIndex: r.raft.LastIndex(), CommitIndex: r.raft.CommitIndex(), AppliedIndex: r.raft.AppliedIndex()}
+	return Status{
+		Leader:       r.IsLeader(),
+		Voter:        slices.Contains(r.Voters(), r.Voter()),
+		Term:         r.raft.CurrentTerm(),
+		LastIndex:    r.raft.LastIndex(),
+		CommitIndex:  r.raft.CommitIndex(),
+		AppliedIndex: r.raft.AppliedIndex(),
+	}
 }
 
 // LeaderCh delivers true when this store gains leadership and false when it loses it. It supports one
@@ -342,7 +353,8 @@ func (r *Raft) settle() {
 func (r *Raft) answered() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.pending--; r.pending == 0 && r.idle != nil {
+	r.pending--
+	if r.pending == 0 && r.idle != nil {
 		close(r.idle)
 		r.idle = nil
 	}

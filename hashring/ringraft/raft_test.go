@@ -114,7 +114,8 @@ func (n *node) open() {
 	if n.opts != nil {
 		n.opts(&cfg)
 	}
-	if n.Raft, err = Open(cfg); err != nil {
+	n.Raft, err = Open(cfg)
+	if err != nil {
 		n.t.Fatal(err)
 	}
 	voters.Store(n.addr, n.Raft)

@@ -39,8 +39,13 @@ func passed(owner hashring.SID, sent []byte) ([]byte, error) {
 // requestsFrom returns one request of each type.
 func requestsFrom(t testing.TB, sid hashring.SID) (all [][]byte) {
 	h := raft.RPCHeader{ID: []byte(serverID(sid))}
-	for kind, r := range []any{raft.AppendEntriesRequest{RPCHeader: h, Entries: []*raft.Log{{Data: []byte("x")}}}, raft.RequestVoteRequest{RPCHeader: h},
-		raft.InstallSnapshotRequest{RPCHeader: h, Size: 4}, raft.TimeoutNowRequest{RPCHeader: h}, raft.RequestPreVoteRequest{RPCHeader: h}} {
+	for kind, r := range []any{
+		raft.AppendEntriesRequest{RPCHeader: h, Entries: []*raft.Log{{Data: []byte("x")}}},
+		raft.RequestVoteRequest{RPCHeader: h},
+		raft.InstallSnapshotRequest{RPCHeader: h, Size: 4},
+		raft.TimeoutNowRequest{RPCHeader: h},
+		raft.RequestPreVoteRequest{RPCHeader: h},
+	} {
 		b := bytes.NewBuffer([]byte{byte(kind)})
 		if err := codec.NewEncoder(b, &codec.MsgpackHandle{}).Encode(r); err != nil {
 			t.Fatal(err)

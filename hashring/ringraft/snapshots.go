@@ -51,12 +51,23 @@ func snapshotKey(index, term uint64) []byte {
 func snapshotID(index, term uint64) string { return fmt.Sprintf("%d-%d", index, term) }
 
 // Create begins a snapshot.
-func (s snapshots) Create(version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+func (s snapshots) Create(
+	version raft.SnapshotVersion,
+	index, term uint64,
+	c raft.Configuration,
+	cIndex uint64,
+	_ raft.Transport,
+) (raft.SnapshotSink, error) {
 	if version != raft.SnapshotVersionMax {
 		return nil, fmt.Errorf("raft snapshot version %d is not supported", version)
 	}
-	return &sink{d: s.d, header: snapshotHeader{ID: snapshotID(index, term), Index: index, Term: term,
-		Configuration: raft.EncodeConfiguration(c), ConfigIndex: cIndex}}, nil
+	return &sink{d: s.d, header: snapshotHeader{
+		ID:            snapshotID(index, term),
+		Index:         index,
+		Term:          term,
+		Configuration: raft.EncodeConfiguration(c),
+		ConfigIndex:   cIndex,
+	}}, nil
 }
 
 func (s *sink) ID() string { return s.header.ID }
@@ -151,8 +162,15 @@ func (s snapshots) read(key []byte) (*raft.SnapshotMeta, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, ID: h.ID, Index: h.Index, Term: h.Term,
-		Configuration: c, ConfigurationIndex: h.ConfigIndex, Size: int64(len(data))}, data, nil
+	return &raft.SnapshotMeta{
+		Version:            raft.SnapshotVersionMax,
+		ID:                 h.ID,
+		Index:              h.Index,
+		Term:               h.Term,
+		Configuration:      c,
+		ConfigurationIndex: h.ConfigIndex,
+		Size:               int64(len(data)),
+	}, data, nil
 }
 
 // encodeSnapshot returns the version, header length, header, data, and a CRC-32C of these.

@@ -203,7 +203,8 @@ func (r *Raft) nextVote(servers []raft.Server, wanted map[raft.ServerID]raft.Ser
 	// Remove the store that is furthest behind first: removing a live voter before a dead one could lose
 	// the majority permanently. Remove this store last.
 	slices.SortFunc(out, func(a, b raft.Server) int {
-		return cmp.Or(boolCompare(a.ID == self, b.ID == self), cmp.Compare(r.transport.match(a.ID), r.transport.match(b.ID)), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(boolCompare(a.ID == self, b.ID == self),
+			cmp.Compare(r.transport.match(a.ID), r.transport.match(b.ID)), cmp.Compare(a.ID, b.ID))
 	})
 	promote := len(in) > 0 && (voters <= len(wanted) || len(out) == 0)
 	switch {

@@ -10,7 +10,10 @@ import (
 // A store that comes back at its old address under a new id: the old id has to leave
 // before the new one can enter.
 func TestAWipedVoterLeavesBeforeItsSuccessorEnters(t *testing.T) {
-	a, b, old, fresh := hashring.SID{1}, hashring.SID{2}, hashring.SID{3}, hashring.SID{4}
+	a := hashring.SID{1}
+	b := hashring.SID{2}
+	old := hashring.SID{3}
+	fresh := hashring.SID{4}
 	voter := func(sid hashring.SID, addr string) raft.Server {
 		return raft.Server{Suffrage: raft.Voter, ID: serverID(sid), Address: raft.ServerAddress(addr)}
 	}

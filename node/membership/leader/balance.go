@@ -103,9 +103,9 @@ func (t *term) balance(ctx context.Context, st *hashring.State) error {
 // plan asks the planner, and again after looking at the disks if the last look is too old to go by.
 func (t *term) plan(ctx context.Context, st *hashring.State, view *gossip.View) planner.Plan {
 	aims := planner.Aims{
-		Alive: view.Alive,
-		Gone:  func(sid hashring.SID) bool { return t.gone(view, st, sid) },
-		Full:  t.takesNoPlaces,
+		Alive:    view.Alive,
+		Gone:     func(sid hashring.SID) bool { return t.gone(view, st, sid) },
+		DiskFull: t.takesNoPlaces,
 	}
 	plan := planner.Balance(st, aims)
 	if plan.Held {
