@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // BuildQuorate builds the server from the source tree at repo into dir.
@@ -195,20 +197,9 @@ func (q *Quorate) RedisAddrs() []string { return q.redis }
 
 func (q *Quorate) url(i int, path string) string { return "http://" + q.api[i] + path }
 
-// Bucket is the request body of POST /v1/buckets.
-type Bucket struct {
-	Name     string `json:"name"`
-	Mode     string `json:"mode"`
-	Conflict string `json:"conflict"`
-	N        int    `json:"n"`
-	R        int    `json:"r"`
-	W        int    `json:"w"`
-	Sloppy   bool   `json:"sloppy"`
-}
-
 // CreateBucket creates a bucket and returns once every node knows it.
-func (q *Quorate) CreateBucket(ctx context.Context, b Bucket) error {
-	var ask any = b
+func (q *Quorate) CreateBucket(ctx context.Context, b protocol.Bucket) error {
+	var ask any = b         // a bucket's description is also a valid request
 	if b.Mode == "strong" { // strong buckets have no other settings
 		ask = map[string]string{"name": b.Name, "mode": b.Mode}
 	}

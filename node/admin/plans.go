@@ -104,7 +104,9 @@ func (m *Moves) Apply(ctx context.Context, timeout time.Duration, id PlanID) (*p
 	return m.Operations(ctx)
 }
 
-func (m *Moves) describePlan(ctx context.Context, ring *hashring.Ring, drained []*hashring.Store, req *protocol.PlanRequest) *protocol.Plan {
+func (m *Moves) describePlan(
+	ctx context.Context, ring *hashring.Ring, drained []*hashring.Store, req *protocol.PlanRequest,
+) *protocol.Plan {
 	ahead := m.surveyor.forecast(withDraining(ring.State, drained), m.surveyor.survey(ctx))
 	doc := &protocol.Plan{
 		RingVersion: ring.Version,

@@ -116,7 +116,9 @@ func (r *Recovery) Recover(ctx context.Context, timeout time.Duration, req *prot
 	return doc, nil
 }
 
-func (r *Recovery) recoverPartitions(ctx context.Context, timeout time.Duration, req *protocol.RecoveryRequest) (*protocol.Recovery, error) {
+func (r *Recovery) recoverPartitions(
+	ctx context.Context, timeout time.Duration, req *protocol.RecoveryRequest,
+) (*protocol.Recovery, error) {
 	planner, err := r.newStrongPlanner(ctx, req.From)
 	if err != nil {
 		return nil, err
@@ -156,7 +158,8 @@ func commitRecoveries(ctx context.Context, edit *edit, before *hashring.Ring, ch
 		for _, change := range batch {
 			p := change.Partition
 			if after.Partitions[p].Strong.Recoveries == before.Partitions[p].Strong.Recoveries {
-				return refuse(protocol.Conflict, "partition %d has changed in the meantime; others may have been recovered, so plan again", p)
+				return refuse(protocol.Conflict,
+					"partition %d has changed in the meantime; others may have been recovered, so plan again", p)
 			}
 		}
 	}

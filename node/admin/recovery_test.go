@@ -56,8 +56,11 @@ func TestRecoveryKeepsTheSurvivingLog(t *testing.T) {
 		t.Fatalf("the recovery was not applied: %+v", doc)
 	}
 	changes := c.proposed[0].Strong.Changes
-	if len(changes) != 1 || changes[0].Kind != hashring.StrongRecover || changes[0].Epoch != 5 || !slices.Equal(changes[0].Stores, sids(3)) {
-		t.Errorf("got the changes %+v, want a recovery of epoch 5 from n3", changes)
+	if len(changes) != 1 {
+		t.Fatalf("got the changes %+v, want one", changes)
+	}
+	if change := changes[0]; change.Kind != hashring.StrongRecover || change.Epoch != 5 || !slices.Equal(change.Stores, sids(3)) {
+		t.Errorf("got %+v, want a recovery of epoch 5 from n3", change)
 	}
 	if config := c.ring.Strong(2); config.Recoveries != 1 || !config.PossibleLoss {
 		t.Errorf("the ring does not record the recovery: %+v", config)

@@ -37,7 +37,8 @@ func testSID(node byte) (sid hashring.SID) {
 // The first three nodes own all partitions; n4 has just joined.
 func newCluster(t *testing.T) (*fakeCluster, *Admin) {
 	c := &fakeCluster{t: t, ring: &hashring.Ring{State: &hashring.State{}}, dead: map[hashring.SID]bool{}}
-	c.apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: testSID(99), Replicas: 3, Feature: hashring.FeatureMax}})
+	cluster := &hashring.Init{Cluster: testSID(99), Replicas: 3, Feature: hashring.FeatureMax}
+	c.apply(hashring.Command{Kind: hashring.KindInit, Init: cluster})
 	for node := byte(1); node <= 4; node++ {
 		c.join(node)
 	}

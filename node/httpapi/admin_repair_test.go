@@ -56,7 +56,16 @@ func TestHintsAreShownByTarget(t *testing.T) {
 
 func TestRepairIsSummedUp(t *testing.T) {
 	r := newRig(t)
-	busy := protocol.NodeRepair{Node: "n2", Answered: true, Partitions: 300, InSync: 100, DebtKeys: 5000, BehindMS: 70, Running: 2, Tombstones: 9}
+	busy := protocol.NodeRepair{
+		Node:       "n2",
+		Answered:   true,
+		Partitions: 300,
+		InSync:     100,
+		DebtKeys:   5000,
+		BehindMS:   70,
+		Running:    2,
+		Tombstones: 9,
+	}
 	busy.Purges = []protocol.RepairPurge{
 		{Partition: 3, Generation: 2, Tombstones: 9, Phase: "gather", Blocked: "hints undelivered", By: "n4", Count: 12, ForMS: 1500},
 	}
@@ -122,7 +131,13 @@ func TestRecoverPlans(t *testing.T) {
 		t.Errorf("got %+v, want both partitions refused", got)
 	}
 	r.want(409, "conflict", "POST", path, `{"partitions":[2],"apply":true}`)
-	for _, body := range []string{`{"partitions":[8]}`, `{"from":["n9"]}`, `{"from":["n1","n2","n3"]}`, `{"from":["n1","n1"]}`, `{"all":true}`} {
+	for _, body := range []string{
+		`{"partitions":[8]}`,
+		`{"from":["n9"]}`,
+		`{"from":["n1","n2","n3"]}`,
+		`{"from":["n1","n1"]}`,
+		`{"all":true}`,
+	} {
 		r.want(400, "invalid_argument", "POST", path, body)
 	}
 
@@ -205,8 +220,9 @@ func TestForceFullPlans(t *testing.T) {
 	if forced.Partition != 1 || forced.N != 3 || len(forced.Full) != 2 || !slices.Equal(forced.GivesUp, givesUp) {
 		t.Errorf("got %+v, want partition 1 to give up n1 for its two other owners", forced)
 	}
-	if got := force(`{"force_full":true,"partitions":[0,1]}`); len(got.Partitions) != 1 || len(got.Refused) != 1 || got.Refused[0].Partition != 0 {
-		t.Errorf("got %+v, want partition 1 planned and partition 0 refused", got)
+	plan = force(`{"force_full":true,"partitions":[0,1]}`)
+	if len(plan.Partitions) != 1 || len(plan.Refused) != 1 || plan.Refused[0].Partition != 0 {
+		t.Errorf("got %+v, want partition 1 planned and partition 0 refused", plan)
 	}
 	r.want(409, "conflict", "POST", path, `{"force_full":true,"partitions":[0,1],"apply":true}`)
 	for _, body := range []string{

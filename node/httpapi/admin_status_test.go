@@ -83,8 +83,11 @@ func TestLocate(t *testing.T) {
 	r := newRig(t)
 	got := document[protocol.Location](r, 200, "GET", "/v1/cluster/locate?bucket=default&key=a%2Fb", "")
 	p := r.b.ring.PartitionOf(protocol.Hash("default", []byte("a/b")))
-	if got.Partition != p || got.Epoch == 0 || got.Primary != nil || len(got.Replicas) != 3 || !slices.Equal(got.Fallbacks, []string{"n4"}) {
-		t.Errorf("got %+v, want partition %d with three replicas, no primary and the fallback n4", got, p)
+	if got.Partition != p || got.Epoch == 0 || got.Primary != nil {
+		t.Errorf("got %+v, want partition %d with an epoch and no primary", got, p)
+	}
+	if len(got.Replicas) != 3 || !slices.Equal(got.Fallbacks, []string{"n4"}) {
+		t.Errorf("got %+v, want three replicas and the fallback n4", got)
 	}
 	if got := document[protocol.Location](r, 200, "GET", "/v1/cluster/locate?bucket=default&key64=YS9i", ""); got.Partition != p {
 		t.Errorf("for the same key in base64: got partition %d, want %d", got.Partition, p)

@@ -19,6 +19,7 @@ import (
 	"github.com/quoratedb/quorate/bench/harness"
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -93,9 +94,9 @@ func (tb *testbed) withCluster(ctx context.Context, do func() error) (err error)
 
 func (tb *testbed) createBucket(ctx context.Context, name string) error {
 	if tb.mode == "strong" {
-		return tb.q.CreateBucket(ctx, servers.Bucket{Name: name, Mode: tb.mode})
+		return tb.q.CreateBucket(ctx, protocol.Bucket{Name: name, Mode: tb.mode})
 	}
-	return tb.q.CreateBucket(ctx, servers.Bucket{Name: name, Mode: tb.mode, Conflict: "lww", N: nodes, R: 2, W: 2})
+	return tb.q.CreateBucket(ctx, protocol.Bucket{Name: name, Mode: tb.mode, Conflict: "lww", N: nodes, R: 2, W: 2})
 }
 
 func (tb *testbed) fill(ctx context.Context) (time.Duration, error) {

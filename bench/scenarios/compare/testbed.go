@@ -13,6 +13,7 @@ import (
 	"github.com/quoratedb/quorate/bench/layers"
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 var known = map[string]bool{
@@ -80,7 +81,7 @@ func assemble(ctx context.Context, o options, dir string) (*testbed, error) {
 		case "strong":
 			err = tb.addQuorate(ctx, o, dir, name, strongBucket, "", "?consistency=stale")
 		case "lease":
-			err = tb.addQuorate(ctx, o, dir, name, servers.Bucket{Name: "benchlease", Mode: "strong"},
+			err = tb.addQuorate(ctx, o, dir, name, protocol.Bucket{Name: "benchlease", Mode: "strong"},
 				"?consistency=lease", "?consistency=stale")
 		case "old":
 			err = tb.addOld(ctx, o, dir, name, eventualBucket("bench", "lww"), "?r=2", "?r=1")
@@ -101,7 +102,7 @@ func assemble(ctx context.Context, o options, dir string) (*testbed, error) {
 }
 
 // addQuorate adds a bucket of the shared quorate cluster as a target, over HTTP unless -frames is set.
-func (tb *testbed) addQuorate(ctx context.Context, o options, dir, name string, b servers.Bucket, get, sget string) error {
+func (tb *testbed) addQuorate(ctx context.Context, o options, dir, name string, b protocol.Bucket, get, sget string) error {
 	if err := tb.ensureBucket(ctx, o, dir, name, b); err != nil {
 		return err
 	}
@@ -112,7 +113,7 @@ func (tb *testbed) addQuorate(ctx context.Context, o options, dir, name string, 
 }
 
 // addOld is like addQuorate for the cluster of the earlier build.
-func (tb *testbed) addOld(ctx context.Context, o options, dir, name string, b servers.Bucket, get, sget string) error {
+func (tb *testbed) addOld(ctx context.Context, o options, dir, name string, b protocol.Bucket, get, sget string) error {
 	dir = filepath.Join(dir, "old")
 	if tb.old == nil {
 		if err := os.Mkdir(dir, 0o755); err != nil {
@@ -133,7 +134,7 @@ func (tb *testbed) addOld(ctx context.Context, o options, dir, name string, b se
 	return err
 }
 
-func httpOpts(b servers.Bucket, get, sget string) load.Opts {
+func httpOpts(b protocol.Bucket, get, sget string) load.Opts {
 	path, put := "/v1/kv/"+b.Name+"/%s", ""
 	if b.W > 0 {
 		put = "?w=" + strconv.Itoa(b.W)
@@ -142,15 +143,15 @@ func httpOpts(b servers.Bucket, get, sget string) load.Opts {
 }
 
 // eventualBucket returns an eventual bucket with n=3, r=2, w=2 and strict quorums.
-func eventualBucket(name, conflict string) servers.Bucket {
-	return servers.Bucket{Name: name, Mode: "eventual", Conflict: conflict, N: copies, R: 2, W: 2}
+func eventualBucket(name, conflict string) protocol.Bucket {
+	return protocol.Bucket{Name: name, Mode: "eventual", Conflict: conflict, N: copies, R: 2, W: 2}
 }
 
 // strongBucket has no quorum settings: it uses a majority of three replicas.
-var strongBucket = servers.Bucket{Name: "benchstrong", Mode: "strong"}
+var strongBucket = protocol.Bucket{Name: "benchstrong", Mode: "strong"}
 
 // ensureBucket starts the cluster if necessary and creates a bucket.
-func (tb *testbed) ensureBucket(ctx context.Context, o options, dir, name string, b servers.Bucket) error {
+func (tb *testbed) ensureBucket(ctx context.Context, o options, dir, name string, b protocol.Bucket) error {
 	if tb.quorate == nil {
 		if err := tb.startQuorate(ctx, o, dir); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
 	"github.com/quoratedb/quorate/internal/workload"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -68,7 +69,7 @@ func (b *bench) start(ctx context.Context, nodes int, sloppy bool, env ...string
 	if err != nil {
 		return nil, err
 	}
-	err = q.CreateBucket(ctx, servers.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: copies, R: 2, W: 2, Sloppy: sloppy})
+	err = q.CreateBucket(ctx, protocol.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: copies, R: 2, W: 2, Sloppy: sloppy})
 	if err != nil {
 		q.Stop()
 		return nil, err

@@ -17,6 +17,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/harness"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 type options struct {
@@ -92,7 +93,7 @@ func (b *bench) start(ctx context.Context, nodes int, env ...string) (*servers.Q
 	if err != nil {
 		return nil, err
 	}
-	if err = q.CreateBucket(ctx, servers.Bucket{Name: bucket, Mode: "strong"}); err == nil {
+	if err = q.CreateBucket(ctx, protocol.Bucket{Name: bucket, Mode: "strong"}); err == nil {
 		_, err = settled(ctx, q, 0)
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
 	"github.com/quoratedb/quorate/internal/workload"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 type options struct {
@@ -67,7 +68,7 @@ const bucket = "footprint"
 // measure takes the three measurements on a fresh cluster.
 func measure(ctx context.Context, o options, q *servers.Quorate, rep *report) error {
 	step := func(s string) { fmt.Fprintln(os.Stderr, s) }
-	b := servers.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: o.nodes, R: o.nodes/2 + 1, W: o.nodes}
+	b := protocol.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: o.nodes, R: o.nodes/2 + 1, W: o.nodes}
 	if err := q.CreateBucket(ctx, b); err != nil {
 		return err
 	}

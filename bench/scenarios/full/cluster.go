@@ -10,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -43,7 +44,7 @@ func withCluster(ctx context.Context, o options, name, bin string, use func(*clu
 		return err
 	}
 	defer c.Stop()
-	if err := c.CreateBucket(ctx, servers.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: nodes, R: 2, W: 2}); err != nil {
+	if err := c.CreateBucket(ctx, protocol.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: nodes, R: 2, W: 2}); err != nil {
 		return err
 	}
 	// A write that a stalled store refuses is retried, so the stall shows as latency.

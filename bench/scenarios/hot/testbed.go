@@ -10,6 +10,7 @@ import (
 	"github.com/quoratedb/quorate/bench/figures"
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -62,11 +63,11 @@ func (tb *testbed) startQuorate(ctx context.Context, mode, suffix string) error 
 	}
 	tb.stops, tb.pids = append(tb.stops, q.Stop), append(tb.pids, q.Pids()...)
 	for _, b := range []struct {
-		servers.Bucket
+		protocol.Bucket
 		get  string
 		keys int
 	}{
-		{servers.Bucket{
+		{protocol.Bucket{
 			Name:     figures.HTTP,
 			Mode:     "eventual",
 			Conflict: "siblings",
@@ -75,8 +76,8 @@ func (tb *testbed) startQuorate(ctx context.Context, mode, suffix string) error 
 			W:        2,
 			Sloppy:   true,
 		}, "?resolve=newest", keyCount},
-		{servers.Bucket{Name: figures.LWW, Mode: "eventual", Conflict: "lww", N: nodes, R: 2, W: 2, Sloppy: true}, "", 1},
-		{servers.Bucket{Name: figures.Strong, Mode: "strong"}, "", 1},
+		{protocol.Bucket{Name: figures.LWW, Mode: "eventual", Conflict: "lww", N: nodes, R: 2, W: 2, Sloppy: true}, "", 1},
+		{protocol.Bucket{Name: figures.Strong, Mode: "strong"}, "", 1},
 	} {
 		path := "/v1/kv/" + b.Name + "/%s"
 		if err := errors.Join(q.CreateBucket(ctx, b.Bucket),
@@ -94,7 +95,7 @@ func (tb *testbed) startQuorate(ctx context.Context, mode, suffix string) error 
 	}); err != nil {
 		return err
 	}
-	if err := q.CreateBucket(ctx, servers.Bucket{Name: "counters", Mode: "strong"}); err != nil {
+	if err := q.CreateBucket(ctx, protocol.Bucket{Name: "counters", Mode: "strong"}); err != nil {
 		return err
 	}
 	return tb.open(figures.StrongFrames+suffix, "frames", q.FrameAddrs(), q.Pids(), load.Opts{"bucket": "counters"})

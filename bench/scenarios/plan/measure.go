@@ -9,6 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -27,7 +28,7 @@ func (s scenario) measure(ctx context.Context, bin, dir string) (f figures, othe
 		return f, 0, err
 	}
 	defer q.Stop()
-	if err := q.CreateBucket(ctx, servers.Bucket{Name: bucket, Mode: s.Mode, Conflict: "lww", N: 3, R: 2, W: 2}); err != nil {
+	if err := q.CreateBucket(ctx, protocol.Bucket{Name: bucket, Mode: s.Mode, Conflict: "lww", N: 3, R: 2, W: 2}); err != nil {
 		return f, 0, err
 	}
 	path := "/v1/kv/" + bucket + "/%s"

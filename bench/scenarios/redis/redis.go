@@ -23,6 +23,7 @@ import (
 	"github.com/quoratedb/quorate/bench/harness"
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -32,7 +33,7 @@ const (
 	warmUp     = 300 * time.Millisecond
 )
 
-var buckets = []servers.Bucket{
+var buckets = []protocol.Bucket{
 	{Name: "strong", Mode: "strong"},
 	{Name: "lww", Mode: "eventual", Conflict: "lww", N: 3, R: 2, W: 2, Sloppy: true},
 }

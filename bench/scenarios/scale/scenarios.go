@@ -11,11 +11,12 @@ import (
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
 	"github.com/quoratedb/quorate/internal/workload"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 var (
-	eventual = servers.Bucket{Name: "eventual", Mode: "eventual", Conflict: "lww", N: 3, R: 2, W: 2}
-	strong   = servers.Bucket{Name: "strong", Mode: "strong"}
+	eventual = protocol.Bucket{Name: "eventual", Mode: "eventual", Conflict: "lww", N: 3, R: 2, W: 2}
+	strong   = protocol.Bucket{Name: "strong", Mode: "strong"}
 )
 
 func small(ctx context.Context, b *bench) error {
@@ -31,7 +32,7 @@ func small(ctx context.Context, b *bench) error {
 			clusters = append(clusters, q)
 		}
 	}
-	for _, bucket := range []servers.Bucket{eventual, strong} {
+	for _, bucket := range []protocol.Bucket{eventual, strong} {
 		for _, q := range clusters {
 			if err := q.CreateBucket(ctx, bucket); err != nil {
 				return err

@@ -21,6 +21,7 @@ import (
 	"github.com/quoratedb/quorate/bench/harness"
 	"github.com/quoratedb/quorate/bench/load"
 	"github.com/quoratedb/quorate/bench/servers"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -107,7 +108,7 @@ func (b *bench) measure(ctx context.Context) error {
 // prepare gives a cluster its bucket, its keys and a token.
 func (b *bench) prepare(ctx context.Context, q *servers.Quorate) (cluster, error) {
 	majority := min(b.nodes, 2)
-	settings := servers.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: min(b.nodes, 3), R: majority, W: majority}
+	settings := protocol.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: min(b.nodes, 3), R: majority, W: majority}
 	if err := q.CreateBucket(ctx, settings); err != nil {
 		return cluster{}, err
 	}
