@@ -48,7 +48,7 @@ func TestAtomicIsAllOrNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	ops := []Operation{{Key: keys[0], Delete: true, IfMatch: old}, {Key: keys[2], Data: []byte("4")}, {Key: keys[1], Check: true, IfMatch: old}}
-	refused := IdempotencyKey(newIdempotencyKey())
+	refused := IdempotencyKey(NewIdempotencyKey())
 	for range 2 { // the second answer comes from the completion record
 		_, err = b.Atomic(ctx, ops, refused)
 		if f := fault(t, err); !errors.Is(err, ErrPreconditionFailed) || f.Operation != 2 || f.ETag != newer.ETag || f.Outcome != NotApplied {
@@ -61,7 +61,7 @@ func TestAtomicIsAllOrNothing(t *testing.T) {
 	if _, err = b.Atomic(ctx, ops, refused); fault(t, err).Code != "idempotency_mismatch" {
 		t.Fatalf("another batch under the same key: %v", err)
 	}
-	once := IdempotencyKey(newIdempotencyKey())
+	once := IdempotencyKey(NewIdempotencyKey())
 	done, err := b.Atomic(ctx, ops, once)
 	if err != nil {
 		t.Fatal(err)

@@ -55,6 +55,9 @@ func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, e
 		if b.session != nil && f.Context != "" {
 			b.session.saw(b.name, k.req.key, f.Context)
 		}
+		if f.Is(ErrNotFound) {
+			f.Absent = k.resp.absent()
+		}
 		return nil, f
 	}
 	p := &k.resp
@@ -73,7 +76,15 @@ func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, e
 // read converts the response to a Value.
 func (p *response) read() *Value {
 	return &Value{Data: p.value, ContentType: p.contentType, Size: p.size, Count: max(p.count, 1),
-		Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Stale: p.stale, Applied: p.applied, TTL: p.ttl}
+		Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Level: p.level, Stale: p.stale, Applied: p.applied, TTL: p.ttl}
+}
+
+// absent converts the response for a key that has no value.
+func (p *response) absent() *Value {
+	v := p.read()
+	v.ContentType = "" // that of the problem document
+	v.Count = 0
+	return v
 }
 
 // Put writes a key. It keeps no reference to data after it returns.
@@ -113,12 +124,13 @@ func (b *Bucket) write(ctx context.Context, k *call) (*Result, error) {
 // ensureIdempotencyKey generates a key unless the caller supplied one or opted out.
 func (k *call) ensureIdempotencyKey() {
 	if k.req.idempotency == "" && !k.noIdempotency {
-		k.req.idempotency = newIdempotencyKey()
+		k.req.idempotency = NewIdempotencyKey()
 	}
 }
 
-// newIdempotencyKey returns <unix_ms>-<64 random bits in hex>.
-func newIdempotencyKey() string {
+// NewIdempotencyKey returns a key for IdempotencyKey, <unix_ms>-<64 random bits in hex>. Writes make their own; it is
+// for a caller that repeats a call itself.
+func NewIdempotencyKey() string {
 	var buf [40]byte
 	b := strconv.AppendInt(buf[:0], time.Now().UnixMilli(), 10)
 	b = append(b, '-')

@@ -54,19 +54,22 @@ func (k *call) hasTried(n *node) bool {
 func (c *Client) run(ctx context.Context, k *call) *Error {
 	c.stats.calls.Add(1)
 	c.retries.earn()
-	var has bool
-	if k.deadline, has = ctx.Deadline(); !has {
-		k.deadline = time.Now().Add(c.timeout())
-		if k.req.op == opAdmin {
-			k.deadline = time.Now().Add(max(c.timeout(), c.trips.longest().Stretch(adminTimeout, adminTrips)))
-		}
-	}
 	if k.exchange != nil {
 		// Close interrupts the transport, but other exchanges must be canceled.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(c.ctx, cancel)()
+	}
+	if c.cfg.Failover != nil {
+		return c.failOver(ctx, k)
+	}
+	var has bool
+	if k.deadline, has = ctx.Deadline(); !has {
+		k.deadline = time.Now().Add(c.timeout())
+		if k.req.op == opAdmin {
+			k.deadline = time.Now().Add(max(c.timeout(), c.trips.longest().Stretch(adminTimeout, adminTrips)))
+		}
 	}
 	for {
 		if f := c.interrupted(ctx, k); f != nil {
@@ -77,7 +80,7 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 		if f == nil {
 			return nil
 		}
-		k.unknown = (k.unknown || k.req.op.write() && f.Outcome == Unknown) && !k.settled(f)
+		k.note(f)
 		d := decide(k.req.op, k.once, f)
 		if !d.again || k.attempts >= c.cfg.MaxAttempts {
 			return c.end(k, f)
@@ -94,6 +97,12 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 		}
 		c.stats.retries.Add(1)
 	}
+}
+
+// note records what a failed attempt says about the outcome of the whole call.
+func (k *call) note(f *Error) {
+	mayBeApplied := k.req.op.write() && f.Outcome == Unknown
+	k.unknown = (k.unknown || mayBeApplied) && !k.settled(f)
 }
 
 // interrupted returns an error if the client is closed or the call is canceled or timed out.
@@ -117,6 +126,7 @@ func (c *Client) interrupted(ctx context.Context, k *call) *Error {
 // end adds the details of the whole call to f.
 func (c *Client) end(k *call, f *Error) *Error {
 	f.Op, f.Bucket, f.Attempts = k.req.op.String(), k.req.bucket, k.attempts
+	f.describe = c.cfg.Describe
 	switch {
 	case !k.req.op.write():
 		f.Outcome = OutcomeNone
@@ -151,7 +161,7 @@ const (
 
 // share returns the timeout of the next attempt: half the remaining time, so that a silent node cannot use
 // all of it. Single-key attempts get less if observed latencies allow. The last attempt gets all the time,
-// and so does a ring change, which is not retried once it may have been applied.
+// and so does a ring change, which may have to wait for an election.
 func (c *Client) share(left time.Duration, k *call) time.Duration {
 	if k.req.op == opAdmin || k.attempts+1 >= c.cfg.MaxAttempts || left < 2*minShare {
 		return left
@@ -232,6 +242,7 @@ func (c *Client) refused(n *node, now int64, p *response) *Error {
 		f.Context = p.context
 	}
 	f.Node, f.RequestID = p.servedBy, p.requestID
+	f.Endpoint = n.base
 	switch f.Code {
 	case protocol.Draining.String(), protocol.Starting.String():
 		c.failed(n)
@@ -243,7 +254,7 @@ func (c *Client) refused(n *node, now int64, p *response) *Error {
 
 // noResponse returns the error for an attempt that got no response.
 func (c *Client) noResponse(ctx, reqCtx context.Context, k *call, n *node, took time.Duration, err error) *Error {
-	f := &Error{Code: codeUnreachable, Outcome: Unknown, Retryable: true, Err: err}
+	f := &Error{Code: codeUnreachable, Outcome: Unknown, Retryable: true, Endpoint: n.base, Err: err}
 	var ne *netError
 	known := errors.As(err, &ne)
 	if known && !ne.sent {

@@ -58,6 +58,9 @@ type Config struct {
 	// Token is the secret that "quorate token create" printed. It needs TLS, and takes precedence over a
 	// certificate. SetToken replaces it.
 	Token string
+	// TokenSource, if not nil, is called for each request and takes the place of Token. It may return "". Its tokens
+	// are sent only if all Endpoints are https.
+	TokenSource func() string
 
 	Timeout     time.Duration // for calls whose context has no deadline
 	MaxAttempts int           // per call, at most 8; 1 disables retries
@@ -71,11 +74,15 @@ type Config struct {
 	// NoOwnerRouting sends all requests to Endpoints. Set it behind a load balancer if the nodes are not
 	// directly reachable.
 	NoOwnerRouting bool
+	// Failover, if not nil, makes the client ask Endpoints in a fixed order. It implies NoOwnerRouting and HTTP.
+	Failover *Failover
 
 	TLS *tls.Config // for https endpoints and their frames ports, instead of Trust
 	// Dial opens connections. The default is TCP with keep-alive.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	Log  *slog.Logger // nil disables logging; keys and values are never logged
+	// Describe, if not nil, words the message of every *Error. It must not call that error's Error method.
+	Describe func(*Error) string
 
 	creds        *credentials
 	timeoutGiven bool // otherwise Timeout grows with the distance
@@ -83,6 +90,10 @@ type Config struct {
 
 func (c *Config) fill() {
 	c.creds = new(credentials)
+	if c.Failover != nil {
+		c.NoOwnerRouting = true
+		c.Transport = HTTP
+	}
 	c.timeoutGiven = c.Timeout > 0
 	setDefault(&c.Timeout, DefaultTimeout)
 	setDefault(&c.MaxAttempts, DefaultMaxAttempts)
@@ -127,7 +138,8 @@ type Client struct {
 	web    *web      // for everything else
 
 	ring    atomic.Pointer[view]
-	asked   atomic.Int64 // time of the last background ring fetch
+	asked   atomic.Int64  // time of the last background ring fetch
+	turn    atomic.Uint64 // calls so far, with Failover.RoundRobin
 	flight  singleflight.Group
 	retries *budget
 	hedges  *budget // nil if hedging is disabled
@@ -159,6 +171,9 @@ func New(cfg Config) (*Client, error) {
 	}
 	if err := errors.Join(c.openTrust(), c.SetToken(cfg.Token)); err != nil {
 		return nil, err
+	}
+	if c.scheme == "https" {
+		c.cfg.creds.source = cfg.TokenSource
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.web = newWeb(&c.cfg)

@@ -2,48 +2,18 @@ package client
 
 import (
 	"context"
-	"encoding/base64"
-	"encoding/json"
-	"net/url"
+	"net/http"
 	"time"
 
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// controlMax bounds the size of control responses other than the ring.
-const controlMax = 8 << 20
-
-// control sends a JSON request to any node. answer may be nil.
-func (c *Client) control(ctx context.Context, o op, bucket, method, path string, ask, answer any) error {
-	k := &call{req: request{op: o, bucket: bucket}}
-	q := &webRequest{method: method, path: path, limit: controlMax}
-	if path == ringPath {
-		q.limit = ringMax
-	}
-	if ask != nil {
-		body, err := json.Marshal(ask)
-		if err != nil {
-			return c.end(k, &Error{Code: protocol.Internal.String(), Outcome: NotApplied, Err: err})
-		}
-		q.body = body
-	}
-	var accept func([]byte) error
-	if answer != nil {
-		accept = func(body []byte) error { return json.Unmarshal(body, answer) }
-	}
-	k.exchange = c.web.exchange(q, accept)
-	if f := c.run(ctx, k); f != nil {
-		return f
-	}
-	return nil
-}
-
 const ringPath = "/v1/cluster/ring"
 
 // Ring fetches the ring from a node. If it is newer than the cached one, the client routes by it.
 func (c *Client) Ring(ctx context.Context) (*Ring, error) {
-	r := new(Ring)
-	if err := c.control(ctx, opMulti, "", "GET", ringPath, nil, r); err != nil {
+	r, err := fetchBody[Ring](ctx, c, read(ringPath))
+	if err != nil {
 		return nil, err
 	}
 	if !c.cfg.NoOwnerRouting {
@@ -52,7 +22,7 @@ func (c *Client) Ring(ctx context.Context) (*Ring, error) {
 	return r, nil
 }
 
-// ClusterStatus summarizes the cluster's health as one node sees it.
+// ClusterStatus summarizes the cluster's health as one node sees it. Admin.Status returns the whole document.
 type ClusterStatus struct {
 	Cluster     string `json:"cluster"`
 	RingVersion uint64 `json:"ring_version"`
@@ -91,55 +61,43 @@ type ClusterStatus struct {
 
 // Cluster fetches the cluster status from a node.
 func (c *Client) Cluster(ctx context.Context) (*ClusterStatus, error) {
-	s := new(ClusterStatus)
-	if err := c.control(ctx, opMulti, "", "GET", "/v1/cluster", nil, s); err != nil {
-		return nil, err
-	}
-	return s, nil
+	return fetchBody[ClusterStatus](ctx, c, read("/v1/cluster"))
 }
 
 // Location names the nodes responsible for a key, whether or not the key exists.
 type Location struct {
-	Partition uint32   `json:"partition"`
-	Epoch     uint64   `json:"epoch"`
-	Primary   string   `json:"primary"` // for strong buckets; "" until one is chosen
-	Replicas  []string `json:"replicas"`
-	Fallbacks []string `json:"fallbacks"` // in order of preference
+	Partition uint32
+	Epoch     uint64
+	Primary   string // for strong buckets; "" until one is chosen
+	Replicas  []string
+	Fallbacks []string // in order of preference
 }
 
 // Locate returns the nodes responsible for a key.
 func (b *Bucket) Locate(ctx context.Context, key string) (*Location, error) {
-	l := new(Location)
-	q := url.Values{"bucket": {b.name}, "key64": {base64.RawURLEncoding.EncodeToString([]byte(key))}}
-	if err := b.c.control(ctx, opMulti, b.name, "GET", "/v1/cluster/locate?"+q.Encode(), nil, l); err != nil {
+	doc, err := b.c.Admin().Locate(ctx, b.name, key)
+	if err != nil {
 		return nil, err
 	}
-	return l, nil
+	return &Location{
+		Partition: doc.Body.Partition,
+		Epoch:     doc.Body.Epoch,
+		Primary:   value(doc.Body.Primary),
+		Replicas:  doc.Body.Replicas,
+		Fallbacks: doc.Body.Fallbacks,
+	}, nil
 }
 
 // Inspection describes the copy of a key on each owner and fallback.
-type Inspection struct {
-	Partition uint32 `json:"partition"`
-	Epoch     uint64 `json:"epoch"`
-	Replicas  []struct {
-		Node   string   `json:"node"`
-		Role   string   `json:"role"`  // owner or fallback
-		State  string   `json:"state"` // present, tombstone, absent, unreachable, suspect, building
-		ETag   string   `json:"etag"`
-		Dots   []string `json:"dots"`
-		Size   int      `json:"size"`
-		InSync bool     `json:"in_sync"`
-	} `json:"replicas"`
-}
+type Inspection = protocol.Inspection
 
 // Inspect returns the state of a key on every replica. It repairs nothing.
 func (b *Bucket) Inspect(ctx context.Context, key string) (*Inspection, error) {
-	i := new(Inspection)
-	path := string(appendEscaped([]byte("/v1/inspect/"), b.name)) + "?key64=" + base64.RawURLEncoding.EncodeToString([]byte(key))
-	if err := b.c.control(ctx, opMulti, b.name, "GET", path, nil, i); err != nil {
+	doc, err := b.c.Admin().Inspect(ctx, b.name, key)
+	if err != nil {
 		return nil, err
 	}
-	return i, nil
+	return &doc.Body, nil
 }
 
 // Ready waits until a node returns the ring or ctx ends. Calling it is optional; it is meant for a
@@ -184,24 +142,21 @@ type BucketChange struct {
 	Cache  *time.Duration
 }
 
-type bucketJSON struct {
-	Name     string `json:"name,omitempty"`
-	Mode     string `json:"mode,omitempty"`
-	Conflict string `json:"conflict,omitempty"`
-	N        *int   `json:"n,omitempty"`
-	R        *int   `json:"r,omitempty"`
-	W        *int   `json:"w,omitempty"`
-	Sloppy   *bool  `json:"sloppy,omitempty"`
-	TTLMS    *int64 `json:"ttl_ms,omitempty"`
-	CacheMS  *int64 `json:"cache_ms,omitempty"`
-	Tags     bool   `json:"tags,omitempty"`
-	Resizing int    `json:"resizing,omitempty"`
-}
-
-func (j *bucketJSON) config() *BucketConfig {
-	b := &BucketConfig{Name: j.Name, Mode: j.Mode, Conflict: j.Conflict, N: value(j.N), R: value(j.R), W: value(j.W), Sloppy: value(j.Sloppy), Tags: j.Tags, Resizing: j.Resizing}
-	b.Strict, b.TTL, b.Cache = !b.Sloppy, msDuration(value(j.TTLMS)), msDuration(value(j.CacheMS))
-	return b
+func bucketConfig(b *protocol.Bucket) *BucketConfig {
+	return &BucketConfig{
+		Name:     b.Name,
+		Mode:     b.Mode,
+		Conflict: b.Conflict,
+		N:        b.N,
+		R:        b.R,
+		W:        b.W,
+		Sloppy:   b.Sloppy,
+		Strict:   !b.Sloppy,
+		TTL:      msDuration(b.TTLMS),
+		Cache:    msDuration(b.CacheMS),
+		Tags:     b.Tags,
+		Resizing: b.Resizing,
+	}
 }
 
 func value[T any](p *T) (v T) {
@@ -219,7 +174,7 @@ func unlessZero[T comparable](v T) *T {
 	return &v
 }
 
-// Buckets creates, lists, updates and deletes buckets.
+// Buckets creates, lists, updates and deletes buckets, for applications. Admin does the same with the API's documents.
 type Buckets struct{ c *Client }
 
 // Buckets returns the bucket management API.
@@ -227,65 +182,68 @@ func (c *Client) Buckets() *Buckets { return &Buckets{c} }
 
 const bucketsPath = "/v1/buckets"
 
-func bucketPath(name string) string { return string(appendEscaped([]byte(bucketsPath+"/"), name)) }
+func bucketPath(name string) string { return bucketsPath + "/" + escape(name) }
 
 // Create creates a bucket and returns its properties. If the bucket exists, Create succeeds if the
 // properties match and fails with ErrConflict otherwise.
 func (b *Buckets) Create(ctx context.Context, cfg BucketConfig) (*BucketConfig, error) {
-	ask := bucketJSON{Name: cfg.Name, Mode: cfg.Mode, Conflict: cfg.Conflict, N: unlessZero(cfg.N), R: unlessZero(cfg.R), W: unlessZero(cfg.W),
-		TTLMS: unlessZero(ttlMS(cfg.TTL)), CacheMS: unlessZero(cfg.Cache.Milliseconds()), Tags: cfg.Tags}
-	if cfg.Strict {
-		ask.Sloppy = new(bool)
+	settings := protocol.BucketSettings{
+		Name:     unlessZero(cfg.Name),
+		Mode:     unlessZero(cfg.Mode),
+		Conflict: unlessZero(cfg.Conflict),
+		N:        unlessZero(cfg.N),
+		R:        unlessZero(cfg.R),
+		W:        unlessZero(cfg.W),
+		TTLMS:    unlessZero(ttlMS(cfg.TTL)),
+		CacheMS:  unlessZero(cfg.Cache.Milliseconds()),
+		Tags:     unlessZero(cfg.Tags),
 	}
-	return b.change(ctx, cfg.Name, "POST", bucketsPath, &ask)
+	if cfg.Strict {
+		settings.Sloppy = new(bool)
+	}
+	return b.config(ctx, change(http.MethodPost, bucketsPath, settings).in(cfg.Name).sentOnce())
 }
 
 // Update changes a bucket and returns its new properties.
 func (b *Buckets) Update(ctx context.Context, name string, ch BucketChange) (*BucketConfig, error) {
-	ask := bucketJSON{N: ch.N, R: ch.R, W: ch.W, Sloppy: ch.Sloppy}
+	settings := protocol.BucketSettings{N: ch.N, R: ch.R, W: ch.W, Sloppy: ch.Sloppy}
 	if ch.TTL != nil {
-		ms := ttlMS(*ch.TTL)
-		ask.TTLMS = &ms
+		settings.TTLMS = new(ttlMS(*ch.TTL))
 	}
 	if ch.Cache != nil {
-		ask.CacheMS = new(ch.Cache.Milliseconds())
+		settings.CacheMS = new(ch.Cache.Milliseconds())
 	}
-	return b.change(ctx, name, "PATCH", bucketPath(name), &ask)
-}
-
-func (b *Buckets) change(ctx context.Context, name, method, path string, ask *bucketJSON) (*BucketConfig, error) {
-	answer := new(bucketJSON)
-	if err := b.c.control(ctx, opAdmin, name, method, path, ask, answer); err != nil {
-		return nil, err
-	}
-	return answer.config(), nil
+	return b.config(ctx, change(http.MethodPatch, bucketPath(name), settings).in(name).sentOnce())
 }
 
 // Get returns a bucket's properties.
 func (b *Buckets) Get(ctx context.Context, name string) (*BucketConfig, error) {
-	answer := new(bucketJSON)
-	if err := b.c.control(ctx, opMulti, name, "GET", bucketPath(name), nil, answer); err != nil {
+	return b.config(ctx, read(bucketPath(name)).in(name))
+}
+
+// config runs a request whose response is a bucket.
+func (b *Buckets) config(ctx context.Context, r route) (*BucketConfig, error) {
+	bucket, err := fetchBody[protocol.Bucket](ctx, b.c, r)
+	if err != nil {
 		return nil, err
 	}
-	return answer.config(), nil
+	return bucketConfig(bucket), nil
 }
 
 // List returns all buckets, sorted by name.
 func (b *Buckets) List(ctx context.Context) ([]BucketConfig, error) {
-	var answer struct {
-		Buckets []bucketJSON `json:"buckets"`
-	}
-	if err := b.c.control(ctx, opMulti, "", "GET", bucketsPath, nil, &answer); err != nil {
+	doc, err := b.c.Admin().Buckets(ctx)
+	if err != nil {
 		return nil, err
 	}
-	out := make([]BucketConfig, len(answer.Buckets))
-	for i := range answer.Buckets {
-		out[i] = *answer.Buckets[i].config()
+	configs := make([]BucketConfig, len(doc.Body.Buckets))
+	for i := range configs {
+		configs[i] = *bucketConfig(&doc.Body.Buckets[i])
 	}
-	return out, nil
+	return configs, nil
 }
 
 // Delete removes a bucket and all its keys.
 func (b *Buckets) Delete(ctx context.Context, name string) error {
-	return b.c.control(ctx, opAdmin, name, "DELETE", bucketPath(name), nil, nil)
+	return b.c.Admin().DeleteBucket(ctx, name)
 }

@@ -11,12 +11,16 @@ import (
 
 // credentials holds what may change while a client runs.
 type credentials struct {
-	dir   *trust.Dir // nil without Config.Trust
-	token atomic.Pointer[string]
+	dir    *trust.Dir // nil without Config.Trust
+	token  atomic.Pointer[string]
+	source func() string // replaces token if it is not nil
 }
 
 // bearer returns the token's secret, or "" if there is none.
 func (c *credentials) bearer() string {
+	if c.source != nil {
+		return c.source()
+	}
 	if t := c.token.Load(); t != nil {
 		return *t
 	}

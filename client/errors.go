@@ -73,6 +73,13 @@ var (
 	ErrStale = errors.New("no replica has caught up with the session")
 	// ErrIncomplete ends a listing in which some partition could not be read.
 	ErrIncomplete = errors.New("listing incomplete")
+	// ErrNoResponse means that nothing answered: no node was reachable, or the call ended first.
+	ErrNoResponse = errors.New("no response")
+	// ErrNoConnection means that the attempt that the *Error describes got no connection. It implies ErrNoResponse. Only
+	// Outcome speaks of all attempts.
+	ErrNoConnection = errors.New("no connection")
+	// ErrTooLong means that a response was not read because of its size.
+	ErrTooLong = errors.New("response too long")
 	// ErrClosed means that Close was called.
 	ErrClosed = errors.New("client closed")
 )
@@ -87,6 +94,9 @@ type Error struct {
 	// "closed" or "bad_answer".
 	Code   string
 	Status int // HTTP status; 0 if no node responded
+	// NoDocument means that the response had no problem document, as a proxy's page has none. Code is then only
+	// inferred from Status.
+	NoDocument bool
 	// Outcome covers all attempts of this call. Once an attempt may have been applied it stays Unknown,
 	// unless a strong bucket records that it rejected the write. A caller that repeats a call must do the
 	// same: NotApplied says nothing about the earlier call.
@@ -98,6 +108,7 @@ type Error struct {
 
 	Context   Context // with ErrNotFound in an eventual bucket: the context to write with
 	ETag      ETag    // with ErrPreconditionFailed: the current ETag, or "" if the key has no value
+	Absent    *Value  // with ErrNotFound from Get or Head: the rest of what the read says, such as its Receipt
 	Operation int     // with ErrPreconditionFailed from Atomic: the position of the operation that failed
 	Owners    []string
 	Ring      uint64
@@ -105,11 +116,14 @@ type Error struct {
 	Partition uint32
 	RequestID string
 	Node      string // the responding node
+	Endpoint  string // the base URL that was asked; "" if none was
 	Attempts  int
 	// IdempotencyKey identifies the write. Use it to retry if Outcome is Unknown.
 	IdempotencyKey string
 
 	Err error // the underlying cause, if the error did not come from a node
+
+	describe func(*Error) string // Config.Describe
 }
 
 // QuorumReport shows how close a failed request came to its quorum. See Receipt for the counts.
@@ -122,6 +136,9 @@ type QuorumReport struct {
 type Failure struct{ Node, Reason string }
 
 func (e *Error) Error() string {
+	if e.describe != nil {
+		return e.describe(e)
+	}
 	var b strings.Builder
 	b.WriteString("quorate: ")
 	b.WriteString(e.Op)
@@ -186,6 +203,11 @@ func (e *Error) Is(target error) bool {
 		return e.Outcome == Unknown
 	case ErrStale:
 		return e.Code == protocol.StaleReplica.String()
+	case ErrNoResponse:
+		return e.Code == codeUnreachable || e.Code == codeTimeout || e.Code == codeCanceled || e.Code == codeClosed
+	case ErrNoConnection:
+		cause, known := errors.AsType[*netError](e.Err)
+		return known && !cause.sent
 	case ErrClosed:
 		return e.Code == codeClosed
 	}

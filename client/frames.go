@@ -274,6 +274,9 @@ func (p *response) fill(q *request, r *protocol.Reply) {
 		p.etag = ETag(s.Version.ETag())
 	}
 	p.stale, p.applied, p.ttl = r.Strong.Stale, r.Strong.Applied, r.Strong.TTL
+	if r.Strong.Level != protocol.LevelDefault {
+		p.level = r.Strong.Level.String()
+	}
 	if q.op.counter() {
 		p.counted = r.Strong.Count
 	}

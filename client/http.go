@@ -65,7 +65,7 @@ type httpConn struct {
 	used   time.Time
 	bearer string // the token of the next request
 	// The most recent header values, reused to avoid allocations.
-	servedBy, contentType string
+	servedBy, contentType, level string
 }
 
 func (t *httpTransport) pool(to *target) (*pool, error) {

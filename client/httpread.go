@@ -161,6 +161,11 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 	case is(name, "quorate-partition"):
 		n, ok := parseUint(v)
 		p.partition, p.hasPartition = uint32(n), ok
+	case is(name, "quorate-consistency"):
+		if c.level != string(v) {
+			c.level = string(v)
+		}
+		p.level = c.level
 	case is(name, "quorate-stale"):
 		p.stale = true
 		_, n, _ := bytes.Cut(v, []byte("applied="))

@@ -106,7 +106,8 @@ func (b *Bucket) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error]
 	}
 }
 
-func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor string) (*pageJSON, *Error) {
+// pagePath returns the path and query of a page. left is what remains of o.Limit.
+func (b *Bucket) pagePath(o *ListOptions, left int, cursor string) string {
 	size := o.PageSize
 	if size <= 0 || size > chunkMax {
 		size = chunkMax
@@ -133,9 +134,13 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 	if o.Values {
 		q.Set("values", "true")
 	}
+	return "/v1/kv/" + escape(b.name) + "?" + q.Encode()
+}
+
+func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor string) (*pageJSON, *Error) {
 	var page *pageJSON
 	k := &call{req: request{op: opMulti, bucket: b.name}}
-	path := string(appendEscaped([]byte("/v1/kv/"), b.name)) + "?" + q.Encode()
+	path := b.pagePath(o, left, cursor)
 	k.exchange = b.c.web.exchange(&webRequest{method: "GET", path: path, limit: listMax}, func(body []byte) error {
 		page = new(pageJSON)
 		if err := json.Unmarshal(body, page); err != nil {

@@ -248,7 +248,7 @@ func batchIDs(k *call, ops []Operation) []string {
 	}
 	ids := make([]string, len(ops))
 	for i := range ids {
-		ids[i] = newIdempotencyKey()
+		ids[i] = NewIdempotencyKey()
 	}
 	return ids
 }
@@ -267,7 +267,7 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 	var answer resultsJSON
 	whole := &call{req: request{op: opBatch, bucket: b.name}, prefer: c.to, once: ids == nil}
 	if ids != nil {
-		whole.req.idempotency = newIdempotencyKey()
+		whole.req.idempotency = NewIdempotencyKey()
 	}
 	f := b.postCall(ctx, whole, ":batch"+query, ask, &answer, len(c.items))
 	if f != nil {

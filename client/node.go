@@ -72,6 +72,9 @@ func (n *node) avoid(now int64, d time.Duration) {
 
 // failed marks a node down until a probe finds it ready.
 func (c *Client) failed(n *node) {
+	if c.cfg.Failover != nil { // it sends no probes; see noteAttempt
+		return
+	}
 	if n.gone.Load() || n.probing.Swap(true) {
 		return
 	}

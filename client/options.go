@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"slices"
 	"time"
 )
 
@@ -68,6 +69,16 @@ func Majority() Option { return levelOption(levelQuorum) }
 
 // All waits for every owner.
 func All() Option { return levelOption(levelAll) }
+
+// ParseLevel returns the option for a consistency level as the HTTP API names it: one, quorum or all, and for reads in
+// a strong bucket leader, lease, replica or stale. ok is false for any other name.
+func ParseLevel(name string) (option Option, ok bool) {
+	level := slices.Index(levelNames[:], name)
+	if level <= 0 {
+		return nil, false
+	}
+	return levelOption(level), true
+}
 
 type sloppyOption tri
 

@@ -7,58 +7,34 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func msDuration(ms int64) time.Duration { return time.Duration(max(ms, 0)) * time.Millisecond }
 
-// problemJSON is the API's error body.
-type problemJSON struct {
-	Status       int    `json:"status"`
-	Detail       string `json:"detail"`
-	Instance     string `json:"instance"`
-	Code         string `json:"code"`
-	Outcome      string `json:"outcome"`
-	Retryable    bool   `json:"retryable"`
-	RetryAfterMS int64  `json:"retry_after_ms"`
-	Quorum       *struct {
-		N         int `json:"n"`
-		Need      int `json:"need"`
-		Acks      int `json:"acks"`
-		Owners    int `json:"owners"`
-		Fallbacks int `json:"fallbacks"`
-		Failed    []struct {
-			Node   string `json:"node"`
-			Reason string `json:"reason"`
-		} `json:"failed"`
-	} `json:"quorum"`
-	RingVersion uint64   `json:"ring_version"`
-	Epoch       uint64   `json:"epoch"`
-	Partition   uint32   `json:"partition"`
-	Owners      []string `json:"owners"`
-	ETag        string   `json:"etag"`
-	Operation   int      `json:"operation"`
-}
-
 // detailMax bounds the length of Error.Detail.
-const detailMax = 200
+const detailMax = 2048
 
 // parseProblem converts an error response to an *Error, even if the body is malformed.
 func parseProblem(status int, body []byte) *Error {
-	var p problemJSON
+	var p protocol.Problem
 	if len(body) == 0 || json.Unmarshal(body, &p) != nil || p.Code == "" {
 		f := faultOf(status)
+		f.NoDocument = true
 		f.Detail = "the response has no problem document"
 		if len(body) == 0 {
 			f.Detail = ""
 		}
 		return f
 	}
-	return p.fault(status)
+	return problemError(&p, status)
 }
 
-func (p *problemJSON) fault(status int) *Error {
+// problemError converts the problem document of a response, or of one result of a batch.
+func problemError(p *protocol.Problem, status int) *Error {
 	f := &Error{Status: status, Code: p.Code, Outcome: parseOutcome(p.Outcome), Retryable: p.Retryable, RetryAfter: msDuration(p.RetryAfterMS),
-		Detail: p.Detail, Ring: p.RingVersion, Epoch: p.Epoch, Partition: p.Partition, Owners: p.Owners, ETag: ETag(p.ETag), Operation: p.Operation,
+		Detail: cmp.Or(p.Detail, p.Title), Ring: p.RingVersion, Epoch: p.Epoch, Partition: value(p.Partition), Owners: p.Owners, ETag: ETag(p.ETag), Operation: value(p.Operation),
 		RequestID: strings.TrimPrefix(p.Instance, "urn:quorate:request:")}
 	if len(f.Detail) > detailMax {
 		f.Detail = f.Detail[:detailMax]

@@ -31,7 +31,7 @@ type decision struct {
 // decide is the retry policy. Reads are always safe to retry. A write is safe to retry only if it was not
 // applied or its idempotency key identifies the retry as the same write.
 func decide(o op, once bool, f *Error) decision {
-	if o.write() && f.Outcome != NotApplied && (once || o == opAdmin) {
+	if o.write() && f.Outcome != NotApplied && once {
 		return decision{}
 	}
 	switch f.Code {

@@ -18,7 +18,7 @@ func TestARetryLeavesLaterWritesAlone(t *testing.T) {
 			everywhere = []PutOption{All()}
 		}
 
-		put := append([]PutOption{IdempotencyKey(newIdempotencyKey())}, everywhere...)
+		put := append([]PutOption{IdempotencyKey(NewIdempotencyKey())}, everywhere...)
 		must(b.Put(ctx, "deleted", []byte("old"), put...))
 		must(b.Delete(ctx, "deleted"))
 		must(b.Put(ctx, "deleted", []byte("old"), put...))
@@ -26,7 +26,7 @@ func TestARetryLeavesLaterWritesAlone(t *testing.T) {
 			t.Errorf("mode %q: a retried put has brought back %+v (%v)", cfg.Mode, v, err)
 		}
 
-		key := IdempotencyKey(newIdempotencyKey())
+		key := IdempotencyKey(NewIdempotencyKey())
 		must(b.Delete(ctx, "written", key))
 		must(b.Put(ctx, "written", []byte("new"), everywhere...))
 		must(b.Delete(ctx, "written", key))
@@ -34,7 +34,7 @@ func TestARetryLeavesLaterWritesAlone(t *testing.T) {
 			t.Errorf("mode %q: after a retried delete: %v", cfg.Mode, err)
 		}
 
-		key = IdempotencyKey(newIdempotencyKey())
+		key = IdempotencyKey(NewIdempotencyKey())
 		must(b.Increment(ctx, "n", 1, Stripes(2)))
 		must(b.Delete(ctx, "n", key))
 		for range 8 {

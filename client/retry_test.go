@@ -478,7 +478,7 @@ func TestBatchRetriesInOrder(t *testing.T) {
 		for _, o := range ask.Operations {
 			if !refused {
 				refused = true
-				out.Results = append(out.Results, resultJSON{Status: 503, Problem: &problemJSON{Code: "overloaded", Outcome: "not_applied", Retryable: true}})
+				out.Results = append(out.Results, resultJSON{Status: 503, Problem: &protocol.Problem{Code: "overloaded", Outcome: "not_applied", Retryable: true}})
 				continue
 			}
 			written = append(written, string(*o.Value))
@@ -502,7 +502,7 @@ func TestALaterRefusalDoesNotSettleABatch(t *testing.T) {
 		"the connection breaks": func(http.ResponseWriter) { panic(http.ErrAbortHandler) },
 		"the node times out": func(w http.ResponseWriter) {
 			w.WriteHeader(504)
-			_ = json.NewEncoder(w).Encode(&problemJSON{Code: "write_quorum_timeout", Outcome: "unknown", Retryable: true})
+			_ = json.NewEncoder(w).Encode(&protocol.Problem{Code: "write_quorum_timeout", Outcome: "unknown", Retryable: true})
 		},
 	} {
 		f := newFake(t, 1)
@@ -511,7 +511,7 @@ func TestALaterRefusalDoesNotSettleABatch(t *testing.T) {
 				first(w)
 				return
 			}
-			refused := resultJSON{Status: 507, Problem: &problemJSON{Code: "insufficient_storage", Outcome: "not_applied"}}
+			refused := resultJSON{Status: 507, Problem: &protocol.Problem{Code: "insufficient_storage", Outcome: "not_applied"}}
 			_ = json.NewEncoder(w).Encode(&resultsJSON{Results: []resultJSON{refused}})
 		})
 		done := must(f.client().Bucket("b").Batch(context.Background(), []Operation{{Key: "k", Data: []byte("v")}}))

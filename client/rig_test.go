@@ -15,6 +15,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
 	"github.com/quoratedb/quorate/internal/testing/testcluster"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestMain(m *testing.M) {
@@ -132,7 +133,7 @@ func ok(w http.ResponseWriter, r *http.Request) {
 func problem(w http.ResponseWriter, status int, code, outcome string, retryable bool, retryAfterMS int64) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(problemJSON{Status: status, Code: code, Outcome: outcome, Retryable: retryable, RetryAfterMS: retryAfterMS, Detail: "as the test wants it"})
+	_ = json.NewEncoder(w).Encode(protocol.Problem{Status: status, Code: code, Outcome: outcome, Retryable: retryable, RetryAfterMS: retryAfterMS, Detail: "as the test wants it"})
 }
 
 func (f *fake) set(answer func(*fakeNode, http.ResponseWriter, *http.Request)) {

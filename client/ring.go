@@ -78,7 +78,7 @@ type RingNode struct {
 
 // noteRingVersion records the version a node reported and fetches the ring if it is newer, or has gone back.
 func (c *Client) noteRingVersion(n *node, version uint64) {
-	if version == 0 {
+	if version == 0 || c.cfg.Failover != nil {
 		return
 	}
 	switch known := n.known.Load(); {

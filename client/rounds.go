@@ -5,6 +5,8 @@ import (
 	"errors"
 	"sync"
 	"unicode/utf8"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -120,16 +122,16 @@ var errShortAnswer = errors.New("wrong number of results")
 
 // resultJSON is the result for one key of a batch.
 type resultJSON struct {
-	Status      int           `json:"status"`
-	ETag        string        `json:"etag"`
-	Context     Context       `json:"context"`
-	Receipt     string        `json:"receipt"`
-	ContentType string        `json:"content_type"`
-	Value       []byte        `json:"value"`
-	TTLMS       int64         `json:"ttl_ms"`
-	Count       int           `json:"siblings_count"`
-	Siblings    []siblingJSON `json:"siblings"`
-	Problem     *problemJSON  `json:"problem"`
+	Status      int               `json:"status"`
+	ETag        string            `json:"etag"`
+	Context     Context           `json:"context"`
+	Receipt     string            `json:"receipt"`
+	ContentType string            `json:"content_type"`
+	Value       []byte            `json:"value"`
+	TTLMS       int64             `json:"ttl_ms"`
+	Count       int               `json:"siblings_count"`
+	Siblings    []siblingJSON     `json:"siblings"`
+	Problem     *protocol.Problem `json:"problem"`
 }
 
 type resultsJSON struct {
@@ -138,16 +140,24 @@ type resultsJSON struct {
 
 // fault returns the key's error, or nil if it succeeded.
 func (r *resultJSON) fault(o op, bucket string) *Error {
+	if len(r.Siblings) > 1 {
+		return nil
+	}
+	return resultError(&protocol.BatchResult{Status: r.Status, Problem: r.Problem, Context: string(r.Context)}, o, bucket)
+}
+
+// resultError returns the error of one result of a batch, or nil if it succeeded or found siblings.
+func resultError(r *protocol.BatchResult, o op, bucket string) *Error {
 	if r.Status < 400 || len(r.Siblings) > 1 {
 		return nil
 	}
 	var f *Error
 	if r.Problem != nil {
-		f = r.Problem.fault(r.Status)
+		f = problemError(r.Problem, r.Status)
 	} else {
 		f = faultOf(r.Status)
 	}
-	f.Op, f.Bucket, f.Context = o.String(), bucket, r.Context
+	f.Op, f.Bucket, f.Context = o.String(), bucket, Context(r.Context)
 	if !o.write() {
 		f.Outcome = OutcomeNone
 	}

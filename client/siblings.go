@@ -17,6 +17,7 @@ type SiblingsError struct {
 	Context  Context
 	ETag     ETag
 	Receipt  Receipt // zero in a listing or a watch
+	Node     string  // the coordinating node; set only by Get and Head
 
 	cause Error
 }
@@ -56,6 +57,7 @@ func (k *call) siblingsError() *SiblingsError {
 	e.Context = p.context
 	e.ETag = p.etag
 	e.Receipt = p.receipt
+	e.Node = p.servedBy
 	e.cause.Node = p.servedBy
 	e.cause.Attempts = k.attempts
 	return e

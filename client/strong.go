@@ -94,10 +94,11 @@ func IfMatch(etag ETag) WriteOption { return matchOption(etag) }
 
 type absentOption struct{}
 
-func (absentOption) applyPut(c *call) { c.req.noneMatch, c.strong = "*", true }
+func (absentOption) applyPut(c *call)      { c.req.noneMatch, c.strong = "*", true }
+func (o absentOption) applyDelete(c *call) { o.applyPut(c) }
 
 // IfAbsent makes a write to a strong bucket fail with ErrPreconditionFailed if the key has a value.
-func IfAbsent() PutOption { return absentOption{} }
+func IfAbsent() WriteOption { return absentOption{} }
 
 type noKeyOption struct{}
 
@@ -156,7 +157,8 @@ type Counter struct {
 	Receipt  Receipt
 	Node     string // the coordinating node
 	Attempts int
-	Stale    bool // read with Consistency(Stale)
+	Level    string // of a read in a strong bucket: see Value.Level
+	Stale    bool   // read with Consistency(Stale)
 	Applied  uint64
 	TTL      time.Duration // of a read in a strong bucket: see Value.TTL
 }
@@ -214,7 +216,7 @@ func (b *Bucket) count(ctx context.Context, k *call) (*Counter, error) {
 	if p.status == 304 {
 		return nil, ErrNotModified
 	}
-	return &Counter{Value: p.counted, Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Attempts: k.attempts, Stale: p.stale, Applied: p.applied, TTL: p.ttl}, nil
+	return &Counter{Value: p.counted, Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Attempts: k.attempts, Level: p.level, Stale: p.stale, Applied: p.applied, TTL: p.ttl}, nil
 }
 
 // bucketInfo caches what responses have revealed about a bucket.

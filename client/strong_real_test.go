@@ -69,7 +69,7 @@ func TestStrongRepeats(t *testing.T) {
 	b := bucketOf(t, c, BucketConfig{Mode: "strong"})
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	key := newIdempotencyKey()
+	key := NewIdempotencyKey()
 	a := must(b.PutIf(ctx, "k", []byte("v"), "", IdempotencyKey(key)))
 	again := must(b.PutIf(ctx, "k", []byte("v"), "", IdempotencyKey(key)))
 	if a.ETag != again.ETag {
@@ -82,7 +82,7 @@ func TestStrongRepeats(t *testing.T) {
 	if _, err := b.Put(ctx, "k", nil, IdempotencyKey(old)); !errors.Is(err, ErrIdempotencyExpired) || !errors.Is(err, ErrOutcomeUnknown) {
 		t.Error(err)
 	}
-	key = newIdempotencyKey()
+	key = NewIdempotencyKey()
 	for range 3 {
 		n, err := b.Increment(ctx, "n", 5, IdempotencyKey(key))
 		if err != nil || n.Value != 5 {
@@ -158,9 +158,9 @@ func TestTransportsAgreeOnStrongBuckets(t *testing.T) {
 	one := must(b.Put(ctx, "one", []byte("value"), ContentType("text/plain")))
 	must(b.Put(ctx, "gone", nil))
 	must(b.Delete(ctx, "gone"))
-	key := newIdempotencyKey()
+	key := NewIdempotencyKey()
 	must(b.Increment(ctx, "n", 3, IdempotencyKey(key)))
-	named := newIdempotencyKey()
+	named := NewIdempotencyKey()
 	must(b.Put(ctx, "named", []byte("v"), IdempotencyKey(named)))
 	to := c.ring.Load().nodes[0].target
 	byFrames := newFramesTransport(&c.cfg)

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // strongOK is a good answer of a strong bucket.
@@ -386,9 +388,9 @@ func TestBatchOfAStrongBucket(t *testing.T) {
 			ids = append(ids, o.Idempotency)
 			switch {
 			case o.IfMatch == `"1.1.1"`:
-				out.Results = append(out.Results, resultJSON{Status: 412, ETag: `"1.5.9"`, Problem: &problemJSON{Code: "precondition_failed", Outcome: "not_applied", ETag: `"1.5.9"`}})
+				out.Results = append(out.Results, resultJSON{Status: 412, ETag: `"1.5.9"`, Problem: &protocol.Problem{Code: "precondition_failed", Outcome: "not_applied", ETag: `"1.5.9"`}})
 			case o.IfNoneMatch == "*" && len(ids) <= 2:
-				out.Results = append(out.Results, resultJSON{Status: 503, Problem: &problemJSON{Code: "primary_changed", Outcome: "unknown", Retryable: true}})
+				out.Results = append(out.Results, resultJSON{Status: 503, Problem: &protocol.Problem{Code: "primary_changed", Outcome: "unknown", Retryable: true}})
 			default:
 				out.Results = append(out.Results, resultJSON{Status: 201, ETag: `"1.5.10"`})
 			}

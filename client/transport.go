@@ -132,6 +132,7 @@ type response struct {
 	count       int       // number of siblings; 0 is the same as 1
 
 	counted int64         // status 200: a counter's value
+	level   string        // Quorate-Consistency
 	stale   bool          // Quorate-Stale was present
 	applied uint64        // with stale: the log index
 	ttl     time.Duration // Quorate-TTL

@@ -123,7 +123,7 @@ func TestAnEmptyContextIsRejected(t *testing.T) {
 	_, failures["Delete"] = b.Delete(ctx, "k", With(""))
 	_, failures["Batch"] = b.Batch(ctx, []Operation{{Key: "k"}}, IfMatch(""))
 	_, failures["Increment"] = b.Increment(ctx, "n", 1, IfMatch(""))
-	_, failures["Update"] = b.Update(ctx, "k", addWord("x"), IdempotencyKey(newIdempotencyKey()))
+	_, failures["Update"] = b.Update(ctx, "k", addWord("x"), IdempotencyKey(NewIdempotencyKey()))
 	for call, err := range failures {
 		if !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: got %v, want ErrInvalid", call, err)

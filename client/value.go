@@ -59,6 +59,9 @@ type Value struct {
 	// bucket does not report it: there it is always 0, even if the value expires.
 	TTL time.Duration
 
+	// Level names the level at which a strong bucket served the read, such as "leader". It is "" in an eventual bucket.
+	Level string
+
 	// Stale is set by Consistency(Stale). The value is then the committed state at log index Applied of
 	// its partition.
 	Stale   bool

@@ -2,7 +2,9 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -26,7 +28,7 @@ func newWeb(cfg *Config) *web {
 	t := &http.Transport{
 		DialContext:           cfg.Dial,
 		TLSClientConfig:       cfg.TLS,
-		TLSHandshakeTimeout:   dialTimeout,
+		TLSHandshakeTimeout:   2 * dialTimeout,
 		MaxConnsPerHost:       webConns,
 		MaxIdleConnsPerHost:   webConns,
 		IdleConnTimeout:       idleTimeout,
@@ -47,7 +49,8 @@ func (w *web) close() { w.trip.CloseIdleConnections() }
 type webRequest struct {
 	method, path string // path is escaped and includes the query
 	header       map[string]string
-	body         []byte         // JSON, or nil
+	body         []byte         // nil if there is none
+	contentType  string         // of body; "" means JSON
 	limit        int            // maximum response size in bytes
 	stream       *io.ReadCloser // if not nil, it receives the unread body of a 200
 }
@@ -83,7 +86,7 @@ func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Respon
 		req.Header.Set("Authorization", "Bearer "+secret)
 	}
 	if q.body != nil {
-		req.Header.Set("Content-Type", "application/json")
+		req.Header.Set("Content-Type", cmp.Or(q.contentType, "application/json"))
 	}
 	client := w.client
 	if q.stream != nil {
@@ -102,7 +105,7 @@ func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Respon
 		err = cerr
 	}
 	if err == nil && len(body) > q.limit {
-		err = badAnswer("body exceeds %d bytes", q.limit)
+		err = fmt.Errorf("%w: %w: the body exceeds %d bytes", errBadAnswer, ErrTooLong, q.limit)
 	}
 	if err != nil {
 		return nil, nil, &netError{sent: true, err: cause(ctx, err)}

@@ -94,7 +94,7 @@ func cannedClient(t testing.TB, text string) (*Client, *lastSent) {
 func TestAllocations(t *testing.T) {
 	to := &target{addr: "10.0.0.1:7400"}
 	q := &request{op: opPut, bucket: "carts", key: "user:1234/ü", contentType: "text/plain", context: "AQEAAAAAAAAAB7nJ", w: 2, pw: 1, sloppy: no, ttl: time.Second,
-		idempotency: newIdempotencyKey(), timeout: time.Second, ring: 17, value: make([]byte, 80)}
+		idempotency: NewIdempotencyKey(), timeout: time.Second, ring: 17, value: make([]byte, 80)}
 	buf := make([]byte, 0, 1024)
 	if n := testing.AllocsPerRun(100, func() { buf = appendRequest(buf[:0], to, q) }); n != 0 {
 		t.Errorf("encoding a request: %v allocations", n)

@@ -136,6 +136,9 @@ type ListStatus struct {
 	Partial bool `json:"partial,omitempty"`
 }
 
+// Incomplete reports whether keys are missing because a partition could not be read.
+func (s *ListStatus) Incomplete() bool { return s.Partial || s.Complete != nil && !*s.Complete }
+
 // ListPage is one page of a listing.
 type ListPage struct {
 	Keys []ListEntry `json:"keys"`
