@@ -6,12 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -19,8 +15,6 @@ import (
 
 // backend is the node as the client ports see it.
 type backend struct{ n *Node }
-
-var _ httpapi.Backend = httpBackend{}
 
 func (b backend) Do(ctx context.Context, req *step.Request) *step.Reply {
 	return b.n.router.striped.Do(ctx, req)
@@ -35,7 +29,6 @@ func (b backend) Admit(req *step.Request) bool    { return b.n.router.admit(b.n.
 func (b backend) Ring() *hashring.Ring            { return b.n.ring.Load() }
 func (b backend) RefreshRing(ctx context.Context) { b.n.membership.Refresh(ctx) }
 func (b backend) Alive(sid hashring.SID) bool     { return sid == b.n.self || b.n.alive(sid) }
-func (b backend) Gatherer() prometheus.Gatherer   { return b.n.registry }
 
 func (b backend) Propose(ctx context.Context, cmd hashring.Command) (*hashring.State, error) {
 	return proposeAgain(ctx, cmd, b.n.membership.Propose)
@@ -68,17 +61,12 @@ func (b backend) MovePrimary(ctx context.Context, partition uint32, to hashring.
 	return b.n.membership.MovePrimary(ctx, partition, to)
 }
 
-func (b backend) Self() httpapi.Self {
-	id := b.n.store.Identity()
-	return httpapi.Self{SID: id.SID, Node: b.n.cfg.Name, Version: buildinfo.Version, Cluster: id.Cluster}
-}
-
 func (b backend) Refound(ctx context.Context, apply bool) (*protocol.Refound, error) {
 	return b.n.membership.Refound(ctx, apply)
 }
 
-// httpBackend is a backend together with the collector that asks the other nodes for their status.
-type httpBackend struct {
+// reportingBackend is a backend together with the collector that asks the other nodes for their status.
+type reportingBackend struct {
 	backend
 	*status.Collector
 }

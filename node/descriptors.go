@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/quoratedb/quorate/node/frames"
-	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/httpapi"
 	"github.com/quoratedb/quorate/node/resp"
 )
 
@@ -33,6 +33,6 @@ func shareFiles(files int, withFrames, withRedis bool) (c clientConns) {
 	if withRedis {
 		c.redis = min(resp.DefaultMaxConns, left/4)
 	}
-	c.http = min(h1.DefaultMaxConns, left-c.frames-c.redis)
+	c.http = min(httpapi.DefaultMaxConns, left-c.frames-c.redis)
 	return c
 }

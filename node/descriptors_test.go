@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/node/frames"
-	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/httpapi"
 )
 
 // Whatever the limit, clients cannot take what the node needs for itself.
@@ -19,7 +19,7 @@ func TestClientsLeaveFilesToTheNode(t *testing.T) {
 				t.Fatalf("%d files: %+v", files, c)
 			}
 		}
-		if c := shareFiles(1<<20, with.frames, with.redis); c.http != h1.DefaultMaxConns || with.frames && c.frames != frames.DefaultMaxConns {
+		if c := shareFiles(1<<20, with.frames, with.redis); c.http != httpapi.DefaultMaxConns || with.frames && c.frames != frames.DefaultMaxConns {
 			t.Errorf("%+v", c)
 		}
 	}

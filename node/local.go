@@ -60,7 +60,7 @@ func (l local) Report(ctx context.Context) status.Report {
 		Open:       n.isOpen(),
 		Away:       n.away.All(),
 		Foreign:    n.foreign.List(),
-		Activity:   n.meter.Activity(n.began),
+		Activity:   n.clients.Meter().Activity(n.began),
 	}
 	if free := n.space.room.Load(); free != nil {
 		report.Room = new(status.RoomForMoves(*free, report.Disk))

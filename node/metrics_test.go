@@ -13,7 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/quoratedb/quorate/node/httpapi"
+	"github.com/quoratedb/quorate/internal/testing/trusttest"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -116,11 +117,13 @@ var (
 
 func catalogOf(n *bubbleNode) catalog {
 	c := catalog{map[string]string{}, map[string]bool{}}
+	guarded := prometheus.NewRegistry() // has the metrics that exist only with --trust
+	gate.New(gate.Config{Trust: trusttest.New(n.b.t).Node("n1"), Metrics: guarded})
 	descs := make(chan *prometheus.Desc)
 	go func() {
 		defer close(descs)
 		n.node.registry.Describe(descs)
-		httpapi.AccessMetrics{}.Describe(descs) // registered only with --trust
+		guarded.Describe(descs)
 	}()
 	for d := range descs { // includes the metrics that have no series yet
 		m := described.FindStringSubmatch(d.String())

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -21,8 +20,6 @@ import (
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/gate"
-	"github.com/quoratedb/quorate/node/httpapi"
-	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/metrics"
 	"github.com/quoratedb/quorate/node/peer"
@@ -44,7 +41,6 @@ type Node struct {
 	testing  *testswitch.Switches
 	self     hashring.SID
 	began    time.Time
-	meter    httpapi.Meter
 	farthest farthestPeer
 
 	trust        *trust.Dir             // nil without --trust
@@ -59,7 +55,6 @@ type Node struct {
 	proposer     *proposals.Proposer
 	status       *status.Collector
 	registry     *prometheus.Registry
-	api          *h1.Server
 	apiAddr      string
 
 	framesAddr string
@@ -168,10 +163,11 @@ func (n *Node) start(ctx context.Context) (err error) {
 	if err = n.loadTrustMode(n.store); err != nil {
 		return errors.Join(err, ports.close())
 	}
+	n.registry = metrics.NewRegistry(local{n}.scrape)
+	n.openGate(backend{n}, n.registry) // before the peers, which may ask what it has served
 	n.peers = peer.New(ports.peer, n.peerConfig())
 	n.router.send = n.peers.Send
 	n.status.Peers = n.peers
-	n.registry = metrics.NewRegistry(local{n}.scrape)
 	n.runShards()
 	if err = n.membership.Open(n.peers, n.peers.Raft(), filepath.Join(n.cfg.Data, "raft")); err != nil {
 		return errors.Join(raftError(err), ports.closeClients())
@@ -188,11 +184,10 @@ func (n *Node) start(ctx context.Context) (err error) {
 	n.rest.Go(func() { n.proposer.Run(ctx) })
 	n.rest.Go(func() { n.testing.Follow(ctx, n.log) })
 	n.rest.Go(func() { n.followTrust(ctx, n.completeTrust) })
-	n.openGate(backend{n}, n.registry)
-	n.guardPorts(&ports)
 	n.serveFrames(&ports)
 	n.serveRedis(&ports)
-	n.serve(&ports)
+	n.apiAddr = ports.api.Addr().String()
+	n.serveHTTP(&ports, n.store.Identity(), reportingBackend{backend{n}, n.status}, n.registry)
 	return nil
 }
 
@@ -225,7 +220,7 @@ func (n *Node) buildShards() {
 			Hot: hotModes[n.cfg.HotKeys], HotRate: float64(n.cfg.HotKeyRate),
 			// A quarter of the request slots and memory of one front end.
 			KeyWrites: min(max(minKeyWrites, n.cfg.MaxInFlight/4), step.MaxKeyWrites),
-			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: httpapi.DefaultMemory / 4 / count}
+			WaitCount: max(1, n.cfg.MaxInFlight/4/count), WaitBytes: gate.DefaultMemory / 8 / count}
 		n.router.shards = append(n.router.shards, newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.Add, n.sendReports))
 	}
 }
@@ -253,19 +248,6 @@ func (n *Node) sendReports(reports []strong.Report) { n.membership.Report(report
 // propose commits a ring command for the shards.
 func (n *Node) propose(ctx context.Context, c hashring.Command) (*hashring.State, error) {
 	return n.membership.Propose(ctx, c)
-}
-
-func (n *Node) serve(p *ports) {
-	l := p.api
-	n.apiAddr = l.Addr().String()
-	h := httpapi.New(httpBackend{backend{n}, n.status}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, MaxWatches: n.cfg.MaxWatches, MaxConns: n.maxConns.http, Log: n.log, Registerer: n.registry, Profile: n.cfg.Profile,
-		AllowedHosts: p.allowedHosts(n.cfg), Guard: p.guard, Meter: &n.meter, Admin: n.newAdmin(n.store.Identity(), httpBackend{backend{n}, n.status}), RoundTrip: n.roundTrip})
-	n.api = httpapi.NewServer(h)
-	n.rest.Go(func() {
-		if err := n.api.Serve(l); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			n.fail(fmt.Errorf("HTTP API: %w", err))
-		}
-	})
 }
 
 // APIAddr returns the listen address of the HTTP API.
@@ -341,14 +323,8 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	n.router.tell(step.Event{Drain: true})
 	n.handOver(ctx)
-	var errs []error
-	drained := make(chan error, 2) // the front ends drain concurrently
-	go func() { drained <- n.clients.Shutdown(ctx) }()
-	if err := n.api.Shutdown(ctx); err != nil {
-		errs = append(errs, fmt.Errorf("requests were still in flight: %w", err), n.api.Close())
-	}
-	errs = append(errs, <-drained)
-	return errors.Join(append(errs, n.undo())...)
+	drained := n.clients.Shutdown(ctx)
+	return errors.Join(drained, n.undo())
 }
 
 // undo stops all components that were started, even after a partial start.

@@ -10,7 +10,6 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/guard"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/step"
@@ -21,7 +20,6 @@ import (
 type ports struct {
 	api, peer                   net.Listener
 	frames, redis               net.Listener // nil if disabled
-	guard                       *guard.Guard // nil without --trust
 	apiAddr, gossipAt, peerAddr string
 	framesAddr                  string // empty if disabled
 }

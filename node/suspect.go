@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"path/filepath"
 	"sync"
 
@@ -14,9 +13,6 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/hashring/ringraft"
-	"github.com/quoratedb/quorate/internal/buildinfo"
-	"github.com/quoratedb/quorate/node/httpapi"
-	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/status"
@@ -58,7 +54,6 @@ type suspect struct {
 	status      *status.Unfit
 	peers       *peer.Transport
 	gossip      *gossip.Gossip
-	api         *h1.Server
 	reg         *prometheus.Registry
 	replaceable chan struct{}
 	fatal       chan error
@@ -147,15 +142,9 @@ func (s *suspect) start() (err error) {
 	if err = s.join(ports); err != nil {
 		return errors.Join(err, ports.api.Close())
 	}
-	n.openGate(suspectBackend{s.status, s}, s.reg)
-	n.guardPorts(&ports)
-	s.api = httpapi.NewServer(httpapi.New(suspectBackend{s.status, s}, httpapi.Options{MaxValue: n.cfg.MaxValueBytes, MaxInFlight: n.cfg.MaxInFlight, Log: n.log, Registerer: s.reg,
-		AllowedHosts: ports.allowedHosts(n.cfg), Guard: ports.guard, Admin: n.newAdmin(s.store.Identity(), suspectBackend{s.status, s})}))
-	s.rest.Go(func() {
-		if err := s.api.Serve(ports.api); err != nil && !errors.Is(err, http.ErrServerClosed) {
-			s.fail(fmt.Errorf("HTTP API: %w", err))
-		}
-	})
+	behind := suspectBackend{s.status, s}
+	n.openGate(behind, s.reg)
+	n.serveHTTP(&ports, s.store.Identity(), behind, s.reg)
 	return nil
 }
 
@@ -183,12 +172,10 @@ func (s *suspect) join(p ports) (err error) {
 // stop stops all components that were started.
 func (s *suspect) stop() error {
 	var errs []error
-	if s.api != nil {
+	if s.n.clients != nil {
 		// An operator's command may have caused this stop, so let its response go out.
 		ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
-		if s.api.Shutdown(ctx) != nil {
-			errs = append(errs, s.api.Close())
-		}
+		_ = s.n.clients.Shutdown(ctx) // closing what is left is no failure here
 		cancel()
 	}
 	if s.gossip != nil {
@@ -209,13 +196,11 @@ func (s *suspect) stop() error {
 	return errors.Join(errs...)
 }
 
-// suspectBackend is the httpapi.Backend of a suspect node.
+// suspectBackend is a suspect node as its gate and its administration see it.
 type suspectBackend struct {
 	*status.Unfit
 	s *suspect
 }
-
-var _ httpapi.Backend = suspectBackend{}
 
 func (b suspectBackend) Do(_ context.Context, req *step.Request) *step.Reply {
 	return &step.Reply{Code: protocol.Starting, Outcome: fate(req, protocol.NotApplied), Detail: b.Reason()}
@@ -224,7 +209,6 @@ func (b suspectBackend) Do(_ context.Context, req *step.Request) *step.Reply {
 func (b suspectBackend) Admit(*step.Request) bool        { return true }
 func (b suspectBackend) Ring() *hashring.Ring            { return b.s.membership.Ring() }
 func (b suspectBackend) RefreshRing(ctx context.Context) { b.s.membership.Refresh(ctx) }
-func (b suspectBackend) Gatherer() prometheus.Gatherer   { return b.s.reg }
 
 func (b suspectBackend) Alive(sid hashring.SID) bool { return b.s.gossip.View().Alive(sid) }
 
@@ -257,10 +241,6 @@ func (b suspectBackend) Behind(context.Context) (partitions int) {
 		_, partitions = ring.Owned(b.s.store.Identity().SID)
 	}
 	return partitions
-}
-
-func (b suspectBackend) Self() httpapi.Self {
-	return httpapi.Self{SID: b.s.store.Identity().SID, Node: b.s.n.cfg.Name, Version: buildinfo.Version, Cluster: b.s.store.Identity().Cluster}
 }
 
 // holdingsOf returns membership.Config.Holdings for a suspect store, which never changes and is read once.

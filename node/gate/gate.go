@@ -133,6 +133,14 @@ func (g *Gate) Meter() *Meter { return &g.meter }
 // Ring returns the newest ring known locally, or nil if there is none yet.
 func (g *Gate) Ring() *hashring.Ring { return g.cfg.Backend.Ring() }
 
+// Now returns the time by the gate's clock.
+func (g *Gate) Now() time.Time { return g.cfg.Now() }
+
+// Go runs a port's own goroutine, which must end with ctx. Shutdown waits for it. Call it before the port serves.
+func (g *Gate) Go(run func(ctx context.Context)) {
+	g.background.Go(func() { run(g.serving) })
+}
+
 // Draining returns a context that is done once Shutdown has begun. Streams end with it.
 func (g *Gate) Draining() context.Context { return g.draining }
 

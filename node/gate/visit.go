@@ -69,6 +69,28 @@ func (v *Visit) Recheck(now time.Time) *render.Fault {
 	return v.Resume(v.caller, now)
 }
 
+// HoldBack pauses a long response for the time that Charge has returned, unless the node stops, and then does Recheck.
+func (v *Visit) HoldBack(ctx context.Context, wait time.Duration) *render.Fault {
+	g := v.port.gate
+	if wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-g.draining.Done():
+			return render.Refuse(protocol.Draining, "this node is stopping")
+		case <-ctx.Done():
+		}
+	}
+	return v.Recheck(g.Now())
+}
+
+// RefuseAnonymous refuses a caller that has shown no credentials, even while the cluster accepts such callers.
+func (v *Visit) RefuseAnonymous(detail string) *render.Fault {
+	if v.caller == nil || v.caller != v.port.gate.guard.anonymous {
+		return nil
+	}
+	return v.refuse(v.caller, "", &access.Refusal{Reason: access.Unauthenticated, Detail: detail})
+}
+
 // Caller returns who sent the request, or nil if the gate is not Guarded or has not identified anybody.
 func (v *Visit) Caller() *Caller { return v.caller }
 

@@ -22,7 +22,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/internal/trust"
-	"github.com/quoratedb/quorate/node/guard"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -55,6 +55,8 @@ var doors = map[string]door{
 	"PUT /keys":                       {rule: "write:default/in/", query: "key64=" + inKey64},
 	"DELETE /keys":                    {rule: "write:default/in/", query: "key64=" + inKey64},
 	"GET /v1/kv/{bucket}":             {rule: "list:fixed/in/", query: "prefix=in/" + hidden},
+	"PUT /v1/kv/{bucket}":             {rule: "write:fixed/in/", query: "key64=" + inKey64},
+	"DELETE /v1/kv/{bucket}":          {rule: "write:fixed/in/", query: "key64=" + inKey64},
 	"GET /v1/watch/{bucket}":          {rule: "list:fixed/in/", query: "values=false&prefix=in/" + hidden},
 	"POST /v1/kv/{bucket}:get":        {rule: "read:fixed/in/", body: `{"keys":["in/hidden-key"]}`},
 	"POST /v1/kv/{bucket}:batch":      {rule: "write:fixed/in/", body: `{"operations":[{"op":"delete","key64":"` + inKey64 + `"}]}`},
@@ -118,33 +120,38 @@ var doors = map[string]door{
 
 func TestEveryRouteHasADoor(t *testing.T) {
 	left := maps.Clone(doors)
-	eachOperation(New(newFake(t), Options{Profile: true}).(*apiHandler).mux, func(method, path string, _ *operation) {
-		if _, ok := doors[method+" "+path]; !ok {
-			t.Errorf("%s %s is missing from the table doors in access_test.go: add it with the rule that it needs", method, path)
+	r := newRig(t, func(o *rigOptions) { o.Profile = true })
+	for _, route := range r.h.routes() {
+		for _, method := range web.Methods {
+			if route.Operation(method) == nil || method == http.MethodHead {
+				continue
+			}
+			name := method + " " + route.Name()
+			if _, ok := doors[name]; !ok {
+				t.Errorf("%s is missing from the table doors in access_test.go: add it with the rule that it needs", name)
+			}
+			delete(left, name)
 		}
-		delete(left, method+" "+path)
-	})
+	}
 	for route := range left {
 		t.Errorf("%s is in the table, but is no route", route)
 	}
 }
 
 func TestARouteWithoutANeedDoesNotStart(t *testing.T) {
-	a := New(newFake(t), Options{}).(*apiHandler)
-	a.mux.Handle("/v1/new", a.endpoint(endpoint{get: &operation{name: opOther}}))
+	r := newRig(t)
 	defer func() {
 		if recover() == nil {
-			t.Error("it was accepted")
+			t.Error("a route without Needs was accepted")
 		}
 	}()
-	nameRoutes(a.mux)
+	r.h.newRouter([]web.Route{{Path: "/v1/new", Get: &web.Operation{}}})
 }
 
 // guarded is a server with a guard, on a real port.
 type guarded struct {
 	*rig
 	addr     string
-	api      *apiHandler
 	ca       *trust.Authority
 	tls      *http.Client // shows no certificate
 	optional atomic.Bool  // the trust mode is accept
@@ -179,22 +186,18 @@ func issue(ca *trust.Authority, role trust.Role, name string) *trust.Dir {
 
 // newGuarded starts the server. Its clock stands still.
 func newGuarded(t *testing.T) *guarded {
-	g := &guarded{rig: &rig{t: t, b: newFake(t)}, ca: must(trust.Create(t.TempDir()))}
-	state := *g.b.ring.State
-	g.b.ring = hashring.NewRing(&state)
+	g := &guarded{ca: must(trust.Create(t.TempDir()))}
 	began := time.Now()
-	now := func() time.Time { return began.Add(time.Duration(g.ahead.Load())) }
-	log := slog.New(slog.NewTextHandler(g, &slog.HandlerOptions{Level: slog.LevelError}))
-	gate := guard.New(guard.Config{Trust: issue(g.ca, trust.Node, "n1"), Ring: g.b.Ring, Refresh: g.b.RefreshRing, Now: now, Log: log,
-		Required: func() bool { return !g.optional.Load() }})
-	g.b.reg.MustRegister(AccessMetrics{gate})
+	g.rig = newRig(t, func(o *rigOptions) {
+		o.Trust = issue(g.ca, trust.Node, "n1")
+		o.Required = func() bool { return !g.optional.Load() }
+		o.Now = func() time.Time { return began.Add(time.Duration(g.ahead.Load())) }
+		o.Log = slog.New(slog.NewTextHandler(g, &slog.HandlerOptions{Level: slog.LevelError}))
+		o.Profile = true
+	})
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	g.addr = l.Addr().String()
-	g.api = New(g.b, Options{Admin: g.b.newAdmin(), Guard: gate, Profile: true, Now: now, Log: log}).(*apiHandler)
-	server := NewServer(g.api)
-	var served sync.WaitGroup
-	served.Go(func() { _ = server.Serve(gate.Listen(l)) })
-	t.Cleanup(func() { _ = server.Close(); served.Wait() })
+	g.h.Serve(l)
 	g.tls = g.showing(nil)
 	return g
 }
@@ -425,7 +428,7 @@ func TestListsAndBatchesStayInsideTheirRules(t *testing.T) {
 	g.b.answer(okReply(object(sibling(1, 1, 1000, "text/plain", "v"))))
 	before := len(g.b.requests())
 	a := g.expect(200, g.tls, secret, "POST /v1/kv/fixed:batch", `{"operations":[{"op":"delete","key":"out/k"},{"op":"put","key":"in/k","value":""}]}`)
-	if r := decodeInto[batchReply](t, a).Results; r[0].Status != 403 || r[0].Problem.Outcome != "not_applied" || r[1].Status != 204 || len(g.b.requests()) != before+1 {
+	if r := decodeInto[protocol.BatchReply](t, a).Results; r[0].Status != 403 || r[0].Problem.Outcome != "not_applied" || r[1].Status != 204 || len(g.b.requests()) != before+1 {
 		t.Errorf("%s", a.body)
 	}
 }
@@ -605,7 +608,7 @@ func TestRevocationEndsAStream(t *testing.T) {
 		return &step.Reply{List: &step.ListPage{Complete: true, Next: []byte("k")}}
 	}
 	req := must(http.NewRequest("GET", "https://"+g.addr+"/v1/kv/fixed", nil))
-	req.Header = http.Header{"Authorization": {"bearer " + secret}, "Accept": {typeNDJSON}}
+	req.Header = http.Header{"Authorization": {"bearer " + secret}, "Accept": {web.TypeNDJSON}}
 	res := must(g.tls.Do(req))
 	defer res.Body.Close()
 	if body := must(io.ReadAll(res.Body)); res.StatusCode != 200 || !bytes.Contains(body, []byte(`"code":"unauthenticated"`)) {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/gate"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -63,18 +65,17 @@ const putHead = "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\n\r\n"
 // A slow upload holds no in-flight slot, and an announced length reserves no memory, so neither blocks
 // other clients.
 func TestSlowBodiesHoldNothing(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.MaxInFlight, o.Requests = 1, intake.New(DefaultMaxValue, nil) })
-	a := r.h.(*apiHandler)
+	r := newRig(t, func(o *rigOptions) { o.MaxInFlight, o.Memory = 1, intake.New(gate.DefaultMaxValue, nil) })
 	addr := r.serve(t)
 	for i := range 20 {
 		c, _ := dial(t, addr)
-		fmt.Fprintf(c, putHead+"%s", DefaultMaxValue, strings.Repeat("x", i))
+		fmt.Fprintf(c, putHead+"%s", gate.DefaultMaxValue, strings.Repeat("x", i))
 	}
 	await(t, "all are read", func() bool { return r.b.admitted() == 20 })
-	if n, held := a.inFlight.Load(), a.Requests.Stats().Used; n != 0 || held != 0 {
+	if n, held := r.h.port.Stats().InFlight, r.gate.Memory().Stats().Used; n != 0 || held != 0 {
 		t.Errorf("%d places are taken, %d bytes are held", n, held)
 	}
-	value := strings.Repeat("v", DefaultMaxValue)
+	value := strings.Repeat("v", gate.DefaultMaxValue)
 	c, in := dial(t, addr)
 	fmt.Fprintf(c, putHead+"%s", len(value), value)
 	if got := readAnswer(t, in, "PUT"); got.StatusCode != 204 {
@@ -85,18 +86,18 @@ func TestSlowBodiesHoldNothing(t *testing.T) {
 // When partial bodies fill the memory, a stalled one is evicted as not applied and another client's write
 // succeeds.
 func TestHalfSentBodyGivesWay(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.Requests = intake.New(3*DefaultMaxValue, hurried()) })
-	budget := r.h.(*apiHandler).Requests
+	r := newRig(t, func(o *rigOptions) { o.Memory = intake.New(3*gate.DefaultMaxValue, hurried()) })
+	budget := r.gate.Memory()
 	addr := r.serve(t)
-	half := strings.Repeat("h", DefaultMaxValue/2)
+	half := strings.Repeat("h", gate.DefaultMaxValue/2)
 	var halves []*bufio.Reader
 	for range 3 {
 		c, in := dial(t, addr)
-		fmt.Fprintf(c, putHead+"%s", DefaultMaxValue, half)
+		fmt.Fprintf(c, putHead+"%s", gate.DefaultMaxValue, half)
 		halves = append(halves, in)
 	}
-	await(t, "the memory is full", func() bool { return budget.Stats().Used == 3*(DefaultMaxValue-smallBody) })
-	value := strings.Repeat("v", DefaultMaxValue)
+	await(t, "the memory is full", func() bool { return budget.Stats().Used == 3*(gate.DefaultMaxValue-web.SmallBody) })
+	value := strings.Repeat("v", gate.DefaultMaxValue)
 	await(t, "a whole value comes through", func() bool {
 		c, in := dial(t, addr)
 		defer c.Close()
@@ -136,8 +137,7 @@ func deaf(t *testing.T, addr string) (*net.TCPConn, *bufio.Reader) {
 // the memory.
 func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	const size = 16 << 20 // more than any socket buffers
-	r := newRig(t, func(o *Options) { o.MaxInFlight, o.Answers = 1, intake.New(4*size, hurried()) })
-	a := r.h.(*apiHandler)
+	r := newRig(t, func(o *rigOptions) { o.MaxInFlight, o.Memory = 1, intake.New(4*size, hurried()) })
 	big, small := okReply(object(sibling(1, 1, 1, "", strings.Repeat("v", size)))), okReply(object(sibling(1, 1, 1, "", "small")))
 	r.b.mu.Lock()
 	r.b.reply = func(req *step.Request) *step.Reply {
@@ -150,7 +150,7 @@ func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	addr := r.serve(t)
 	for i := range 4 {
 		deaf(t, addr)
-		await(t, "the answer is on its way", func() bool { return a.Answers.Stats().Used == int64(i+1)*size && a.inFlight.Load() == 0 })
+		await(t, "the answer is on its way", func() bool { return r.gate.Memory().Stats().Used == int64(i+1)*size && r.h.port.Stats().InFlight == 0 })
 	}
 	c, in := dial(t, addr)
 	_, _ = io.WriteString(c, "GET /keys/small HTTP/1.1\r\nHost: n\r\n\r\n")
@@ -164,7 +164,7 @@ func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 		got, err := parseAnswer(in, "GET")
 		return err == nil && got.StatusCode == 200 && len(got.body) == size
 	})
-	if got := a.Answers.Stats().GaveWay; got == 0 || got > 4 {
+	if got := r.gate.Memory().Stats().GaveWay; got == 0 || got > 4 {
 		t.Errorf("%d gave way", got)
 	}
 }
@@ -173,7 +173,7 @@ func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 func TestLargeValuesInParts(t *testing.T) {
 	r := newRig(t)
 	addr := r.serve(t)
-	value := strings.Repeat("0123456789abcdef", DefaultMaxValue/16)
+	value := strings.Repeat("0123456789abcdef", gate.DefaultMaxValue/16)
 	c, in := dial(t, addr)
 	go func() {
 		fmt.Fprintf(c, "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\n\r\n", len(value))

@@ -1,299 +1,201 @@
 package httpapi
 
 import (
-	"encoding/base64"
+	"bufio"
+	"encoding/json"
+	"fmt"
 	"net/http"
-	"strconv"
-	"time"
-
-	"github.com/gorilla/mux"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/batch"
+	"github.com/quoratedb/quorate/node/gate"
+	"github.com/quoratedb/quorate/node/gate/validate"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
-const (
-	// MaxBatch is the maximum number of keys or operations in one request.
-	MaxBatch = 1000
-	// maxBatchBody bounds the JSON of one batch: 24 MiB of values as base64.
-	maxBatchBody = 32 << 20
-	// maxKeysBody fits MaxBatch keys of maximum length with every byte escaped.
-	maxKeysBody = 8 << 20
-	// batchAnswer limits the value bytes that one :get returns. The remaining keys get a retryable error.
-	batchAnswer = 32 << 20
+var (
+	// batchBody fits 24 MiB of values as base64.
+	batchBody = web.BodyRules{MaxBytes: 32 << 20, AllowNull: true}
+	// multiGetBody fits the most keys, of the greatest length, with every byte escaped.
+	multiGetBody = web.BodyRules{MaxBytes: 8 << 20, AllowNull: true}
 )
 
-type multiGetBody struct {
-	Keys   []string `json:"keys"`
-	Keys64 []string `json:"keys64"` // base64url; results follow those of keys
-	Atomic bool     `json:"atomic"`
+// resultsBuffer joins small writes; net/http would send a chunk for every 2 KiB.
+const resultsBuffer = 32 << 10
+
+// batchCall is a :get or a :batch. It implements batch.Operations.
+type batchCall struct {
+	call   *web.Call
+	gate   *gate.Gate
+	bucket *hashring.Bucket
+	ring   *hashring.Ring
+	shared *step.Request // what the headers and the query say, for all operations; not validated
+
+	ops     []protocol.BatchOperation
+	results []protocol.BatchResult
 }
 
-type batchBody struct {
-	Operations []batchOperation `json:"operations"`
-	Atomic     bool             `json:"atomic"`
-}
-
-type batchOperation struct {
-	Op          string  `json:"op"` // put or delete; in an atomic batch also get or check
-	Key         *string `json:"key"`
-	Key64       string  `json:"key64"`
-	Value       *string `json:"value"` // base64
-	ContentType string  `json:"content_type"`
-	TTLMS       *int64  `json:"ttl_ms"` // 0: no expiry; absent: the bucket's default
-	Context     *string `json:"context"`
-	// Strong buckets only: quoted ETags, or *.
-	IfMatch     *string `json:"if_match"`
-	IfNoneMatch *string `json:"if_none_match"`
-	// IdempotencyKey applies to this operation. The default is the header's key plus the operation's
-	// index.
-	IdempotencyKey string `json:"idempotency_key"`
-}
-
-// batchResult is the result that one key or operation would have had as a separate request. Results are in
-// request order.
-type batchResult struct {
-	Key         *string       `json:"key,omitempty"`
-	Key64       string        `json:"key64,omitempty"`
-	Status      int           `json:"status"`
-	ETag        string        `json:"etag,omitempty"`
-	Context     string        `json:"context,omitempty"`
-	Receipt     string        `json:"receipt,omitempty"`
-	Consistency string        `json:"consistency,omitempty"` // the Quorate-Consistency header of a strong read
-	Stale       string        `json:"stale,omitempty"`       // the Quorate-Stale header
-	TTLMS       int64         `json:"ttl_ms,omitempty"`      // the Quorate-TTL header
-	ContentType string        `json:"content_type,omitempty"`
-	Value       []byte        `json:"value,omitzero"`
-	Count       int           `json:"siblings_count,omitempty"` // when above 1
-	Siblings    []siblingJSON `json:"siblings,omitempty"`       // moved here from Problem
-	Problem     *problem      `json:"problem,omitempty"`        // with status 400 and above
-}
-
-type batchReply struct {
-	Results []batchResult `json:"results"`
-}
-
-func (c *call) newBatch(kind protocol.Op) (*batchRun, *render.Fault) {
-	b := &batchRun{c: c, base: step.Request{Op: kind}}
-	name, _ := bucketAction(mux.Vars(c.r)["bucket"])
-	var f *render.Fault
-	if b.base.Bucket, f = parseBucket(name); f != nil {
-		return nil, f
+func (s *Server) multiGet(c *web.Call) *render.Fault {
+	c.SetWrite(false) // it is a POST only because the keys do not fit a URL
+	b, fault := s.parseBatch(c, protocol.OpGet)
+	if fault != nil {
+		return fault
 	}
-	h := c.h
-	if len(h.Values(hdrContext)) > 0 || len(h.Values(hdrReadAfter)) > 0 {
-		return nil, render.Refuse(protocol.InvalidArgument, "a causal token applies to one key, not to a batch")
+	var body protocol.MultiGet
+	if fault := c.DecodeBy(multiGetBody, &body); fault != nil {
+		return fault
 	}
-	if len(h.Values(hdrIfNoneMatch)) > 0 {
-		return nil, render.Refuse(protocol.InvalidArgument, "If-None-Match applies to one key, not to a batch")
-	}
-	if f = parseCommon(h, &b.base, &c.p); f != nil {
-		return nil, f
-	}
-	b.base.OwnerOnly = false // the keys of a batch have many owners
-	c.catchUp(c.p.ring)
-	bucket, ring, f := c.find(b.base.Bucket)
-	if f == nil && bucket.Mode == hashring.Strong && len(h.Values(hdrIfMatch)) > 0 {
-		f = render.Refuse(protocol.InvalidArgument, "If-Match applies to one key, not to a batch; use if_match on each operation")
-	}
-	if f == nil {
-		f = c.parseForBucket(&b.base, bucket, ring)
-	}
-	return b, f
-}
-
-func (c *call) multiGet() {
-	c.write = false // a POST only because the keys do not fit a URL
-	b, f := c.newBatch(protocol.OpGet)
-	var body multiGetBody
-	if f == nil {
-		f = c.decode(&body, maxKeysBody)
-	}
-	n := len(body.Keys) + len(body.Keys64)
-	if f == nil {
-		f = checkBatch(n, "keys")
-	}
-	if f != nil {
-		c.fail(f)
-		return
+	if fault := b.setOperations(getsOf(&body), "keys"); fault != nil {
+		return fault
 	}
 	if body.Atomic {
-		b.atomic(body.gets())
-		return
+		return b.runAtomic()
 	}
-	b.begin(n)
-	b.answer(func(i int) (*step.Request, *render.Fault) {
-		var key *string
-		key64 := ""
-		if i < len(body.Keys) {
-			key = &body.Keys[i]
-		} else {
-			key64 = body.Keys64[i-len(body.Keys)]
-		}
-		b.results[i].Key, b.results[i].Key64 = key, key64
-		req, f := b.request(key, key64)
-		if f == nil {
-			req.ID = randomID()
-		}
-		return req, f
+	b.streamResults(s.newRun(b))
+	return nil
+}
+
+// getsOf returns the keys as the operations of a batch.
+func getsOf(body *protocol.MultiGet) []protocol.BatchOperation {
+	ops := make([]protocol.BatchOperation, 0, len(body.Keys)+len(body.Keys64))
+	for i := range body.Keys {
+		ops = append(ops, protocol.BatchOperation{Op: "get", Key: &body.Keys[i]})
+	}
+	for _, key := range body.Keys64 {
+		ops = append(ops, protocol.BatchOperation{Op: "get", Key64: key})
+	}
+	return ops
+}
+
+func (s *Server) batch(c *web.Call) *render.Fault {
+	b, fault := s.parseBatch(c, protocol.OpPut)
+	if fault != nil {
+		return fault
+	}
+	var body protocol.Batch
+	if fault := c.DecodeBy(batchBody, &body); fault != nil {
+		return fault
+	}
+	if fault := b.setOperations(body.Operations, "operations"); fault != nil {
+		return fault
+	}
+	if body.Atomic {
+		return b.runAtomic()
+	}
+	run := s.newRun(b)
+	run.OrderByKey(func(i int) []byte {
+		key, _ := keyOf(&b.ops[i]) // Request reports the fault
+		return key
 	})
+	run.NextPart(c.Context())
+	return c.JSON(http.StatusOK, protocol.BatchReply{Results: b.results})
 }
 
-func (c *call) batch() {
-	b, f := c.newBatch(protocol.OpPut)
-	var body batchBody
-	if f == nil {
-		f = c.decode(&body, maxBatchBody)
+// parseBatch reads all but the body, and finds the bucket. op says whether the batch reads or writes.
+func (s *Server) parseBatch(c *web.Call, op protocol.Op) (*batchCall, *render.Fault) {
+	name, _ := web.SplitAction(c.Var("bucket"))
+	shared, fault := parseForManyKeys(c, op, name)
+	if fault != nil {
+		return nil, fault
 	}
-	if f == nil {
-		f = checkBatch(len(body.Operations), "operations")
+	if c.HasHeader(web.HeaderContext) || c.HasHeader(web.HeaderReadAfter) {
+		return nil, invalid("a causal token applies to one key, not to a batch")
 	}
-	if f != nil {
-		c.fail(f)
-		return
+	if c.HasHeader(web.HeaderIfNoneMatch) {
+		return nil, invalid("If-None-Match applies to one key, not to a batch")
 	}
-	if body.Atomic {
-		b.atomic(body.Operations)
-		return
+	if fault := parseParameters(c, shared); fault != nil {
+		return nil, fault
 	}
-	b.begin(len(body.Operations))
-	b.largest = 1 // writes return no values
-	b.orderByKey(body.Operations)
-	b.run(0, func(i int) (*step.Request, *render.Fault) { return b.operation(i, &body.Operations[i]) })
-	for i := range body.Operations {
-		b.results[i].Problem.nameRewrittenETag(body.Operations[i].ifMatch())
+	bucket, ring, fault := c.FindSince(shared.Bucket, shared.RingVersion)
+	if fault != nil {
+		return nil, fault
 	}
-	c.json(http.StatusOK, batchReply{b.results})
+	if c.Strong() {
+		if shared.IfMatch != "" {
+			return nil, invalid("If-Match applies to one key, not to a batch; use if_match on each operation")
+		}
+		if fault := refuseVoidParameters(c, shared); fault != nil {
+			return nil, fault
+		}
+	}
+	trial := *shared // a parameter that every operation would refuse fails the whole batch
+	if fault := validate.ForBucket(&trial, bucket, ring); fault != nil {
+		return nil, fault
+	}
+	c.ID() // the operations use it concurrently
+	return &batchCall{call: c, gate: s.gate, bucket: bucket, ring: ring, shared: shared}, nil
 }
 
-func checkBatch(n int, what string) *render.Fault {
-	if n == 0 || n > MaxBatch {
-		return render.Refuse(protocol.InvalidArgument, "a batch must have 1 to "+strconv.Itoa(MaxBatch)+" "+what+"; this one has "+strconv.Itoa(n))
+// setOperations takes the operations of the body. what names them in an error.
+func (b *batchCall) setOperations(ops []protocol.BatchOperation, what string) *render.Fault {
+	if len(ops) == 0 || len(ops) > validate.MaxBatch {
+		return invalid(fmt.Sprintf("a batch must have 1 to %d %s; this one has %d", validate.MaxBatch, what, len(ops)))
+	}
+	b.call.Visit.Charge(len(ops)-1, 0) // each key counts as a request, and the call itself was one
+	b.ops = ops
+	b.results = make([]protocol.BatchResult, len(ops))
+	for i := range ops {
+		b.clearResult(i)
 	}
 	return nil
 }
 
-// request returns the request for one key, with the batch's shared parameters.
-func (b *batchRun) request(key *string, key64 string) (*step.Request, *render.Fault) {
-	req := b.base
-	var f *render.Fault
-	if req.Key, f = jsonKey(key, key64); f != nil {
-		return nil, f
-	}
-	return &req, b.c.permitOne(&req)
+func (s *Server) newRun(b *batchCall) *batch.Run {
+	return batch.New(batch.Config{
+		Visit:     &b.call.Visit,
+		Now:       s.gate.Now,
+		RoundTrip: s.opts.RoundTrip(),
+		Count:     len(b.ops),
+		Reads:     !b.shared.Op.Writes(),
+		Started:   b.call.Started(),
+		Timeout:   b.shared.Timeout,
+	}, b)
 }
 
-func (b *batchRun) operation(i int, o *batchOperation) (*step.Request, *render.Fault) {
-	b.results[i].Key, b.results[i].Key64 = o.Key, o.Key64
-	req, f := b.request(o.Key, o.Key64)
-	if f != nil {
-		return nil, f
-	}
-	if f = b.fill(req, o); f != nil {
-		return nil, f
-	}
-	if b.c.strong() {
-		return req, b.strong(i, req, o)
-	}
-	if o.IfMatch != nil || o.IfNoneMatch != nil {
-		return nil, render.NeedsStrong()
-	}
-	if o.Context != nil {
-		if req.Context, f = contextJSON(*o.Context); f != nil {
-			return nil, f
+// streamResults reads the keys and sends the response in parts.
+func (b *batchCall) streamResults(run *batch.Run) {
+	answer := &b.call.Answer
+	answer.Open()
+	for {
+		part := run.NextPart(b.call.Context())
+		began := b.gate.Now()
+		delivered := answer.Deliver(part.ValueBytes, func() error { return b.writePart(part) })
+		if !delivered || run.Done() {
+			return
 		}
-		req.HasContext = true
+		refusal := answer.Resume()
+		run.Resume(b.gate.Now().Sub(began), refusal)
 	}
-	key := b.key(i, o)
-	switch req.ID = randomID(); {
-	case key == "":
-	case !protocol.ValidIdempotencyKey(key):
-		return nil, render.Refuse(protocol.InvalidArgument, "idempotency_key must be a UUIDv7 or UNIX_MS-RANDOM, at most 256 characters")
-	default:
-		req.ID = render.HashID(key)
-		render.BindID(req, key)
-	}
-	return req, nil
 }
 
-// key returns the idempotency key of an operation, or "" if it has none.
-func (b *batchRun) key(i int, o *batchOperation) string {
-	if o.IdempotencyKey != "" {
-		return o.IdempotencyKey
+// writePart writes a part of a protocol.BatchReply.
+func (b *batchCall) writePart(part batch.Part) error {
+	answer := &b.call.Answer
+	out := bufio.NewWriterSize(answer, resultsBuffer) // it keeps its first error for Flush
+	if part.From == 0 {
+		answer.Begin(web.TypeJSON)
+		_, _ = out.WriteString(`{"results":[`)
 	}
-	if key := b.c.h.Values(hdrIdempotencyKey); len(key) > 0 {
-		return render.BatchKey(key[0], i)
-	}
-	return ""
-}
-
-// fill validates an operation and sets its value, content type and TTL in req.
-func (b *batchRun) fill(req *step.Request, o *batchOperation) *render.Fault {
-	switch o.Op {
-	case "delete":
-		if o.Value != nil || o.ContentType != "" || o.expires() {
-			return render.Refuse(protocol.InvalidArgument, "a delete must not have a value, content_type or ttl_ms")
+	encoder := json.NewEncoder(out)
+	for i := part.From; i < part.To; i++ {
+		if i > 0 {
+			_ = out.WriteByte(',')
 		}
-		req.Op = protocol.OpDelete
-		return nil
-	case "put":
-	default:
-		return render.Refuse(protocol.InvalidArgument, "op must be put or delete")
-	}
-	if o.Value == nil {
-		return render.Refuse(protocol.InvalidArgument, "a put needs a value, as base64")
-	}
-	value, err := base64.StdEncoding.DecodeString(*o.Value)
-	switch {
-	case err != nil:
-		return render.Refuse(protocol.InvalidArgument, "value is not base64")
-	case len(value) > b.c.a.MaxValue:
-		return render.TooLarge(int64(len(value)), b.c.a.MaxValue)
-	case len(o.ContentType) > protocol.MaxContentType || !printable(o.ContentType):
-		return render.Refuse(protocol.InvalidArgument, "content_type must be at most 256 printable characters")
-	case o.TTLMS == nil:
-	case *o.TTLMS == 0:
-		req.TTL = step.Forever
-	case *o.TTLMS < 0 || *o.TTLMS > render.MaxTTL.Milliseconds():
-		return render.Refuse(protocol.InvalidArgument, "ttl_ms must be between 1 ms and 100 years, or 0 for no expiry")
-	default:
-		req.TTL = time.Duration(*o.TTLMS) * time.Millisecond
-	}
-	if req.ContentType = o.ContentType; req.ContentType == "" {
-		req.ContentType = protocol.TypeOctets
-	}
-	req.Value, req.Sum = value, protocol.Checksum(value)
-	return nil
-}
-
-// ifMatch returns the operation's if_match, or "" if it has none.
-func (o *batchOperation) ifMatch() string {
-	if o.IfMatch == nil {
-		return ""
-	}
-	return *o.IfMatch
-}
-
-// expires reports whether the operation sets an expiry.
-func (o *batchOperation) expires() bool { return o.TTLMS != nil && *o.TTLMS != 0 }
-
-// printable reports whether text is printable ASCII, and so safe as a header value.
-func printable(text string) bool {
-	for i := range len(text) {
-		if text[i] < ' ' || text[i] > '~' {
-			return false
+		if err := encoder.Encode(&b.results[i]); err != nil {
+			return err
 		}
+		b.clearResult(i) // frees the value
 	}
-	return true
-}
-
-func contextJSON(token string) (version.Context, *render.Fault) {
-	ctx, err := version.ParseContext(token)
-	if err != nil {
-		return ctx, render.Refuse(protocol.ContextInvalid, err.Error())
+	if part.To == len(b.results) {
+		_, _ = out.WriteString("]}\n")
+		return out.Flush()
 	}
-	return ctx, nil
+	if err := out.Flush(); err != nil {
+		return err
+	}
+	return answer.Flush()
 }

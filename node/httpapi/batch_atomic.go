@@ -4,121 +4,100 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// atomic runs a batch as one request. It has a result for each operation if it succeeds, and otherwise one
-// problem.
-func (b *batchRun) atomic(ops []batchOperation) {
-	c, req := b.c, b.base
-	if !c.strong() {
-		c.fail(render.Refuse(protocol.AtomicNeedsTag, "an atomic batch needs a strong bucket that was created with tags"))
-		return
+// runAtomic runs a batch as one request. It has a result for each operation if it succeeds, and otherwise one problem.
+func (b *batchCall) runAtomic() *render.Fault {
+	c := b.call
+	if !c.Strong() {
+		return render.Refuse(protocol.AtomicNeedsTag, "an atomic batch needs a strong bucket that was created with tags")
 	}
-	b.begin(len(ops))
-	steps := make([]step.Request, len(ops))
-	for i := range ops {
-		b.results[i].Key, b.results[i].Key64 = ops[i].Key, ops[i].Key64
-		if f := b.step(&steps[i], &ops[i]); f != nil {
-			f.Detail = "operation " + strconv.Itoa(i) + ": " + f.Detail
-			c.failAt(f, ops, i)
-			return
+	steps := make([]step.Request, len(b.ops))
+	for i := range steps {
+		if fault := b.parseStep(&b.ops[i], &steps[i]); fault != nil {
+			fault.Detail = "operation " + strconv.Itoa(i) + ": " + fault.Detail
+			return b.failAt(i, fault)
 		}
+	}
+	req := b.shared
+	if fault := c.Visit.Bind(req, b.bucket, b.ring); fault != nil {
+		return fault
 	}
 	req.Atomic(steps)
-	if c.write = req.IsWrite(); !c.write {
+	c.SetWrite(req.IsWrite())
+	if !req.IsWrite() {
 		req.StrongID = strong.RequestID{}
 	}
-	switch rep := c.do(c.ctx, &req); {
-	case rep.Code == protocol.OK:
-		for i := range steps {
-			b.showStep(i, &steps[i], rep)
+
+	rep := c.Do(req)
+	if fault := render.FromReply(rep); fault != nil {
+		if rep.Strong == nil {
+			return fault
 		}
-		c.json(http.StatusOK, batchReply{b.results})
-	case rep.Strong != nil:
-		c.failAt(render.FromReply(rep), ops, int(rep.Strong.Count))
-	default:
-		c.fail(render.FromReply(rep))
+		return b.failAt(int(rep.Strong.Count), fault)
 	}
+	for i := range steps {
+		b.showStep(i, &steps[i], rep)
+	}
+	return c.JSON(http.StatusOK, protocol.BatchReply{Results: b.results})
 }
 
-// step validates one operation of an atomic batch and fills in its step.
-func (b *batchRun) step(req *step.Request, o *batchOperation) (f *render.Fault) {
-	*req = step.Request{Op: protocol.OpPut, Bucket: b.base.Bucket}
-	if req.Key, f = jsonKey(o.Key, o.Key64); f != nil {
-		return f
+// parseStep fills in a step from an operation, and has the gate validate it.
+func (b *batchCall) parseStep(op *protocol.BatchOperation, req *step.Request) *render.Fault {
+	req.Bucket = b.bucket.Name
+	if fault := parseOperation(op, req); fault != nil {
+		return fault
 	}
-	switch o.Op {
-	case "put", "delete":
-		f = b.fill(req, o)
-	case "get", "check":
-		if req.Op = protocol.OpGet; o.Op == "check" {
-			req.Op = protocol.OpCheck
-		}
-		if o.Value != nil || o.ContentType != "" || o.expires() {
-			f = render.Refuse(protocol.InvalidArgument, "a "+o.Op+" must not have a value, content_type or ttl_ms")
-		}
-	default:
-		f = render.Refuse(protocol.InvalidArgument, "op must be put, delete, get or check")
+	if op.IdempotencyKey != "" {
+		return invalid("an atomic batch has one idempotency key, in the Idempotency-Key header")
 	}
-	if f != nil {
-		return f
+	if req.Op == protocol.OpCheck && req.IfMatch == "" && req.IfNoneMatch == "" {
+		return invalid("a check needs if_match or if_none_match")
 	}
-	a, f := o.strongParams()
-	switch {
-	case f != nil:
-		return f
-	case o.IdempotencyKey != "":
-		return render.Refuse(protocol.InvalidArgument, "an atomic batch has one idempotency key, in the Idempotency-Key header")
-	case o.Op == "check" && a.IfMatch == "" && a.IfNoneMatch == "":
-		return render.Refuse(protocol.InvalidArgument, "a check needs if_match or if_none_match")
+	if fault := b.call.Visit.Check(req); fault != nil {
+		return fault
 	}
-	if f = a.FillStep(req); f != nil {
-		return f
+	if fault := validate.Step(req); fault != nil {
+		return fault
 	}
-	return b.c.permit(req)
+	return b.complete(req)
 }
 
 // showStep records the result of step i of a batch that has succeeded.
-func (b *batchRun) showStep(i int, req *step.Request, rep *step.Reply) {
-	res, s := &b.results[i], rep.Strong
+func (b *batchCall) showStep(i int, req *step.Request, rep *step.Reply) {
+	result := &b.results[i]
+	var fault *render.Fault
 	switch {
 	case req.Op == protocol.OpCheck:
-		res.Status = http.StatusNoContent
-	case req.Op != protocol.OpGet:
-		b.showStrong(res, req, rep)
-	case s.Again && s.Values[i] == nil:
-		b.fail(res, render.Refuse(protocol.Conflict, "an earlier attempt has applied the batch, and what it read of this key is no longer known"))
+		result.Status = http.StatusNoContent
+	case req.Op.Writes():
+		fault = showStrongResult(result, req, rep)
+	case rep.Strong.Again && rep.Strong.Values[i] == nil:
+		fault = render.Refuse(protocol.Conflict, "an earlier attempt has applied the batch, and what it read of this key is no longer known")
 	default:
-		b.showStrong(res, req, &step.Reply{Strong: &step.StrongReply{Value: s.Values[i], TTL: step.Remaining(s.Values[i].Expiry(), rep.LatestMS)}})
+		value := rep.Strong.Values[i]
+		read := &step.StrongReply{Value: value, TTL: step.Remaining(value.Expiry(), rep.LatestMS)}
+		fault = showStrongResult(result, req, &step.Reply{Strong: read})
 	}
-	if res.Problem != nil {
-		res.Problem.Outcome = "" // the batch has been applied
+	if fault != nil {
+		b.Refused(i, fault)
+		result.Problem.Outcome = "" // the batch has been applied
 		return
 	}
-	res.Receipt = rep.Receipt.String()
+	result.Receipt = rep.Receipt.String()
 }
 
-// failAt answers with a problem that names the operation which caused it.
-func (c *call) failAt(f *render.Fault, ops []batchOperation, operation int) {
-	p := c.problem(f)
-	if operation >= 0 && operation < len(ops) {
-		p.nameRewrittenETag(ops[operation].ifMatch())
+// failAt responds with a problem that names the operation which caused it.
+func (b *batchCall) failAt(i int, fault *render.Fault) *render.Fault {
+	if i < 0 || i >= len(b.ops) { // the number has come from another node
+		return fault
 	}
-	p.Operation = &operation
-	c.failWith(f, p)
-}
-
-// gets returns the keys as the operations of a batch.
-func (m *multiGetBody) gets() (ops []batchOperation) {
-	for i := range m.Keys {
-		ops = append(ops, batchOperation{Op: "get", Key: &m.Keys[i]})
-	}
-	for _, key := range m.Keys64 {
-		ops = append(ops, batchOperation{Op: "get", Key64: key})
-	}
-	return ops
+	problem := b.problem(i, fault)
+	problem.Operation = &i
+	return b.call.FailWith(fault, problem)
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -21,7 +22,7 @@ func TestAtomicResults(t *testing.T) {
 		r := newStrongRig(t)
 		r.b.answer(strongReply(&step.StrongReply{Version: strongVersion(9), Again: again, Values: []*strong.Value{3: held(4, "x").Strong.Value, 4: nil}}))
 		var got []string
-		for _, res := range decodeInto[batchReply](t, r.want(200, "", "POST", "/v1/kv/s:batch", mixedBatch, "Idempotency-Key: 1600000000000-all")).Results {
+		for _, res := range decodeInto[protocol.BatchReply](t, r.want(200, "", "POST", "/v1/kv/s:batch", mixedBatch, "Idempotency-Key: 1600000000000-all")).Results {
 			got = append(got, fmt.Sprintf("%d %s %s", res.Status, res.ETag, res.Value))
 			if res.Problem != nil && res.Problem.Outcome != "" {
 				t.Errorf("a get of an applied batch has the outcome %s", res.Problem.Outcome)
@@ -41,7 +42,7 @@ func TestInvalidAtomicOperations(t *testing.T) {
 	r := newStrongRig(t)
 	for _, op := range []string{`"op":"increment"`, `"op":"get","value":""`, `"op":"check"`, `"op":"delete","idempotency_key":"1700000000000-own"`, `"op":"get","if_match":"x"`} {
 		a := r.want(400, "invalid_argument", "POST", "/v1/kv/s:batch", `{"atomic":true,"operations":[{"op":"delete","key":"{t}a"},{"key":"{t}b",`+op+`}]}`)
-		if p := decodeInto[problem](t, a); p.Operation == nil || *p.Operation != 1 || len(r.b.requests()) != 0 {
+		if p := decodeInto[protocol.Problem](t, a); p.Operation == nil || *p.Operation != 1 || len(r.b.requests()) != 0 {
 			t.Errorf("%s: %s", op, a.body)
 		}
 	}

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/batch"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const multiGetHead = "POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nQuorate-Timeout: 60s\r\nContent-Length: %d\r\n\r\n%s"
@@ -22,7 +24,7 @@ func (r *rig) bigValues(n int) {
 }
 
 func keysBody(n int) string {
-	b, _ := json.Marshal(multiGetBody{Keys: strings.Fields(strings.Repeat("k ", n)), Keys64: []string{}})
+	b, _ := json.Marshal(protocol.MultiGet{Keys: strings.Fields(strings.Repeat("k ", n)), Keys64: []string{}})
 	return string(b)
 }
 
@@ -30,21 +32,20 @@ func keysBody(n int) string {
 // in-flight slot.
 func TestMultiGetHoldsOnePart(t *testing.T) {
 	const size, keys = 1 << 20, 24
-	r := newRig(t, func(o *Options) { o.MaxInFlight = 1 })
+	r := newRig(t, func(o *rigOptions) { o.MaxInFlight = 1 })
 	r.bigValues(size)
-	a := r.h.(*apiHandler)
 	c, in := dial(t, r.serve(t))
 	body := keysBody(keys)
 	fmt.Fprintf(c, multiGetHead, len(body), body)
 	if head, err := in.Peek(12); err != nil || string(head) != "HTTP/1.1 200" {
 		t.Fatal(string(head), err)
 	}
-	await(t, "the request has left its place", func() bool { return a.inFlight.Load() == 0 && a.Answers.Stats().Used > 0 })
-	if held, n := a.Answers.Stats().Used, len(r.b.requests()); held > batchPart || n*size > 2*batchPart { // sockets hold some as well
+	await(t, "the request has left its place", func() bool { return r.h.port.Stats().InFlight == 0 && r.gate.Memory().Stats().Used > 0 })
+	if held, n := r.gate.Memory().Stats().Used, len(r.b.requests()); held > batch.PartBytes || n*size > 2*batch.PartBytes { // sockets hold some as well
 		t.Errorf("%d bytes are charged, %d values were read", held, n)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
-	results := decodeInto[batchReply](t, readAnswer(t, in, "POST")).Results
+	results := decodeInto[protocol.BatchReply](t, readAnswer(t, in, "POST")).Results
 	for i, x := range results {
 		if x.Status != 200 || len(x.Value) != size {
 			t.Errorf("result %d: %d with %d bytes", i, x.Status, len(x.Value))
@@ -53,16 +54,15 @@ func TestMultiGetHoldsOnePart(t *testing.T) {
 	if len(results) != keys {
 		t.Errorf("%d results", len(results))
 	}
-	await(t, "nothing is held", func() bool { return a.Answers.Stats().Used == 0 })
+	await(t, "nothing is held", func() bool { return r.gate.Memory().Stats().Used == 0 })
 }
 
 // When response memory is short, a :get returns the values that fit and a retryable error for the rest.
 func TestMultiGetWithoutRoom(t *testing.T) {
 	const size = 1 << 20
-	r := newRig(t, func(o *Options) { o.Answers = intake.New(5*size, nil) })
+	r := newRig(t, func(o *rigOptions) { o.Memory = intake.New(5*size, nil) })
 	r.bigValues(size)
-	a := r.h.(*apiHandler)
-	busy := a.Answers.Open(func() { t.Error("it is being worked on, and had to give way") })
+	busy := r.gate.Memory().Open(func() { t.Error("it is being worked on, and had to give way") })
 	defer busy.Close()
 	busy.Complete()
 	if err := busy.Grow(3 * size); err != nil {
@@ -70,7 +70,7 @@ func TestMultiGetWithoutRoom(t *testing.T) {
 	}
 	got := r.raw("POST", "/v1/kv/default:get", keysBody(12))
 	ok, full := 0, 0
-	for _, x := range decodeInto[batchReply](t, got).Results {
+	for _, x := range decodeInto[protocol.BatchReply](t, got).Results {
 		if x.Status == 200 {
 			ok++
 		} else if x.Status == 503 && x.Problem.Retryable {
@@ -85,9 +85,9 @@ func TestMultiGetWithoutRoom(t *testing.T) {
 // When the operations were carried out and there is no memory for the answer, the client
 // must not be told that nothing was written (S14).
 func TestBatchWithoutRoomForItsAnswer(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.Answers = intake.New(1, nil) })
 	const puts = 200
 	body := `{"operations":[` + strings.Repeat(`{"op":"put","key":"k","value":""},`, puts-1) + `{"op":"put","key":"k","value":""}]}`
+	r := newRig(t, func(o *rigOptions) { o.Memory = intake.New(int64(len(body)), nil) }) // only the body fits
 	a := r.want(500, "internal", "POST", "/v1/kv/default:batch", body)
 	if n := len(r.b.requests()); n != puts || a.problem(t).Outcome != "unknown" {
 		t.Errorf("%d writes reached the backend: %s", n, a.body)

@@ -35,13 +35,13 @@ func (rewound) Close() error { return nil }
 
 // hotCall runs one route without mux, as mux would call it.
 func hotCall(t testing.TB, method string) (run func(), d *discard) {
-	h := New(newBenchBackend(t), Options{}).(*apiHandler)
+	h := newBenchRig(t).h
 	req := httptest.NewRequest(method, "/v1/kv/default/some-key-of-usual-length", nil)
 	req.Header.Set("Content-Type", "application/octet-stream")
 	req.Header.Set("Accept-Encoding", "gzip")
 	req.Header.Set("User-Agent", "bench")
 	var match mux.RouteMatch
-	if !h.mux.Match(req, &match) {
+	if !h.router.Match(req, &match) {
 		t.Fatal("no route")
 	}
 	req = mux.SetURLVars(req, match.Vars)
@@ -62,6 +62,11 @@ func hotCall(t testing.TB, method string) (run func(), d *discard) {
 type benchBackend struct {
 	*fakeBackend
 	got, put *step.Reply
+}
+
+func newBenchRig(t testing.TB) *rig {
+	b := newBenchBackend(t)
+	return rigOn(t, b.fakeBackend, func(o *rigOptions) { o.Backend = b })
 }
 
 func newBenchBackend(t testing.TB) benchBackend {
@@ -113,7 +118,7 @@ func BenchmarkPutOwnCode(b *testing.B) { benchmarkHot(b, "PUT") }
 
 // With mux, without net/http.
 func BenchmarkGetWithRouter(b *testing.B) {
-	h := New(newBenchBackend(b), Options{})
+	h := newBenchRig(b).h
 	req := httptest.NewRequest("GET", "/v1/kv/default/some-key-of-usual-length", nil)
 	d := &discard{}
 	b.ReportAllocs()

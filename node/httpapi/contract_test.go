@@ -20,6 +20,7 @@ import (
 	"github.com/getkin/kin-openapi/routers/gorillamux"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -59,7 +60,7 @@ var loadContract = sync.OnceValues(func() (*contract, error) {
 			doc.Paths.Set(routed, item)
 		}
 	}
-	openapi3filter.RegisterBodyDecoder(typeNDJSON, decodeLines)
+	openapi3filter.RegisterBodyDecoder(web.TypeNDJSON, decodeLines)
 	for _, kind := range []string{"text/html", "text/css", "text/javascript", "image/svg+xml"} {
 		openapi3filter.RegisterBodyDecoder(kind, openapi3filter.PlainBodyDecoder)
 	}

@@ -40,13 +40,6 @@ func TestOddJSONChangesNothing(t *testing.T) {
 	if r.b.asked != nil {
 		t.Errorf("repairs were started: %v", r.b.asked)
 	}
-	// The decoder folds the long s to s.
-	if why := checkMembers([]byte(`{"partitions":[1],"partition\u017f":[]}`), true); why == "" {
-		t.Error("a member that is there twice, in letters that the decoder takes for the same")
-	}
-	if why := checkMembers([]byte(`{"operations":[{"op":"delete","key":"a\\\"b\\","value":null , "context":null},{"op":"put"}]}`), true); why != "" {
-		t.Errorf("null in a batch, where it is the same as none: %s", why)
-	}
 }
 
 func TestRing(t *testing.T) {
@@ -82,7 +75,7 @@ func TestInspect(t *testing.T) {
 		{Store: testSID(3), State: step.Unreachable},
 		{Store: testSID(4), State: step.TombstoneState, Hash: 7, Fallback: true},
 	}})
-	got := decodeInto[inspectJSON](t, r.want(200, "", "GET", "/v1/inspect/default/a/b", ""))
+	got := decodeInto[protocol.Inspection](t, r.want(200, "", "GET", "/v1/inspect/default/a/b", ""))
 	if got.Key != "a/b" || got.Partition != 5 || got.Epoch != 2 || len(got.Replicas) != 4 {
 		t.Fatalf("%+v", got)
 	}
@@ -98,7 +91,7 @@ func TestInspect(t *testing.T) {
 	if req := r.b.last(t); req.Op != protocol.OpInspect || string(req.Key) != "a/b" {
 		t.Errorf("%+v", req)
 	}
-	got = decodeInto[inspectJSON](t, r.want(200, "", "GET", "/v1/inspect/default?key64=_w", ""))
+	got = decodeInto[protocol.Inspection](t, r.want(200, "", "GET", "/v1/inspect/default?key64=_w", ""))
 	if got.Key64 != "_w" || got.Key != "\uFFFD" {
 		t.Errorf("%+v", got)
 	}

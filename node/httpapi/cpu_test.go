@@ -22,27 +22,19 @@ const benchServerEnv = "QUORATE_HTTP_BENCH_SERVER"
 // benchT lets a helper of tests run outside of one.
 type benchT struct{ testing.TB }
 
+func (benchT) Cleanup(func())    {}
 func (benchT) Helper()           {}
 func (benchT) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
 
 // benchServer serves until its standard input is closed.
 func benchServer(on string) {
-	b := newBenchBackend(benchT{})
-	h := New(b, Options{Registerer: b.reg})
-	var s listening = NewServer(h)
-	if on == viaNet {
-		s = netServer(h)
-	}
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		panic(err)
 	}
-	fmt.Println(ln.Addr())
-	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin)
-		os.Exit(0)
-	}()
-	_ = s.Serve(ln)
+	newBenchRig(benchT{}).serveOn(benchT{}, l, on)
+	fmt.Println(l.Addr())
+	_, _ = io.Copy(io.Discard, os.Stdin)
 }
 
 // BenchmarkServerCPU gives the processor time of a request in a server of its own,
@@ -157,22 +149,12 @@ func TestLoopAllocations(t *testing.T) {
 	if transport != viaLoop {
 		return
 	}
-	s := NewServer(New(newBenchBackend(t), Options{}))
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan error, 1)
-	go func() { done <- s.Serve(ln) }()
-	defer func() {
-		_ = s.Close()
-		<-done
-	}()
+	addr := newBenchRig(t).serve(t)
 	for _, c := range []struct {
 		method string
 		most   float64
 	}{{"GET", 6}, {"PUT", 7}} {
-		conn, _ := dial(t, ln.Addr().String())
+		conn, _ := dial(t, addr)
 		text := []byte(benchText(c.method))
 		room := make([]byte, 4<<10)
 		once := func() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -142,7 +143,7 @@ func checkProblem(t *testing.T, c protocol.Code, a *answer) {
 	if p.Type != "urn:quorate:error:"+row.Name || p.Detail == "" || p.Instance != "urn:quorate:request:"+a.Header.Get("Quorate-Request-Id") {
 		t.Errorf("%s: %+v", row.Name, p)
 	}
-	if a.Header.Get("Content-Type") != typeProblem || a.Header.Get("Quorate-Served-By") == "" {
+	if a.Header.Get("Content-Type") != web.TypeProblem || a.Header.Get("Quorate-Served-By") == "" {
 		t.Errorf("%s: headers %v", row.Name, a.Header)
 	}
 	if row.Status == 503 || row.Status == 429 {
@@ -224,7 +225,7 @@ func TestProblemMembers(t *testing.T) {
 	}
 	q := p.Quorum
 	if q.N != 3 || q.Need != 2 || q.Acks != 1 || q.Owners != 1 || q.Fallbacks != 0 || len(q.Failed) != 2 ||
-		q.Failed[0] != (problemFailed{"n3", "timeout"}) || q.Failed[1] != (problemFailed{testSID(77).String(), "unreachable"}) {
+		q.Failed[0] != (protocol.ProblemReplica{"n3", "timeout"}) || q.Failed[1] != (protocol.ProblemReplica{testSID(77).String(), "unreachable"}) {
 		t.Errorf("%+v", q)
 	}
 	rep = failure(protocol.QuorumUnavailable, true)

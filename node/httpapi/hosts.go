@@ -50,14 +50,13 @@ func (h hosts) allow(host string) bool {
 	return h[name] || strings.HasSuffix(name, ".localhost")
 }
 
-// checkHost rejects a request with a disallowed Host. Probes are exempt: load balancers use arbitrary
+// check refuses a request with a disallowed Host. Probes are exempt: load balancers use arbitrary
 // names, and probes reveal nothing sensitive.
-func (a *apiHandler) checkHost(w http.ResponseWriter, r *http.Request) bool {
-	if a.hosts.allow(r.Host) || r.URL.Path == "/livez" || r.URL.Path == "/readyz" {
-		return true
+func (h hosts) check(r *http.Request) *render.Fault {
+	isProbe := r.URL.Path == "/livez" || r.URL.Path == "/readyz"
+	if isProbe || h.allow(r.Host) {
+		return nil
 	}
-	c := a.newCall(w, r, &operation{name: opOther})
-	c.fail(render.Refuse(protocol.PermissionDenied, fmt.Sprintf("requests for the host %.253q are not allowed; add it to the node's --allowed-hosts", r.Host)))
-	c.finish()
-	return false
+	return render.Refuse(protocol.PermissionDenied,
+		fmt.Sprintf("requests for the host %.253q are not allowed; add it to the node's --allowed-hosts", r.Host))
 }

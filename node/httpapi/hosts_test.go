@@ -10,7 +10,7 @@ func TestHostsThatAreNotAllowed(t *testing.T) {
 	if transport == viaHandler {
 		return // its requests have a fixed Host
 	}
-	r := newRig(t, func(o *Options) { o.AllowedHosts, o.Profile = []string{"Store.example"}, true })
+	r := newRig(t, func(o *rigOptions) { o.AllowedHosts, o.Profile = []string{"Store.example"}, true })
 	addr := r.serve(t)
 	ask := func(in, host string) *answer {
 		t.Helper()

@@ -2,160 +2,173 @@ package httpapi
 
 import (
 	"net/http"
+	"strings"
 
-	"github.com/gorilla/mux"
-
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/gate/validate"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// data parses a single-key request. The core request is not pooled, because the core may keep it after
-// replying.
-func (c *call) data(kind protocol.Op) (*step.Request, *render.Fault) {
-	req := &step.Request{Op: kind, Bucket: hashring.DefaultBucket, ID: c.id}
-	bucket, key, named := c.address()
-	if named {
-		var f *render.Fault
-		if req.Bucket, f = parseBucket(bucket); f != nil {
-			return nil, f
+// get serves GET and HEAD.
+func get(c *web.Call) *render.Fault {
+	req, fault := prepare(c, protocol.OpGet)
+	if fault != nil {
+		return fault
+	}
+	rep := c.Do(req)
+	if c.Strong() {
+		return showStrongRead(c, req, rep)
+	}
+	return showEventualRead(c, req, rep)
+}
+
+func showEventualRead(c *web.Call, req *step.Request, rep *step.Reply) *render.Fault {
+	var scratch render.Scratch
+	view, fault := render.Present(rep, rep.AtMS, req.IfNoneMatch, req.Newest, &scratch)
+	if fault != nil {
+		return fault
+	}
+	h := c.Headers()
+	h.EventualETag(view.Hash)
+	if view.Siblings > 1 {
+		h.Number(web.HeaderSiblings, uint64(view.Siblings))
+	}
+	if view.Status == http.StatusNotModified {
+		h.NoSniff()
+		return c.Reply(view.Status, h, rep, nil)
+	}
+	h.Value(render.ContentTypeOf(view.Value), len(view.Value.Value))
+	return c.Reply(view.Status, h, rep, view.Value.Value)
+}
+
+func showStrongRead(c *web.Call, req *step.Request, rep *step.Reply) *render.Fault {
+	view, fault := render.PresentStrong(rep, req.IfMatch, req.IfNoneMatch)
+	if fault != nil {
+		return fault
+	}
+	h := c.Headers()
+	h.VersionETag(view.Version)
+	if view.Status == http.StatusNotModified {
+		h.NoSniff()
+		return c.Reply(view.Status, h, rep, nil)
+	}
+	h.Value(render.StrongContentType(view.Value), len(view.Value.Data))
+	return c.Reply(view.Status, h, rep, view.Value.Data)
+}
+
+func (s *Server) put(c *web.Call) *render.Fault {
+	req, fault := s.parsePut(c)
+	if fault != nil {
+		return fault
+	}
+	return showWrite(c, req, c.Do(req))
+}
+
+// parsePut reads the body last, so that a request which is refused anyway need not be uploaded.
+func (s *Server) parsePut(c *web.Call) (*step.Request, *render.Fault) {
+	req, fault := prepare(c, protocol.OpPut)
+	if fault != nil {
+		return nil, fault
+	}
+	contentType, _, fault := c.SingleHeader(web.HeaderContentType)
+	if fault != nil {
+		return nil, fault
+	}
+	if len(contentType) > protocol.MaxContentType {
+		return nil, validate.ContentType(contentType)
+	}
+	req.ContentType = detach(contentType)
+	req.Value, fault = c.Value(s.gate.MaxValue())
+	if fault != nil {
+		return nil, fault
+	}
+	if fault := s.gate.CheckValue(req); fault != nil {
+		return nil, fault
+	}
+	c.SetID(req.ID) // with an idempotency key, it now covers the value
+	return req, nil
+}
+
+// commonTypes are content types that values share, instead of each having a copy.
+var commonTypes = [...]string{protocol.TypeOctets, web.TypeJSON, "text/plain", "text/plain; charset=utf-8", web.TypeForm}
+
+// detach returns a content type that can be stored with a value without keeping the request's head alive.
+func detach(contentType string) string {
+	for _, common := range commonTypes {
+		if contentType == common {
+			return common
 		}
 	}
-	var f *render.Fault
-	if req.Key, f = parseKey(key, &c.q); f != nil {
-		return nil, f
-	}
-	if f = c.permit(req); f != nil {
-		return nil, f
-	}
-	if f = parseCommon(c.h, req, &c.p); f != nil {
-		return nil, f
-	}
-	c.catchUp(c.p.ring)
-	b, ring, f := c.find(req.Bucket)
-	if f == nil {
-		f = c.parseForBucket(req, b, ring)
-	}
-	if f != nil {
-		return nil, f
-	}
-	req.Bucket = b.Name // do not keep the request head alive
-	return req, c.checkQueue(req)
+	return strings.Clone(contentType)
 }
 
-// address returns the bucket and key from the path, still escaped. named is false on the default bucket's
-// routes.
-func (c *call) address() (bucket, key string, named bool) {
-	if c.x != nil {
-		bucket, key, named, _ = splitPath(c.x.Path())
-		return bucket, key, named
-	}
-	vars := mux.Vars(c.r)
-	bucket, named = vars["bucket"]
-	return bucket, vars["key"], named
-}
-
-// get serves GET and HEAD; the server leaves the body of a HEAD out.
-func (c *call) get() {
-	req, f := c.data(protocol.OpGet)
-	if f != nil {
-		c.fail(f)
-		return
-	}
-	rep := c.do(c.ctx, req)
-	c.showRead(rep)
-}
-
-func (c *call) put() {
-	req, f := c.data(protocol.OpPut)
-	if f == nil {
-		f = checkRepresentation(c.h)
-	}
-	if f == nil {
-		req.ContentType, f = contentType(c.h)
-	}
-	if f == nil {
-		req.Value, f = c.body(c.a.MaxValue)
-	}
-	if f == nil {
-		f = checkDigest(c.h, req.Value)
-	}
-	if f != nil {
-		c.fail(f)
-		return
-	}
-	req.Sum = protocol.Checksum(req.Value)
-	c.bindID(req)
-	c.in = len(req.Value)
-	c.showWrite(req, c.do(c.ctx, req))
-}
-
-func (c *call) del() {
-	req, f := c.data(protocol.OpDelete)
-	if f == nil && c.length != 0 {
-		f = render.Refuse(protocol.InvalidArgument, "a DELETE must not have a body")
-	}
-	if f != nil {
-		c.fail(f)
-		return
-	}
-	c.bindID(req)
-	c.showWrite(req, c.do(c.ctx, req))
-}
+func remove(c *web.Call) *render.Fault { return writeWithoutBody(c, protocol.OpDelete, "a DELETE") }
 
 // expire changes a key's time to live and keeps its value.
-func (c *call) expire() {
-	req, f := c.data(protocol.OpExpire)
-	if f == nil && c.length != 0 {
-		f = render.Refuse(protocol.InvalidArgument, "a change of ttl must not have a body")
-	}
-	if f != nil {
-		c.fail(f)
-		return
-	}
-	c.showWrite(req, c.do(c.ctx, req))
+func expire(c *web.Call) *render.Fault {
+	return writeWithoutBody(c, protocol.OpExpire, "a change of ttl")
 }
 
-// bindID applies api.BindID if the request has an Idempotency-Key.
-func (c *call) bindID(req *step.Request) {
-	if key := c.h.Values(hdrIdempotencyKey); len(key) > 0 {
-		render.BindID(req, key[0])
-		c.id = req.ID
+// writeWithoutBody serves a write that has no value. what names it in an error.
+func writeWithoutBody(c *web.Call, op protocol.Op, what string) *render.Fault {
+	req, fault := prepare(c, op)
+	if fault != nil {
+		return fault
 	}
+	if c.HasBody() {
+		return invalid(what + " must not have a body")
+	}
+	return showWrite(c, req, c.Do(req))
 }
 
-func contentType(h headers) (string, *render.Fault) {
-	v, given, f := one(h, hdrContentType)
-	switch {
-	case f != nil:
-		return "", f
-	case !given || v == "":
-		return protocol.TypeOctets, nil
+func showWrite(c *web.Call, req *step.Request, rep *step.Reply) *render.Fault {
+	if fault := render.FromReply(rep); fault != nil {
+		return fault
 	}
-	kind, f := render.ContentType(v)
-	return keptType(kind), f
+	h := etagHeaders(c, rep)
+	status := writeStatus(req)
+	if status == http.StatusCreated {
+		h.Length(0)
+	}
+	return c.Reply(status, h, rep, nil)
 }
 
-// showWrite answers a PUT, a DELETE or a change of ttl.
-func (c *call) showWrite(req *step.Request, rep *step.Reply) {
-	if f := render.FromReply(rep); f != nil {
-		c.fail(f)
-		return
+// writeStatus returns the status of a write that has succeeded.
+func writeStatus(req *step.Request) int {
+	if render.Created(req) {
+		return http.StatusCreated
 	}
-	status := http.StatusNoContent
-	h := c.headers()
-	switch {
-	case !c.strong():
-		h.buf = protocol.AppendETag(h.buf, rep.Object.Hash())
-		h.done(hdrETag)
-	case render.Created(req):
-		status = http.StatusCreated
-		h.number(hdrContentLength, 0)
-		fallthrough
-	default:
-		h.version(rep)
+	return http.StatusNoContent
+}
+
+// etagHeaders begins the headers of a response with the ETag of a successful reply.
+func etagHeaders(c *web.Call, rep *step.Reply) *web.Headers {
+	h := c.Headers()
+	if c.Strong() {
+		h.StrongETag(rep)
+	} else {
+		h.EventualETag(rep.Object.Hash())
 	}
-	c.replyHeaders(h, rep)
-	c.send(status, h, nil)
+	return h
+}
+
+// inspect shows each owner's and hint holder's copy of a key. It does not repair.
+func (s *Server) inspect(c *web.Call) *render.Fault {
+	req, fault := prepare(c, protocol.OpGet) // it has the rules of a read
+	if fault != nil {
+		return fault
+	}
+	conditional := req.IfMatch != "" || req.IfNoneMatch != ""
+	if conditional || req.Consistency != "" || req.HasAfter {
+		return invalid("inspect queries every replica and does not accept conditions or a consistency level")
+	}
+	req.Op = protocol.OpInspect
+	req.OwnerOnly = false // any node can query the replicas
+	rep := c.Do(req)
+	if fault := render.FromReply(rep); fault != nil {
+		return fault
+	}
+	return c.JSON(http.StatusOK, s.opts.Self.Inspection(s.gate.Ring(), req.Key, rep))
 }

@@ -98,10 +98,10 @@ func TestExpiryByTheClustersTime(t *testing.T) {
 		rep.AtMS, rep.List = at.ms, &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Object: rep.Object}}, Complete: true}
 		r.b.answer(rep)
 		r.want(at.status, "", "GET", "/keys/k", "")
-		if got := decodeInto[batchReply](t, r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)).Results; got[0].Status != at.status {
+		if got := decodeInto[protocol.BatchReply](t, r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)).Results; got[0].Status != at.status {
 			t.Errorf("at %d :get shows %+v", at.ms, got)
 		}
-		if got := decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default", "")).Keys; len(got) != at.in {
+		if got := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default", "")).Keys; len(got) != at.in {
 			t.Errorf("at %d the list has %+v", at.ms, got)
 		}
 	}
@@ -159,7 +159,7 @@ func TestDamagedValueIsNotShown(t *testing.T) {
 		}
 	}
 	a := r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)
-	if res := decodeInto[batchReply](t, a).Results[0]; res.Status != 500 || res.Value != nil || res.Problem.Code != "internal" {
+	if res := decodeInto[protocol.BatchReply](t, a).Results[0]; res.Status != 500 || res.Value != nil || res.Problem.Code != "internal" {
 		t.Errorf("%+v", res)
 	}
 	r.b.answer(&step.Reply{List: &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Object: object(bad)}}, Complete: true}})
@@ -425,7 +425,7 @@ func TestContentDigest(t *testing.T) {
 }
 
 func TestValueLimits(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.MaxValue = 10 })
+	r := newRig(t, func(o *rigOptions) { o.MaxValue = 10 })
 	r.want(204, "", "PUT", "/keys/k", "0123456789")
 	n := len(r.b.requests())
 	a := r.want(413, "value_too_large", "PUT", "/keys/k", "0123456789a")

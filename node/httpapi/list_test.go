@@ -14,6 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/node/batch"
+	"github.com/quoratedb/quorate/node/gate"
+	"github.com/quoratedb/quorate/node/gate/validate"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -50,7 +54,7 @@ func shelf(t testing.TB, b *fakeBackend, keys ...string) {
 	}
 }
 
-func names(rows []listRow) (out []string) {
+func names(rows []protocol.ListEntry) (out []string) {
 	for _, r := range rows {
 		if r.Key != nil {
 			out = append(out, *r.Key)
@@ -71,7 +75,7 @@ func TestListPages(t *testing.T) {
 	var got []string
 	target := "/v1/kv/default"
 	for pages := 0; ; pages++ {
-		page := decodeInto[listPage](t, r.want(200, "", "GET", target, ""))
+		page := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", target, ""))
 		if page.Partial || page.Cursor == "" && !*page.Complete || page.R != 1 || page.Keys[0].ETag == "" || page.Keys[0].Value != nil {
 			t.Errorf("page %+v", page)
 		}
@@ -87,7 +91,7 @@ func TestListPages(t *testing.T) {
 	if !slices.Equal(got, keys) {
 		t.Errorf("got %d keys", len(got))
 	}
-	page := decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default?prefix=k1&start=k11&limit=3&values=true", ""))
+	page := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default?prefix=k1&start=k11&limit=3&values=true", ""))
 	if fmt.Sprint(names(page.Keys)) != "[k110 k111 k112]" || string(page.Keys[0].Value) != "v-k110" || page.Keys[0].ContentType != "text/plain" {
 		t.Errorf("%+v", page)
 	}
@@ -98,8 +102,8 @@ func TestListPages(t *testing.T) {
 func TestListRanges(t *testing.T) {
 	r := newRig(t)
 	shelf(t, r.b, "a", "k1", "k2", "k3", "k4", "k5", "z")
-	get := func(query string) listPage {
-		return decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default?"+query, ""))
+	get := func(query string) protocol.ListPage {
+		return decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default?"+query, ""))
 	}
 	for query, want := range map[string]string{
 		"end=k3":                       "[a k1] [k2]",
@@ -152,7 +156,7 @@ func TestListIsCompleteOnlyAtItsEnd(t *testing.T) {
 			return rep
 		}
 		for range 3 {
-			status := decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default?limit=1"+query, "")).listStatus
+			status := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default?limit=1"+query, "")).ListStatus
 			query, status.Cursor = "&cursor="+status.Cursor, ""
 			text, _ := json.Marshal(status)
 			got += string(text) + " "
@@ -163,7 +167,7 @@ func TestListIsCompleteOnlyAtItsEnd(t *testing.T) {
 	}
 	r := newRig(t)
 	shelf(t, r.b, "a", "b")
-	if _, end := lines(t, r.want(200, "", "GET", "/v1/kv/default?limit=1", "", "Accept: "+typeNDJSON)); end.Cursor == "" || *end.Complete {
+	if _, end := lines(t, r.want(200, "", "GET", "/v1/kv/default?limit=1", "", "Accept: "+web.TypeNDJSON)); end.Cursor == "" || *end.Complete {
 		t.Errorf("a stream that stops at its limit ends with %+v", end)
 	}
 }
@@ -177,7 +181,7 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 		{Key: []byte("b\xff"), Object: object(sibling(1, 2, 2, "t/1", "x"), sibling(2, 2, 3, "t/2", ""))},
 		{Key: []byte("c"), Object: object(sibling(1, 3, 3, "", ""))},
 	}, Complete: false}})
-	page := decodeInto[listPage](t, r.want(200, "", "GET", "/v1/kv/default?values", ""))
+	page := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default?values", ""))
 	if *page.Complete || !page.Partial || len(page.Keys) != 2 {
 		t.Fatalf("%+v", page)
 	}
@@ -185,7 +189,7 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 	if b.Key != nil || b.Key64 != "Yv8" || b.Siblings != 2 || len(b.Values) != 2 || b.Values[0].ContentType != "t/2" {
 		t.Errorf("%+v", b)
 	}
-	for row, want := range map[*listRow]struct {
+	for row, want := range map[*protocol.ListEntry]struct {
 		key  string
 		seen int
 	}{&b: {"b\xff", 2}, &c: {"c", 1}} { // what is shown can be replaced, without another read
@@ -198,7 +202,7 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 	}
 }
 
-func lines(t testing.TB, a *answer) (rows []listRow, end listEnd) {
+func lines(t testing.TB, a *answer) (rows []protocol.ListEntry, end protocol.ListEnd) {
 	t.Helper()
 	for d := json.NewDecoder(bytes.NewReader(a.body)); ; {
 		var raw json.RawMessage
@@ -216,7 +220,7 @@ func lines(t testing.TB, a *answer) (rows []listRow, end listEnd) {
 			}
 			continue
 		}
-		var row listRow
+		var row protocol.ListEntry
 		if err := json.Unmarshal(raw, &row); err != nil {
 			t.Fatal(err)
 		}
@@ -234,7 +238,7 @@ func TestListStream(t *testing.T) {
 	const accept = "Accept: application/x-ndjson"
 	a := r.want(200, "", "GET", "/v1/kv/default", "", accept)
 	rows, end := lines(t, a)
-	if !slices.Equal(names(rows), keys) || !end.End || !*end.Complete || end.Cursor != "" || a.Header.Get("Content-Type") != typeNDJSON {
+	if !slices.Equal(names(rows), keys) || !end.End || !*end.Complete || end.Cursor != "" || a.Header.Get("Content-Type") != web.TypeNDJSON {
 		t.Errorf("%d rows, end %+v", len(rows), end)
 	}
 	if len(r.b.requests()) != 3 {
@@ -284,7 +288,7 @@ func TestListValuesAreBounded(t *testing.T) {
 		page.Next = page.Rows[len(page.Rows)-1].Key
 		return &step.Reply{List: page}
 	}
-	page := decodeInto[listPage](t, r.raw("GET", "/v1/kv/default?values=true&limit=1000", ""))
+	page := decodeInto[protocol.ListPage](t, r.raw("GET", "/v1/kv/default?values=true&limit=1000", ""))
 	if len(page.Keys) != step.ListPageRows || page.Cursor == "" {
 		t.Errorf("%d keys with 300 KiB each", len(page.Keys))
 	}
@@ -300,7 +304,7 @@ func TestListOfSmallValuesAsksOnce(t *testing.T) {
 	shelf(t, r.b, keys...)
 	asked, reply := 0, r.b.reply
 	r.b.reply = func(req *step.Request) *step.Reply { asked++; return reply(req) }
-	page := decodeInto[listPage](t, r.raw("GET", "/v1/kv/default?values=true", ""))
+	page := decodeInto[protocol.ListPage](t, r.raw("GET", "/v1/kv/default?values=true", ""))
 	if len(page.Keys) != defaultListLimit || asked != 1 {
 		t.Errorf("%d keys in %d requests", len(page.Keys), asked)
 	}
@@ -320,7 +324,7 @@ func TestMultiGet(t *testing.T) {
 		return okReply(nil)
 	}
 	a := r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["one","none","two","late",""],"keys64":["_w"]}`, "Quorate-Timeout: 5s", "Quorate-Consistency: all")
-	got := decodeInto[batchReply](t, a).Results
+	got := decodeInto[protocol.BatchReply](t, a).Results
 	var status []int
 	for _, x := range got {
 		status = append(status, x.Status)
@@ -341,7 +345,7 @@ func TestMultiGet(t *testing.T) {
 		t.Errorf("%+v", req)
 	}
 	a = r.want(200, "", "POST", "/v1/kv/default%3Aget?resolve=newest", `{"keys":["two"]}`)
-	if x := decodeInto[batchReply](t, a).Results[0]; x.Status != 200 || string(x.Value) != "b" || x.Count != 2 {
+	if x := decodeInto[protocol.BatchReply](t, a).Results[0]; x.Status != 200 || string(x.Value) != "b" || x.Count != 2 {
 		t.Errorf("%+v", x)
 	}
 }
@@ -373,7 +377,7 @@ func TestBatch(t *testing.T) {
 		{"op":"put","key":"c","value":"","context":""}
 	]}`
 	a := r.raw("POST", "/v1/kv/default:batch?w=2&pw=1", body, "Idempotency-Key: 1760000000000-b")
-	got := decodeInto[batchReply](t, a).Results
+	got := decodeInto[protocol.BatchReply](t, a).Results
 	want := []int{204, 204, 504, 400, 400, 400, 400, 400, 400, 400, 400, 400, 400, 400}
 	for i, x := range got {
 		if x.Status != want[i] || (x.Status >= 400) != (x.Problem != nil) {
@@ -430,7 +434,7 @@ func TestBatchWritesAKeyInOrder(t *testing.T) {
 
 func TestBatchRefusals(t *testing.T) {
 	r := newRig(t)
-	many := strings.TrimSuffix(strings.Repeat(`"k",`, MaxBatch+1), ",")
+	many := strings.TrimSuffix(strings.Repeat(`"k",`, validate.MaxBatch+1), ",")
 	for _, c := range []struct {
 		status             int
 		code, target, body string
@@ -467,35 +471,35 @@ func TestBatchRefusals(t *testing.T) {
 // Concurrency is bounded, and a deadline that passes leaves the rest undone.
 func TestBatchBounds(t *testing.T) {
 	r := newRig(t)
-	keys := make([]string, MaxBatch)
+	keys := make([]string, validate.MaxBatch)
 	for i := range keys {
 		keys[i] = fmt.Sprintf("k%d", i)
 	}
-	in, gate := make(chan struct{}, MaxBatch), make(chan struct{})
+	in, release := make(chan struct{}, validate.MaxBatch), make(chan struct{})
 	r.b.reply = func(*step.Request) *step.Reply {
 		in <- struct{}{}
-		<-gate
+		<-release
 		return okReply(object(sibling(1, 1, 1, "", "v")))
 	}
 	done := make(chan *answer)
 	go func() {
-		done <- r.raw("POST", "/v1/kv/default:get", r.json(multiGetBody{Keys: keys, Keys64: []string{}}), "Quorate-Timeout: 60s")
+		done <- r.raw("POST", "/v1/kv/default:get", r.json(protocol.MultiGet{Keys: keys, Keys64: []string{}}), "Quorate-Timeout: 60s")
 	}()
-	for range batchPart / batchGuess { // before it is known how large the values are
+	for range batch.PartBytes / gate.DefaultMaxValue { // before it is known how large the values are
 		<-in
 	}
-	gate <- struct{}{}
-	for range batchWidth + 1 - batchPart/batchGuess {
+	release <- struct{}{}
+	for range batch.NearWidth + 1 - batch.PartBytes/gate.DefaultMaxValue {
 		<-in
 	}
 	select {
 	case <-in:
-		t.Error("more at a time than batchWidth")
+		t.Error("more at a time than batch.NearWidth")
 	default:
 	}
-	close(gate)
+	close(release)
 	a := <-done
-	for i, x := range decodeInto[batchReply](t, a).Results {
+	for i, x := range decodeInto[protocol.BatchReply](t, a).Results {
 		if x.Status != 200 || *x.Key != keys[i] {
 			t.Fatalf("result %d: %+v", i, x)
 		}
@@ -505,18 +509,18 @@ func TestBatchBounds(t *testing.T) {
 // Operations that miss the batch's deadline are not started, and report that.
 func TestBatchDeadline(t *testing.T) {
 	var now atomic.Int64
-	r := newRig(t, func(o *Options) { o.Now = func() time.Time { return time.UnixMilli(now.Load()) } })
+	r := newRig(t, func(o *rigOptions) { o.Now = func() time.Time { return time.UnixMilli(now.Load()) } })
 	r.b.reply = func(*step.Request) *step.Reply {
 		now.Add(100) // each operation takes its share of the clock
 		return okReply(object(sibling(1, 1, 1, "", "")))
 	}
-	var body batchBody
+	var body protocol.Batch
 	for range 200 {
 		key, value := "k", ""
-		body.Operations = append(body.Operations, batchOperation{Op: "put", Key: &key, Value: &value})
+		body.Operations = append(body.Operations, protocol.BatchOperation{Op: "put", Key: &key, Value: &value})
 	}
 	done, late := 0, 0
-	for _, x := range decodeInto[batchReply](t, r.raw("POST", "/v1/kv/default:batch", r.json(body), "Quorate-Timeout: 1s")).Results {
+	for _, x := range decodeInto[protocol.BatchReply](t, r.raw("POST", "/v1/kv/default:batch", r.json(body), "Quorate-Timeout: 1s")).Results {
 		switch {
 		case x.Status == 204:
 			done++
@@ -526,7 +530,7 @@ func TestBatchDeadline(t *testing.T) {
 			t.Errorf("%+v", x)
 		}
 	}
-	if done != len(r.b.requests()) || done < 10 || done > 10+batchWidth || done+late != 200 {
+	if done != len(r.b.requests()) || done < 10 || done > 10+batch.NearWidth || done+late != 200 {
 		t.Errorf("%d done, %d late", done, late)
 	}
 }

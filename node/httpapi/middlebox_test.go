@@ -65,7 +65,7 @@ func TestA412NamesARewrittenETag(t *testing.T) {
 	} {
 		alone := r.want(412, "precondition_failed", "PUT", "/v1/kv/s/k", "v", "If-Match: "+sent).problem(t).Detail
 		batch := r.json(map[string]any{"operations": []any{map[string]string{"op": "delete", "key": "k", "if_match": sent}}})
-		inBatch := decodeInto[batchReply](t, r.want(200, "", "POST", "/v1/kv/s:batch", batch, "Content-Type: application/json")).Results[0].Problem.Detail
+		inBatch := decodeInto[protocol.BatchReply](t, r.want(200, "", "POST", "/v1/kv/s:batch", batch, "Content-Type: application/json")).Results[0].Problem.Detail
 		for _, detail := range []string{alone, inBatch} {
 			if !strings.Contains(detail, want) || strings.Contains(detail, "proxy") != (want != "") {
 				t.Errorf("If-Match: %s: the detail is %q, want %q", sent, detail, want)

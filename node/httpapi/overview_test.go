@@ -3,7 +3,6 @@ package httpapi
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,8 +14,7 @@ import (
 )
 
 func TestMeterCountsDataRequestsAndBackups(t *testing.T) {
-	meter := new(Meter)
-	r := newRig(t, func(o *Options) { o.Meter = meter })
+	r := newRig(t)
 	r.want(204, "", "PUT", "/keys/k", "v")
 	r.want(404, "key_not_found", "GET", "/keys/k", "")
 	r.want(200, "", "GET", "/v1/cluster", "")
@@ -27,7 +25,7 @@ func TestMeterCountsDataRequestsAndBackups(t *testing.T) {
 		t.Fatalf("%s", a.body)
 	}
 
-	r.b.survey.Activity = map[string]*protocol.Activity{testSID(1).String(): meter.Activity(time.Now())}
+	r.b.survey.Activity = map[string]*protocol.Activity{testSID(1).String(): r.gate.Meter().Activity(time.Now())}
 	all := document[protocol.Overview](r, 200, "GET", "/v1/overview", "").Activity
 	a, requests := all[testSID(1).String()], uint64(0)
 	for _, n := range a.Latency {
@@ -35,18 +33,6 @@ func TestMeterCountsDataRequestsAndBackups(t *testing.T) {
 	}
 	if len(all) != 1 || requests != 2 || fmt.Sprint(a.Codes) != "map[key_not_found:1]" || a.Backup.Bucket != "fixed" || a.Backup.Partition != 5 {
 		t.Errorf("%d nodes, %d requests, %+v, %+v", len(all), requests, a, a.Backup)
-	}
-}
-
-func TestLatencyBinsMatchTheirBounds(t *testing.T) {
-	if !slices.IsSorted(latencyBounds[:]) || latencyBin(-time.Second) != 0 || latencyBin(time.Hour) != latencyBins-1 {
-		t.Fatal("the ends are wrong")
-	}
-	for i, us := range latencyBounds[:latencyBins-1] {
-		bound := time.Duration(us) * time.Microsecond
-		if latencyBin(bound-1) != i || latencyBin(bound) != i+1 || 4*latencyBounds[i+1] > 5*us {
-			t.Errorf("bin %d ends at %v", i, bound)
-		}
 	}
 }
 
@@ -71,7 +57,7 @@ func TestValuesDoNotRunAsPages(t *testing.T) {
 	r := newRig(t)
 	for _, kind := range []string{"TEXT/HTML", "image/SVG+XML", "text/xsl", "multipart/x-mixed-replace; boundary=b"} {
 		r.b.answer(okReply(object(sibling(1, 1, 1000, kind, "<script>"))))
-		if a := r.raw("GET", "/keys/k", ""); a.Header.Get("Content-Security-Policy") != sandbox {
+		if a := r.raw("GET", "/keys/k", ""); a.Header.Get("Content-Security-Policy") != "sandbox; default-src 'none'" {
 			t.Errorf("%s is not sandboxed", kind)
 		}
 	}

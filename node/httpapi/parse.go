@@ -1,265 +1,232 @@
 package httpapi
 
 import (
-	"encoding/binary"
-	"math/rand/v2"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/quoratedb/quorate/node/gate/validate"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// parsed holds the parameters of a data request that are not part of step.Request.
-type parsed struct {
-	newest      bool   // resolve=newest
-	consistency string // one, quorum, all, or ""
-	ring        uint64 // the client's ring version, 0: not given
-	noneMatch   string // If-None-Match of a read
-	match       string // If-Match of a read of a strong bucket
+// These functions copy what the client said into a request, for the gate to validate. They refuse only what a request
+// cannot express: text that is not of its type, a repeated header, or a value that would read as "not given".
+
+// prepare parses a request for one key and has the gate validate it. The request is not pooled, because a shard may keep
+// it after replying.
+func prepare(c *web.Call, op protocol.Op) (*step.Request, *render.Fault) {
+	req := new(step.Request)
+	req.Op = op
+	var fault *render.Fault
+	req.Bucket, req.Key, fault = c.Address()
+	if fault != nil {
+		return nil, fault
+	}
+	if fault := parseRouting(c, req); fault != nil {
+		return nil, fault
+	}
+	if fault := parseParameters(c, req); fault != nil {
+		return nil, fault
+	}
+	if req.IdempotencyKey == "" { // otherwise the gate derives the id
+		req.ID = c.ID()
+	}
+	if fault := c.Prepare(req); fault != nil {
+		return nil, fault
+	}
+	c.SetID(req.ID)
+	if c.Strong() {
+		return req, refuseVoidParameters(c, req)
+	}
+	return req, nil
 }
 
-// parseKey takes the key from the path or from key64, never from both.
-func parseKey(path string, q *query) ([]byte, *render.Fault) {
-	var key []byte
-	if k64, given := q.get(paramKey64); given {
-		if path != "" {
-			return nil, render.Refuse(protocol.InvalidArgument, "the key is given both in the path and in key64")
-		}
-		// Do not decode text that is too long to be a key.
-		if len(k64) > (protocol.MaxKey+2)*4/3+2 {
-			return nil, render.TooLong(len(k64) * 3 / 4)
-		}
-		var ok bool
-		if key, ok = base64Bytes(k64); !ok {
-			return nil, render.Refuse(protocol.InvalidArgument, "key64 is not base64url")
-		}
-	} else if strings.IndexByte(path, '%') < 0 {
-		key = []byte(path)
+// parseParameters reads the other headers and the query of a request for one key or a batch. req has its Op.
+func parseParameters(c *web.Call, req *step.Request) *render.Fault {
+	req.IfMatch = etagList(c, web.HeaderIfMatch)
+	req.IfNoneMatch = etagList(c, web.HeaderIfNoneMatch)
+	var fault *render.Fault
+	if req.Op.Writes() {
+		req.IdempotencyKey = firstHeader(c, web.HeaderIdempotencyKey) // the call has refused a second one
+		req.ContextToken, fault = parseToken(c, web.HeaderContext)
 	} else {
-		text, err := url.PathUnescape(path)
-		if err != nil {
-			return nil, render.Refuse(protocol.InvalidArgument, "the key is not percent-encoded correctly")
-		}
-		key = []byte(text)
+		req.AfterToken, fault = parseToken(c, web.HeaderReadAfter)
 	}
-	return key, render.CheckKey(key)
+	if fault != nil {
+		return fault
+	}
+	req.Consistency, fault = parseConsistency(c)
+	if fault != nil || c.Query.IsEmpty() {
+		return fault
+	}
+	if fault := parseCounts(&c.Query, req); fault != nil {
+		return fault
+	}
+	return parseOptions(&c.Query, req)
 }
 
-// parseBucket unescapes and checks a bucket's name.
-func parseBucket(path string) (string, *render.Fault) {
-	if strings.IndexByte(path, '%') >= 0 {
-		text, err := url.PathUnescape(path)
-		if err != nil {
-			return "", render.Refuse(protocol.InvalidArgument, "the bucket is not percent-encoded correctly")
-		}
-		path = text
+// parseRouting reads the headers that every route for keys has.
+func parseRouting(c *web.Call, req *step.Request) (fault *render.Fault) {
+	req.Timeout, fault = c.Timeout()
+	if fault != nil {
+		return fault
 	}
-	return path, render.CheckBucket(path)
-}
-
-// parseEventual fills req and out with the parameters specific to eventual buckets. The query overrides
-// headers. The core applies the bucket's defaults.
-func parseEventual(h headers, q *query, req *step.Request, out *parsed) *render.Fault {
-	write := req.Op.Writes()
-	if f := parseConditions(h, write, out); f != nil {
-		return f
+	req.RingVersion, fault = c.RingVersion()
+	if fault != nil {
+		return fault
 	}
-	if f := parseTokens(h, write, req); f != nil {
-		return f
+	route, given, fault := c.SingleHeader(web.HeaderRoute)
+	if fault != nil {
+		return fault
 	}
-	if f := parseConsistency(h, q, write, req, out); f != nil {
-		return f
+	if given && route != "owner" {
+		return invalid(web.HeaderRoute + ` must be "owner"`)
 	}
-	if q.given == 0 {
-		return nil
-	}
-	return parseOptions(q, req, out)
-}
-
-// parseCommon reads the headers that every data route has.
-func parseCommon(h headers, req *step.Request, out *parsed) *render.Fault {
-	if v, given, f := one(h, hdrTimeout); f != nil {
-		return f
-	} else if given {
-		if req.Timeout, f = parseTimeout(v); f != nil {
-			return f
-		}
-	}
-	if v, given, f := one(h, hdrRing); f != nil {
-		return f
-	} else if given {
-		n, err := strconv.ParseUint(v, 10, 64)
-		if err != nil {
-			return render.Refuse(protocol.InvalidArgument, hdrRing+" must be a ring version number")
-		}
-		out.ring = n
-	}
-	if v, given, f := one(h, hdrRoute); f != nil {
-		return f
-	} else if given {
-		if v != "owner" {
-			return render.Refuse(protocol.InvalidArgument, hdrRoute+` must be "owner"`)
-		}
-		req.OwnerOnly = true
-	}
+	req.OwnerOnly = given
 	return nil
 }
 
-func parseTimeout(v string) (time.Duration, *render.Fault) {
-	d, err := time.ParseDuration(v)
-	if err != nil {
-		d = 0 // report it as out of range
+// parseForManyKeys begins a request for several keys of a bucket, whose name is still escaped.
+func parseForManyKeys(c *web.Call, op protocol.Op, bucket string) (req *step.Request, fault *render.Fault) {
+	req = new(step.Request)
+	req.Op = op
+	req.Bucket, fault = web.BucketName(bucket)
+	if fault != nil {
+		return nil, fault
 	}
-	return d, render.CheckTimeout(d)
+	fault = parseRouting(c, req)
+	req.OwnerOnly = false // the keys have many owners
+	return req, fault
 }
 
-// parseConditions rejects compare-and-set: an eventual bucket has no single version to compare with.
-func parseConditions(h headers, write bool, out *parsed) *render.Fault {
-	none := h.Values(hdrIfNoneMatch)
-	if len(h.Values(hdrIfMatch)) > 0 || write && len(none) > 0 {
-		return render.NeedsStrong()
+func firstHeader(c *web.Call, name string) string {
+	lines := c.Header(name)
+	if len(lines) == 0 {
+		return ""
 	}
-	switch len(none) {
-	case 0:
-	case 1:
-		out.noneMatch = none[0]
-	default:
-		out.noneMatch = strings.Join(none, ",")
-	}
-	return nil
+	return lines[0]
 }
 
-// parseTokens parses the causal token. The core checks that it belongs to this key, using its own ring.
-func parseTokens(h headers, write bool, req *step.Request) *render.Fault {
-	name := hdrReadAfter
-	if write {
-		name = hdrContext
+// noETags stands for an empty If-Match or If-None-Match, which must not be mistaken for no condition.
+const noETags = ","
+
+// etagList joins the lines of a header that lists ETags. It returns "" only if there is no such header.
+func etagList(c *web.Call, name string) string {
+	lines := c.Header(name)
+	if len(lines) == 0 {
+		return ""
 	}
-	v, given, f := one(h, name)
-	if f != nil || !given {
-		return f
+	list := strings.Join(lines, ",")
+	if strings.Trim(list, ", \t") == "" {
+		return noETags
 	}
-	c, f := render.Token(name, v)
-	if f != nil {
-		return f
-	}
-	if write {
-		req.Context, req.HasContext = c, true
-	} else {
-		req.After, req.HasAfter = c, true
-	}
-	return nil
+	return list
 }
 
-// parseConsistency parses the consistency level. r or w overrides the header, but is rejected as ambiguous
-// if the query also has consistency.
-func parseConsistency(h headers, q *query, write bool, req *step.Request, out *parsed) *render.Fault {
-	v, given, f := one(h, hdrConsistency)
-	if f != nil {
-		return f
-	}
-	if given {
-		if f := render.CheckConsistency(v); f != nil {
-			return f
-		}
-		out.consistency = v
-	}
-	count, to := paramR, &req.R
-	if write {
-		count, to = paramW, &req.W
-	}
-	number, hasNumber := q.get(count)
-	if v, given := q.get(paramConsistency); given {
-		if hasNumber {
-			return render.Refuse(protocol.InvalidArgument, "consistency and "+paramNames[count]+" are mutually exclusive; send only one")
-		}
-		if f := render.CheckConsistency(v); f != nil {
-			return f
-		}
-		out.consistency = v
-	}
-	if hasNumber {
-		out.consistency = ""
-		*to, f = parseCount(paramNames[count], number, 1)
-	}
-	return f
-}
-
-// parseCount parses a replica count. The core rejects counts above n.
-func parseCount(name, v string, least int) (protocol.Count, *render.Fault) {
-	n, err := strconv.ParseUint(v, 10, 31)
-	if err != nil || int(n) < least {
-		return 0, render.Refuse(protocol.InvalidArgument, name+" must be a number of replicas, at least "+strconv.Itoa(least))
-	}
-	return render.Count(uint32(n)), nil
-}
-
-func parseOptions(q *query, req *step.Request, out *parsed) (f *render.Fault) {
-	if v, given := q.get(paramPW); given {
-		if req.PW, f = parseCount("pw", v, 0); f != nil {
-			return f
-		}
-	}
-	if v, given := q.get(paramSloppy); given {
-		switch v {
-		case "true":
-			req.Sloppy = protocol.Yes
-		case "false":
-			req.Sloppy = protocol.No
-		default:
-			return render.Refuse(protocol.InvalidArgument, "sloppy must be true or false")
-		}
-	}
-	if v, given := q.get(paramResolve); given {
-		if v != "newest" {
-			return render.Refuse(protocol.InvalidArgument, `resolve must be "newest"`)
-		}
-		out.newest = true
-	}
-	return parseTTL(q, req)
-}
-
-func parseTTL(q *query, req *step.Request) *render.Fault {
-	v, given := q.get(paramTTL)
-	if !given {
-		return nil
-	}
-	d, err := time.ParseDuration(v)
+// refuseVoidParameters refuses, in a strong bucket, parameters that are present but say nothing.
+func refuseVoidParameters(c *web.Call, req *step.Request) *render.Fault {
 	switch {
-	case err != nil:
-		d = 0 // report it as out of range
-	case d == 0:
-		d = step.Forever
+	case req.IfMatch == noETags:
+		return invalid(web.HeaderIfMatch + " is empty; it must be * or quoted ETags")
+	case req.IfNoneMatch == noETags:
+		return invalid(web.HeaderIfNoneMatch + " is empty; it must be * or quoted ETags")
+	case c.Query.Has(web.ParamPW): // pw=0, or the gate would have refused it
+		return invalid("pw is for eventual buckets: a strong write needs a majority")
 	}
-	req.TTL = d
-	return render.CheckTTL(d)
+	return nil
 }
 
-// requestID derives the id from the Idempotency-Key, or returns a random one.
-func requestID(h headers, write bool) (id version.RequestID, f *render.Fault) {
-	if write {
-		v, given, f := one(h, hdrIdempotencyKey)
-		if f != nil {
-			return randomID(), f
-		}
-		if given {
-			if !protocol.ValidIdempotencyKey(v) {
-				return randomID(), render.BadIdempotencyKey()
-			}
-			return render.HashID(v), nil
-		}
+// parseToken returns the causal token in a header, or "" if there is no such header.
+func parseToken(c *web.Call, name string) (string, *render.Fault) {
+	token, given, fault := c.SingleHeader(name)
+	if fault == nil && given && token == "" {
+		return "", emptyToken(name)
 	}
-	return randomID(), nil
+	return token, fault
 }
 
-// randomID needs no secrecy, only that two never meet: 128 bits.
-func randomID() (id version.RequestID) {
-	binary.NativeEndian.PutUint64(id[:8], rand.Uint64())
-	binary.NativeEndian.PutUint64(id[8:], rand.Uint64())
-	return id
+func emptyToken(name string) *render.Fault {
+	return render.Refuse(protocol.ContextInvalid, name+": the token is empty")
+}
+
+// parseConsistency returns the consistency level. The query's consistency, r or w overrides the header.
+func parseConsistency(c *web.Call) (string, *render.Fault) {
+	header, inHeader, fault := c.SingleHeader(web.HeaderConsistency)
+	if fault != nil {
+		return "", fault
+	}
+	query, inQuery := c.Query.Get(web.ParamConsistency)
+	if inHeader && header == "" || inQuery && query == "" {
+		return "", invalid("consistency is empty")
+	}
+	overridden := inQuery || c.Query.Has(web.ParamR) || c.Query.Has(web.ParamW)
+	if !overridden {
+		return header, nil
+	}
+	// The gate will not see the header, but a mistake in it must not go unnoticed.
+	if _, isStrongLevel := protocol.ParseLevel(header); inHeader && !isStrongLevel {
+		return query, validate.Consistency(header)
+	}
+	return query, nil
+}
+
+func parseCounts(q *web.Query, req *step.Request) (fault *render.Fault) {
+	req.R, fault = parseCount(q, web.ParamR, 1)
+	if fault != nil {
+		return fault
+	}
+	req.W, fault = parseCount(q, web.ParamW, 1)
+	if fault != nil {
+		return fault
+	}
+	req.PW, fault = parseCount(q, web.ParamPW, 0)
+	return fault
+}
+
+// parseCount returns a number of replicas, or 0 if the query has none.
+func parseCount(q *web.Query, param web.Param, least int) (protocol.Count, *render.Fault) {
+	text, given := q.Get(param)
+	if !given {
+		return 0, nil
+	}
+	count, err := strconv.ParseUint(text, 10, 31)
+	if err != nil || int(count) < least {
+		return 0, invalid(param.String() + " must be a number of replicas, at least " + strconv.Itoa(least))
+	}
+	return protocol.Count(count), nil
+}
+
+func parseOptions(q *web.Query, req *step.Request) (fault *render.Fault) {
+	switch sloppy, given := q.Get(web.ParamSloppy); {
+	case sloppy == "true":
+		req.Sloppy = protocol.Yes
+	case sloppy == "false":
+		req.Sloppy = protocol.No
+	case given:
+		return invalid("sloppy must be true or false")
+	}
+	switch resolution, given := q.Get(web.ParamResolve); {
+	case resolution == "newest":
+		req.Newest = true
+	case given:
+		return invalid(`resolve must be "newest"`)
+	}
+	if text, given := q.Get(web.ParamTTL); given {
+		req.TTL, fault = parseTTL(text)
+	}
+	return fault
+}
+
+func parseTTL(text string) (time.Duration, *render.Fault) {
+	if text == "keep" {
+		return step.KeepTTL, nil
+	}
+	duration, err := time.ParseDuration(text) // it is 0 after an error, which is out of range
+	if err == nil && duration == 0 {
+		return step.Forever, nil
+	}
+	return duration, validate.TTL(duration)
 }

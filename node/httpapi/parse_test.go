@@ -9,7 +9,9 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/render"
+	"github.com/quoratedb/quorate/node/gate/validate"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
+	"github.com/quoratedb/quorate/node/listing"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -151,47 +153,46 @@ func FuzzParseRequest(f *testing.F) {
 	f.Add("GET", "%2e%2e/%00", "r=1&resolve=newest", "60s", token, "one", "")
 	f.Add("GET", "", "key64=YWI", "1ns", "", "quorum", "")
 	f.Add("DELETE", "k", "sloppy=true&consistency=one", "", "!", "", "-")
-	f.Fuzz(func(t *testing.T, method, path, raw, timeout, token, consistency, idempotency string) {
-		u, err := url.ParseRequestURI("/v1/kv/default/" + path)
+	b := newFake(f)
+	var passed *step.Request // what has reached the node
+	b.reply = func(req *step.Request) *step.Reply {
+		passed = req
+		return okReply(nil)
+	}
+	h := rigOn(f, b, func(o *rigOptions) { o.Backend = forgetful{b} }).h
+	f.Fuzz(func(t *testing.T, method, path, query, timeout, token, consistency, idempotency string) {
+		target, err := url.ParseRequestURI("/v1/kv/default/" + path)
 		if err != nil {
 			return
 		}
-		op, allowed := protocol.OpGet, readParams
-		switch method {
-		case http.MethodPut:
-			op, allowed = protocol.OpPut, writeParams
-		case http.MethodDelete:
-			op, allowed = protocol.OpDelete, writeParams
-		}
-		h := http.Header{}
-		for name, v := range map[string]string{hdrTimeout: timeout, hdrContext: token, hdrReadAfter: token, hdrConsistency: consistency, hdrIdempotencyKey: idempotency} {
-			if v != "" {
-				h[name] = []string{v}
+		target.RawQuery = query
+		header := http.Header{}
+		for name, value := range map[string]string{
+			web.HeaderTimeout:        timeout,
+			web.HeaderContext:        token,
+			web.HeaderReadAfter:      token,
+			web.HeaderConsistency:    consistency,
+			web.HeaderIdempotencyKey: idempotency,
+		} {
+			if value != "" {
+				header[name] = []string{value}
 			}
 		}
-		var q query
-		if q.parse(raw, allowed) != nil {
-			return
-		}
-		if _, f := requestID(h, op != protocol.OpGet); f != nil {
-			return
-		}
-		key, fault := parseKey(strings.TrimPrefix(u.EscapedPath(), "/v1/kv/default/"), &q)
-		if fault != nil {
-			return
-		}
-		req, p := step.Request{Op: op, Bucket: "default", Key: key}, parsed{}
-		if parseCommon(h, &req, &p) != nil || parseEventual(h, &q, &req, &p) != nil {
-			return
-		}
-		if len(key) == 0 || len(key) > protocol.MaxKey || req.R < 0 || req.W < 0 || req.PW < 0 || req.TTL < 0 || req.TTL > render.MaxTTL ||
-			req.Timeout < 0 || req.Timeout > protocol.MaxDeadline || req.HasContext && op == protocol.OpGet || req.HasAfter && op != protocol.OpGet {
-			t.Errorf("accepted %q %q: %+v", path, raw, req)
-		}
-		if req.HasContext && !req.Context.Seen.Valid() || req.HasAfter && !req.After.Seen.Valid() {
-			t.Error("a broken vector passed")
+		passed = nil
+		h.ServeHTTP(httptest.NewRecorder(), &http.Request{Method: method, URL: target, Header: header, Body: http.NoBody})
+		if passed != nil && !withinContract(passed) {
+			t.Errorf("accepted %q %q: %+v", path, query, passed)
 		}
 	})
+}
+
+func withinContract(req *step.Request) bool {
+	keyFits := len(req.Key) > 0 && len(req.Key) <= protocol.MaxKey
+	countsFit := req.R >= protocol.All && req.W >= protocol.All && req.PW >= 0
+	timesFit := req.TTL >= 0 && req.TTL <= validate.MaxTTL && req.Timeout >= 0 && req.Timeout <= protocol.MaxDeadline
+	contextFits := !req.HasContext || req.Op != protocol.OpGet && req.Context.Seen.Valid()
+	afterFits := !req.HasAfter || req.Op == protocol.OpGet && req.After.Seen.Valid()
+	return keyFits && countsFit && timesFit && contextFits && afterFits
 }
 
 // FuzzServe sends whole requests: any answer must be one of ours, with a request
@@ -200,7 +201,7 @@ func FuzzServe(f *testing.F) {
 	f.Add("POST", "/v1/kv/default:batch", `{"operations":[{"op":"put","key":"a","value":"AA=="}]}`)
 	f.Add("POST", "/v1/kv/default:get", `{"keys":["a"],"keys64":["YQ"]}`)
 	f.Add("PATCH", "/v1/buckets/default", `{"r":1}`)
-	f.Add("GET", "/v1/kv/default?cursor="+listCursor{last: []byte("k")}.text(10, &step.ListRequest{}), "")
+	f.Add("GET", "/v1/kv/default?cursor="+listing.Cursor{Last: []byte("k")}.Text(10, &step.ListRequest{}), "")
 	f.Add("POST", "/v1/kv/s:batch", `{"operations":[{"op":"put","key":"a","value":"AA==","if_match":"\"1.2.3\"","idempotency_key":"1-a"}]}`)
 	f.Add("POST", "/v1/counter/s/k", `{"delta":-1}`)
 	f.Add("GET", "/v1/kv/s/k?consistency=stale", "")
@@ -219,7 +220,7 @@ func FuzzServe(f *testing.F) {
 		rep.List, rep.Strong = &step.ListPage{Complete: true}, &step.StrongReply{Version: strongVersion(1)}
 		return rep
 	}
-	h := New(forgetful{b}, Options{Admin: b.newAdmin()})
+	h := rigOn(f, b, func(o *rigOptions) { o.Backend = forgetful{b} }).h
 	f.Fuzz(func(t *testing.T, method, target, body string) {
 		req, err := http.NewRequest(method, "http://node"+target, strings.NewReader(body))
 		if err != nil || !strings.HasPrefix(target, "/") {
@@ -235,25 +236,6 @@ func FuzzServe(f *testing.F) {
 		case <-empty:
 			t.Errorf("%s %s: an empty key reached the backend", method, target)
 		default:
-		}
-	})
-}
-
-// FuzzParseCursor: only what listCursor.text made is taken.
-func FuzzParseCursor(f *testing.F) {
-	of := &step.ListRequest{End: []byte("z"), Reverse: true}
-	f.Add(listCursor{last: []byte("k"), partial: true}.text(7, of))
-	f.Add("AQdrAAAAAA")
-	f.Fuzz(func(t *testing.T, text string) {
-		c, fault := parseCursor(text, 7, of)
-		if fault != nil {
-			return
-		}
-		if again, f := parseCursor(c.text(7, of), 7, of); f != nil || string(again.last) != string(c.last) || again.partial != c.partial {
-			t.Errorf("%q does not come back", c.last)
-		}
-		if _, f := parseCursor(text, 8, of); f == nil {
-			t.Error("taken for another bucket")
 		}
 	})
 }

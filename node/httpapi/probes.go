@@ -1,102 +1,62 @@
 package httpapi
 
 import (
-	_ "embed"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
-	"sync"
-
-	"github.com/prometheus/client_golang/prometheus/promhttp"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/quoratedb/quorate/node/admin"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // livez reports that the process is responsive.
-func (c *call) livez() {
-	if _, f := c.q.boolean(paramVerbose); f != nil {
-		c.fail(f)
-		return
+func livez(c *web.Call) *render.Fault {
+	if _, fault := c.Query.Bool(web.ParamVerbose); fault != nil {
+		return fault
 	}
-	c.w.Header()[hdrCacheControl] = valNoStore
-	c.json(http.StatusOK, struct {
-		Status string `json:"status"`
-	}{"live"})
+	c.NoStore()
+	return c.JSON(http.StatusOK, protocol.Probe{Status: "live"})
 }
 
 // readyz reports whether the node is ready for requests.
-func (c *call) readyz() {
-	verbose, f := c.q.boolean(paramVerbose)
-	if f != nil {
-		c.fail(f)
-		return
+func (s *Server) readyz(c *web.Call) *render.Fault {
+	verbose, fault := c.Query.Bool(web.ParamVerbose)
+	if fault != nil {
+		return fault
 	}
-	sync, f := c.q.boolean(paramSync)
-	if f != nil {
-		c.fail(f)
-		return
+	checks, fault := s.readiness(c)
+	if fault != nil {
+		return fault
 	}
-	quorum, f := c.q.boolean(paramQuorum)
-	if f != nil {
-		c.fail(f)
-		return
+	failed := func(check protocol.Check) bool { return !check.OK }
+	if !c.SeesDetails() {
+		ready := !slices.ContainsFunc(checks, failed)
+		checks = []protocol.Check{{Name: "node", OK: ready, Detail: "the details need credentials that allow metrics"}}
 	}
-	checks := c.a.Admin.Readiness.Checks(c.ctx, admin.ReadyOptions{Sync: sync, Quorum: quorum})
-	if !c.seesDetails() {
-		checks = []protocol.Check{{Name: "node", OK: !slices.ContainsFunc(checks, func(c protocol.Check) bool { return !c.OK }), Detail: "the details need credentials that allow metrics"}}
+	c.NoStore()
+	if i := slices.IndexFunc(checks, failed); i >= 0 {
+		notReady := render.Refuse(protocol.Starting, "not ready: "+checks[i].Name+": "+checks[i].Detail)
+		problem := c.Problem(notReady)
+		problem.Checks = checks
+		return c.FailWith(notReady, problem)
 	}
-	c.w.Header()[hdrCacheControl] = valNoStore
-	for _, check := range checks {
-		if !check.OK {
-			f = render.Refuse(protocol.Starting, "not ready: "+check.Name+": "+check.Detail)
-			p := c.problem(f)
-			p.Checks = checks
-			c.failWith(f, p)
-			return
-		}
+	probe := protocol.Probe{Status: "ready"}
+	if verbose {
+		probe.Checks = checks
 	}
-	if !verbose {
-		checks = nil
-	}
-	c.json(http.StatusOK, struct {
-		Status string           `json:"status"`
-		Checks []protocol.Check `json:"checks,omitempty"`
-	}{"ready", checks})
+	return c.JSON(http.StatusOK, probe)
 }
 
-func (a *apiHandler) metricsPage() func(*call) {
-	page := promhttp.HandlerFor(a.b.Gatherer(), promhttp.HandlerOpts{})
-	return func(c *call) {
-		h := c.headers()
-		c.localHeaders(h)
-		h.flush(c.w.Header())
-		page.ServeHTTP(c.w, c.r)
+// readiness returns the checks that the query asks for.
+func (s *Server) readiness(c *web.Call) ([]protocol.Check, *render.Fault) {
+	withSync, fault := c.Query.Bool(web.ParamSync)
+	if fault != nil {
+		return nil, fault
 	}
-}
-
-//go:embed openapi.yaml
-var openAPISource []byte
-
-// openAPIDocument converts openapi.yaml to JSON on first use.
-var openAPIDocument = sync.OnceValues(func() ([]byte, error) {
-	var doc any
-	if err := yaml.Unmarshal(openAPISource, &doc); err != nil {
-		return nil, fmt.Errorf("openapi.yaml: %w", err)
+	withQuorum, fault := c.Query.Bool(web.ParamQuorum)
+	if fault != nil {
+		return nil, fault
 	}
-	text, err := json.Marshal(doc)
-	return append(text, '\n'), err
-})
-
-func (c *call) openAPI() {
-	doc, err := openAPIDocument()
-	if err != nil {
-		c.a.Log.Error("the API document cannot be read", "error", err)
-		c.fail(render.Refuse(protocol.Internal, "the API document cannot be read"))
-		return
-	}
-	c.jsonText(http.StatusOK, doc)
+	return s.opts.Admin.Readiness.Checks(c.Context(), admin.ReadyOptions{Sync: withSync, Quorum: withQuorum}), nil
 }

@@ -6,6 +6,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Every refusal is a problem document, on all routes, including those that net/http issues by itself.
@@ -46,12 +49,12 @@ func TestRefusalsAreProblems(t *testing.T) {
 			continue
 		}
 		a := got[0]
-		var p problem
+		var p protocol.Problem
 		err := json.Unmarshal(a.body, &p)
 		if err != nil || a.StatusCode != s.status || p.Status != s.status || p.Code != "invalid_argument" || p.Retryable || p.Outcome != "not_applied" || !strings.Contains(p.Detail, s.detail) {
 			t.Errorf("%.60q: %d %s, %v; want %d with %q", s.in, a.StatusCode, a.body, err, s.status, s.detail)
 		}
-		if id := a.Header.Get("Quorate-Request-Id"); a.Header.Get("Content-Type") != typeProblem || !a.Close || id == "" || !strings.HasSuffix(p.Instance, id) || a.ContentLength != int64(len(a.body)) {
+		if id := a.Header.Get("Quorate-Request-Id"); a.Header.Get("Content-Type") != web.TypeProblem || !a.Close || id == "" || !strings.HasSuffix(p.Instance, id) || a.ContentLength != int64(len(a.body)) {
 			t.Errorf("%.60q: %v", s.in, a.Header)
 		}
 	}
@@ -67,7 +70,7 @@ func TestAnswersAreNoRefusals(t *testing.T) {
 	in := "GET /nowhere HTTP/1.1\r\nHost: n\r\n\r\nOPTIONS * HTTP/1.1\r\nHost: n\r\n\r\nGET /livez HTTP/1.1\r\nHost: n\r\n\r\n"
 	var got []string
 	for _, a := range talk(t, tw.loop, []byte(in)) {
-		var p problem
+		var p protocol.Problem
 		if a.StatusCode >= http.StatusBadRequest {
 			if err := json.Unmarshal(a.body, &p); err != nil {
 				t.Errorf("%s: %v", a.body, err)

@@ -11,10 +11,15 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/node/gate"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -138,13 +143,9 @@ func (b *fakeBackend) Propose(_ context.Context, cmd hashring.Command) (*hashrin
 	return next, nil
 }
 
-func (b *fakeBackend) NoQuorum() string              { return "" }
-func (b *fakeBackend) Behind(context.Context) int    { return 0 }
-func (b *fakeBackend) Ready() []protocol.Check       { return b.checks }
-func (b *fakeBackend) Gatherer() prometheus.Gatherer { return b.reg }
-func (b *fakeBackend) Self() Self {
-	return Self{SID: testSID(1), Node: "n1", Version: "0.1.0", Cluster: testSID(99)}
-}
+func (b *fakeBackend) NoQuorum() string           { return "" }
+func (b *fakeBackend) Behind(context.Context) int { return 0 }
+func (b *fakeBackend) Ready() []protocol.Check    { return b.checks }
 
 func (b *fakeBackend) requests() []step.Request {
 	b.mu.Lock()
@@ -196,20 +197,59 @@ func (b *fakeBackend) answer(rep *step.Reply) {
 // rig is a handler under test. Every call through it is checked against the API
 // document.
 type rig struct {
-	t testing.TB
-	b *fakeBackend
-	h http.Handler
+	t    testing.TB
+	b    *fakeBackend
+	gate *gate.Gate
+	h    *Server
 
 	wire wireClient
 }
 
-func newRig(t testing.TB, change ...func(*Options)) *rig {
-	b := newFake(t)
-	o := Options{Registerer: b.reg, Admin: b.newAdmin()}
+// rigOptions are the server's options, and those of its gate that tests change.
+type rigOptions struct {
+	Options
+	Backend     gate.Backend // the fake, or a wrapper of it
+	MaxValue    int
+	MaxInFlight int
+	Memory      *intake.Budget
+	Now         func() time.Time
+	Trust       *trust.Dir
+	Required    func() bool
+}
+
+func newRig(t testing.TB, change ...func(*rigOptions)) *rig { return rigOn(t, newFake(t), change...) }
+
+func rigOn(t testing.TB, b *fakeBackend, change ...func(*rigOptions)) *rig {
+	o := rigOptions{Backend: b}
+	o.Self = render.Self{SID: testSID(1), Node: "n1", Cluster: testSID(99)}
+	o.Admin = b.newAdmin()
+	o.Gatherer = b.reg
+	o.Registerer = b.reg
 	for _, f := range change {
 		f(&o)
 	}
-	return &rig{t: t, b: b, h: New(b, o)}
+	r := &rig{t: t, b: b}
+	r.gate = gate.New(gate.Config{
+		Backend:     o.Backend,
+		Trust:       o.Trust,
+		Required:    o.Required,
+		MaxValue:    o.MaxValue,
+		MaxInFlight: o.MaxInFlight,
+		Memory:      o.Memory,
+		Metrics:     b.reg,
+		Now:         o.Now,
+		Log:         o.Log,
+	})
+	r.h = New(r.gate, o.Options)
+	t.Cleanup(r.stop)
+	return r
+}
+
+// stop closes all connections without waiting for their requests.
+func (r *rig) stop() {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = r.gate.Shutdown(ended) // it reports the connections that were open
 }
 
 // answer is a response with its body read.
@@ -218,9 +258,9 @@ type answer struct {
 	body []byte
 }
 
-func (a *answer) problem(t testing.TB) problem {
+func (a *answer) problem(t testing.TB) protocol.Problem {
 	t.Helper()
-	var p problem
+	var p protocol.Problem
 	if err := json.Unmarshal(a.body, &p); err != nil {
 		t.Fatalf("no problem: %v: %s", err, a.body)
 	}

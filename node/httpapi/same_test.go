@@ -17,7 +17,9 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // twins are two servers that must give the same responses: plain net/http, and the h1 loop.
@@ -36,7 +38,7 @@ func newTwins(t testing.TB, change ...func(*rig)) twins {
 		addr      *string
 	}{{viaNet, &out.net}, {viaLoop, &out.loop}} {
 		transport = to.transport
-		r := newRig(t, func(o *Options) { o.MaxValue = 1000 })
+		r := newRig(t, func(o *rigOptions) { o.MaxValue = 1000 })
 		r.b.propose = hashring.ErrNotProposed // no request may change what the next one meets
 		r.b.reply = func(req *step.Request) *step.Reply {
 			value := fmt.Sprintf("%d %s %q %s", req.Op, req.Bucket, req.Key, req.Value)
@@ -144,7 +146,7 @@ var inDoubt = map[string]*regexp.Regexp{
 }
 
 func refusesFraming(in []byte, a *answer) bool {
-	var p problem
+	var p protocol.Problem
 	if a.StatusCode != http.StatusBadRequest || !a.Close || json.Unmarshal(a.body, &p) != nil {
 		return false
 	}
@@ -156,7 +158,7 @@ func refusesFraming(in []byte, a *answer) bool {
 func (tw twins) refuseAlike(want, got *answer) bool {
 	kind := want.Header.Get("Content-Type")
 	same := want.StatusCode == got.StatusCode || tw.manyFaults && got.StatusCode >= http.StatusBadRequest
-	return same && want.Close && got.Close && got.Header.Get("Content-Type") == typeProblem &&
+	return same && want.Close && got.Close && got.Header.Get("Content-Type") == web.TypeProblem &&
 		(kind == "text/plain; charset=utf-8" || want.StatusCode == http.StatusExpectationFailed && kind == "")
 }
 

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"io"
 	"net"
@@ -10,10 +9,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -68,7 +67,7 @@ func TestTooLargeIsRefusedBeforeTheBody(t *testing.T) {
 	r := newRig(t)
 	addr := r.serve(t)
 	c, in := dial(t, addr)
-	fmt.Fprintf(c, "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\nExpect: 100-continue\r\n\r\n", DefaultMaxValue+1)
+	fmt.Fprintf(c, "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\nExpect: 100-continue\r\n\r\n", gate.DefaultMaxValue+1)
 	a := readAnswer(t, in, "PUT")
 	if a.StatusCode != 413 || a.problem(t).Code != "value_too_large" {
 		t.Errorf("%d %s", a.StatusCode, a.body)
@@ -77,7 +76,7 @@ func TestTooLargeIsRefusedBeforeTheBody(t *testing.T) {
 		t.Error("it reached the backend")
 	}
 	// The largest value passes, announced or chunked.
-	value := strings.Repeat("x", DefaultMaxValue)
+	value := strings.Repeat("x", gate.DefaultMaxValue)
 	for _, chunked := range []bool{false, true} {
 		var body io.Reader = strings.NewReader(value)
 		if chunked {
@@ -89,7 +88,7 @@ func TestTooLargeIsRefusedBeforeTheBody(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = res.Body.Close()
-		if got := r.b.last(t); res.StatusCode != 204 || len(got.Value) != DefaultMaxValue || cap(got.Value) > DefaultMaxValue+DefaultMaxValue/8 {
+		if got := r.b.last(t); res.StatusCode != 204 || len(got.Value) != gate.DefaultMaxValue || cap(got.Value) > gate.DefaultMaxValue+gate.DefaultMaxValue/8 {
 			t.Errorf("chunked %v: %d, %d bytes in room for %d", chunked, res.StatusCode, len(got.Value), cap(got.Value))
 		}
 	}
@@ -161,11 +160,11 @@ func TestPipelining(t *testing.T) {
 
 // Beyond its limit the node sheds at once; probes and metrics still answer.
 func TestAdmission(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.MaxInFlight = 2 })
-	in, gate := make(chan struct{}, 2), make(chan struct{})
+	r := newRig(t, func(o *rigOptions) { o.MaxInFlight = 2 })
+	in, release := make(chan struct{}, 2), make(chan struct{})
 	r.b.reply = func(*step.Request) *step.Reply {
 		in <- struct{}{}
-		<-gate
+		<-release
 		return okReply(nil)
 	}
 	var wg sync.WaitGroup
@@ -186,13 +185,13 @@ func TestAdmission(t *testing.T) {
 			t.Errorf("%s is missing from\n%s", want, text)
 		}
 	}
-	close(gate)
+	close(release)
 	wg.Wait()
 	r.want(404, "key_not_found", "GET", "/keys/k", "")
 }
 
 func TestBodyBudget(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.Requests = intake.New(10<<10, nil) })
+	r := newRig(t, func(o *rigOptions) { o.Memory = intake.New(10<<10, nil) })
 	r.want(503, "overloaded", "PUT", "/keys/k", strings.Repeat("x", 20<<10))
 	r.want(204, "", "PUT", "/keys/k", strings.Repeat("x", 10<<10)) // the refused one gave its share back
 	if n := len(r.b.requests()); n != 1 {
@@ -220,46 +219,18 @@ func TestMetrics(t *testing.T) {
 }
 
 func TestProfilesOnlyOnRequest(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.Profile = true })
+	r := newRig(t, func(o *rigOptions) { o.Profile = true })
 	if a := r.raw("GET", "/debug/pprof/goroutine?debug=1", ""); a.StatusCode != 200 || !strings.Contains(string(a.body), "goroutine profile") {
 		t.Errorf("%d", a.StatusCode)
 	}
 }
 
-// However many ask, one fetch runs at a time, and each is served by one that began
-// after it asked.
-func TestRefresherShares(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		gate := make(chan struct{})
-		f := newRefresher(func(context.Context) { <-gate })
-		var wg sync.WaitGroup
-		wg.Go(func() { f.wait(context.Background()) })
-		synctest.Wait() // the first fetch runs
-		for range 50 {
-			wg.Go(func() { f.wait(context.Background()) })
-		}
-		ended, cancel := context.WithCancel(context.Background())
-		cancel()
-		f.wait(ended)   // a client that left does not hang
-		synctest.Wait() // all 50 asked while the first fetch ran
-		close(gate)
-		wg.Wait()
-		if n := f.started.Load(); n != 2 {
-			t.Errorf("%d fetches for 51 requests, want one more than the running one", n)
-		}
-		f.wait(context.Background())
-		if f.started.Load() != 3 {
-			t.Error("a later request was not served by a fetch of its own")
-		}
-	})
-}
-
 func TestServerHasLimits(t *testing.T) {
-	s := netServer(http.NotFoundHandler())
+	r := newRig(t)
+	s := r.h.netServer()
 	if s.ReadHeaderTimeout == 0 || s.ReadTimeout == 0 || s.WriteTimeout == 0 || s.IdleTimeout == 0 || s.MaxHeaderBytes != 64<<10 {
 		t.Errorf("%+v", s)
 	}
-	r := newRig(t)
 	c, in := dial(t, r.serve(t))
 	fmt.Fprintf(c, "GET /keys/k HTTP/1.1\r\nHost: n\r\nX: %s\r\n\r\n", strings.Repeat("x", 70<<10))
 	if a := readAnswer(t, in, "GET"); a.StatusCode != 431 {

@@ -281,7 +281,7 @@ func TestCounters(t *testing.T) {
 	added.Outcome = protocol.Applied
 	r.b.answer(added)
 	a := r.want(200, "", "POST", "/v1/counter/s/a/b", `{"delta":-5}`, "Idempotency-Key: 1700000000000-abc", `If-Match: "1.7.8"`)
-	if got := decodeInto[counterJSON](t, a); got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Quorate-Receipt") == "" {
+	if got := decodeInto[protocol.Counter](t, a); *got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Quorate-Receipt") == "" {
 		t.Errorf("%s %v", a.body, a.Header)
 	}
 	got := r.b.last(t)
@@ -311,7 +311,7 @@ func TestCounters(t *testing.T) {
 	rep.Strong.Value = &strong.Value{Version: strongVersion(9), Counter: true, Data: []byte("-3")}
 	r.b.answer(rep)
 	a = r.want(200, "", "GET", "/v1/counter/s/k?consistency=replica", "")
-	if got := decodeInto[counterJSON](t, a); got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || r.b.last(t).Level != protocol.LevelReplica {
+	if got := decodeInto[protocol.Counter](t, a); *got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || r.b.last(t).Level != protocol.LevelReplica {
 		t.Errorf("%s %v", a.body, a.Header)
 	}
 	r.want(304, "", "GET", "/v1/counter/s/k", "", `If-None-Match: "1.7.9"`)
@@ -342,7 +342,7 @@ func TestStrongBatches(t *testing.T) {
 		{"op":"put","key":"f","value":"AA==","if_match":""},
 		{"op":"put","key":"g","value":"AA==","idempotency_key":"x"}]}`, "Idempotency-Key: 1600000000000-all")
 	var got []string
-	for _, res := range decodeInto[batchReply](t, a).Results {
+	for _, res := range decodeInto[protocol.BatchReply](t, a).Results {
 		code := ""
 		if res.Problem != nil {
 			code = res.Problem.Code
@@ -372,14 +372,14 @@ func TestStrongBatches(t *testing.T) {
 		return rep
 	}
 	a = r.want(200, "", "POST", "/v1/kv/s:get?consistency=stale", `{"keys":["a","none"]}`)
-	res := decodeInto[batchReply](t, a).Results
+	res := decodeInto[protocol.BatchReply](t, a).Results
 	if res[0].Status != 200 || string(res[0].Value) != "a" || res[0].ETag != `"1.7.9"` || res[0].Stale != "applied=9" || res[0].Consistency != "stale" || res[1].Status != 404 || res[1].Consistency != "stale" || r.b.last(t).Level != protocol.LevelStale {
 		t.Errorf("%s", a.body)
 	}
 	r.want(400, "invalid_argument", "POST", "/v1/kv/s:batch?w=1", `{"operations":[{"op":"delete","key":"c"}]}`)
 	r.want(400, "invalid_argument", "POST", "/v1/kv/s:batch", `{"operations":[{"op":"delete","key":"c"}]}`, "If-Match: *")
 	a = r.want(200, "", "POST", "/v1/kv/default:batch", `{"operations":[{"op":"delete","key":"c","if_match":"*"}]}`)
-	if res := decodeInto[batchReply](t, a).Results; res[0].Problem == nil || res[0].Problem.Code != "conditional_needs_strong" {
+	if res := decodeInto[protocol.BatchReply](t, a).Results; res[0].Problem == nil || res[0].Problem.Code != "conditional_needs_strong" {
 		t.Errorf("%s", a.body)
 	}
 }
@@ -392,14 +392,14 @@ func TestStrongListAndInspect(t *testing.T) {
 	rep.Inspect = []step.InspectRow{{Store: testSID(1), State: step.Present, Version: v.Version, Size: 5, InSync: true}, {Store: testSID(2), State: step.Absent}}
 	r.b.answer(rep)
 	a := r.want(200, "", "GET", "/v1/kv/s?values=true", "", "Quorate-Consistency: stale")
-	page := decodeInto[listPage](t, a)
+	page := decodeInto[protocol.ListPage](t, a)
 	if a.Header.Get("Quorate-Consistency") != "stale" || len(page.Keys) != 1 || *page.Keys[0].Key != "a" || page.Keys[0].ETag != `"1.7.9"` || string(page.Keys[0].Value) != "hello" || page.R != 1 {
 		t.Errorf("%s", a.body)
 	}
 	r.want(200, "", "GET", "/v1/kv/s", "", "Accept: application/x-ndjson")
 	r.want(400, "invalid_argument", "GET", "/v1/kv/s", "", "Quorate-Consistency: one")
 	a = r.want(200, "", "GET", "/v1/inspect/s/a", "")
-	rows := decodeInto[inspectJSON](t, a).Replicas
+	rows := decodeInto[protocol.Inspection](t, a).Replicas
 	if len(rows) != 2 || rows[0].ETag != `"1.7.9"` || rows[0].State != "present" || rows[1].ETag != "" {
 		t.Errorf("%s", a.body)
 	}

@@ -23,7 +23,7 @@ var transport = viaHandler
 const (
 	viaHandler = "handler" // called as a function
 	viaNet     = "net"     // behind net/http's server
-	viaLoop    = "loop"    // behind NewServer
+	viaLoop    = "loop"    // behind the gate and h1
 )
 
 // allTransports runs the tests over each transport. Benchmarks and fuzzing use only the first.
@@ -52,34 +52,30 @@ func TestMain(m *testing.M) {
 	leaktest.Exit(allTransports{m}.Run())
 }
 
-// listening is a server of either kind.
-type listening interface {
-	Serve(net.Listener) error
-	Close() error
-}
-
 // serve runs the rig's handler behind a real server with all limits, and gives its
 // address.
 func (r *rig) serve(t testing.TB) string {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var s listening = NewServer(r.h)
-	if transport == viaNet {
-		s = netServer(r.h)
+	r.serveOn(t, l, transport)
+	return l.Addr().String()
+}
+
+func (r *rig) serveOn(t testing.TB, l net.Listener, via string) {
+	if via != viaNet {
+		r.h.Serve(l)
+		return
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		_ = s.Serve(ln)
-	}()
+	server := r.h.netServer()
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = server.Serve(l) })
 	t.Cleanup(func() {
-		_ = s.Close()
-		<-done
+		_ = server.Close()
+		serving.Wait()
 	})
-	return ln.Addr().String()
 }
 
 // wireClient sends a rig's requests over connections that are used again.

@@ -1,14 +1,17 @@
 package httpapi
 
 import (
+	"context"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/watcher"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -48,11 +51,11 @@ func eventsOf(t *testing.T, body []byte, prefix string) string {
 	var out []string
 	for _, m := range regexp.MustCompile(`event: (\w+)\n(?:id: (.*)\n)?data: \{.*\}\n\n`).FindAllStringSubmatch(string(body), -1) {
 		if m[2] != "" {
-			c, f := parseWatchCursor(m[2], "fixed", []byte(prefix))
+			c, f := watcher.ParseCursor(m[2], "fixed", []byte(prefix))
 			if f != nil {
 				t.Fatal(f)
 			}
-			m[1] += "@" + string(rune('0'+c.at[0].Index))
+			m[1] += "@" + string(rune('0'+c.Positions[0].Index))
 		}
 		out = append(out, m[1])
 	}
@@ -70,7 +73,7 @@ func TestCursorsOfAWatch(t *testing.T) {
 		want    string
 	}{
 		{"a cursor precedes the first event", []step.Changes{with(append(slices.Clip(open), wrote(1, "v"))...)}, "progress@0 put end@1"},
-		{"one follows many bytes", []step.Changes{with(open...), with(wrote(1, strings.Repeat("v", cursorBytes)))}, "progress@0 put progress@1 end@1"},
+		{"one follows many bytes", []step.Changes{with(open...), with(wrote(1, strings.Repeat("v", watcher.CursorBytes)))}, "progress@0 put progress@1 end@1"},
 		{"synced comes once", []step.Changes{with(open...), {Open: true, Synced: true}, {Open: true, Synced: true}}, "progress@0 synced@0 end@0"},
 		{"a reset voids it", []step.Changes{with(open...), with(wrote(1, "v")), {Reset: true}}, "progress@0 put reset end"},
 		{"it stays before a damaged value", []step.Changes{with(open...), with(wrote(2, "v"), damaged, wrote(4, "v"))}, "progress@0 put end@2"},
@@ -102,9 +105,12 @@ func TestAWatchFollowsItsToken(t *testing.T) {
 // The token's limit makes the stream wait for a minute after the first value.
 func TestAThrottledWatchSendsItsCursorAndEndsWithItsNode(t *testing.T) {
 	g := newGuarded(t)
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
 	g.b.pulls(func(pull int) {
 		if pull == 2 {
-			g.api.stop()
+			stopping.Go(func() { _ = g.gate.Shutdown(context.Background()) })
+			<-g.gate.Draining().Done()
 		}
 	}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Updates: []step.Update{wrote(1, strings.Repeat("v", 100_000))}}, step.Changes{Updates: []step.Update{wrote(2, "v")}})
 	secret := g.token(access.Token{Limits: access.Limits{Bytes: 1000}}, "read,list:*")
@@ -123,13 +129,13 @@ func TestAWatchThatCannotBegin(t *testing.T) {
 	}
 	r.want(404, "bucket_not_found", "GET", "/v1/watch/none", "")
 	r.want(414, "key_too_long", "GET", "/v1/watch/fixed?prefix="+strings.Repeat("p", protocol.MaxKey+1), "")
-	for _, query := range []string{"cursor=", "cursor=x", "cursor=" + watchCursor{}.text("other", nil), "initial=1", "values=no"} {
+	for _, query := range []string{"cursor=", "cursor=x", "cursor=" + watcher.Cursor{}.Text("other", nil), "initial=1", "values=no"} {
 		r.want(400, "invalid_argument", "GET", "/v1/watch/fixed?"+query, "")
 	}
 }
 
 func TestWatchesLeaveConnectionsForOthers(t *testing.T) {
-	r := newRig(t, func(o *Options) { o.MaxConns = 2 })
+	r := newRig(t, func(o *rigOptions) { o.MaxConns = 2 })
 	r.b.pulls(func(int) { r.want(503, "overloaded", "GET", "/v1/watch/fixed", "") }, step.Changes{Open: true, Updates: r.b.opening()})
 	if a := r.do("HEAD", "/v1/watch/fixed", ""); a.StatusCode != 200 {
 		t.Errorf("status %d", a.StatusCode)
@@ -154,8 +160,9 @@ func TestAWatchSaysAtOnceThatPartitionsAreHeldUp(t *testing.T) {
 	if want := []string{`"unavailable":0`, `"unavailable":2`, `"unavailable":0`}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if uses := g.api.Guard.Stats().Served["token:watcher"]; uses != 4 {
-		t.Errorf("the token counts %d requests, want one and one for each progress event", uses)
+	metrics := g.expect(200, g.tls, g.allowing("metrics"), "GET /metrics", "").body
+	if !strings.Contains(string(metrics), `quorate_access_requests_total{who="token:watcher"} 4`+"\n") {
+		t.Errorf("want the token to count one request, and one for each progress event:\n%s", metrics)
 	}
 }
 
@@ -164,8 +171,13 @@ func TestANodeThatIsCutOffDoesNotVoidACursor(t *testing.T) {
 		g := newGuarded(t)
 		g.b.pulls(func(int) {}, step.Changes{Reset: true}, second)
 		bucket, _ := g.b.ring.Bucket("fixed")
-		unknown := watchCursor{clusterTag(g.b.ring.Cluster), bucket.ID, make([]step.Position, len(g.b.ring.Partitions)), 77}
-		a := must(g.try(g.tls, g.allowing("read,list:*"), "GET /v1/watch/fixed?cursor="+unknown.text("fixed", nil), ""))
+		unknown := watcher.Cursor{
+			Cluster:   watcher.ClusterTag(g.b.ring.Cluster),
+			Bucket:    bucket.ID,
+			Positions: make([]step.Position, len(g.b.ring.Partitions)),
+			History:   77,
+		}
+		a := must(g.try(g.tls, g.allowing("read,list:*"), "GET /v1/watch/fixed?cursor="+unknown.Text("fixed", nil), ""))
 		if a.StatusCode != status || strings.Contains(string(a.body), "event: reset") != (status == 200) {
 			t.Errorf("status %d, want %d, and a reset only with 200: %s", a.StatusCode, status, a.body)
 		}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"hash/crc32"
+	"maps"
+	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
@@ -34,6 +36,24 @@ type Bucket struct {
 	CacheMS  int64             `json:"cache_ms"`
 	Tags     bool              `json:"tags,omitempty"`
 	Restore  hashring.Restore  `json:"restore,omitzero"`
+}
+
+// SourceOf describes a cluster that has its first ring.
+func SourceOf(ring *hashring.Ring) Source {
+	source := Source{
+		Cluster:    ring.Cluster,
+		Partitions: len(ring.Partitions),
+		Replicas:   ring.Replicas,
+		Owners:     ring.Replicas,
+		Buckets:    []Bucket{},
+	}
+	for p := range ring.Partitions {
+		source.Owners = min(source.Owners, len(ring.Partitions[p].Replicas))
+	}
+	for _, name := range slices.Sorted(maps.Keys(ring.Buckets)) {
+		source.Buckets = append(source.Buckets, BucketOf(new(ring.Buckets[name])))
+	}
+	return source
 }
 
 // BucketOf converts a bucket of the ring.

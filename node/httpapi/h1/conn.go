@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 const (
@@ -46,7 +47,8 @@ var buffers = sync.Pool{New: func() any { return new([bufferSize]byte) }}
 // conn is one connection. Except for the atomics, its fields belong to its goroutine, or to net/http while
 // the connection is lent.
 type conn struct {
-	s      *Server
+	s      *server
+	owner  *gate.Conn
 	nc     net.Conn
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -63,28 +65,11 @@ type conn struct {
 	x     Exchange
 	state atomic.Int64
 	// givenUp aborts reading a body and writing a large response.
-	givenUp atomic.Bool
+	givenUp  atomic.Bool
+	draining atomic.Bool // the gate is shutting down
 
 	watched chan struct{} // closed when the watch has ended
 	ahead   int           // bytes that the watch read
-}
-
-func newConn(s *Server, nc net.Conn) *conn {
-	c := &conn{s: s, nc: nc, fresh: true}
-	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	c.x.c = c
-	c.enter(phaseNew, s.cfg.HeaderTimeout)
-	return c
-}
-
-// run serves requests until the connection ends.
-func (c *conn) run() {
-	c.small = buffers.Get().(*[bufferSize]byte)
-	c.buf = c.small[:]
-	defer c.finish()
-	for c.serveOne() {
-		c.fresh = false
-	}
 }
 
 func (c *conn) finish() {
@@ -93,7 +78,6 @@ func (c *conn) finish() {
 	}
 	c.enter(phaseWrite, 0) // ends a watch, which uses the buffer
 	c.cancel()
-	_ = c.nc.Close()
 	c.releaseBuffer()
 	if c.small != nil {
 		buffers.Put(c.small)
@@ -104,18 +88,23 @@ func (c *conn) finish() {
 func (c *conn) serveOne() bool {
 	size, v := c.awaitHead()
 	if size == 0 {
-		return v != plain && c.refuse(v)
+		if v != plain {
+			c.refuse(v)
+		}
+		return false
 	}
 	if c.large != nil && !c.large.Complete() {
 		return false
 	}
 	x := &c.x
 	in := c.buf[c.r : c.r+size]
-	if v = x.head.parse(in, c.s.names); v == malformed {
+	v = x.head.parse(in, c.s.names)
+	if v == malformed {
 		in, v = x.head.parseLoose(in, c.s.names)
 	}
 	if v > unusual {
-		return c.refuse(v)
+		c.refuse(v)
+		return false
 	}
 	x.begin(in)
 	c.r += size
@@ -130,10 +119,13 @@ func (c *conn) serveOne() bool {
 // there is no head, and v is the refusal to send, or plain for none. Like net/http, it needs four bytes to
 // recognise a further request.
 func (c *conn) awaitHead() (size int, v verdict) {
-	started, seen := c.fresh, c.fresh
-	for scan := 0; ; {
+	started := c.fresh // the head's timeout is running
+	seen := c.fresh    // there is a request
+	scan := 0
+	for {
 		if !seen && c.w-c.r >= peeked {
-			if seen = true; c.post {
+			seen = true
+			if c.post {
 				c.skipLines()
 			}
 		}
@@ -142,7 +134,9 @@ func (c *conn) awaitHead() (size int, v verdict) {
 				return 0, malformed
 			}
 			most := c.s.cfg.MaxHeaderBytes + headSlack
-			if size, scan = endOfHead(in, scan); size > most || size == 0 && len(in) >= most {
+			size, scan = endOfHead(in, scan)
+			cannotEndInTime := size == 0 && len(in) >= most
+			if size > most || cannotEndInTime {
 				return 0, overlong
 			}
 			if size > 0 {
@@ -176,15 +170,21 @@ func (c *conn) waiting(started *bool, seen bool) bool {
 	switch {
 	case c.r == c.w:
 		c.resetBuffer()
-		return (c.fresh || c.enter(phaseIdle, c.s.cfg.IdleTimeout)) && !c.s.closing.Load()
+		if c.fresh { // it stays in phaseNew
+			return !c.draining.Load()
+		}
+		return c.idle()
 	case *started:
 		return true
 	case !seen && c.post: // probably just a trailing line break
-		return c.enter(phaseIdle, c.s.cfg.IdleTimeout) && !c.s.closing.Load()
+		return c.idle()
 	}
 	*started = true
 	return c.enter(phaseRead, c.s.cfg.HeaderTimeout)
 }
+
+// idle starts the wait for a further request. It returns false if the connection must end instead.
+func (c *conn) idle() bool { return c.enter(phaseIdle, c.s.cfg.IdleTimeout) && !c.draining.Load() }
 
 // resetBuffer resets the empty buffer and releases it if it was enlarged.
 func (c *conn) resetBuffer() {
@@ -194,23 +194,20 @@ func (c *conn) resetBuffer() {
 	}
 }
 
-// grow returns a buffer of twice the size for a long head, charged to Config.Heads. When that budget runs
+// grow returns a buffer of twice the size for a long head, charged to the gate's memory. When that budget runs
 // short, the connections with the slowest heads are closed.
 func (c *conn) grow() ([]byte, error) {
-	size := 2 * len(c.buf)
-	if b := c.s.cfg.Heads; b != nil {
-		if c.large == nil {
-			c.large = b.Open(func() {
-				c.endIdle() // it may be the first head
-				c.giveUp()
-			})
-		}
-		c.large.Await()
-		if err := c.large.Grow(size - len(c.buf)); err != nil {
-			return nil, err
-		}
+	if c.large == nil {
+		c.large = c.s.gate.Memory().Open(func() {
+			c.endIdle() // it may be the first head
+			c.giveUp()
+		})
 	}
-	return make([]byte, size), nil
+	c.large.Await()
+	if err := c.large.Grow(len(c.buf)); err != nil {
+		return nil, err
+	}
+	return make([]byte, 2*len(c.buf)), nil
 }
 
 func (c *conn) releaseBuffer() {
@@ -249,8 +246,12 @@ func (c *conn) fill() error {
 
 // serve answers a request on the fast path.
 func (c *conn) serve(x *Exchange) bool {
-	if len(c.out) > 0 && (x.head.method > methodHead || time.Since(c.held) > maxHold) && !c.flush() {
-		return false // a response may be delayed by a quick read, but never by a write
+	if len(c.out) > 0 {
+		// A response may be delayed by a quick read, but never by a write.
+		mayWait := x.head.method <= methodHead && time.Since(c.held) <= maxHold
+		if !mayWait && !c.flush() {
+			return false
+		}
 	}
 	if !c.enter(phaseServe, watchAfter) {
 		return false
@@ -262,13 +263,16 @@ func (c *conn) serve(x *Exchange) bool {
 	}
 	c.enter(phaseWrite, c.s.cfg.WriteTimeout)
 	if !x.keep {
-		if c.flush() && (x.unread() || c.r < c.w) {
+		hasUnreadInput := x.unread() || c.r < c.w
+		if c.flush() && hasUnreadInput {
 			c.linger()
 		}
 		return false
 	}
-	if x.unread() && !(c.flush() && x.discard()) {
-		return false
+	if x.unread() {
+		if !c.flush() || !x.discard() {
+			return false
+		}
 	}
 	return len(c.out) < maxPending || c.flush()
 }

@@ -5,16 +5,14 @@ import (
 	"errors"
 	"io"
 	"math/bits"
-	"net"
 	"strconv"
 	"time"
+
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 // Exchange is one parsed request and its response. It is not safe for concurrent use.
 type Exchange struct {
-	// PerConn belongs to the handler. It keeps its value from one request of a connection to the next.
-	PerConn any
-
 	c    *conn
 	head head
 	text string // the head
@@ -44,7 +42,10 @@ func (x *Exchange) begin(b []byte) {
 	if x.head.chunked {
 		x.left, x.chunk = 0, chunkSize
 	}
-	x.continued, x.broken, x.keep, x.replied = !x.head.expects, nil, true, false
+	x.continued = !x.head.expects
+	x.broken = nil
+	x.keep = true
+	x.replied = false
 }
 
 func (x *Exchange) cut(s span) string { return x.text[s.from:s.to] }
@@ -58,11 +59,8 @@ func (x *Exchange) Path() string { return x.cut(x.head.path) }
 // Host returns the Host header, which may be empty in HTTP/1.0.
 func (x *Exchange) Host() string { return x.cut(x.head.host) }
 
-// RemoteAddr returns the client's network address.
-func (x *Exchange) RemoteAddr() string { return x.c.nc.RemoteAddr().String() }
-
-// Conn returns the connection as the listener accepted it. The handler must not read or write it.
-func (x *Exchange) Conn() net.Conn { return x.c.nc }
+// Conn returns the connection as the gate knows it. The handler must not read or write it.
+func (x *Exchange) Conn() *gate.Conn { return x.c.owner }
 
 // CloseAfter makes this the connection's last request. It must be called before Begin.
 func (x *Exchange) CloseAfter() { x.head.close = true }
@@ -88,7 +86,7 @@ func (x *Exchange) Length() int64 {
 	return x.head.length
 }
 
-// Context is cancelled when the client disconnects during a long request or the server is closed.
+// Context is cancelled when the client disconnects during a long request or the gate gives it up.
 func (x *Exchange) Context() context.Context { return x.c.ctx }
 
 // Begin starts the response with the status line and the common headers. The caller appends its own CR
@@ -96,14 +94,18 @@ func (x *Exchange) Context() context.Context { return x.c.ctx }
 func (x *Exchange) Begin(status int) []byte {
 	x.replied = true
 	c := x.c
-	x.keep = !x.head.close && x.broken == nil && !c.givenUp.Load() && !c.s.closing.Load() && (!x.unread() || x.continued && x.chunk == chunkNone && x.left <= maxDiscard)
+	mustClose := x.head.close || x.broken != nil || c.givenUp.Load() || c.draining.Load()
+	canDiscardRest := x.continued && x.chunk == chunkNone && x.left <= maxDiscard
+	x.keep = !mustClose && (!x.unread() || canDiscardRest)
 	protocol := "HTTP/1.1 "
 	if x.head.old {
 		protocol = "HTTP/1.0 "
 	}
 	b := append(c.out, protocol...)
-	b = append(strconv.AppendUint(b, uint64(status), 10), ' ')
-	b = append(append(b, statusText(status)...), "\r\n"...)
+	b = strconv.AppendUint(b, uint64(status), 10)
+	b = append(b, ' ')
+	b = append(b, statusText(status)...)
+	b = append(b, "\r\n"...)
 	b = append(b, c.s.now.Load().date...)
 	switch {
 	case !x.keep:

@@ -207,7 +207,8 @@ func (h *head) line(b []byte) verdict {
 		return unusual
 	}
 	h.old = string(b[last:]) == " HTTP/1.0"
-	if !h.old && string(b[last:]) != version || h.method == methodOther || b[sp+1] != '/' {
+	knownVersion := h.old || string(b[last:]) == version
+	if !knownVersion || h.method == methodOther || b[sp+1] != '/' {
 		return unusual
 	}
 	h.path = span{sp + 1, last}

@@ -7,6 +7,9 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 var testNames = newNames([]string{"X-One", "X-Two", "Content-Type"})
@@ -171,8 +174,8 @@ func FuzzChunked(f *testing.F) {
 	f.Add([]byte("003;a=b\r\nabc\r\n1\r\nd\r\n0\r\nT: v\r\n\r\nGET"))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		const start = "PUT / HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n"
-		c := &conn{s: New(Config{Other: &http.Server{Handler: http.NotFoundHandler()}}), buf: bytes.Clone(in), w: len(in)}
-		defer c.s.cancel()
+		c := &conn{s: &server{gate: gate.New(gate.Config{}), names: newNames(nil)}, buf: bytes.Clone(in), w: len(in)}
+		c.s.now.Store(newMoment(0, time.Now()))
 		c.nc = eof{}
 		c.x.c = c
 		c.x.head.parse([]byte(start), c.s.names)

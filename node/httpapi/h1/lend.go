@@ -10,12 +10,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 // lender is the listener that hands lent connections to net/http.
 type lender struct {
 	conns chan *lent
-	stop  chan struct{}
+	stop  <-chan struct{}
 	addr  net.Addr
 }
 
@@ -59,7 +61,7 @@ func (c *conn) lend() bool {
 	l.wake.L = &l.mu
 	select {
 	case c.s.lender.conns <- l:
-	case <-c.s.stop:
+	case <-c.s.lender.stop:
 		return false
 	}
 	<-l.back
@@ -196,9 +198,9 @@ type lentKey struct{}
 
 // ConnOf is like Exchange.Conn for the context of a request that Config.Other serves. It returns nil for any
 // other context.
-func ConnOf(ctx context.Context) net.Conn {
+func ConnOf(ctx context.Context) *gate.Conn {
 	if l, ok := ctx.Value(lentKey{}).(*lent); ok {
-		return l.Conn
+		return l.c.owner
 	}
 	return nil
 }

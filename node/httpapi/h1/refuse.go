@@ -39,8 +39,8 @@ func refusalIn(p []byte) (status int, reason string, ok bool) {
 	return status, reason, err == nil && status >= http.StatusBadRequest
 }
 
-// refuse sends the error response for v and ends the connection.
-func (c *conn) refuse(v verdict) bool {
+// refuse sends the error response for v. The connection must end afterwards.
+func (c *conn) refuse(v verdict) {
 	r := refusals[v]
 	reason := http.StatusText(r.status) + r.reason
 	if c.s.cfg.Refusal != nil {
@@ -52,5 +52,4 @@ func (c *conn) refuse(v verdict) bool {
 	if c.flush() {
 		c.linger()
 	}
-	return false
 }

@@ -3,7 +3,6 @@ package h1
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -16,7 +15,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 func TestMain(m *testing.M) { leaktest.Exit(m.Run()) }
@@ -49,15 +50,22 @@ func (p *pipes) Addr() net.Addr { return &net.TCPAddr{} }
 // rig is a server whose fast path echoes the request, and whose net/http handler identifies itself.
 type rig struct {
 	t     *testing.T
-	s     *Server
+	gate  *gate.Gate
+	port  *gate.Port
 	l     *pipes
-	done  chan error
 	serve func(*Exchange) // what the fast path does before it answers
 	other http.HandlerFunc
 }
 
-func newRig(t *testing.T, change ...func(*Config)) *rig {
-	r := &rig{t: t, l: newPipes(), done: make(chan error, 1)}
+// rigConfig adds the limits of the gate.
+type rigConfig struct {
+	Config
+	MaxConns int
+	Memory   *intake.Budget
+}
+
+func newRig(t *testing.T, change ...func(*rigConfig)) *rig {
+	r := &rig{t: t, l: newPipes()}
 	cfg := Config{
 		Names:          []string{"X-One", "X-Two"},
 		Takes:          func(x *Exchange) bool { return strings.HasPrefix(x.Path(), "/fast") },
@@ -73,11 +81,13 @@ func newRig(t *testing.T, change ...func(*Config)) *rig {
 		b, err := io.ReadAll(req.Body)
 		fmt.Fprintf(w, "other %s %q %v", req.URL, b, err)
 	})}
+	all := rigConfig{Config: cfg, MaxConns: 100}
 	for _, f := range change {
-		f(&cfg)
+		f(&all)
 	}
-	r.s = New(cfg)
-	go func() { r.done <- r.s.Serve(r.l) }()
+	r.gate = gate.New(gate.Config{Memory: all.Memory})
+	r.port = r.gate.NewPort(gate.PortConfig{Name: "http", MaxConns: all.MaxConns, StrangerGrace: time.Second, IdleGrace: time.Second})
+	Serve(r.gate, r.port, r.l, all.Config)
 	return r
 }
 
@@ -98,10 +108,9 @@ func (r *rig) answer(x *Exchange) {
 
 // close ends the server and sees that nothing is left of it.
 func (r *rig) close() {
-	_ = r.s.Close()
-	if err := <-r.done; !errors.Is(err, http.ErrServerClosed) {
-		r.t.Errorf("Serve gave %v", err)
-	}
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = r.gate.Shutdown(ended) // it reports the connections that were open
 }
 
 type client struct {
@@ -292,7 +301,7 @@ func TestUnreadBodies(t *testing.T) {
 		extra string
 	}{{1000, false, ""}, {maxDiscard, false, ""}, {maxDiscard + 1, true, ""}, {10, true, "Expect: 100-continue\r\n"}} {
 		bubble(t, func(t *testing.T) {
-			r := newRig(t, func(cfg *Config) {
+			r := newRig(t, func(cfg *rigConfig) {
 				cfg.Serve = func(x *Exchange) { x.End(append(x.Begin(413), "Content-Length: 2\r\n"...), []byte("no"), nil) }
 			})
 			defer r.close()
@@ -345,18 +354,18 @@ func (c *counted) Write(b []byte) (int, error) {
 // A write is not begun while an answer waits to be sent.
 func TestAnswersDoNotWaitForWrites(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		gate := make(chan struct{})
+		release := make(chan struct{})
 		r := newRig(t)
 		defer r.close()
 		r.serve = func(x *Exchange) {
 			if x.Method() == "PUT" {
-				<-gate
+				<-release
 			}
 		}
 		c := r.dial()
 		c.send(fastGet + "PUT /fast HTTP/1.1\r\nHost: n\r\nContent-Length: 1\r\n\r\nx")
 		c.want(fastAnswer)
-		close(gate)
+		close(release)
 		c.want(`PUT /fast? [] [] "x"`)
 	})
 }

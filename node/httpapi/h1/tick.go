@@ -1,8 +1,11 @@
 package h1
 
 import (
+	"context"
 	"net/http"
 	"time"
+
+	"github.com/quoratedb/quorate/node/gate"
 )
 
 // tickEvery is the resolution of all timeouts. Each fires up to two ticks late.
@@ -22,26 +25,17 @@ func newMoment(tick int64, t time.Time) *moment {
 // ticks converts d to ticks, rounding up and adding one for the current partial tick.
 func ticks(d time.Duration) int64 { return int64((d+tickEvery-1)/tickEvery) + 1 }
 
-// tick advances the time and enforces timeouts until the last connection has closed.
-func (s *Server) tick() {
-	t := time.NewTicker(tickEvery)
-	defer t.Stop()
-	for n := int64(1); ; n++ {
+// tick advances the time and enforces timeouts until ctx ends.
+func (s *server) tick(ctx context.Context) {
+	ticker := time.NewTicker(tickEvery)
+	defer ticker.Stop()
+	for tick := int64(1); ; tick++ {
 		select {
-		case now := <-t.C:
-			s.now.Store(newMoment(n, now))
-			s.sweep(n)
-		case <-s.empty:
+		case now := <-ticker.C:
+			s.now.Store(newMoment(tick, now))
+			s.port.Each(func(session gate.Session) { session.(*conn).check(tick) })
+		case <-ctx.Done():
 			return
 		}
-	}
-}
-
-// sweep checks every connection's timeout.
-func (s *Server) sweep(tick int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.conns {
-		c.check(tick)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -107,7 +108,7 @@ func TestSlowReader(t *testing.T) {
 		c.send(fastGet)
 		time.Sleep(70 * time.Second)
 		synctest.Wait()
-		if n := r.s.Conns(); n != 0 {
+		if n := r.port.Stats().Conns; n != 0 {
 			t.Errorf("%d connections", n)
 		}
 	})
@@ -174,10 +175,10 @@ func TestLeavingALentConnection(t *testing.T) {
 func TestShutdown(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newRig(t)
-		gate := make(chan struct{})
-		r.serve = func(*Exchange) { <-gate }
+		release := make(chan struct{})
+		r.serve = func(*Exchange) { <-release }
 		r.other = func(w http.ResponseWriter, _ *http.Request) {
-			<-gate
+			<-release
 			_, _ = io.WriteString(w, "other")
 		}
 		unused, fast, slow := r.dial(), r.dial(), r.dial()
@@ -185,7 +186,7 @@ func TestShutdown(t *testing.T) {
 		slow.send("GET /slow HTTP/1.1\r\nHost: n\r\n\r\n")
 		synctest.Wait()
 		shut := make(chan error, 1)
-		go func() { shut <- r.s.Shutdown(context.Background()) }()
+		go func() { shut <- r.gate.Shutdown(context.Background()) }()
 		if d := unused.ended(); d != 0 {
 			t.Errorf("an unused connection stays for %v", d)
 		}
@@ -195,7 +196,7 @@ func TestShutdown(t *testing.T) {
 			t.Fatalf("not waited for: %v", err)
 		default:
 		}
-		close(gate)
+		close(release)
 		if res := fast.want(fastAnswer); !res.Close {
 			t.Error("the fast answer does not say that the connection ends")
 		}
@@ -205,9 +206,6 @@ func TestShutdown(t *testing.T) {
 		fast.ended()
 		slow.ended()
 		if err := <-shut; err != nil {
-			t.Error(err)
-		}
-		if err := <-r.done; !errors.Is(err, http.ErrServerClosed) {
 			t.Error(err)
 		}
 	})
@@ -220,17 +218,16 @@ func TestShutdownThatTakesTooLong(t *testing.T) {
 		c := r.dial()
 		c.send(fastGet)
 		synctest.Wait()
-		if err := r.s.Shutdown(ctxOf(t.Context(), time.Second)); !errors.Is(err, context.DeadlineExceeded) {
+		if err := r.gate.Shutdown(ctxOf(t.Context(), time.Second)); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("%v", err)
 		}
-		r.close() // ends the request's context
 	})
 }
 
 // The server never exceeds MaxConns. It evicts idle connections, but not busy ones.
 func TestConnectionBound(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
+		r := newRig(t, func(cfg *rigConfig) { cfg.MaxConns = 8 })
 		defer r.close()
 		for range 8 {
 			c := r.dial()
@@ -245,7 +242,7 @@ func TestConnectionBound(t *testing.T) {
 			t.Errorf("the ninth was served after %v", d)
 		}
 		synctest.Wait()
-		if n := r.s.Conns(); n != 8 {
+		if n := r.port.Stats().Conns; n != 8 {
 			t.Errorf("%d connections: one of the first should have ended", n)
 		}
 	})
@@ -254,7 +251,7 @@ func TestConnectionBound(t *testing.T) {
 // Silent connections neither lock out new clients nor displace active ones.
 func TestSilentConnectionsMakeRoom(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
+		r := newRig(t, func(cfg *rigConfig) { cfg.MaxConns = 8 })
 		defer r.close()
 		began := time.Now()
 		used := r.dial()
@@ -284,7 +281,7 @@ func TestSlowConnectionsMakeRoom(t *testing.T) {
 		"GET /other HTTP/1.1\r\nHost: n\r\n\r\n", // nor this one
 	} {
 		bubble(t, func(t *testing.T) {
-			r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
+			r := newRig(t, func(cfg *rigConfig) { cfg.MaxConns = 8 })
 			defer r.close()
 			for range 8 {
 				r.dial().send(half)
@@ -308,7 +305,7 @@ func TestHalfHeadsGiveWay(t *testing.T) {
 	for _, before := range []string{"", fastGet} {
 		bubble(t, func(t *testing.T) {
 			heads := intake.New(64<<10, nil)
-			r := newRig(t, func(cfg *Config) { cfg.Heads = heads })
+			r := newRig(t, func(cfg *rigConfig) { cfg.Memory = heads })
 			long := "GET /fast HTTP/1.1\r\nHost: n\r\nX-Long: " + strings.Repeat("x", 12<<10)
 			for range 20 {
 				c := r.dial()
@@ -341,7 +338,7 @@ func TestHalfHeadsGiveWay(t *testing.T) {
 func TestPanic(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var log strings.Builder
-		r := newRig(t, func(cfg *Config) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
+		r := newRig(t, func(cfg *rigConfig) { cfg.Log = slog.New(slog.NewTextHandler(&log, nil)) })
 		defer r.close()
 		r.serve = func(x *Exchange) {
 			if x.Query() == "panic" {
@@ -359,19 +356,22 @@ func TestPanic(t *testing.T) {
 	})
 }
 
-func TestServeOnce(t *testing.T) {
+func TestServingAfterShutdownClosesTheListener(t *testing.T) {
 	r := newRig(t)
 	r.close()
-	if err := r.s.Serve(newPipes()); !errors.Is(err, http.ErrServerClosed) {
-		t.Error(err)
+	late := newPipes()
+	Serve(r.gate, r.port, late, Config{Other: &http.Server{}})
+	if _, err := late.Accept(); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("got %v, want a closed listener", err)
 	}
+	r.close()
 }
 
 // A large answer that was given up before it is written does not wait for its client.
 func TestGivenUpAnswer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		const size = 1 << 20
-		r := newRig(t, func(c *Config) {
+		r := newRig(t, func(c *rigConfig) {
 			c.Serve = func(x *Exchange) {
 				x.GiveUp()
 				x.End(append(x.Begin(200), "Content-Length: 1048576\r\n"...), make([]byte, size), nil)
@@ -389,7 +389,7 @@ func TestGivenUpAnswer(t *testing.T) {
 // A flood of silent connections displaces its own, not that of a client between two requests.
 func TestAFloodSparesConnectionsInUse(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		r := newRig(t, func(cfg *Config) { cfg.MaxConns = 8 })
+		r := newRig(t, func(cfg *rigConfig) { cfg.MaxConns = 8 })
 		defer r.close()
 		used := r.dial()
 		used.send(fastGet)
