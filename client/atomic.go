@@ -3,7 +3,8 @@ package client
 import (
 	"context"
 	"encoding/base64"
-	"strings"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Atomic applies all of ops or none, in a strong bucket that was created with Tags. Their keys must differ and
@@ -14,25 +15,25 @@ import (
 // has the Operation and its key's current ETag. Retries share an idempotency key, so the batch is applied at
 // most once. Of the options, With, IfMatch and IfAbsent are rejected (see Operation).
 func (b *Bucket) Atomic(ctx context.Context, ops []Operation, opts ...WriteOption) ([]Result, error) {
-	k := b.call(opBatch, "")
+	k := b.call(protocol.OpBatch, "")
 	for _, o := range opts {
 		o.applyPut(k)
 	}
 	if len(ops) == 0 || k.hasCondition() {
-		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "Atomic needs operations, and cannot be used with With, IfMatch or IfAbsent"})
+		return nil, b.c.invalid(k, "Atomic needs operations, and cannot be used with With, IfMatch or IfAbsent")
 	}
-	ask := make([]operationJSON, len(ops))
+	ask := make([]protocol.BatchOperation, len(ops))
 	for i := range ops {
-		ask[i] = ops[i].json()
+		ask[i] = ops[i].document()
 	}
 	k.ensureIdempotencyKey()
-	results, err := b.atomic(ctx, k, ops[0].Key, ":batch", map[string]any{"atomic": true, "operations": ask}, len(ops))
+	results, err := b.atomic(ctx, k, ops[0].Key, ":batch", protocol.Batch{Operations: ask, Atomic: true}, len(ops))
 	if err != nil {
 		return nil, err
 	}
 	out := make([]Result, len(ops))
 	for i, r := range results {
-		out[i] = Result{ETag: ETag(r.ETag), Created: r.Status == 201, Receipt: parseReceipt([]byte(r.Receipt)), Node: k.resp.servedBy, Attempts: k.attempts}
+		out[i] = Result{ETag: ETag(r.ETag), Created: r.Status == 201, Receipt: parseReceipt(r.Receipt), Node: k.resp.ServedBy, Attempts: k.attempts}
 	}
 	return out, nil
 }
@@ -47,15 +48,15 @@ func (b *Bucket) GetAtomic(ctx context.Context, keys ...string) ([]*Value, error
 	for i, key := range keys {
 		ask[i] = base64.RawURLEncoding.EncodeToString([]byte(key))
 	}
-	results, err := b.atomic(ctx, b.call(opMulti, ""), keys[0], ":get", map[string]any{"atomic": true, "keys64": ask}, len(keys))
+	results, err := b.atomic(ctx, b.call(protocol.OpRead, ""), keys[0], ":get", protocol.MultiGet{Keys64: ask, Atomic: true}, len(keys))
 	if err != nil {
 		return nil, err
 	}
 	out := make([]*Value, len(keys))
 	for i := range results {
-		switch f := results[i].fault(opGet, b.name); {
+		switch f := resultError(&results[i], protocol.OpGet, b.name); {
 		case f == nil:
-			out[i] = results[i].value()
+			out[i] = resultValue(&results[i])
 		case !f.Is(ErrNotFound):
 			return nil, f
 		}
@@ -64,12 +65,14 @@ func (b *Bucket) GetAtomic(ctx context.Context, keys ...string) ([]*Value, error
 }
 
 // atomic sends an atomic batch to the primary of key's tag.
-func (b *Bucket) atomic(ctx context.Context, k *call, key, route string, ask any, want int) ([]resultJSON, error) {
-	k.req.key, k.strong, k.atomic = key, true, true
+func (b *Bucket) atomic(ctx context.Context, k *call, key, route string, ask any, want int) ([]protocol.BatchResult, error) {
+	k.setKey(key)
+	k.strong = true
+	k.atomic = true
 	if f := k.check(); f != nil {
 		return nil, b.c.end(k, f)
 	}
-	var answer resultsJSON
+	var answer protocol.BatchReply
 	if f := b.postCall(ctx, k, route+string(appendQuery(nil, '?', &k.req)), ask, &answer, want); f != nil {
 		return nil, f
 	}
@@ -79,17 +82,17 @@ func (b *Bucket) atomic(ctx context.Context, k *call, key, route string, ask any
 
 // partition returns the partition of a call's key, as far as the client knows the bucket.
 func (v *view) partition(k *call) uint32 {
-	return partitionOf(v, k.req.bucket, k.req.key, k.atomic || k.known != nil && k.known.tags.Load())
+	return partitionOf(v, k.req.Bucket, k.req.Key, k.atomic || k.known != nil && k.known.tags.Load())
 }
 
 // learnTags notes whether a bucket has tags, if only one of the two placements explains the partition that a
 // node has named for a key. Until then the client may ask a node that has to forward.
-func (k *bucketInfo) learnTags(v *view, q *request, p *response) {
-	if k == nil || v == nil || !p.hasPartition || q.stripes != 0 || !strings.Contains(q.key, "{") {
+func (k *bucketInfo) learnTags(v *view, q *protocol.Request, p *response) {
+	if k == nil || v == nil || !p.HasPlace || q.Stripes != 0 || protocol.Tag(q.Key) == nil {
 		return
 	}
-	plain, tagged := partitionOf(v, q.bucket, q.key, false), partitionOf(v, q.bucket, q.key, true)
-	if is := p.partition == tagged; is != (p.partition == plain) && is != k.tags.Load() {
+	plain, tagged := partitionOf(v, q.Bucket, q.Key, false), partitionOf(v, q.Bucket, q.Key, true)
+	if is := p.Partition == tagged; is != (p.Partition == plain) && is != k.tags.Load() {
 		k.tags.Store(is)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func taggedBucket(t *testing.T, c *Client) *Bucket {
@@ -148,9 +150,9 @@ func TestTagsPlaceKeys(t *testing.T) {
 			if tags {
 				placing = fmt.Sprint("user", i/4)
 			}
-			want := partitionOf(c.ring.Load(), b.name, placing, false)
+			want := partitionOf(c.ring.Load(), b.name, []byte(placing), false)
 			at, err := b.Locate(ctx, key)
-			if err != nil || at.Partition != want || c.ring.Load().partition(b.call(opGet, key)) != want {
+			if err != nil || at.Partition != want || c.ring.Load().partition(b.call(protocol.OpGet, key)) != want {
 				t.Fatalf("%s: the node says %+v, %v; want partition %d at both ends", key, at, err, want)
 			}
 			if in, err := b.Inspect(ctx, key); err != nil || in.Partition != want {

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Bucket is a handle for a named set of keys. Keys are 1 to 1,024 arbitrary bytes. Handles are cheap, but
@@ -25,35 +27,39 @@ func (c *Client) Bucket(name string) *Bucket {
 // Name returns the bucket's name.
 func (b *Bucket) Name() string { return b.name }
 
-func (b *Bucket) call(o op, key string) *call {
-	return &call{req: request{op: o, bucket: b.name, key: key}, keyed: true, known: b.known}
+func (b *Bucket) call(o protocol.Op, key string) *call {
+	k := &call{req: protocol.Request{Op: o, Bucket: b.name}, keyed: true, known: b.known}
+	k.setKey(key)
+	return k
 }
+
+func (k *call) setKey(key string) { k.req.Key = append(k.keySpace[:0], key...) }
 
 // Get reads a key. If the key has no value, it fails with ErrNotFound, and the *Error carries the Context
 // for a subsequent write. If it has several, Get fails with a *SiblingsError that holds them.
 func (b *Bucket) Get(ctx context.Context, key string, opts ...GetOption) (*Value, error) {
-	return b.read(ctx, b.call(opGet, key), opts)
+	return b.read(ctx, b.call(protocol.OpGet, key), opts)
 }
 
 // Head is like Get but returns only the size, content type, ETag and context. Its *SiblingsError has the
 // Count of the siblings, but not their values.
 func (b *Bucket) Head(ctx context.Context, key string, opts ...GetOption) (*Value, error) {
-	return b.read(ctx, b.call(opHead, key), opts)
+	return b.read(ctx, b.call(protocol.OpHead, key), opts)
 }
 
 func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, error) {
 	for _, o := range opts {
 		o.applyGet(k)
 	}
-	if b.session != nil && k.req.after == "" {
-		k.req.after = b.session.token(b.name, k.req.key)
+	if b.session != nil && k.req.AfterToken == "" {
+		k.req.AfterToken = string(b.session.token(b.name, string(k.req.Key)))
 	}
 	if f := k.check(); f != nil {
 		return nil, b.c.end(k, f)
 	}
 	if f := b.c.run(ctx, k); f != nil {
 		if b.session != nil && f.Context != "" {
-			b.session.saw(b.name, k.req.key, f.Context)
+			b.session.saw(b.name, string(k.req.Key), f.Context)
 		}
 		if f.Is(ErrNotFound) {
 			f.Absent = k.resp.absent()
@@ -61,10 +67,10 @@ func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, e
 		return nil, f
 	}
 	p := &k.resp
-	if b.session != nil && p.context != "" {
-		b.session.saw(b.name, k.req.key, p.context)
+	if b.session != nil && p.Context != "" {
+		b.session.saw(b.name, string(k.req.Key), Context(p.Context))
 	}
-	if p.status == 304 {
+	if p.Status == 304 {
 		return nil, ErrNotModified
 	}
 	if p.hasSiblings() {
@@ -75,8 +81,8 @@ func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, e
 
 // read converts the response to a Value.
 func (p *response) read() *Value {
-	return &Value{Data: p.value, ContentType: p.contentType, Size: p.size, Count: max(p.count, 1),
-		Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Level: p.level, Stale: p.stale, Applied: p.applied, TTL: p.ttl}
+	return &Value{Data: p.Value, ContentType: p.ContentType, Size: int64(p.Size), Count: max(int(p.Siblings), 1),
+		Context: Context(p.Context), ETag: p.etag, Receipt: receiptOf(p.Receipt), Node: p.ServedBy, Level: p.levelName(), Stale: p.Strong.Stale, Applied: p.Strong.Applied, TTL: p.Strong.TTL}
 }
 
 // absent converts the response for a key that has no value.
@@ -89,8 +95,8 @@ func (p *response) absent() *Value {
 
 // Put writes a key. It keeps no reference to data after it returns.
 func (b *Bucket) Put(ctx context.Context, key string, data []byte, opts ...PutOption) (*Result, error) {
-	k := b.call(opPut, key)
-	k.req.value = data
+	k := b.call(protocol.OpPut, key)
+	k.req.Value = data
 	for _, o := range opts {
 		o.applyPut(k)
 	}
@@ -99,7 +105,7 @@ func (b *Bucket) Put(ctx context.Context, key string, data []byte, opts ...PutOp
 
 // Delete removes a key. Deleting a missing key succeeds.
 func (b *Bucket) Delete(ctx context.Context, key string, opts ...DeleteOption) (*Result, error) {
-	k := b.call(opDelete, key)
+	k := b.call(protocol.OpDelete, key)
 	for _, o := range opts {
 		o.applyDelete(k)
 	}
@@ -115,16 +121,16 @@ func (b *Bucket) write(ctx context.Context, k *call) (*Result, error) {
 		return nil, f
 	}
 	p := &k.resp
-	if b.session != nil && p.context != "" {
-		b.session.saw(b.name, k.req.key, p.context)
+	if b.session != nil && p.Context != "" {
+		b.session.saw(b.name, string(k.req.Key), Context(p.Context))
 	}
-	return &Result{Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Created: p.status == 201, Attempts: k.attempts}, nil
+	return &Result{Context: Context(p.Context), ETag: p.etag, Receipt: receiptOf(p.Receipt), Node: p.ServedBy, Created: p.Status == 201, Attempts: k.attempts}, nil
 }
 
 // ensureIdempotencyKey generates a key unless the caller supplied one or opted out.
 func (k *call) ensureIdempotencyKey() {
-	if k.req.idempotency == "" && !k.noIdempotency {
-		k.req.idempotency = NewIdempotencyKey()
+	if k.req.IdempotencyKey == "" && !k.noIdempotency {
+		k.req.IdempotencyKey = NewIdempotencyKey()
 	}
 }
 
@@ -145,9 +151,9 @@ func NewIdempotencyKey() string {
 // check rejects requests that cannot be encoded. The node validates everything else.
 func (k *call) check() *Error {
 	q := &k.req
-	for _, h := range [...]string{string(q.context), string(q.after), string(q.noneMatch), string(q.match), q.idempotency, q.contentType} {
+	for _, h := range [...]string{q.ContextToken, q.AfterToken, q.IfNoneMatch, q.IfMatch, q.IdempotencyKey, q.ContentType} {
 		if !printable(h) {
-			return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "a context, ETag, idempotency key or content type contains bytes not allowed in a header"}
+			return invalidArgument("a context, ETag, idempotency key or content type contains bytes not allowed in a header")
 		}
 	}
 	if k.emptyMatch {
@@ -156,19 +162,19 @@ func (k *call) check() *Error {
 	if k.emptyContext {
 		return invalidArgument("the context is empty; in a strong bucket, use IfMatch or Update")
 	}
-	if q.key == "" {
-		return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "the key is empty; a key must be 1 to 1024 bytes"}
+	if len(q.Key) == 0 {
+		return invalidArgument("the key is empty; a key must be 1 to 1024 bytes")
 	}
 	return nil
 }
 
 // hasCondition reports whether With, IfMatch or IfAbsent was given.
 func (k *call) hasCondition() bool {
-	return k.req.context != "" || k.emptyContext || k.req.match != "" || k.emptyMatch || k.req.noneMatch != ""
+	return k.req.ContextToken != "" || k.emptyContext || k.req.IfMatch != "" || k.emptyMatch || k.req.IfNoneMatch != ""
 }
 
 func invalidArgument(detail string) *Error {
-	return &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: detail}
+	return refusal(protocol.InvalidArgument, detail)
 }
 
 // invalid ends a call that is not sent.

@@ -29,7 +29,7 @@ type KeyResult struct {
 // SendMultiGet reads up to 1,000 keys in one request, and returns a result for each. Of the options, those that set
 // the quorum apply.
 func (b *Bucket) SendMultiGet(ctx context.Context, keys protocol.MultiGet, opts ...GetOption) ([]KeyResult, error) {
-	options := b.call(opMulti, "")
+	options := b.call(protocol.OpRead, "")
 	for _, o := range opts {
 		o.applyGet(options)
 	}
@@ -41,12 +41,12 @@ func (b *Bucket) SendMultiGet(ctx context.Context, keys protocol.MultiGet, opts 
 // SendBatch makes up to 1,000 writes in one request, and returns a result for each. Of the options, those that set the
 // quorum apply. After an unknown outcome it is retried only if every operation has an idempotency key.
 func (b *Bucket) SendBatch(ctx context.Context, batch protocol.Batch, opts ...WriteOption) ([]KeyResult, error) {
-	options := b.call(opBatch, "")
+	options := b.call(protocol.OpBatch, "")
 	for _, o := range opts {
 		o.applyPut(options)
 	}
 	r := route{
-		op:     opBatch,
+		op:     protocol.OpBatch,
 		method: http.MethodPost,
 		path:   b.bulkPath(":batch", options),
 		bucket: b.name,
@@ -90,7 +90,7 @@ func (b *Bucket) sendBulk(ctx context.Context, r route, want int) (results []Key
 	for i, result := range reply.Results {
 		results[i].BatchResult = result
 		if f := resultError(&result, r.op, b.name); f != nil {
-			f.Node = k.resp.servedBy
+			f.Node = k.resp.ServedBy
 			f.describe = b.c.cfg.Describe
 			results[i].Err = f
 		}

@@ -11,13 +11,14 @@ import (
 
 // call holds the state of one API call across its attempts.
 type call struct {
-	req           request
+	req           protocol.Request // only Timeout and RingVersion change between attempts
+	keySpace      [64]byte         // holds req.Key, unless that is long
 	resp          response
-	keyed         bool        // route by req.key
+	keyed         bool        // route by req.Key
 	once          bool        // never retry a write that may have been applied
 	noIdempotency bool        // send no idempotency key; implies once
 	strong        bool        // valid only in strong buckets
-	atomic        bool        // an atomic batch; req.key is its first key
+	atomic        bool        // an atomic batch; req.Key is its first key
 	emptyMatch    bool        // IfMatch("") was given, which would be sent as no condition
 	emptyContext  bool        // With("") was given, which would be sent as no context
 	merge         mergeOption // for Update; may be nil
@@ -25,7 +26,7 @@ type call struct {
 	prefer        *node       // target of the first attempt; may be nil
 	known         *bucketInfo // may be nil
 	// exchange performs one attempt. If it is nil, the transport does.
-	exchange func(ctx context.Context, to *target, q *request, p *response) error
+	exchange func(ctx context.Context, to *target, q *protocol.Request, p *response) error
 
 	deadline time.Time // for the whole call
 	attempts int
@@ -67,7 +68,7 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 	var has bool
 	if k.deadline, has = ctx.Deadline(); !has {
 		k.deadline = time.Now().Add(c.timeout())
-		if k.req.op == opAdmin {
+		if k.req.Op == protocol.OpChange {
 			k.deadline = time.Now().Add(max(c.timeout(), c.trips.longest().Stretch(adminTimeout, adminTrips)))
 		}
 	}
@@ -81,7 +82,7 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 			return nil
 		}
 		k.note(f)
-		d := decide(k.req.op, k.once, f)
+		d := decide(k.req.Op, k.once, f)
 		if !d.again || k.attempts >= c.cfg.MaxAttempts {
 			return c.end(k, f)
 		}
@@ -101,7 +102,7 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 
 // note records what a failed attempt says about the outcome of the whole call.
 func (k *call) note(f *Error) {
-	mayBeApplied := k.req.op.write() && f.Outcome == Unknown
+	mayBeApplied := k.req.Op.Writes() && f.Outcome == Unknown
 	k.unknown = (k.unknown || mayBeApplied) && !k.settled(f)
 }
 
@@ -125,18 +126,18 @@ func (c *Client) interrupted(ctx context.Context, k *call) *Error {
 
 // end adds the details of the whole call to f.
 func (c *Client) end(k *call, f *Error) *Error {
-	f.Op, f.Bucket, f.Attempts = k.req.op.String(), k.req.bucket, k.attempts
+	f.Op, f.Bucket, f.Attempts = k.req.Op.String(), k.req.Bucket, k.attempts
 	f.describe = c.cfg.Describe
 	switch {
-	case !k.req.op.write():
+	case !k.req.Op.Writes():
 		f.Outcome = OutcomeNone
 	case k.unknown:
 		f.Outcome = Unknown
 	case f.Outcome == OutcomeNone:
 		f.Outcome = Unknown // the server reported no outcome
 	}
-	if k.req.op.write() {
-		f.IdempotencyKey = k.req.idempotency
+	if k.req.Op.Writes() {
+		f.IdempotencyKey = k.req.IdempotencyKey
 	}
 	return f
 }
@@ -150,8 +151,6 @@ const (
 	// maxHop bounds the part of an attempt reserved for the network in one room, so that the node's own
 	// timeout response arrives in time.
 	maxHop = 50 * time.Millisecond
-	// maxNodeTimeout is the longest timeout a node accepts.
-	maxNodeTimeout = 60 * time.Second
 	// adminTimeout is the minimum default timeout of a ring change. It covers a Raft election.
 	adminTimeout = 10 * time.Second
 	// stuckAfter is how long a timed-out attempt must have lasted for its node to be marked down. A
@@ -163,12 +162,12 @@ const (
 // all of it. Single-key attempts get less if observed latencies allow. The last attempt gets all the time,
 // and so does a ring change, which may have to wait for an election.
 func (c *Client) share(left time.Duration, k *call) time.Duration {
-	if k.req.op == opAdmin || k.attempts+1 >= c.cfg.MaxAttempts || left < 2*minShare {
+	if k.req.Op == protocol.OpChange || k.attempts+1 >= c.cfg.MaxAttempts || left < 2*minShare {
 		return left
 	}
 	if k.keyed && !k.atomic {
 		usual := c.trips.longest().Stretch(keyTimeout, keyTrips)
-		return min(left/2, max(usual, 4*c.slow[k.req.op].get()))
+		return min(left/2, max(usual, 4*c.slow[k.req.Op].get()))
 	}
 	return left / 2
 }
@@ -179,7 +178,7 @@ func (c *Client) attempt(ctx context.Context, k *call, n *node) *Error {
 	share := c.share(k.deadline.Sub(now), k)
 	k.attempts++
 	k.try(n)
-	k.req.timeout = nodeTimeout(share, c.trips.longest())
+	k.req.Timeout = nodeTimeout(share, c.trips.longest())
 	reqCtx, cancel := context.WithDeadline(ctx, now.Add(share))
 	defer cancel()
 	if wait := c.hedgeAfter(k, share); wait > 0 {
@@ -191,18 +190,18 @@ func (c *Client) attempt(ctx context.Context, k *call, n *node) *Error {
 // nodeTimeout returns the timeout to send to the node for an attempt of the given length.
 func nodeTimeout(share time.Duration, trip distance.RoundTrip) time.Duration {
 	hop := min(share/8, trip.Stretch(maxHop, 2))
-	return min(max(share-hop, time.Millisecond), maxNodeTimeout)
+	return min(max(share-hop, time.Millisecond), protocol.MaxDeadline)
 }
 
 // send makes one request to one node. ctx is the caller's context, reqCtx the request's. If observe is
 // set, the latency counts toward the hedging threshold. Hedges do not set it, because they would bias the
 // sample.
-func (c *Client) send(ctx, reqCtx context.Context, k *call, n *node, q *request, p *response, observe bool) *Error {
+func (c *Client) send(ctx, reqCtx context.Context, k *call, n *node, q *protocol.Request, p *response, observe bool) *Error {
 	began := c.clock()
 	*p = response{}
-	q.ring = 0
+	q.RingVersion = 0
 	if v := c.ring.Load(); v != nil && n.known.Load() < v.version && n.told.Swap(v.version) != v.version {
-		q.ring = v.version
+		q.RingVersion = v.version
 	}
 	exchange := k.exchange
 	if exchange == nil {
@@ -216,13 +215,13 @@ func (c *Client) send(ctx, reqCtx context.Context, k *call, n *node, q *request,
 	took := time.Duration(now - began)
 	n.seen(now, took)
 	if observe {
-		c.slow[q.op].add(took) // a slow request counts even if it was canceled
+		c.slow[q.Op].add(took) // a slow request counts even if it was canceled
 	}
 	if err != nil {
 		return c.noResponse(ctx, reqCtx, k, n, took, err)
 	}
-	c.noteRingVersion(n, p.ring)
-	if p.hot {
+	c.noteRingVersion(n, p.RingVersion)
+	if p.Strong.Hot {
 		c.hot.note(q, now)
 	}
 	if p.fault == nil || p.fault.Is(ErrNotFound) {
@@ -238,10 +237,10 @@ func (c *Client) send(ctx, reqCtx context.Context, k *call, n *node, q *request,
 // refused completes a node's error response and updates the node's health.
 func (c *Client) refused(n *node, now int64, p *response) *Error {
 	f := p.fault
-	if p.context != "" {
-		f.Context = p.context
+	if p.Context != "" {
+		f.Context = Context(p.Context)
 	}
-	f.Node, f.RequestID = p.servedBy, p.requestID
+	f.Node, f.RequestID = p.ServedBy, p.requestID
 	f.Endpoint = n.base
 	switch f.Code {
 	case protocol.Draining.String(), protocol.Starting.String():

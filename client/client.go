@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/quoratedb/quorate/internal/distance"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Transport selects the protocol for single-key requests.
@@ -145,7 +146,7 @@ type Client struct {
 	hedges  *budget // nil if hedging is disabled
 	// hedgeFactor scales the delay before a hedge, in thousandths.
 	hedgeFactor atomic.Int64
-	slow        [len(opNames)]quantile
+	slow        [protocol.OpEnd]quantile
 	stats       counters
 	hot         hotKeys
 	trips       roundTrips

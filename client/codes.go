@@ -4,7 +4,7 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// The client's own error codes; the server's are in api.Table. A code that gets no special handling,
+// The client's own error codes; the server's are protocol's. A code that gets no special handling,
 // including one from a newer server, is handled according to the retryable and outcome fields of its
 // problem document.
 const (
@@ -40,4 +40,9 @@ func faultOf(status int) *Error {
 		code = "gateway_timeout"
 	}
 	return &Error{Status: status, Code: code, Outcome: Unknown, Retryable: status >= 500}
+}
+
+// refusal returns the error that a node would give with code, for a request that the client refuses in its place.
+func refusal(code protocol.Code, detail string) *Error {
+	return &Error{Status: code.Info().Status, Code: code.String(), Outcome: NotApplied, Detail: detail}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/internal/trust/authority"
 	quorate "github.com/quoratedb/quorate/node"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -25,7 +26,7 @@ import (
 type secured struct {
 	t *testing.T
 	*testcluster.Cluster
-	ca    *trust.Authority
+	ca    *authority.Authority
 	only  string // a directory with only ca.crt
 	admin *Client
 }
@@ -38,7 +39,7 @@ func orFatal[T any](v T, err error) T {
 }
 
 func startSecured(t *testing.T) *secured {
-	s := &secured{t: t, ca: orFatal(trust.Create(t.TempDir())), only: t.TempDir()}
+	s := &secured{t: t, ca: orFatal(authority.Create(t.TempDir())), only: t.TempDir()}
 	s.Cluster = orFatal(testcluster.Start(2, func(c *quorate.Config) { c.Trust = s.issue(trust.Node, c.Name) }))
 	t.Cleanup(func() { _ = s.Stop() })
 	s.admin = s.client(Config{Trust: s.issue(trust.Admin, "admin")})
@@ -49,7 +50,7 @@ func startSecured(t *testing.T) *secured {
 }
 
 func (s *secured) issue(role trust.Role, name string) string {
-	return orFatal(s.ca.Issue(trust.Subject{Identity: trust.Identity{Role: role, Name: name}}, time.Hour))
+	return orFatal(s.ca.Issue(authority.Subject{Identity: trust.Identity{Role: role, Name: name}}, time.Hour))
 }
 
 func (s *secured) client(cfg Config) *Client {

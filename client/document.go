@@ -22,7 +22,7 @@ type Document[T any] struct {
 
 // route is one request of the HTTP API, other than for a single key.
 type route struct {
-	op     op
+	op     protocol.Op
 	method string
 	path   string // escaped, with the query
 	bucket string // for errors; "" if it concerns none
@@ -33,16 +33,16 @@ type route struct {
 }
 
 // read returns a GET.
-func read(path string) route { return route{op: opMulti, method: http.MethodGet, path: path} }
+func read(path string) route { return route{op: protocol.OpRead, method: http.MethodGet, path: path} }
 
 // readWith returns a POST that is as safe to repeat as a GET.
 func readWith(path string, body any) route {
-	return route{op: opMulti, method: http.MethodPost, path: path, body: body}
+	return route{op: protocol.OpRead, method: http.MethodPost, path: path, body: body}
 }
 
 // change returns a request that changes the cluster's state.
 func change(method, path string, body any) route {
-	return route{op: opAdmin, method: method, path: path, body: body}
+	return route{op: protocol.OpChange, method: method, path: path, body: body}
 }
 
 func (r route) in(bucket string) route {
@@ -60,7 +60,7 @@ func escape(s string) string { return string(appendEscaped(nil, s)) }
 
 // request runs r as a call, which it returns. If accept refuses the body of a response, that attempt has failed.
 func (c *Client) request(ctx context.Context, r route, accept func(body []byte) error) (*call, error) {
-	k := &call{req: request{op: r.op, bucket: r.bucket}, once: r.once}
+	k := &call{req: protocol.Request{Op: r.op, Bucket: r.bucket}, once: r.once}
 	q := &webRequest{method: r.method, path: r.path, header: r.header, limit: documentMax}
 	switch {
 	case r.binary != nil:
@@ -99,7 +99,7 @@ func fetch[T any](ctx context.Context, c *Client, r route) (*Document[T], error)
 	if err != nil {
 		return nil, err
 	}
-	doc.Node = k.resp.servedBy
+	doc.Node = k.resp.ServedBy
 	return doc, nil
 }
 

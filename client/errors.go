@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
 	"strings"
@@ -9,32 +10,22 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// Outcome says whether a write took effect.
+// Outcome says whether a write took effect. Unlike a protocol.Outcome, it covers all attempts of a call.
 type Outcome uint8
 
 // The possible outcomes.
 const (
-	OutcomeNone Outcome = iota // not a write
-	NotApplied                 // no attempt of this call had an effect; an earlier call with the same IdempotencyKey may have
-	Applied
-	Unknown // the write may have taken effect, or may do so later
+	// OutcomeNone is that of a read.
+	OutcomeNone = Outcome(protocol.OutcomeNone)
+	// NotApplied means that no attempt of this call had an effect. An earlier call with the same IdempotencyKey may have.
+	NotApplied = Outcome(protocol.NotApplied)
+	// Applied means that the write took effect.
+	Applied = Outcome(protocol.Applied)
+	// Unknown means that the write may have taken effect, or may do so later.
+	Unknown = Outcome(protocol.Unknown)
 )
 
-func (o Outcome) String() string {
-	return [...]string{"none", "not_applied", "applied", "unknown"}[o]
-}
-
-func parseOutcome(s string) Outcome {
-	switch s {
-	case "not_applied":
-		return NotApplied
-	case "applied":
-		return Applied
-	case "unknown":
-		return Unknown
-	}
-	return OutcomeNone
-}
+func (o Outcome) String() string { return cmp.Or(protocol.Outcome(o).String(), "none") }
 
 // Sentinel errors for errors.Is. Each matches one error code or a family of codes.
 var (

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Failover replaces routing by the ring with a fixed order of Config.Endpoints. It suits tools, whose user names the
@@ -61,7 +63,7 @@ func (c *Client) failOver(ctx context.Context, k *call) *Error {
 			report = f
 		}
 		k.note(f)
-		if !decide(k.req.op, k.once, f).again {
+		if !decide(k.req.Op, k.once, f).again {
 			break
 		}
 		if k.attempts%len(order) == 0 {
@@ -105,11 +107,11 @@ func (c *Client) endpointOrder(now int64) []*node {
 // attemptAt sends the call to one endpoint. It returns nil on success.
 func (c *Client) attemptAt(ctx context.Context, k *call, n *node) *Error {
 	timeout := c.cfg.Timeout
-	if k.req.op == opAdmin || len(k.req.value) >= largeValue { // unlike a batch, one value cannot be split if it is slow
+	if k.req.Op == protocol.OpChange || len(k.req.Value) >= largeValue { // unlike a batch, one value cannot be split if it is slow
 		timeout = max(timeout, c.cfg.Failover.LongTimeout)
 	}
 	k.attempts++
-	k.req.timeout = min(timeout, maxNodeTimeout)
+	k.req.Timeout = min(timeout, protocol.MaxDeadline)
 	reqCtx, cancel := context.WithTimeout(ctx, timeout+answerGrace)
 	defer cancel()
 	began := c.clock()
@@ -137,7 +139,7 @@ func (n *node) noteAttempt(f *Error, began, ended int64) {
 // supersedes reports whether the error of a later attempt should be reported in place of an earlier one.
 func (k *call) supersedes(later, earlier *Error) bool {
 	switch {
-	case k.settled(later), k.req.op.write() && later.Outcome == Unknown:
+	case k.settled(later), k.req.Op.Writes() && later.Outcome == Unknown:
 		return true
 	case k.unknown: // the refusal of one attempt does not resolve another
 		return false

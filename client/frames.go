@@ -1,13 +1,11 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"net"
-	"slices"
 	"sync"
 	"time"
 
@@ -56,44 +54,57 @@ func newFramesTransport(cfg *Config) *framesTransport {
 	return t
 }
 
-func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *request, p *response) error {
+func (t *framesTransport) roundTrip(ctx context.Context, to *target, q *protocol.Request, p *response) error {
 	if to.frames == "" {
 		return t.http.roundTrip(ctx, to, q, p)
 	}
-	c, err := t.connect(ctx, to, false)
-	if no, ok := errors.AsType[*protocol.RefusedError](err); ok && no.Code == protocol.RefusedToken && to.tls {
-		p.status, p.fault = 401, &Error{Status: 401, Code: protocol.Unauthenticated.String(), Outcome: NotApplied, Detail: no.Reason}
+	conn, err := t.connect(ctx, to, false)
+	refused, _ := errors.AsType[*protocol.RefusedError](err)
+	if refused != nil && refused.Code == protocol.RefusedToken && to.tls {
+		p.refuse(protocol.Unauthenticated, refused.Reason)
 		return nil
 	}
 	if err != nil {
 		return &netError{err: cause(ctx, err)}
 	}
-	m := framesRequest(q)
-	if p.fault = tooLarge(&m); p.fault != nil {
-		p.status = p.fault.Status
-		return nil
+	err = conn.Do(ctx, asFrames(q), &p.Reply)
+	switch {
+	case err == nil:
+		p.deriveFromFrames(q.Op)
+	case errors.Is(err, protocol.ErrTooLarge):
+		p.refuse(tooLargeCode(q), protocol.CheckEncodable(q).Error())
+	default:
+		return &netError{sent: !errors.Is(err, ErrNotSent), stale: errors.Is(err, ErrGoAway), err: cause(ctx, err)}
 	}
-	var r protocol.Reply
-	if err := c.Do(ctx, &m, &r); err != nil {
-		notSent := errors.Is(err, ErrNotSent)
-		return &netError{sent: !notSent, stale: errors.Is(err, ErrGoAway), err: cause(ctx, err)}
-	}
-	p.fill(q, &r)
 	return nil
 }
 
-// tooLarge returns the error a node would give for a request that is too large to decode.
-func tooLarge(m *protocol.Request) *Error {
-	err := protocol.CheckEncodable(m)
-	switch {
-	case err == nil:
-		return nil
-	case len(m.Key) > protocol.MaxKey:
-		return &Error{Status: 414, Code: "key_too_long", Outcome: NotApplied, Detail: err.Error()}
-	case len(m.Value) > protocol.MaxValue:
-		return &Error{Status: 413, Code: "value_too_large", Outcome: NotApplied, Detail: err.Error()}
+// asFrames returns q with an operation that frames carry. They read a counter with a plain get.
+func asFrames(q *protocol.Request) *protocol.Request {
+	if q.Op != protocol.OpCount {
+		return q
 	}
-	return &Error{Status: 400, Code: "invalid_argument", Outcome: NotApplied, Detail: err.Error()}
+	get := *q
+	get.Op = protocol.OpGet
+	get.Newest = true // a value that was written concurrently does not hide the counter
+	return &get
+}
+
+// tooLargeCode returns the code that a node would give for a request that is too large to be sent.
+func tooLargeCode(q *protocol.Request) protocol.Code {
+	switch {
+	case len(q.Key) > protocol.MaxKey:
+		return protocol.KeyTooLong
+	case len(q.Value) > protocol.MaxValue:
+		return protocol.ValueTooLarge
+	}
+	return protocol.InvalidArgument
+}
+
+// refuse makes p the response that a node would give with code.
+func (p *response) refuse(code protocol.Code, detail string) {
+	p.fault = refusal(code, detail)
+	p.Status = uint16(p.fault.Status)
 }
 
 // connect returns the connection to a node. Concurrent callers share one dial, which continues if they are
@@ -237,79 +248,50 @@ func (t *framesTransport) close() {
 	t.http.close()
 }
 
-// framesRequest converts q to its wire form.
-func framesRequest(q *request) protocol.Request {
-	m := protocol.Request{IfMatch: string(q.match), IfNoneMatch: string(q.noneMatch), Bucket: q.bucket, Key: []byte(q.key), Consistency: levelNames[q.level], R: protocol.Count(q.r), W: protocol.Count(q.w), PW: protocol.Count(q.pw),
-		Sloppy: protocol.Tri(q.sloppy), TTL: q.ttl, Timeout: q.timeout, OwnerOnly: q.ownerOnly, Newest: q.newest, RingVersion: q.ring}
-	switch q.op {
-	case opPut:
-		m.Op, m.Value, m.ContentType, m.ContextToken, m.IdempotencyKey = protocol.OpPut, q.value, q.contentType, string(q.context), q.idempotency
-	case opIncrement:
-		m.Op, m.Delta, m.Stripes, m.IdempotencyKey = protocol.OpIncrement, q.delta, q.stripes, q.idempotency
-	case opExpire:
-		m.Op, m.IdempotencyKey = protocol.OpExpire, q.idempotency
-	case opDelete:
-		m.Op, m.ContextToken, m.IdempotencyKey = protocol.OpDelete, string(q.context), q.idempotency
-	case opCount: // a value that was written concurrently does not hide the counter
-		m.Op, m.AfterToken, m.Newest = protocol.OpGet, string(q.after), true
-	case opHead:
-		m.Op, m.AfterToken = protocol.OpHead, string(q.after)
-	default:
-		m.Op, m.AfterToken = protocol.OpGet, string(q.after)
+// deriveFromFrames completes p once its Reply to op has been decoded.
+func (p *response) deriveFromFrames(op protocol.Op) {
+	if p.HasETag {
+		p.etag = ETag(protocol.ETag(p.ETag))
 	}
-	return m
-}
-
-// fill populates p from a reply.
-func (p *response) fill(q *request, r *protocol.Reply) {
-	p.status, p.context, p.contentType, p.servedBy = int(r.Status), Context(r.Context), r.ContentType, r.ServedBy
-	p.ring, p.epoch, p.partition, p.hasPartition = r.RingVersion, r.Epoch, r.Partition, r.HasPlace
-	p.receipt = framesReceipt(&r.Receipt)
-	p.receipt.Age, p.hot = msDuration(int64(r.Receipt.AgeMS)), r.Strong.Hot
-	p.count, p.size = int(r.Siblings), int64(r.Size)
-	if r.HasETag {
-		p.etag = ETag(protocol.ETag(r.ETag))
-	}
-	if s := &r.Strong; !s.Version.IsZero() {
-		p.etag = ETag(s.Version.ETag())
-	}
-	p.stale, p.applied, p.ttl = r.Strong.Stale, r.Strong.Applied, r.Strong.TTL
-	if r.Strong.Level != protocol.LevelDefault {
-		p.level = r.Strong.Level.String()
-	}
-	if q.op.counter() {
-		p.counted = r.Strong.Count
+	if !p.Strong.Version.IsZero() {
+		p.etag = ETag(p.Strong.Version.ETag())
 	}
 	switch {
-	case r.Status == 300 || r.Status == 409 && r.Siblings > 1 && !q.op.write(): // frames use 300 where HTTP uses 409
-		p.siblings = framesSiblings(r.Values)
-	case r.Status >= 400:
-		p.requestID = hex.EncodeToString(r.RequestID[:])
-		p.fault = framesFault(r, p)
-	case r.Status == 200 && q.op == opCount && !r.Strong.Counted: // frames read a counter with a plain GET
-		p.status = 409
-		p.fault = &Error{Status: 409, Code: protocol.Conflict.String(), Detail: "the key holds a value that is not a counter", Ring: p.ring, Epoch: p.epoch, Partition: p.partition}
-	case r.Status == 200 && q.op != opHead && !q.op.counter():
-		if p.value = r.Value; p.value == nil {
-			p.value = []byte{}
-		}
+	case p.Status == 300: // where HTTP says 409
+		p.siblings = framesSiblings(p.Values)
+	case p.Status >= 400:
+		p.requestID = hex.EncodeToString(p.RequestID[:])
+		p.fault = p.framesError()
+	case p.Status == 200 && op == protocol.OpCount && !p.Strong.Counted:
+		p.refuse(protocol.Conflict, "the key holds a value that is not a counter")
+		p.fault.Ring = p.RingVersion
+		p.fault.Epoch = p.Epoch
+		p.fault.Partition = p.Partition
+	case p.Status == 200 && op == protocol.OpGet && p.Value == nil:
+		p.Value = []byte{}
 	}
 }
 
-func framesReceipt(r *protocol.Receipt) Receipt {
-	return Receipt{N: r.N, Need: r.Need, Acks: r.Acks, Owners: r.Owners, Fallbacks: r.Fallbacks, Synced: r.Synced}
-}
-
-func framesFault(r *protocol.Reply, p *response) *Error {
-	f := &Error{Status: int(r.Status), Code: r.Code, Outcome: Outcome(r.Outcome), Retryable: r.Retryable, RetryAfter: r.RetryAfter, Detail: r.Detail,
-		Ring: r.RingVersion, Epoch: r.Epoch, Partition: r.Partition, Owners: r.Owners, ETag: p.etag, RequestID: p.requestID}
-	if len(f.Detail) > detailMax {
-		f.Detail = f.Detail[:detailMax]
+func (p *response) framesError() *Error {
+	f := &Error{
+		Status:     int(p.Status),
+		Code:       p.Code,
+		Outcome:    Outcome(p.Outcome),
+		Retryable:  p.Retryable,
+		RetryAfter: p.RetryAfter,
+		Detail:     clipDetail(p.Detail),
+		Ring:       p.RingVersion,
+		Epoch:      p.Epoch,
+		Partition:  p.Partition,
+		Owners:     p.Owners,
+		ETag:       p.etag,
+		RequestID:  p.requestID,
 	}
-	if r.Quorum {
-		f.Quorum = &QuorumReport{N: p.receipt.N, Need: p.receipt.Need, Acks: p.receipt.Acks, Owners: p.receipt.Owners, Fallbacks: p.receipt.Fallbacks}
-		for _, x := range r.Failed {
-			f.Quorum.Failed = append(f.Quorum.Failed, Failure{x.Node, x.Reason})
+	if p.Quorum {
+		r := &p.Receipt
+		f.Quorum = &QuorumReport{N: r.N, Need: r.Need, Acks: r.Acks, Owners: r.Owners, Fallbacks: r.Fallbacks}
+		for _, failure := range p.Failed {
+			f.Quorum.Failed = append(f.Quorum.Failed, Failure(failure))
 		}
 	}
 	return f
@@ -317,13 +299,13 @@ func framesFault(r *protocol.Reply, p *response) *Error {
 
 func framesSiblings(from []protocol.Sibling) []Sibling {
 	out := make([]Sibling, len(from))
-	for i := range from {
-		s := &from[i]
-		out[i] = Sibling{Data: s.Value, ContentType: s.ContentType, ETag: ETag(protocol.SiblingETag(s.Actor, s.Counter)), Stamp: s.HLC}
-		if out[i].Data == nil {
-			out[i].Data = []byte{}
+	for i, s := range from {
+		out[i] = Sibling{
+			Data:        notNil(s.Value),
+			ContentType: s.ContentType,
+			ETag:        ETag(protocol.SiblingETag(s.Actor, s.Counter)),
+			Stamp:       s.HLC,
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Sibling) int { return cmp.Compare(b.Stamp, a.Stamp) })
-	return out
+	return newestFirst(out)
 }

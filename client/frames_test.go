@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The tests against a real cluster also pass over frames.
@@ -74,7 +76,7 @@ func TestFramesBackOff(t *testing.T) {
 	defer cancel()
 	for range 50 {
 		var p response
-		err := link.roundTrip(ctx, to, &request{op: opPut, bucket: "default", key: "k", timeout: time.Second}, &p)
+		err := link.roundTrip(ctx, to, &protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("k"), Timeout: time.Second}, &p)
 		var ne *netError
 		if !errors.As(err, &ne) || ne.sent || !strings.Contains(err.Error(), "nobody there") {
 			t.Fatal(err)
@@ -106,46 +108,73 @@ func TestTransportsAgree(t *testing.T) {
 	if _, err := b.Delete(ctx, "gone", With(gone.Context), W(3)); err != nil {
 		t.Fatal(err)
 	}
-	for _, q := range []request{
-		{op: opGet, key: "one", r: 3},
-		{op: opHead, key: "one", r: 3},
-		{op: opGet, key: "one", level: levelAll, sloppy: no, newest: true},
-		{op: opGet, key: "one", r: 3, noneMatch: one.ETag},
-		{op: opGet, key: "one", r: 3, after: one.Context},
-		{op: opGet, key: "several", r: 3},
-		{op: opGet, key: "several", r: 3, newest: true},
-		{op: opGet, key: "gone", r: 3},
-		{op: opGet, key: "never", r: 3},
-		{op: opGet, key: "one", r: 9},
-		{op: opPut, key: "one", w: 9},
-		{op: opPut, key: "one", context: "damaged"},
-		{op: opPut, key: "one", context: gone.Context},
-		{op: opPut, key: "one", value: make([]byte, 1<<20+1)},
-		{op: opPut, key: strings.Repeat("k", 1025)},
-		{op: opPut, key: "one", idempotency: "none"},
-		{op: opDelete, key: "one", context: "damaged"},
+	for _, q := range []protocol.Request{
+		{Op: protocol.OpGet, Key: []byte("one"), R: 3},
+		{Op: protocol.OpHead, Key: []byte("one"), R: 3},
+		{Op: protocol.OpGet, Key: []byte("one"), Consistency: "all", Sloppy: protocol.No, Newest: true},
+		{Op: protocol.OpGet, Key: []byte("one"), R: 3, IfNoneMatch: string(one.ETag)},
+		{Op: protocol.OpGet, Key: []byte("one"), R: 3, AfterToken: string(one.Context)},
+		{Op: protocol.OpGet, Key: []byte("several"), R: 3},
+		{Op: protocol.OpGet, Key: []byte("several"), R: 3, Newest: true},
+		{Op: protocol.OpGet, Key: []byte("gone"), R: 3},
+		{Op: protocol.OpGet, Key: []byte("never"), R: 3},
+		{Op: protocol.OpGet, Key: []byte("one"), R: 9},
+		{Op: protocol.OpPut, Key: []byte("one"), W: 9},
+		{Op: protocol.OpPut, Key: []byte("one"), ContextToken: "damaged"},
+		{Op: protocol.OpPut, Key: []byte("one"), ContextToken: string(gone.Context)},
+		{Op: protocol.OpPut, Key: []byte("one"), Value: make([]byte, 1<<20+1)},
+		{Op: protocol.OpPut, Key: []byte(strings.Repeat("k", 1025))},
+		{Op: protocol.OpPut, Key: []byte("one"), IdempotencyKey: "none"},
+		{Op: protocol.OpDelete, Key: []byte("one"), ContextToken: "damaged"},
 	} {
-		q.bucket, q.timeout = b.Name(), 10*time.Second
+		q.Bucket, q.Timeout = b.Name(), 10*time.Second
 		to := c.ring.Load().nodes[0].target
 		byFrames := newFramesTransport(&c.cfg)
 		var h, f response
-		for again := true; again; again = h.ring != f.ring { // the ring also changes in the background
+		for again := true; again; again = h.RingVersion != f.RingVersion { // the ring also changes in the background
 			h, f = response{}, response{}
 			if err := errors.Join(c.link.roundTrip(ctx, &to, &q, &h), byFrames.roundTrip(ctx, &to, &q, &f)); err != nil {
-				t.Fatalf("%s %s: %v", q.op, q.key, err)
+				t.Fatalf("%s %s: %v", q.Op, q.Key, err)
 			}
 		}
 		byFrames.close()
 		for _, p := range []*response{&h, &f} {
-			if p.status >= 400 { // errors have their own content type
-				p.contentType, p.size = "", 0
+			p.dropDerivedFrom()
+			if p.Status >= 400 { // errors have their own content type
+				p.ContentType, p.Size = "", 0
 			}
 			if p.fault != nil {
 				p.requestID, p.fault.RequestID = "", ""
 			}
 		}
 		if !reflect.DeepEqual(h, f) {
-			t.Errorf("%s %.10s:\n  HTTP   %+v %+v\n  frames %+v %+v", q.op, q.key, h, h.fault, f, f.fault)
+			t.Errorf("%s %.10s:\n  HTTP   %+v %+v\n  frames %+v %+v", q.Op, q.Key, h, h.fault, f, f.fault)
 		}
+	}
+}
+
+// dropDerivedFrom clears the fields that only frames set, and that the client reads through those it derives.
+func (p *response) dropDerivedFrom() {
+	p.Reply = protocol.Reply{
+		Status:      p.Status,
+		Value:       p.Value,
+		ContentType: p.ContentType,
+		Size:        p.Size,
+		Siblings:    p.Siblings,
+		Context:     p.Context,
+		Receipt:     p.Receipt,
+		ServedBy:    p.ServedBy,
+		RingVersion: p.RingVersion,
+		HasPlace:    p.HasPlace,
+		Epoch:       p.Epoch,
+		Partition:   p.Partition,
+		Strong: protocol.StrongReply{
+			Count:   p.Strong.Count,
+			Level:   p.Strong.Level,
+			Stale:   p.Strong.Stale,
+			Applied: p.Strong.Applied,
+			Hot:     p.Strong.Hot,
+			TTL:     p.Strong.TTL,
+		},
 	}
 }

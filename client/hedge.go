@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -32,11 +34,11 @@ func (c *Client) adjustHedgeFactor(won bool) {
 
 // hedgeAfter returns the delay before a second node is asked, or 0 for no hedge.
 func (c *Client) hedgeAfter(k *call, share time.Duration) time.Duration {
-	if k.noHedge || !k.keyed || k.req.op.write() || c.hedges == nil || k.primaryOnly() {
+	if k.noHedge || !k.keyed || k.req.Op.Writes() || c.hedges == nil || k.primaryOnly() {
 		return 0
 	}
 	c.hedges.earn()
-	wait := c.slow[k.req.op].get()
+	wait := c.slow[k.req.Op].get()
 	if wait == 0 {
 		return 0
 	}
@@ -104,7 +106,7 @@ func (c *Client) hedged(ctx, reqCtx context.Context, cancel1 context.CancelFunc,
 }
 
 // sendHedge sends the second request of a hedged read.
-func (c *Client) sendHedge(ctx context.Context, d *hedgedRead, k *call, first *node, q *request, share time.Duration, cancel1 context.CancelFunc) {
+func (c *Client) sendHedge(ctx context.Context, d *hedgedRead, k *call, first *node, q *protocol.Request, share time.Duration, cancel1 context.CancelFunc) {
 	d.mu.Lock()
 	if d.over {
 		d.mu.Unlock()
@@ -120,7 +122,7 @@ func (c *Client) sendHedge(ctx context.Context, d *hedgedRead, k *call, first *n
 	d.node = n
 	d.mu.Unlock()
 	c.stats.hedges.Add(1)
-	q.timeout = nodeTimeout(share, c.trips.longest())
+	q.Timeout = nodeTimeout(share, c.trips.longest())
 	f := c.send(ctx, reqCtx, k, n, q, &d.resp, false)
 	d.second <- f
 	cancel()

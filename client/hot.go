@@ -1,9 +1,10 @@
 package client
 
 import (
-	"hash/maphash"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // hotFor is how long a key counts as hot after a node last said so.
@@ -16,13 +17,9 @@ type hotKeys [64]struct {
 	until atomic.Int64 // by Client.clock
 }
 
-var hotSeed = maphash.MakeSeed()
-
-func hotHash(q *request) uint64 { return maphash.Comparable(hotSeed, [2]string{q.bucket, q.key}) }
-
 // note records that a response to q called its key hot.
-func (h *hotKeys) note(q *request, now int64) {
-	hash := hotHash(q)
+func (h *hotKeys) note(q *protocol.Request, now int64) {
+	hash := protocol.Hash(q.Bucket, q.Key)
 	// Most responses change nothing, so that callers do not contend for the slot.
 	if slot := &h[hash%uint64(len(h))]; slot.hash.Load() != hash || slot.until.Load() < now+int64(hotFor/2) {
 		slot.hash.Store(hash)
@@ -32,10 +29,10 @@ func (h *hotKeys) note(q *request, now int64) {
 
 // spreads reports whether the next attempt of a call for the primary should go to any owner instead.
 func (h *hotKeys) spreads(k *call, now int64) bool {
-	if k.req.op.write() || k.req.level == levelLease || k.attempts > 0 {
+	if k.req.Op.Writes() || k.req.Consistency == protocol.LevelLease.String() || k.attempts > 0 {
 		return false
 	}
-	hash := hotHash(&k.req)
+	hash := protocol.Hash(k.req.Bucket, k.req.Key)
 	slot := &h[hash%uint64(len(h))]
 	return slot.hash.Load() == hash && now < slot.until.Load()
 }

@@ -8,11 +8,12 @@ import (
 
 	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	server "github.com/quoratedb/quorate/node"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestOnlyFirstLeaderReadsOfAHotKeyAreSpread(t *testing.T) {
 	var h hotKeys
-	read := request{op: opGet, bucket: "b", key: "k"}
+	read := protocol.Request{Op: protocol.OpGet, Bucket: "b", Key: []byte("k")}
 	h.note(&read, 0)
 	for name, c := range map[string]struct {
 		change func(*call)
@@ -21,11 +22,11 @@ func TestOnlyFirstLeaderReadsOfAHotKeyAreSpread(t *testing.T) {
 	}{
 		"a leader read":  {func(*call) {}, hotFor - 1, true},
 		"too late":       {func(*call) {}, hotFor, false},
-		"a write":        {func(k *call) { k.req.op = opPut }, 0, false},
-		"a lease read":   {func(k *call) { k.req.level = levelLease }, 0, false},
+		"a write":        {func(k *call) { k.req.Op = protocol.OpPut }, 0, false},
+		"a lease read":   {func(k *call) { k.req.Consistency = "lease" }, 0, false},
 		"a retry":        {func(k *call) { k.attempts = 1 }, 0, false},
-		"another key":    {func(k *call) { k.req.key = "l" }, 0, false},
-		"another bucket": {func(k *call) { k.req.bucket = "c" }, 0, false},
+		"another key":    {func(k *call) { k.req.Key = []byte("l") }, 0, false},
+		"another bucket": {func(k *call) { k.req.Bucket = "c" }, 0, false},
 	} {
 		k := &call{req: read}
 		if c.change(k); h.spreads(k, int64(c.at)) != c.want {
@@ -54,7 +55,7 @@ func TestHotKeysAreRelieved(t *testing.T) {
 			must(cached.Put(ctx, "k", []byte("v"), W(3)))
 			for spread, aged := false, false; !spread || !aged; {
 				must(strong.Get(ctx, "k"))
-				k := strong.call(opGet, "k")
+				k := strong.call(protocol.OpGet, "k")
 				primary := c.ring.Load().primaryOf(k)
 				spread = spread || primary != nil && c.hot.spreads(k, c.clock()) && c.pick(k) != primary
 				v := must(cached.Get(ctx, "k", R(1)))

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -65,7 +67,7 @@ type httpConn struct {
 	used   time.Time
 	bearer string // the token of the next request
 	// The most recent header values, reused to avoid allocations.
-	servedBy, contentType, level string
+	servedBy, contentType string
 }
 
 func (t *httpTransport) pool(to *target) (*pool, error) {
@@ -81,7 +83,7 @@ func (t *httpTransport) pool(to *target) (*pool, error) {
 	return p.(*pool), nil
 }
 
-func (t *httpTransport) roundTrip(ctx context.Context, to *target, q *request, p *response) error {
+func (t *httpTransport) roundTrip(ctx context.Context, to *target, q *protocol.Request, p *response) error {
 	pool, err := t.pool(to)
 	if err != nil {
 		return &netError{err: err}
@@ -108,7 +110,7 @@ func cause(ctx context.Context, err error) error {
 }
 
 // exchange sends q and reads the response. It returns conn to the pool if it is reusable.
-func (t *httpTransport) exchange(ctx context.Context, pool *pool, conn *httpConn, fresh bool, q *request, p *response) error {
+func (t *httpTransport) exchange(ctx context.Context, pool *pool, conn *httpConn, fresh bool, q *protocol.Request, p *response) error {
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(aLongTimeAgo) })
 	conn.bearer = t.cfg.creds.bearer()
 	wrote := conn.send(pool.to, q)

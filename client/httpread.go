@@ -38,11 +38,11 @@ type answerHead struct {
 
 // receive reads the response to q. begun reports whether any of it arrived, and keep whether the
 // connection is reusable.
-func (c *httpConn) receive(q *request, p *response) (begun, keep bool, err error) {
+func (c *httpConn) receive(q *protocol.Request, p *response) (begun, keep bool, err error) {
 	h := answerHead{length: -1, left: headMax}
 	for {
 		var minor byte
-		p.status, minor, err = c.readStatus(&h)
+		p.Status, minor, err = c.readStatus(&h)
 		if err != nil {
 			return c.br.Buffered() > 0 || errors.Is(err, errBadAnswer), false, err
 		}
@@ -50,11 +50,11 @@ func (c *httpConn) receive(q *request, p *response) (begun, keep bool, err error
 		if err = c.readHeaders(&h, p); err != nil {
 			return true, false, err
 		}
-		if p.status >= 200 {
+		if p.Status >= 200 {
 			break
 		}
 	}
-	body, ended, err := c.readBody(&h, q, p.status)
+	body, ended, err := c.readBody(&h, q, p.Status)
 	if err != nil {
 		return true, false, err
 	}
@@ -90,7 +90,7 @@ func (c *httpConn) readLine(h *answerHead) ([]byte, error) {
 }
 
 // readStatus reads "HTTP/1.1 204 No Content".
-func (c *httpConn) readStatus(h *answerHead) (status int, minor byte, err error) {
+func (c *httpConn) readStatus(h *answerHead) (status uint16, minor byte, err error) {
 	line, err := c.readLine(h)
 	if err != nil {
 		return 0, 0, err
@@ -102,7 +102,7 @@ func (c *httpConn) readStatus(h *answerHead) (status int, minor byte, err error)
 		if d < '0' || d > '9' {
 			return 0, 0, badAnswer("status is not a number")
 		}
-		status = 10*status + int(d-'0')
+		status = 10*status + uint16(d-'0')
 	}
 	if status < 100 {
 		return 0, 0, badAnswer("unexpected status %d", status)
@@ -134,7 +134,7 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 	switch {
 	case is(name, "content-length"):
 		n, ok := parseUint(v)
-		if !ok || n > bodyMax && p.status != 200 || h.length >= 0 && h.length != int64(n) || n > 1<<40 {
+		if !ok || n > bodyMax && p.Status != 200 || h.length >= 0 && h.length != int64(n) || n > 1<<40 {
 			return badAnswer("Content-Length is invalid or above %d bytes", bodyMax)
 		}
 		h.length = int64(n)
@@ -142,43 +142,40 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 		if c.contentType != string(v) {
 			c.contentType = string(v)
 		}
-		p.contentType = c.contentType
+		p.ContentType = c.contentType
 	case is(name, "etag"):
 		p.etag = ETag(v)
 	case is(name, "quorate-context"):
-		p.context = Context(v)
+		p.Context = string(v)
 	case is(name, "quorate-receipt"):
-		p.receipt = parseReceipt(v)
+		p.Receipt = protocol.ParseReceipt(v)
 	case is(name, "quorate-served-by"):
 		if c.servedBy != string(v) {
 			c.servedBy = string(v)
 		}
-		p.servedBy = c.servedBy
+		p.ServedBy = c.servedBy
 	case is(name, "quorate-ring"):
-		p.ring, _ = parseUint(v)
+		p.RingVersion, _ = parseUint(v)
 	case is(name, "quorate-epoch"):
-		p.epoch, _ = parseUint(v)
+		p.Epoch, _ = parseUint(v)
 	case is(name, "quorate-partition"):
 		n, ok := parseUint(v)
-		p.partition, p.hasPartition = uint32(n), ok
+		p.Partition, p.HasPlace = uint32(n), ok
 	case is(name, "quorate-consistency"):
-		if c.level != string(v) {
-			c.level = string(v)
-		}
-		p.level = c.level
+		p.Strong.Level, _ = protocol.ParseLevel(string(v))
 	case is(name, "quorate-stale"):
-		p.stale = true
+		p.Strong.Stale = true
 		_, n, _ := bytes.Cut(v, []byte("applied="))
-		p.applied, _ = parseUint(n)
+		p.Strong.Applied, _ = parseUint(n)
 	case is(name, "quorate-ttl"):
-		p.ttl, _ = time.ParseDuration(string(v))
+		p.Strong.TTL, _ = time.ParseDuration(string(v))
 	case is(name, "quorate-hot"):
-		p.hot = true
+		p.Strong.Hot = true
 	case is(name, "quorate-siblings"):
 		n, _ := parseUint(v)
-		p.count = int(min(n, 1<<16))
+		p.Siblings = uint32(min(n, 1<<16))
 	case is(name, "quorate-request-id"):
-		if p.status >= 400 {
+		if p.Status >= 400 {
 			p.requestID = string(v)
 		}
 	case is(name, "transfer-encoding"):
@@ -198,9 +195,9 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 
 // readBody reads the response body. ended reports whether the reader is now at the start of the next
 // response.
-func (c *httpConn) readBody(h *answerHead, q *request, status int) (body []byte, ended bool, err error) {
+func (c *httpConn) readBody(h *answerHead, q *protocol.Request, status uint16) (body []byte, ended bool, err error) {
 	switch {
-	case q.op == opHead || status == 204 || status == 304:
+	case q.Op == protocol.OpHead || status == 204 || status == 304:
 		return nil, true, nil
 	case h.chunked:
 		// Only proxies send chunks on this path. The connection is not reused, so the trailer can stay
@@ -230,30 +227,30 @@ func readAll(r io.Reader) ([]byte, error) {
 }
 
 // finish sets the fields that depend on the status and body.
-func (p *response) finish(q *request, h *answerHead, body []byte) error {
+func (p *response) finish(q *protocol.Request, h *answerHead, body []byte) error {
 	switch {
-	case p.status == 200 && q.op == opHead:
-		p.size = h.length
-	case p.status == 200 && q.op.counter():
+	case p.Status == 200 && q.Op == protocol.OpHead:
+		p.Size = uint64(h.length) // Value.Size is -1 if a proxy has removed the length
+	case p.Status == 200 && usesCounterRoute(q.Op):
 		return p.parseCounter(body)
-	case p.status == 200 && !q.op.write():
-		p.value, p.size = body, int64(len(body))
-	case p.status == 300 || p.status == 409 && p.count > 1 && !q.op.write(): // older nodes send 300
-		if q.op == opHead {
+	case p.Status == 200 && !q.Op.Writes():
+		p.Value, p.Size = body, uint64(len(body))
+	case p.Status == 409 && p.Siblings > 1 && !q.Op.Writes():
+		if q.Op == protocol.OpHead {
 			return nil
 		}
 		return p.parseSiblings(body)
-	case p.status == 200 || p.status == 201 || p.status == 204 || p.status == 304:
-	case p.status < 400:
-		return badAnswer("unexpected status %d", p.status)
+	case p.Status == 200 || p.Status == 201 || p.Status == 204 || p.Status == 304:
+	case p.Status < 400:
+		return badAnswer("unexpected status %d", p.Status)
 	default:
-		p.fault = parseProblem(p.status, body)
-		if p.fault.ETag == "" && p.status == 412 {
+		p.fault = parseProblem(int(p.Status), body)
+		if p.fault.ETag == "" && p.Status == 412 {
 			p.fault.ETag = p.etag
 		}
-		if q.op == opHead && p.status == 404 && p.servedBy != "" {
+		if q.Op == protocol.OpHead && p.Status == 404 && p.ServedBy != "" {
 			p.fault.Code = protocol.BucketNotFound.String()
-			if p.hasPartition {
+			if p.HasPlace {
 				p.fault.Code = protocol.KeyNotFound.String() // the request reached a partition, so the bucket exists
 			}
 		}
@@ -301,34 +298,4 @@ func parseUint(b []byte) (n uint64, ok bool) {
 		n = 10*n + uint64(d-'0')
 	}
 	return n, true
-}
-
-// parseReceipt parses "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2". It ignores unknown fields
-// and leaves missing ones 0.
-func parseReceipt(b []byte) (r Receipt) {
-	for item := range bytes.SplitSeq(b, []byte{','}) {
-		name, value, _ := bytes.Cut(bytes.TrimSpace(item), []byte{'='})
-		n, ok := parseUint(value)
-		if !ok || n > 1<<16 {
-			continue
-		}
-		v := int(n)
-		switch string(name) {
-		case "n":
-			r.N = v
-		case "need":
-			r.Need = v
-		case "acks":
-			r.Acks = v
-		case "owners":
-			r.Owners = v
-		case "fallbacks":
-			r.Fallbacks = v
-		case "synced":
-			r.Synced = v
-		case "age_ms":
-			r.Age = msDuration(int64(v))
-		}
-	}
-	return r
 }

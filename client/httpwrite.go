@@ -4,39 +4,41 @@ import (
 	"encoding/base64"
 	"net"
 	"strconv"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
-func (c *httpConn) send(to *target, q *request) error {
+func (c *httpConn) send(to *target, q *protocol.Request) error {
 	c.out = appendRequest(c.out[:0], to, q)
 	if c.bearer != "" { // before the empty line
 		c.out = append(c.out[:len(c.out)-2], "Authorization: Bearer "...)
 		c.out = append(append(c.out, c.bearer...), "\r\n\r\n"...)
 	}
-	if q.op == opIncrement {
+	if q.Op == protocol.OpIncrement {
 		c.out = appendIncrement(c.out, q)
 	}
-	if q.op == opPut && len(q.value) > inlineValue {
-		both := net.Buffers{c.out, q.value}
+	if q.Op == protocol.OpPut && len(q.Value) > inlineValue {
+		both := net.Buffers{c.out, q.Value}
 		_, err := both.WriteTo(c.Conn)
 		return err
 	}
-	if q.op == opPut {
-		c.out = append(c.out, q.value...)
+	if q.Op == protocol.OpPut {
+		c.out = append(c.out, q.Value...)
 	}
 	_, err := c.Write(c.out)
 	return err
 }
 
 // appendRequest appends the request line and headers of q.
-func appendRequest(b []byte, to *target, q *request) []byte {
-	switch q.op {
-	case opHead:
+func appendRequest(b []byte, to *target, q *protocol.Request) []byte {
+	switch q.Op {
+	case protocol.OpHead:
 		b = append(b, "HEAD "...)
-	case opPut:
+	case protocol.OpPut:
 		b = append(b, "PUT "...)
-	case opIncrement, opExpire:
+	case protocol.OpIncrement, protocol.OpExpire:
 		b = append(b, "POST "...)
-	case opDelete:
+	case protocol.OpDelete:
 		b = append(b, "DELETE "...)
 	default:
 		b = append(b, "GET "...)
@@ -45,29 +47,29 @@ func appendRequest(b []byte, to *target, q *request) []byte {
 	b = append(b, " HTTP/1.1\r\nHost: "...)
 	b = append(b, to.addr...)
 	b = append(b, "\r\nQuorate-Timeout: "...)
-	b = strconv.AppendInt(b, max(1, q.timeout.Milliseconds()), 10)
+	b = strconv.AppendInt(b, max(1, q.Timeout.Milliseconds()), 10)
 	b = append(b, "ms\r\n"...)
-	b = header(b, "Quorate-Context", string(q.context))
-	b = header(b, "Quorate-Read-After", string(q.after))
-	b = header(b, "If-Match", string(q.match))
-	b = header(b, "If-None-Match", string(q.noneMatch))
-	b = header(b, "Idempotency-Key", q.idempotency)
-	if q.ring != 0 {
+	b = header(b, "Quorate-Context", q.ContextToken)
+	b = header(b, "Quorate-Read-After", q.AfterToken)
+	b = header(b, "If-Match", q.IfMatch)
+	b = header(b, "If-None-Match", q.IfNoneMatch)
+	b = header(b, "Idempotency-Key", q.IdempotencyKey)
+	if q.RingVersion != 0 {
 		b = append(b, "Quorate-Ring: "...)
-		b = append(strconv.AppendUint(b, q.ring, 10), '\r', '\n')
+		b = append(strconv.AppendUint(b, q.RingVersion, 10), '\r', '\n')
 	}
-	if q.ownerOnly {
+	if q.OwnerOnly {
 		b = append(b, "Quorate-Route: owner\r\n"...)
 	}
-	if q.op == opPut {
-		b = header(b, "Content-Type", q.contentType)
+	if q.Op == protocol.OpPut {
+		b = header(b, "Content-Type", q.ContentType)
 		b = append(b, "Content-Length: "...)
-		b = append(strconv.AppendInt(b, int64(len(q.value)), 10), '\r', '\n')
+		b = append(strconv.AppendInt(b, int64(len(q.Value)), 10), '\r', '\n')
 	}
-	if q.op == opExpire {
+	if q.Op == protocol.OpExpire {
 		b = append(b, "Content-Length: 0\r\n"...)
 	}
-	if q.op == opIncrement {
+	if q.Op == protocol.OpIncrement {
 		b = header(b, "Content-Type", "application/json")
 		b = append(b, "Content-Length: "...)
 		var body [64]byte
@@ -88,29 +90,29 @@ func header(b []byte, name, value string) []byte {
 }
 
 // appendTarget appends the path and query.
-func appendTarget(b []byte, q *request) []byte {
+func appendTarget(b []byte, q *protocol.Request) []byte {
 	switch {
-	case q.op.counter():
+	case usesCounterRoute(q.Op):
 		b = append(b, "/v1/counter/"...)
-	case q.op == opExpire:
+	case q.Op == protocol.OpExpire:
 		b = append(b, "/v1/expire/"...)
 	default:
 		b = append(b, "/v1/kv/"...)
 	}
-	b = appendEscaped(b, q.bucket)
-	if q.key == "." || q.key == ".." {
+	b = appendEscaped(b, q.Bucket)
+	if string(q.Key) == "." || string(q.Key) == ".." {
 		// Proxies remove dot segments from a path even if they are escaped.
 		b = append(b, "?key64="...)
-		b = base64.RawURLEncoding.AppendEncode(b, []byte(q.key))
+		b = base64.RawURLEncoding.AppendEncode(b, q.Key)
 		return appendQuery(b, '&', q)
 	}
 	b = append(b, '/')
-	return appendQuery(appendEscaped(b, q.key), '?', q)
+	return appendQuery(appendEscaped(b, q.Key), '?', q)
 }
 
 // appendQuery appends the query parameters, starting with the separator sep.
-func appendQuery(b []byte, sep byte, q *request) []byte {
-	number := func(name string, v int8) {
+func appendQuery(b []byte, sep byte, q *protocol.Request) []byte {
+	number := func(name string, v protocol.Count) {
 		if v != 0 {
 			b = append(append(b, sep), name...)
 			b = strconv.AppendInt(b, int64(v), 10)
@@ -121,29 +123,29 @@ func appendQuery(b []byte, sep byte, q *request) []byte {
 		b = append(append(append(b, sep), name...), v...)
 		sep = '&'
 	}
-	if q.op.write() {
-		number("w=", q.w)
-		number("pw=", q.pw)
+	if q.Op.Writes() {
+		number("w=", q.W)
+		number("pw=", q.PW)
 	} else {
-		number("r=", q.r)
+		number("r=", q.R)
 	}
-	if q.level != 0 {
-		text("consistency=", levelNames[q.level])
+	if q.Consistency != "" {
+		text("consistency=", q.Consistency)
 	}
-	switch q.sloppy {
-	case yes:
+	switch q.Sloppy {
+	case protocol.Yes:
 		text("sloppy=", "true")
-	case no:
+	case protocol.No:
 		text("sloppy=", "false")
 	}
-	if q.newest {
+	if q.Newest {
 		text("resolve=", "newest")
 	}
-	if q.ttl == keepTTL {
+	if q.TTL == keepTTL {
 		text("ttl=", "keep")
-	} else if q.ttl != 0 {
+	} else if q.TTL != 0 {
 		b = append(append(b, sep), "ttl="...)
-		b = append(strconv.AppendInt(b, int64(q.ttl), 10), "ns"...)
+		b = append(strconv.AppendInt(b, int64(q.TTL), 10), "ns"...)
 	}
 	return b
 }
@@ -152,7 +154,7 @@ const upperHex = "0123456789ABCDEF"
 
 // appendEscaped percent-encodes all but RFC 3986's unreserved characters. It encodes slashes so that
 // proxies see a single path segment.
-func appendEscaped(b []byte, s string) []byte {
+func appendEscaped[T string | []byte](b []byte, s T) []byte {
 	for i := range len(s) {
 		c := s[i]
 		if unreserved[c] {

@@ -8,6 +8,8 @@ import (
 	"iter"
 	"net/url"
 	"strconv"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // ListOptions selects the keys that List returns. The zero value selects the whole bucket.
@@ -45,26 +47,6 @@ type Item struct {
 // they are small.
 const listMax = 128 << 20
 
-// rowJSON is a key of a listing or a watch.
-type rowJSON struct {
-	Key         *string       `json:"key"`
-	Key64       string        `json:"key64"`
-	ETag        string        `json:"etag"`
-	Siblings    int           `json:"siblings"`
-	ContentType string        `json:"content_type"`
-	Value       []byte        `json:"value"`
-	Values      []siblingJSON `json:"values"`
-	Context     Context       `json:"context"`
-	Stripes     int           `json:"stripes"`
-}
-
-type pageJSON struct {
-	Keys     []rowJSON `json:"keys"`
-	Cursor   string    `json:"cursor"`
-	Complete *bool     `json:"complete"` // on the last page
-	Partial  bool      `json:"partial"`
-}
-
 // List iterates over a bucket's keys in byte order. It reads one replica of each partition, so it may miss
 // a recent write. If a partition could not be read, keys are missing and List ends with ErrIncomplete.
 //
@@ -81,7 +63,7 @@ func (b *Bucket) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error]
 			}
 			complete = complete && !page.Partial && (page.Complete == nil || *page.Complete)
 			for i := range page.Keys {
-				item, err := page.Keys[i].item()
+				item, err := itemOf(&page.Keys[i])
 				if err != nil {
 					yield(Item{}, err)
 					return
@@ -137,12 +119,12 @@ func (b *Bucket) pagePath(o *ListOptions, left int, cursor string) string {
 	return "/v1/kv/" + escape(b.name) + "?" + q.Encode()
 }
 
-func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor string) (*pageJSON, *Error) {
-	var page *pageJSON
-	k := &call{req: request{op: opMulti, bucket: b.name}}
+func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor string) (*protocol.ListPage, *Error) {
+	var page *protocol.ListPage
+	k := &call{req: protocol.Request{Op: protocol.OpRead, Bucket: b.name}}
 	path := b.pagePath(o, left, cursor)
 	k.exchange = b.c.web.exchange(&webRequest{method: "GET", path: path, limit: listMax}, func(body []byte) error {
-		page = new(pageJSON)
+		page = new(protocol.ListPage)
 		if err := json.Unmarshal(body, page); err != nil {
 			return err
 		}
@@ -157,13 +139,12 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 	return page, nil
 }
 
-func (row *rowJSON) item() (Item, error) {
-	item := Item{ETag: ETag(row.ETag), ContentType: row.ContentType, Siblings: max(row.Siblings, 1), Data: row.Value, Context: row.Context}
-	item.Stripes = row.Stripes
+func itemOf(row *protocol.ListEntry) (Item, error) {
+	item := Item{ETag: ETag(row.ETag), ContentType: row.ContentType, Siblings: max(row.Siblings, 1), Data: row.Value, Context: Context(row.Context), Stripes: int(row.Stripes)}
 	if len(row.Values) > 0 {
-		item.Conflict = newSiblingsError(opMulti, "", len(row.Values))
+		item.Conflict = newSiblingsError(protocol.OpRead, "", len(row.Values))
 		item.Conflict.Siblings = siblingList(row.Values)
-		item.Conflict.Context = row.Context
+		item.Conflict.Context = item.Context
 		item.Conflict.ETag = item.ETag
 		item.Data = item.Conflict.Siblings[0].Data
 		item.Context = ""

@@ -20,12 +20,12 @@ type Got struct {
 // It rejects the single-key options ReadAfter and IfNoneMatch. A non-nil error means that nothing was
 // sent. A nil error does not mean that any key was read: check the Err of each result.
 func (b *Bucket) GetMany(ctx context.Context, keys []string, opts ...GetOption) ([]Got, error) {
-	k := b.call(opMulti, "")
+	k := b.call(protocol.OpRead, "")
 	for _, o := range opts {
 		o.applyGet(k)
 	}
-	if k.req.after != "" || k.req.noneMatch != "" {
-		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Detail: "ReadAfter and IfNoneMatch cannot be used with GetMany"})
+	if k.req.AfterToken != "" || k.req.IfNoneMatch != "" {
+		return nil, b.c.invalid(k, "ReadAfter and IfNoneMatch cannot be used with GetMany")
 	}
 	out := make([]Got, len(keys))
 	for i, key := range keys {
@@ -40,7 +40,7 @@ func (b *Bucket) GetMany(ctx context.Context, keys []string, opts ...GetOption) 
 	query := string(appendQuery(nil, '?', &k.req))
 	b.rounds(ctx, upTo(len(keys)),
 		func(items []int) []*chunk {
-			return b.chunks(opGet, items, func(i int) string { return keys[i] }, func(int) int { return 0 })
+			return b.chunks(protocol.OpGet, items, func(i int) string { return keys[i] }, func(int) int { return 0 })
 		},
 		func(ctx context.Context, c *chunk) ([]int, *Error) { return b.getChunk(ctx, c, query, out) })
 	return out, nil
@@ -65,10 +65,7 @@ func (c *Client) within(ctx context.Context) (context.Context, context.CancelFun
 
 // getChunk reads one chunk and returns the items to retry.
 func (b *Bucket) getChunk(ctx context.Context, c *chunk, query string, out []Got) (again []int, why *Error) {
-	var ask struct {
-		Keys   []string `json:"keys,omitempty"`
-		Keys64 []string `json:"keys64,omitempty"`
-	}
+	var ask protocol.MultiGet
 	order := make([]int, 0, len(c.items)) // response order: text keys first
 	var rest []int
 	for _, i := range c.items {
@@ -81,8 +78,8 @@ func (b *Bucket) getChunk(ctx context.Context, c *chunk, query string, out []Got
 		}
 	}
 	order = append(order, rest...)
-	var answer resultsJSON
-	f := b.post(ctx, opMulti, c.to, ":get"+query, ask, &answer, len(order))
+	var answer protocol.BatchReply
+	f := b.post(ctx, protocol.OpRead, c.to, ":get"+query, ask, &answer, len(order))
 	if f != nil {
 		for _, i := range c.items {
 			out[i].Err = f
@@ -91,59 +88,62 @@ func (b *Bucket) getChunk(ctx context.Context, c *chunk, query string, out []Got
 	}
 	for at, i := range order {
 		r := &answer.Results[at]
-		if f := r.fault(opGet, b.name); f != nil {
+		if f := resultError(r, protocol.OpGet, b.name); f != nil {
 			out[i].Err = f
-			if decide(opGet, false, f).again {
+			if decide(protocol.OpGet, false, f).again {
 				again, why = append(again, i), f
 			}
 			continue
 		}
 		if len(r.Siblings) > 1 {
-			out[i].Err = r.siblingsError(b.name)
+			out[i].Err = resultSiblings(r, b.name)
 			continue
 		}
-		out[i].Value, out[i].Err = r.value(), nil
+		out[i].Value, out[i].Err = resultValue(r), nil
 	}
 	return again, why
 }
 
-func (r *resultJSON) siblingsError(bucket string) *SiblingsError {
-	e := newSiblingsError(opGet, bucket, len(r.Siblings))
+func resultSiblings(r *protocol.BatchResult, bucket string) *SiblingsError {
+	e := newSiblingsError(protocol.OpGet, bucket, len(r.Siblings))
 	e.Siblings = siblingList(r.Siblings)
-	e.Context = r.Context
+	e.Context = Context(r.Context)
 	e.ETag = ETag(r.ETag)
-	e.Receipt = parseReceipt([]byte(r.Receipt))
+	e.Receipt = parseReceipt(r.Receipt)
 	return e
 }
 
-func (r *resultJSON) value() *Value {
-	v := &Value{ContentType: r.ContentType, Context: r.Context, ETag: ETag(r.ETag), Receipt: parseReceipt([]byte(r.Receipt)), Count: max(r.Count, 1),
-		TTL: msDuration(r.TTLMS)}
-	v.Data, v.Size = r.Value, int64(len(r.Value))
-	if v.Data == nil {
-		v.Data = []byte{}
+func resultValue(r *protocol.BatchResult) *Value {
+	return &Value{
+		Data:        notNil(r.Value),
+		ContentType: r.ContentType,
+		Size:        int64(len(r.Value)),
+		Count:       max(r.Count, 1),
+		Context:     Context(r.Context),
+		ETag:        ETag(r.ETag),
+		Receipt:     parseReceipt(r.Receipt),
+		TTL:         msDuration(r.TTLMS),
 	}
-	return v
 }
 
 // post sends JSON to one of the bucket's routes and decodes exactly want results.
-func (b *Bucket) post(ctx context.Context, o op, to *node, route string, ask any, answer *resultsJSON, want int) *Error {
-	k := &call{req: request{op: o, bucket: b.name}, prefer: to}
+func (b *Bucket) post(ctx context.Context, o protocol.Op, to *node, route string, ask any, answer *protocol.BatchReply, want int) *Error {
+	k := &call{req: protocol.Request{Op: o, Bucket: b.name}, prefer: to}
 	return b.postCall(ctx, k, route, ask, answer, want)
 }
 
 // postCall is post for a call that the caller has prepared.
-func (b *Bucket) postCall(ctx context.Context, k *call, route string, ask any, answer *resultsJSON, want int) *Error {
+func (b *Bucket) postCall(ctx context.Context, k *call, route string, ask any, answer *protocol.BatchReply, want int) *Error {
 	body, err := json.Marshal(ask)
 	if err != nil {
 		return b.c.end(k, &Error{Code: protocol.Internal.String(), Outcome: NotApplied, Err: err})
 	}
 	q := &webRequest{method: "POST", path: string(appendEscaped([]byte("/v1/kv/"), b.name)) + route, body: body, limit: manyMax}
-	if k.req.idempotency != "" {
-		q.header = map[string]string{"Idempotency-Key": k.req.idempotency}
+	if k.req.IdempotencyKey != "" {
+		q.header = map[string]string{"Idempotency-Key": k.req.IdempotencyKey}
 	}
 	k.exchange = b.c.web.exchange(q, func(body []byte) error {
-		*answer = resultsJSON{}
+		*answer = protocol.BatchReply{}
 		if err := json.Unmarshal(body, answer); err != nil {
 			return err
 		}
@@ -179,19 +179,6 @@ type Done struct {
 	unknown bool // an attempt may have been applied
 }
 
-type operationJSON struct {
-	Op          string  `json:"op"`
-	Key         *string `json:"key,omitempty"`
-	Key64       string  `json:"key64,omitempty"`
-	Value       *[]byte `json:"value,omitempty"`
-	ContentType string  `json:"content_type,omitempty"`
-	TTLMS       int64   `json:"ttl_ms,omitempty"`
-	Context     Context `json:"context,omitempty"`
-	IfMatch     ETag    `json:"if_match,omitempty"`
-	IfNoneMatch ETag    `json:"if_none_match,omitempty"`
-	Idempotency string  `json:"idempotency_key,omitempty"`
-}
-
 // Batch writes many keys in few requests. It is not atomic: it returns one result per operation, in order.
 // Operations on the same key run in order. Options apply to all operations; With, IdempotencyKey, IfMatch
 // and IfAbsent are rejected (see Operation). A non-nil error means that nothing was sent. A nil error does not
@@ -200,12 +187,12 @@ type operationJSON struct {
 // Each operation has an idempotency key of its own, and is retried like a Put or Delete. The *Error of one
 // that fails has that key.
 func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption) ([]Done, error) {
-	k := b.call(opBatch, "")
+	k := b.call(protocol.OpBatch, "")
 	for _, o := range opts {
 		o.applyPut(k)
 	}
-	if k.hasCondition() || k.req.idempotency != "" {
-		return nil, b.c.end(k, &Error{Code: "invalid_argument", Status: 400, Outcome: NotApplied, Detail: "With, IdempotencyKey, IfMatch and IfAbsent cannot be used with Batch"})
+	if k.hasCondition() || k.req.IdempotencyKey != "" {
+		return nil, b.c.invalid(k, "With, IdempotencyKey, IfMatch and IfAbsent cannot be used with Batch")
 	}
 	out := make([]Done, len(ops))
 	for i := range ops {
@@ -218,7 +205,7 @@ func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption
 	for _, items := range splitByKeyOrder(ops) {
 		b.rounds(ctx, items,
 			func(items []int) []*chunk {
-				return b.chunks(opPut, items, func(i int) string { return ops[i].Key }, func(i int) int { return len(ops[i].Data) })
+				return b.chunks(protocol.OpPut, items, func(i int) string { return ops[i].Key }, func(i int) int { return len(ops[i].Data) })
 			},
 			func(ctx context.Context, c *chunk) ([]int, *Error) {
 				return b.writeChunk(ctx, c, query, ops, ids, out)
@@ -254,20 +241,18 @@ func batchIDs(k *call, ops []Operation) []string {
 }
 
 func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []Operation, ids []string, out []Done) (again []int, why *Error) {
-	var ask struct {
-		Operations []operationJSON `json:"operations"`
-	}
+	var ask protocol.Batch
 	for _, i := range c.items {
-		j := ops[i].json()
+		j := ops[i].document()
 		if ids != nil {
-			j.Idempotency = ids[i]
+			j.IdempotencyKey = ids[i]
 		}
 		ask.Operations = append(ask.Operations, j)
 	}
-	var answer resultsJSON
-	whole := &call{req: request{op: opBatch, bucket: b.name}, prefer: c.to, once: ids == nil}
+	var answer protocol.BatchReply
+	whole := &call{req: protocol.Request{Op: protocol.OpBatch, Bucket: b.name}, prefer: c.to, once: ids == nil}
 	if ids != nil {
-		whole.req.idempotency = NewIdempotencyKey()
+		whole.req.IdempotencyKey = NewIdempotencyKey()
 	}
 	f := b.postCall(ctx, whole, ":batch"+query, ask, &answer, len(c.items))
 	if f != nil {
@@ -282,11 +267,11 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 	}
 	for at, i := range c.items {
 		r := &answer.Results[at]
-		o := opPut
+		o := protocol.OpPut
 		if ops[i].Delete {
-			o = opDelete
+			o = protocol.OpDelete
 		}
-		if f := r.fault(o, b.name); f != nil {
+		if f := resultError(r, o, b.name); f != nil {
 			if ids != nil {
 				f.IdempotencyKey = ids[i]
 			}
@@ -298,9 +283,9 @@ func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []O
 			}
 			continue
 		}
-		out[i].Result, out[i].Err = &Result{Context: r.Context, ETag: ETag(r.ETag), Created: r.Status == 201, Receipt: parseReceipt([]byte(r.Receipt)), Attempts: 1}, nil
+		out[i].Result, out[i].Err = &Result{Context: Context(r.Context), ETag: ETag(r.ETag), Created: r.Status == 201, Receipt: parseReceipt(r.Receipt), Attempts: 1}, nil
 		if b.session != nil && r.Context != "" {
-			b.session.saw(b.name, ops[i].Key, r.Context)
+			b.session.saw(b.name, ops[i].Key, Context(r.Context))
 		}
 	}
 	return again, why
@@ -315,28 +300,39 @@ func (d *Done) fail(f *Error) {
 	d.Err, d.unknown = f, f.Outcome == Unknown
 }
 
-func (o *Operation) json() operationJSON {
-	j := operationJSON{Op: "put", ContentType: o.ContentType, TTLMS: ttlMS(o.TTL), Context: o.Context, IfMatch: o.IfMatch}
+// document returns the operation as the body of a batch has it.
+func (o *Operation) document() protocol.BatchOperation {
+	doc := protocol.BatchOperation{
+		ContentType: o.ContentType,
+		TTLMS:       ifGiven(ttlMS(o.TTL)),
+		Context:     ifGiven(string(o.Context)),
+		IfMatch:     ifGiven(string(o.IfMatch)),
+	}
 	if o.IfAbsent {
-		j.IfNoneMatch = "*"
+		doc.IfNoneMatch = new("*")
 	}
 	if asText(o.Key) {
-		j.Key = &o.Key
+		doc.Key = &o.Key
 	} else {
-		j.Key64 = base64.RawURLEncoding.EncodeToString([]byte(o.Key))
+		doc.Key64 = base64.RawURLEncoding.EncodeToString([]byte(o.Key))
 	}
-	if o.Check {
-		j.Op = "check"
-		return j
+	switch {
+	case o.Check:
+		doc.Op = protocol.OpCheck.String()
+	case o.Delete:
+		doc.Op = protocol.OpDelete.String()
+	default:
+		doc.Op = protocol.OpPut.String()
+		doc.Value = new(base64.StdEncoding.EncodeToString(o.Data))
 	}
-	if o.Delete {
-		j.Op = "delete"
-		return j
+	return doc
+}
+
+// ifGiven returns an optional member of a document, which is absent for the zero value.
+func ifGiven[T comparable](v T) *T {
+	var zero T
+	if v == zero {
+		return nil
 	}
-	data := o.Data
-	if data == nil {
-		data = []byte{}
-	}
-	j.Value = &data
-	return j
+	return &v
 }

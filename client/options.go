@@ -2,8 +2,9 @@ package client
 
 import (
 	"cmp"
-	"slices"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Options adjust a single call. Their types let the compiler check which calls accept them.
@@ -26,76 +27,74 @@ type (
 	}
 )
 
-// maxCount caps the replica counts that are sent. No key has this many replicas, so the node still rejects
-// a capped count.
-const maxCount = 127
+// count caps a replica count. No key has that many replicas, so the node still rejects a capped one.
+func count(n int) protocol.Count { return protocol.Count(max(0, min(n, protocol.MaxCount))) }
 
-func count(n int) int8 { return int8(max(0, min(n, maxCount))) }
+type rOption protocol.Count
 
-type rOption int8
-
-func (n rOption) applyGet(c *call) { c.req.r = int8(n) }
+func (n rOption) applyGet(c *call) { c.req.R = protocol.Count(n) }
 
 // R makes a read wait for n replicas.
 func R(n int) GetOption { return rOption(count(n)) }
 
-type wOption int8
+type wOption protocol.Count
 
-func (n wOption) applyPut(c *call)    { c.req.w = int8(n) }
-func (n wOption) applyDelete(c *call) { c.req.w = int8(n) }
+func (n wOption) applyPut(c *call)    { c.req.W = protocol.Count(n) }
+func (n wOption) applyDelete(c *call) { c.req.W = protocol.Count(n) }
 
 // W makes a write wait until n stores have fsynced it.
 func W(n int) WriteOption { return wOption(count(n)) }
 
-type pwOption int8
+type pwOption protocol.Count
 
-func (n pwOption) applyPut(c *call)    { c.req.pw = int8(n) }
-func (n pwOption) applyDelete(c *call) { c.req.pw = int8(n) }
+func (n pwOption) applyPut(c *call)    { c.req.PW = protocol.Count(n) }
+func (n pwOption) applyDelete(c *call) { c.req.PW = protocol.Count(n) }
 
 // PW requires n of the W stores to be owners of the key rather than fallbacks.
 func PW(n int) WriteOption { return pwOption(count(n)) }
 
-type levelOption consistency
+type levelOption string
 
-func (l levelOption) applyGet(c *call)    { c.req.level = consistency(l) }
-func (l levelOption) applyPut(c *call)    { c.req.level = consistency(l) }
-func (l levelOption) applyDelete(c *call) { c.req.level = consistency(l) }
+func (l levelOption) applyGet(c *call)    { c.req.Consistency = string(l) }
+func (l levelOption) applyPut(c *call)    { c.req.Consistency = string(l) }
+func (l levelOption) applyDelete(c *call) { c.req.Consistency = string(l) }
 
 // One waits for a single replica, which gives the lowest latency.
-func One() Option { return levelOption(levelOne) }
+func One() Option { return levelOption("one") }
 
 // Majority waits for a majority of the owners.
-func Majority() Option { return levelOption(levelQuorum) }
+func Majority() Option { return levelOption("quorum") }
 
 // All waits for every owner.
-func All() Option { return levelOption(levelAll) }
+func All() Option { return levelOption("all") }
 
 // ParseLevel returns the option for a consistency level as the HTTP API names it: one, quorum or all, and for reads in
 // a strong bucket leader, lease, replica or stale. ok is false for any other name.
 func ParseLevel(name string) (option Option, ok bool) {
-	level := slices.Index(levelNames[:], name)
-	if level <= 0 {
+	_, ofStrongBucket := protocol.ParseLevel(name)
+	ofEventualBucket := name == "one" || name == "all"
+	if name == "" || !ofStrongBucket && !ofEventualBucket {
 		return nil, false
 	}
-	return levelOption(level), true
+	return levelOption(name), true
 }
 
-type sloppyOption tri
+type sloppyOption protocol.Tri
 
-func (s sloppyOption) applyGet(c *call)    { c.req.sloppy = tri(s) }
-func (s sloppyOption) applyPut(c *call)    { c.req.sloppy = tri(s) }
-func (s sloppyOption) applyDelete(c *call) { c.req.sloppy = tri(s) }
+func (s sloppyOption) applyGet(c *call)    { c.req.Sloppy = protocol.Tri(s) }
+func (s sloppyOption) applyPut(c *call)    { c.req.Sloppy = protocol.Tri(s) }
+func (s sloppyOption) applyDelete(c *call) { c.req.Sloppy = protocol.Tri(s) }
 
 // Strict counts only owners toward the quorum. With R+W>N, a read then sees every write acknowledged
 // before it started.
-func Strict() Option { return sloppyOption(no) }
+func Strict() Option { return sloppyOption(protocol.No) }
 
 // Sloppy lets fallbacks count in place of unreachable owners, which keeps keys writable.
-func Sloppy() Option { return sloppyOption(yes) }
+func Sloppy() Option { return sloppyOption(protocol.Yes) }
 
 type newestOption struct{}
 
-func (newestOption) applyGet(c *call) { c.req.newest = true }
+func (newestOption) applyGet(c *call) { c.req.Newest = true }
 
 // Newest returns only the newest sibling. The returned Context still covers all siblings, so a write that
 // carries it discards the others.
@@ -103,7 +102,7 @@ func Newest() GetOption { return newestOption{} }
 
 type afterOption Context
 
-func (t afterOption) applyGet(c *call) { c.req.after = Context(t) }
+func (t afterOption) applyGet(c *call) { c.req.AfterToken = string(t) }
 
 // ReadAfter requires the result to include the writes that t covers; otherwise the read fails with
 // ErrStale. A Session sets it automatically.
@@ -111,7 +110,7 @@ func ReadAfter(t Context) GetOption { return afterOption(t) }
 
 type noneMatchOption ETag
 
-func (t noneMatchOption) applyGet(c *call) { c.req.noneMatch = ETag(t) }
+func (t noneMatchOption) applyGet(c *call) { c.req.IfNoneMatch = string(t) }
 
 // IfNoneMatch makes a read fail with ErrNotModified if the value still has this ETag.
 func IfNoneMatch(etag ETag) GetOption { return noneMatchOption(etag) }
@@ -126,7 +125,7 @@ func NoHedge() GetOption { return noHedgeOption{} }
 type withOption Context
 
 func (t withOption) applyPut(c *call) {
-	c.req.context = Context(t)
+	c.req.ContextToken = string(t)
 	c.emptyContext = t == ""
 }
 
@@ -139,11 +138,10 @@ func With(t Context) WriteOption { return withOption(t) }
 
 type ttlOption time.Duration
 
-func (d ttlOption) applyPut(c *call) { c.req.ttl = time.Duration(d) }
+func (d ttlOption) applyPut(c *call) { c.req.TTL = time.Duration(d) }
 func (ttlOption) applyDelete(*call)  {}
 
-// Forever is the TTL of a value that never expires, regardless of the bucket's default. Older nodes take
-// it literally, as 100 years.
+// Forever is the TTL of a value that never expires, regardless of the bucket's default.
 const Forever = 100 * 365 * 24 * time.Hour
 
 // TTL makes the value expire after d, from 1 ms to 100 years. 0 means Forever. In a strong bucket, an
@@ -165,15 +163,15 @@ func ttlMS(d time.Duration) int64 { return cmp.Or(d.Milliseconds(), int64(cmp.Co
 
 type typeOption string
 
-func (t typeOption) applyPut(c *call) { c.req.contentType = string(t) }
+func (t typeOption) applyPut(c *call) { c.req.ContentType = string(t) }
 
 // ContentType sets the value's media type, at most 256 bytes. The default is application/octet-stream.
 func ContentType(t string) PutOption { return typeOption(t) }
 
 type keyOption string
 
-func (k keyOption) applyPut(c *call)    { c.req.idempotency = string(k) }
-func (k keyOption) applyDelete(c *call) { c.req.idempotency = string(k) }
+func (k keyOption) applyPut(c *call)    { c.req.IdempotencyKey = string(k) }
+func (k keyOption) applyDelete(c *call) { c.req.IdempotencyKey = string(k) }
 
 // IdempotencyKey sets the write's idempotency key, in the form <unix_ms>-<random>. To retry after an
 // unknown outcome, pass the IdempotencyKey of the *Error. If that retry fails as NotApplied, the outcome of the

@@ -27,9 +27,8 @@ func (h *choice) add(n *node) {
 }
 
 // partitionOf returns a key's partition, using the same hash as the nodes.
-func partitionOf(v *view, bucket, key string, tags bool) uint32 {
-	var buf [128]byte
-	return protocol.PartitionOf(protocol.Placement(bucket, tags, append(buf[:0], key...)), len(v.owners))
+func partitionOf(v *view, bucket string, key []byte, tags bool) uint32 {
+	return protocol.PartitionOf(protocol.Placement(bucket, tags, key), len(v.owners))
 }
 
 // pick returns the node for the next attempt, never nil. Among usable, untried nodes it prefers the
@@ -55,7 +54,7 @@ func (c *Client) pick(k *call) *node {
 			if h.n > 0 {
 				// A write without a context replaces what its coordinator holds, so such writes create
 				// siblings if they use different coordinators. Always send them to the first usable owner.
-				if k.req.op.write() && k.req.context == "" {
+				if k.req.Op.Writes() && k.req.ContextToken == "" {
 					return h.list[0]
 				}
 				return h.best(now)

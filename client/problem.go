@@ -31,58 +31,68 @@ func parseProblem(status int, body []byte) *Error {
 	return problemError(&p, status)
 }
 
-// problemError converts the problem document of a response, or of one result of a batch.
+// problemError converts a problem document that came with the given status.
 func problemError(p *protocol.Problem, status int) *Error {
-	f := &Error{Status: status, Code: p.Code, Outcome: parseOutcome(p.Outcome), Retryable: p.Retryable, RetryAfter: msDuration(p.RetryAfterMS),
-		Detail: cmp.Or(p.Detail, p.Title), Ring: p.RingVersion, Epoch: p.Epoch, Partition: value(p.Partition), Owners: p.Owners, ETag: ETag(p.ETag), Operation: value(p.Operation),
-		RequestID: strings.TrimPrefix(p.Instance, "urn:quorate:request:")}
-	if len(f.Detail) > detailMax {
-		f.Detail = f.Detail[:detailMax]
+	f := &Error{
+		Status:     status,
+		Code:       p.Code,
+		Outcome:    Outcome(protocol.ParseOutcome(p.Outcome)),
+		Retryable:  p.Retryable,
+		RetryAfter: msDuration(p.RetryAfterMS),
+		Detail:     clipDetail(cmp.Or(p.Detail, p.Title)),
+		Ring:       p.RingVersion,
+		Epoch:      p.Epoch,
+		Partition:  value(p.Partition),
+		Operation:  value(p.Operation),
+		Owners:     p.Owners,
+		ETag:       ETag(p.ETag),
+		RequestID:  strings.TrimPrefix(p.Instance, "urn:quorate:request:"),
 	}
 	if q := p.Quorum; q != nil {
 		f.Quorum = &QuorumReport{N: q.N, Need: q.Need, Acks: q.Acks, Owners: q.Owners, Fallbacks: q.Fallbacks}
-		for _, x := range q.Failed {
-			f.Quorum.Failed = append(f.Quorum.Failed, Failure{x.Node, x.Reason})
+		for _, failure := range q.Failed {
+			f.Quorum.Failed = append(f.Quorum.Failed, Failure(failure))
 		}
 	}
 	return f
 }
 
-type siblingJSON struct {
-	ETag        string `json:"etag"`
-	ContentType string `json:"content_type"`
-	Value       []byte `json:"value"`
-	HLC         string `json:"hlc"`
-}
+func clipDetail(detail string) string { return detail[:min(len(detail), detailMax)] }
 
 // parseSiblings parses a response body that holds several values.
 func (p *response) parseSiblings(body []byte) error {
-	var s struct {
-		Siblings []siblingJSON `json:"siblings"`
-		Context  Context       `json:"context"`
-	}
+	var s protocol.Problem
 	if err := json.Unmarshal(body, &s); err != nil {
 		return badAnswer("invalid siblings JSON: %v", err)
 	}
 	if len(s.Siblings) < 2 {
 		return badAnswer("got %d siblings, expected at least two", len(s.Siblings))
 	}
-	p.siblings, p.count, p.contentType = siblingList(s.Siblings), len(s.Siblings), ""
+	p.siblings, p.Siblings, p.ContentType = siblingList(s.Siblings), uint32(len(s.Siblings)), ""
 	if s.Context != "" {
-		p.context = s.Context
+		p.Context = s.Context
 	}
 	return nil
 }
 
-func siblingList(from []siblingJSON) []Sibling {
+func siblingList(from []protocol.SiblingDoc) []Sibling {
 	out := make([]Sibling, len(from))
 	for i, s := range from {
 		stamp, _ := strconv.ParseUint(s.HLC, 10, 64) // an invalid stamp sorts as the oldest
-		out[i] = Sibling{Data: s.Value, ContentType: s.ContentType, ETag: ETag(s.ETag), Stamp: stamp}
-		if out[i].Data == nil {
-			out[i].Data = []byte{}
-		}
+		out[i] = Sibling{Data: notNil(s.Value), ContentType: s.ContentType, ETag: ETag(s.ETag), Stamp: stamp}
 	}
-	slices.SortStableFunc(out, func(a, b Sibling) int { return cmp.Compare(b.Stamp, a.Stamp) })
-	return out
+	return newestFirst(out)
+}
+
+func newestFirst(siblings []Sibling) []Sibling {
+	slices.SortStableFunc(siblings, func(a, b Sibling) int { return cmp.Compare(b.Stamp, a.Stamp) })
+	return siblings
+}
+
+// notNil returns an empty value as an empty slice, because nil stands for a value that was not asked for.
+func notNil(value []byte) []byte {
+	if value == nil {
+		return []byte{}
+	}
+	return value
 }

@@ -151,11 +151,11 @@ func TestPlacementAgrees(t *testing.T) {
 			t.Fatal(err)
 		}
 		var names []string
-		for _, n := range v.owners[partitionOf(v, b.name, key, false)] {
+		for _, n := range v.owners[partitionOf(v, b.name, []byte(key), false)] {
 			names = append(names, n.name)
 		}
-		if l.Partition != partitionOf(v, b.name, key, false) || !slices.Equal(names, l.Replicas) {
-			t.Fatalf("%q: partition %d owners %v here, the server says %+v", key, partitionOf(v, b.name, key, false), names, l)
+		if l.Partition != partitionOf(v, b.name, []byte(key), false) || !slices.Equal(names, l.Replicas) {
+			t.Fatalf("%q: partition %d owners %v here, the server says %+v", key, partitionOf(v, b.name, []byte(key), false), names, l)
 		}
 		put, err := b.Put(ctx, key, nil)
 		if err != nil || put.Node != names[0] {

@@ -30,8 +30,8 @@ type decision struct {
 
 // decide is the retry policy. Reads are always safe to retry. A write is safe to retry only if it was not
 // applied or its idempotency key identifies the retry as the same write.
-func decide(o op, once bool, f *Error) decision {
-	if o.write() && f.Outcome != NotApplied && once {
+func decide(o protocol.Op, once bool, f *Error) decision {
+	if o.Writes() && f.Outcome != NotApplied && once {
 		return decision{}
 	}
 	switch f.Code {
@@ -54,7 +54,7 @@ func decide(o op, once bool, f *Error) decision {
 		return decision{again: true, now: true, costs: !free}
 	case protocol.Internal.String(), codeBadAnswer:
 		// Another node may be able to serve a read. Writes are not retried, because the cause is unknown.
-		return decision{again: !o.write(), costs: true}
+		return decision{again: !o.Writes(), costs: true}
 	}
 	return decision{again: f.Retryable, costs: true, retryAfter: true}
 }

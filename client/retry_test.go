@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -114,7 +115,7 @@ func eachVerdict(t *testing.T, code string, status int, outcome, again string) {
 			continue
 		}
 		e := fault(t, err)
-		want := parseOutcome(outcome)
+		want := Outcome(protocol.ParseOutcome(outcome))
 		if !call.write {
 			want = OutcomeNone
 		} else if want == OutcomeNone {
@@ -370,7 +371,7 @@ func TestBadAnswers(t *testing.T) {
 		"cut":             "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc",
 		"cut head":        "HTTP/1.1 200 OK\r\nContent-",
 		"redirect":        "HTTP/1.1 307 Moved\r\nLocation: /x\r\nContent-Length: 0\r\n\r\n",
-		"no siblings":     "HTTP/1.1 300 Multiple\r\nContent-Length: 2\r\n\r\n{}",
+		"no siblings":     "HTTP/1.1 409 Conflict\r\nQuorate-Siblings: 2\r\nContent-Length: 2\r\n\r\n{}",
 		"none of two":     "HTTP/1.1 409 Conflict\r\nQuorate-Siblings: 2\r\nContent-Length: 2\r\n\r\n{}",
 		"coding":          "HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip\r\n\r\n",
 		"status":          "HTTP/1.1 0x0 OK\r\n\r\n",
@@ -469,20 +470,20 @@ func TestBatchRetriesInOrder(t *testing.T) {
 	f.set(func(_ *fakeNode, w http.ResponseWriter, _ *http.Request) {
 		all := f.requests()
 		var ask struct {
-			Operations []operationJSON `json:"operations"`
+			Operations []protocol.BatchOperation `json:"operations"`
 		}
 		if err := json.Unmarshal([]byte(all[len(all)-1].body), &ask); err != nil {
 			t.Error(err)
 		}
-		var out resultsJSON
+		var out protocol.BatchReply
 		for _, o := range ask.Operations {
 			if !refused {
 				refused = true
-				out.Results = append(out.Results, resultJSON{Status: 503, Problem: &protocol.Problem{Code: "overloaded", Outcome: "not_applied", Retryable: true}})
+				out.Results = append(out.Results, protocol.BatchResult{Status: 503, Problem: &protocol.Problem{Code: "overloaded", Outcome: "not_applied", Retryable: true}})
 				continue
 			}
-			written = append(written, string(*o.Value))
-			out.Results = append(out.Results, resultJSON{Status: 204})
+			written = append(written, string(must(base64.StdEncoding.DecodeString(*o.Value))))
+			out.Results = append(out.Results, protocol.BatchResult{Status: 204})
 		}
 		_ = json.NewEncoder(w).Encode(&out)
 	})
@@ -511,8 +512,8 @@ func TestALaterRefusalDoesNotSettleABatch(t *testing.T) {
 				first(w)
 				return
 			}
-			refused := resultJSON{Status: 507, Problem: &protocol.Problem{Code: "insufficient_storage", Outcome: "not_applied"}}
-			_ = json.NewEncoder(w).Encode(&resultsJSON{Results: []resultJSON{refused}})
+			refused := protocol.BatchResult{Status: 507, Problem: &protocol.Problem{Code: "insufficient_storage", Outcome: "not_applied"}}
+			_ = json.NewEncoder(w).Encode(&protocol.BatchReply{Results: []protocol.BatchResult{refused}})
 		})
 		done := must(f.client().Bucket("b").Batch(context.Background(), []Operation{{Key: "k", Data: []byte("v")}}))
 		failure, _ := errors.AsType[*Error](done[0].Err)

@@ -216,7 +216,7 @@ func newClient(t testing.TB, cfg Config) *Client {
 
 // ownerOf is the first owner of a key in the fake ring.
 func (f *fake) ownerOf(c *Client, bucket, key string) *fakeNode {
-	name := c.ring.Load().owners[partitionOf(c.ring.Load(), bucket, key, false)][0].name
+	name := c.ring.Load().owners[partitionOf(c.ring.Load(), bucket, []byte(key), false)][0].name
 	for _, n := range f.nodes {
 		if n.name == name {
 			return n

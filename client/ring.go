@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -148,7 +150,7 @@ func (c *Client) refresh(ctx context.Context, from *node, want uint64) error {
 // fetchRing asks up to ringTries nodes.
 func (c *Client) fetchRing(ctx context.Context, from *node, want uint64) (err error) {
 	c.stats.ringFetches.Add(1)
-	k := &call{req: request{op: opMulti}}
+	k := &call{req: protocol.Request{Op: protocol.OpRead}}
 	for range ringTries {
 		if from == nil {
 			from = c.pick(k)
@@ -191,7 +193,7 @@ func (c *Client) askRing(ctx context.Context, from *node, want uint64) (*Ring, e
 	h := map[string]string{}
 	v := c.ring.Load()
 	if v != nil {
-		h["If-None-Match"] = `"` + strconv.FormatUint(v.version, 10) + `"`
+		h["If-None-Match"] = protocol.RingETag(v.version)
 	}
 	if want != 0 {
 		h["Quorate-Ring"] = strconv.FormatUint(want, 10)

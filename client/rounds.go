@@ -32,7 +32,7 @@ type chunk struct {
 }
 
 // chunks splits keys among their owners. size returns the length of an item's value.
-func (b *Bucket) chunks(o op, items []int, key func(int) string, size func(int) int) []*chunk {
+func (b *Bucket) chunks(o protocol.Op, items []int, key func(int) string, size func(int) int) []*chunk {
 	var out []*chunk
 	open := map[*node]*chunk{}
 	for _, i := range items {
@@ -61,7 +61,7 @@ func upTo(n int) []int {
 // rounds sends chunks until no item needs a retry or the retries run out. send returns the items to retry
 // and the error that caused it.
 func (b *Bucket) rounds(ctx context.Context, items []int, split func([]int) []*chunk, send func(context.Context, *chunk) ([]int, *Error)) {
-	k := &call{req: request{op: opMulti}}
+	k := &call{req: protocol.Request{Op: protocol.OpRead}}
 	k.deadline, _ = ctx.Deadline()
 	for len(items) > 0 {
 		var mu sync.Mutex
@@ -120,34 +120,8 @@ func asText(key string) bool {
 
 var errShortAnswer = errors.New("wrong number of results")
 
-// resultJSON is the result for one key of a batch.
-type resultJSON struct {
-	Status      int               `json:"status"`
-	ETag        string            `json:"etag"`
-	Context     Context           `json:"context"`
-	Receipt     string            `json:"receipt"`
-	ContentType string            `json:"content_type"`
-	Value       []byte            `json:"value"`
-	TTLMS       int64             `json:"ttl_ms"`
-	Count       int               `json:"siblings_count"`
-	Siblings    []siblingJSON     `json:"siblings"`
-	Problem     *protocol.Problem `json:"problem"`
-}
-
-type resultsJSON struct {
-	Results []resultJSON `json:"results"`
-}
-
-// fault returns the key's error, or nil if it succeeded.
-func (r *resultJSON) fault(o op, bucket string) *Error {
-	if len(r.Siblings) > 1 {
-		return nil
-	}
-	return resultError(&protocol.BatchResult{Status: r.Status, Problem: r.Problem, Context: string(r.Context)}, o, bucket)
-}
-
-// resultError returns the error of one result of a batch, or nil if it succeeded or found siblings.
-func resultError(r *protocol.BatchResult, o op, bucket string) *Error {
+// resultError returns the error of one key of a batch, or nil if it succeeded.
+func resultError(r *protocol.BatchResult, o protocol.Op, bucket string) *Error {
 	if r.Status < 400 || len(r.Siblings) > 1 {
 		return nil
 	}
@@ -158,7 +132,7 @@ func resultError(r *protocol.BatchResult, o op, bucket string) *Error {
 		f = faultOf(r.Status)
 	}
 	f.Op, f.Bucket, f.Context = o.String(), bucket, Context(r.Context)
-	if !o.write() {
+	if !o.Writes() {
 		f.Outcome = OutcomeNone
 	}
 	return f

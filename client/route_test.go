@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // An answer that carries a newer Quorate-Ring makes the client fetch the ring, once,
@@ -271,9 +273,9 @@ func TestHedge(t *testing.T) {
 func TestHedgesAreBounded(t *testing.T) {
 	f := newFake(t, 3)
 	c := f.client(func(c *Config) { c.HedgeShare = 0.05 })
-	c.slow[opGet].p95.Store(1) // everything is late
+	c.slow[protocol.OpGet].p95.Store(1) // everything is late
 	f.set(func(_ *fakeNode, w http.ResponseWriter, r *http.Request) {
-		c.slow[opGet].p95.Store(1)
+		c.slow[protocol.OpGet].p95.Store(1)
 		timer := time.NewTimer(3 * time.Millisecond)
 		defer timer.Stop()
 		<-timer.C

@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"sync"
 
-	"github.com/quoratedb/quorate/quorum/version"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // SessionKeys is the number of most recently used keys that a session remembers.
@@ -59,7 +59,7 @@ func (s *Session) token(bucket, key string) Context {
 // saw joins t with the session's context for the key. Replacing it would be wrong, because a write without
 // a context returns one that covers only itself. Empty contexts are ignored.
 func (s *Session) saw(bucket, key string, t Context) {
-	if c, err := version.ParseContext(string(t)); err == nil && len(c.Seen) == 0 {
+	if c, err := protocol.ParseContext(string(t), nil); err == nil && len(c.Seen) == 0 {
 		return
 	}
 	k := sessionKey{bucket, key}
@@ -67,7 +67,7 @@ func (s *Session) saw(bucket, key string, t Context) {
 	defer s.mu.Unlock()
 	if e := s.keys[k]; e != nil {
 		x := e.Value.(*seenKey)
-		x.token = join(x.token, t)
+		x.token = Context(protocol.JoinAfterTokens(string(x.token), string(t)))
 		s.used.MoveToFront(e)
 		return
 	}
@@ -77,27 +77,4 @@ func (s *Session) saw(bucket, key string, t Context) {
 		delete(s.keys, last.Value.(*seenKey).sessionKey)
 		s.used.Remove(last)
 	}
-}
-
-// join merges two contexts of one key. If the bucket was recreated in between, the newer bucket's context
-// wins. An unparsable context is ignored.
-func join(a, b Context) Context {
-	if a == b {
-		return a
-	}
-	x, errX := version.ParseContext(string(a))
-	y, errY := version.ParseContext(string(b))
-	switch {
-	case errY != nil:
-		return a
-	case errX != nil || x.Bucket < y.Bucket:
-		return b
-	case x.Bucket > y.Bucket:
-		return a
-	}
-	x.Seen, x.HLC, x.Counter = x.Seen.Join(y.Seen), max(x.HLC, y.HLC), x.Counter.Join(y.Counter)
-	if len(x.Seen) > version.MaxContextActors {
-		return b
-	}
-	return Context(x.Token())
 }

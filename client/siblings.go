@@ -30,7 +30,7 @@ func (e *SiblingsError) Error() string { return e.cause.Error() }
 func (e *SiblingsError) Unwrap() error { return &e.cause }
 
 // newSiblingsError returns the error for a key of a bucket that has count values.
-func newSiblingsError(o op, bucket string, count int) *SiblingsError {
+func newSiblingsError(o protocol.Op, bucket string, count int) *SiblingsError {
 	return &SiblingsError{
 		Count: count,
 		cause: Error{
@@ -45,20 +45,20 @@ func newSiblingsError(o op, bucket string, count int) *SiblingsError {
 
 // hasSiblings reports whether a response without a fault stands for several values. HTTP says so with 409,
 // and frames with 300.
-func (p *response) hasSiblings() bool { return p.status == 409 || p.status == 300 }
+func (p *response) hasSiblings() bool { return p.Status == 409 || p.Status == 300 }
 
 // siblingsError returns the error for a call whose response has siblings.
 func (k *call) siblingsError() *SiblingsError {
 	p := &k.resp
-	e := newSiblingsError(k.req.op, k.req.bucket, p.count)
-	if k.req.op != opHead {
+	e := newSiblingsError(k.req.Op, k.req.Bucket, int(p.Siblings))
+	if k.req.Op != protocol.OpHead {
 		e.Siblings = p.siblings
 	}
-	e.Context = p.context
+	e.Context = Context(p.Context)
 	e.ETag = p.etag
-	e.Receipt = p.receipt
-	e.Node = p.servedBy
-	e.cause.Node = p.servedBy
+	e.Receipt = receiptOf(p.Receipt)
+	e.Node = p.ServedBy
+	e.cause.Node = p.ServedBy
 	e.cause.Attempts = k.attempts
 	return e
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 type counters struct {
@@ -44,7 +46,7 @@ func (c *Client) Stats() Stats {
 	s := Stats{Calls: c.stats.calls.Load(), Attempts: c.stats.attempts.Load(), Retries: c.stats.retries.Load(),
 		NoBudget: c.stats.noBudget.Load(), Hedges: c.stats.hedges.Load(), HedgeWins: c.stats.hedgeWins.Load(),
 		RingFetches: c.stats.ringFetches.Load(), RingChanges: c.stats.ringChanges.Load(), NodesDown: c.stats.downs.Load(),
-		HedgeAfter: c.slow[opGet].get() * time.Duration(c.hedgeFactor.Load()) / 1000}
+		HedgeAfter: c.slow[protocol.OpGet].get() * time.Duration(c.hedgeFactor.Load()) / 1000}
 	v := c.ring.Load()
 	if v == nil {
 		return s

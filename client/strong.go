@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"strconv"
@@ -24,15 +25,7 @@ type Version struct {
 
 // Compare returns -1, 0 or 1 as v is older than, equal to or newer than o, a version of the same key.
 func (v Version) Compare(o Version) int {
-	for _, x := range [...][2]uint64{{v.Incarnation, o.Incarnation}, {v.Epoch, o.Epoch}, {v.Index, o.Index}} {
-		if x[0] != x[1] {
-			if x[0] < x[1] {
-				return -1
-			}
-			return 1
-		}
-	}
-	return 0
+	return cmp.Or(cmp.Compare(v.Incarnation, o.Incarnation), cmp.Compare(v.Epoch, o.Epoch), cmp.Compare(v.Index, o.Index))
 }
 
 // Version parses an ETag from a strong bucket. For any other ETag, ok is false.
@@ -42,15 +35,8 @@ func (e ETag) Version() (v Version, ok bool) {
 	if !found || !closed {
 		return v, false
 	}
-	for i, to := range [...]*uint64{&v.Incarnation, &v.Epoch, &v.Index} {
-		part, rest, more := strings.Cut(text, ".")
-		n, err := strconv.ParseUint(part, 10, 64)
-		if err != nil || more != (i < 2) {
-			return Version{}, false
-		}
-		*to, text = n, rest
-	}
-	return v, true
+	parsed, ok := protocol.ParseVersion(text)
+	return Version(parsed), ok
 }
 
 // ReadLevel selects how a strong bucket serves a read.
@@ -71,11 +57,17 @@ const (
 	Lease
 )
 
-var readLevels = [...]consistency{levelLeader, levelQuorum, levelReplica, levelStale, levelLease}
+var readLevels = [...]protocol.Level{
+	Leader:  protocol.LevelLeader,
+	Quorum:  protocol.LevelQuorum,
+	Replica: protocol.LevelReplica,
+	Stale:   protocol.LevelStale,
+	Lease:   protocol.LevelLease,
+}
 
 func (l ReadLevel) applyGet(c *call) {
 	if int(l) < len(readLevels) {
-		c.req.level = readLevels[l]
+		c.req.Consistency = readLevels[l].String()
 	}
 	c.strong = true
 }
@@ -85,7 +77,9 @@ func Consistency(l ReadLevel) GetOption { return l }
 
 type matchOption ETag
 
-func (t matchOption) applyPut(c *call)    { c.req.match, c.emptyMatch, c.strong = ETag(t), t == "", true }
+func (t matchOption) applyPut(c *call) {
+	c.req.IfMatch, c.emptyMatch, c.strong = string(t), t == "", true
+}
 func (t matchOption) applyDelete(c *call) { t.applyPut(c) }
 
 // IfMatch makes a write to a strong bucket fail with ErrPreconditionFailed unless the key has this ETag.
@@ -94,7 +88,7 @@ func IfMatch(etag ETag) WriteOption { return matchOption(etag) }
 
 type absentOption struct{}
 
-func (absentOption) applyPut(c *call)      { c.req.noneMatch, c.strong = "*", true }
+func (absentOption) applyPut(c *call)      { c.req.IfNoneMatch, c.strong = "*", true }
 func (o absentOption) applyDelete(c *call) { o.applyPut(c) }
 
 // IfAbsent makes a write to a strong bucket fail with ErrPreconditionFailed if the key has a value.
@@ -113,20 +107,22 @@ func NoIdempotencyKey() WriteOption { return noKeyOption{} }
 // value. Otherwise it fails with ErrPreconditionFailed, and the *Error carries the current ETag. Of
 // concurrent callers with the same etag, only one succeeds.
 func (b *Bucket) PutIf(ctx context.Context, key string, data []byte, etag ETag, opts ...PutOption) (*Result, error) {
-	k := b.call(opPut, key)
-	k.req.value, k.strong = data, true
+	k := b.call(protocol.OpPut, key)
+	k.req.Value, k.strong = data, true
 	for _, o := range opts {
 		o.applyPut(k)
 	}
-	if k.req.match, k.req.noneMatch = etag, ""; etag == "" {
-		k.req.noneMatch = "*"
+	k.req.IfMatch = string(etag)
+	k.req.IfNoneMatch = ""
+	if etag == "" {
+		k.req.IfNoneMatch = "*"
 	}
 	return b.write(ctx, k)
 }
 
 // DeleteIf removes a key from a strong bucket if its current ETag is etag.
 func (b *Bucket) DeleteIf(ctx context.Context, key string, etag ETag, opts ...DeleteOption) (*Result, error) {
-	k := b.call(opDelete, key)
+	k := b.call(protocol.OpDelete, key)
 	for _, o := range opts {
 		o.applyDelete(k)
 	}
@@ -140,7 +136,7 @@ func (b *Bucket) DeleteIf(ctx context.Context, key string, etag ETag, opts ...De
 // With IfMatch it renews a lock, and fails with ErrPreconditionFailed if the lock was lost. The holder must
 // count ttl from before the call, not from its return.
 func (b *Bucket) Expire(ctx context.Context, key string, ttl time.Duration, opts ...WriteOption) (*Result, error) {
-	k := b.call(opExpire, key)
+	k := b.call(protocol.OpExpire, key)
 	for _, o := range opts {
 		o.applyPut(k)
 	}
@@ -166,8 +162,8 @@ type Counter struct {
 type stripesOption uint8
 
 func (n stripesOption) applyPut(c *call) {
-	if c.req.op == opIncrement && n > 1 {
-		c.req.stripes, c.keyed = uint8(n), false // any node will do, so that none gets all the load
+	if c.req.Op == protocol.OpIncrement && n > 1 {
+		c.req.Stripes, c.keyed = uint8(n), false // any node will do, so that none gets all the load
 	}
 }
 func (stripesOption) applyDelete(*call) {}
@@ -187,8 +183,8 @@ func Stripes(n int) WriteOption { return stripesOption(count(n)) }
 // In an eventual bucket, the result is the value that the coordinating replica knows, and the idempotency
 // key needs a majority of the key's replicas. With NoIdempotencyKey, W replicas suffice.
 func (b *Bucket) Increment(ctx context.Context, key string, delta int64, opts ...WriteOption) (*Counter, error) {
-	k := b.call(opIncrement, key)
-	k.req.delta = delta
+	k := b.call(protocol.OpIncrement, key)
+	k.req.Delta = delta
 	for _, o := range opts {
 		o.applyPut(k)
 	}
@@ -198,7 +194,7 @@ func (b *Bucket) Increment(ctx context.Context, key string, delta int64, opts ..
 
 // Counter reads a counter. It fails with ErrNotFound if the counter does not exist.
 func (b *Bucket) Counter(ctx context.Context, key string, opts ...GetOption) (*Counter, error) {
-	k := b.call(opCount, key)
+	k := b.call(protocol.OpCount, key)
 	for _, o := range opts {
 		o.applyGet(k)
 	}
@@ -213,10 +209,10 @@ func (b *Bucket) count(ctx context.Context, k *call) (*Counter, error) {
 		return nil, f
 	}
 	p := &k.resp
-	if p.status == 304 {
+	if p.Status == 304 {
 		return nil, ErrNotModified
 	}
-	return &Counter{Value: p.counted, Context: p.context, ETag: p.etag, Receipt: p.receipt, Node: p.servedBy, Attempts: k.attempts, Level: p.level, Stale: p.stale, Applied: p.applied, TTL: p.ttl}, nil
+	return &Counter{Value: p.Strong.Count, Context: Context(p.Context), ETag: p.etag, Receipt: receiptOf(p.Receipt), Node: p.ServedBy, Attempts: k.attempts, Level: p.levelName(), Stale: p.Strong.Stale, Applied: p.Strong.Applied, TTL: p.Strong.TTL}, nil
 }
 
 // bucketInfo caches what responses have revealed about a bucket.
@@ -231,8 +227,8 @@ func (k *bucketInfo) learn(p *response) {
 	if k == nil {
 		return
 	}
-	if p.receipt.N > 0 && k.owners.Load() != int32(p.receipt.N) {
-		k.owners.Store(int32(p.receipt.N))
+	if p.Receipt.N > 0 && k.owners.Load() != int32(p.Receipt.N) {
+		k.owners.Store(int32(p.Receipt.N))
 	}
 	if p.etag == "" {
 		return
@@ -250,7 +246,11 @@ func (k *call) primaryOnly() bool {
 	if !k.keyed || !k.inStrongBucket() {
 		return false
 	}
-	return k.req.op.write() || k.req.level == 0 || k.req.level == levelLeader || k.req.level == levelLease
+	if k.req.Op.Writes() {
+		return true
+	}
+	level, ok := protocol.ParseLevel(k.req.Consistency)
+	return ok && (level == protocol.LevelDefault || level == protocol.LevelLeader || level == protocol.LevelLease)
 }
 
 // primaryOf returns the primary for the call, or nil if there is none or none is needed.
@@ -275,39 +275,38 @@ func (c *Client) allowPrimary(k *call, failed *node) {
 // settled reports whether f proves that no earlier attempt was or will be applied: the primary found no
 // earlier attempt in its log and logged the rejection under the write's idempotency key.
 func (k *call) settled(f *Error) bool {
-	if k.req.idempotency == "" {
+	if k.req.IdempotencyKey == "" {
 		return false
 	}
 	switch f.Code {
 	case protocol.PreconditionFailed.String():
 		return true
 	case protocol.KeyNotFound.String():
-		return k.req.op == opExpire
+		return k.req.Op == protocol.OpExpire
 	case protocol.Conflict.String():
 		// A striped increment may be refused by the counter's own key, which records nothing, after a stripe has counted it.
-		unstriped := k.req.op == opIncrement && k.req.stripes <= 1
+		unstriped := k.req.Op == protocol.OpIncrement && k.req.Stripes <= 1
 		return (unstriped || k.atomic) && k.inStrongBucket()
 	}
 	return false
 }
 
 // appendIncrement appends the body of an increment.
-func appendIncrement(b []byte, q *request) []byte {
-	b = strconv.AppendInt(append(b, `{"delta":`...), q.delta, 10)
-	if q.stripes != 0 {
-		b = strconv.AppendUint(append(b, `,"stripes":`...), uint64(q.stripes), 10)
+func appendIncrement(b []byte, q *protocol.Request) []byte {
+	b = strconv.AppendInt(append(b, `{"delta":`...), q.Delta, 10)
+	if q.Stripes != 0 {
+		b = strconv.AppendUint(append(b, `,"stripes":`...), uint64(q.Stripes), 10)
 	}
 	return append(b, '}')
 }
 
 // parseCounter parses the body of a counter response.
 func (p *response) parseCounter(body []byte) error {
-	var c struct {
-		Value *int64 `json:"value"`
-	}
+	var c protocol.Counter
 	if err := json.Unmarshal(bytes.TrimSpace(body), &c); err != nil || c.Value == nil {
 		return badAnswer("invalid counter JSON")
 	}
-	p.counted = *c.Value
+	p.Strong.Counted = true
+	p.Strong.Count = *c.Value
 	return nil
 }

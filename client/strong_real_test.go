@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Conditions, deletes, reads of every kind and counters at real nodes.
@@ -165,35 +167,39 @@ func TestTransportsAgreeOnStrongBuckets(t *testing.T) {
 	to := c.ring.Load().nodes[0].target
 	byFrames := newFramesTransport(&c.cfg)
 	defer byFrames.close()
-	for _, q := range []request{
-		{op: opGet, key: "one"}, {op: opHead, key: "one"}, {op: opGet, key: "one", level: levelQuorum}, {op: opGet, key: "one", level: levelReplica},
-		{op: opGet, key: "one", noneMatch: one.ETag}, {op: opGet, key: "gone"}, {op: opGet, key: "never"}, {op: opGet, key: "one", level: levelOne}, {op: opGet, key: "one", r: 2},
-		{op: opPut, key: "one", noneMatch: "*"}, {op: opPut, key: "one", match: `"1.1.1"`}, {op: opPut, key: "one", match: one.ETag, noneMatch: "*"}, {op: opPut, key: "never", match: "*"},
-		{op: opDelete, key: "one", match: `"1.1.1"`}, {op: opPut, key: "one", w: 2}, {op: opPut, key: "one", ttl: time.Microsecond},
-		{op: opExpire, key: "never", ttl: time.Hour}, {op: opExpire, key: "one", ttl: time.Hour, match: `"1.1.1"`}, {op: opExpire, key: "one"},
-		{op: opPut, key: "named", value: []byte("v"), idempotency: named}, {op: opPut, key: "named", value: []byte("w"), idempotency: named}, {op: opPut, key: "one", idempotency: "1-old"},
-		{op: opIncrement, key: "n", delta: 3, idempotency: key}, {op: opIncrement, key: "one", delta: 1}, {op: opGet, key: "n"},
+	for _, q := range []protocol.Request{
+		{Op: protocol.OpGet, Key: []byte("one")}, {Op: protocol.OpHead, Key: []byte("one")}, {Op: protocol.OpGet, Key: []byte("one"), Consistency: "quorum"}, {Op: protocol.OpGet, Key: []byte("one"), Consistency: "replica"},
+		{Op: protocol.OpGet, Key: []byte("one"), IfNoneMatch: string(one.ETag)}, {Op: protocol.OpGet, Key: []byte("gone")}, {Op: protocol.OpGet, Key: []byte("never")}, {Op: protocol.OpGet, Key: []byte("one"), Consistency: "one"}, {Op: protocol.OpGet, Key: []byte("one"), R: 2},
+		{Op: protocol.OpPut, Key: []byte("one"), IfNoneMatch: "*"}, {Op: protocol.OpPut, Key: []byte("one"), IfMatch: `"1.1.1"`}, {Op: protocol.OpPut, Key: []byte("one"), IfMatch: string(one.ETag), IfNoneMatch: "*"}, {Op: protocol.OpPut, Key: []byte("never"), IfMatch: "*"},
+		{Op: protocol.OpDelete, Key: []byte("one"), IfMatch: `"1.1.1"`}, {Op: protocol.OpPut, Key: []byte("one"), W: 2}, {Op: protocol.OpPut, Key: []byte("one"), TTL: time.Microsecond},
+		{Op: protocol.OpExpire, Key: []byte("never"), TTL: time.Hour}, {Op: protocol.OpExpire, Key: []byte("one"), TTL: time.Hour, IfMatch: `"1.1.1"`}, {Op: protocol.OpExpire, Key: []byte("one")},
+		{Op: protocol.OpPut, Key: []byte("named"), Value: []byte("v"), IdempotencyKey: named}, {Op: protocol.OpPut, Key: []byte("named"), Value: []byte("w"), IdempotencyKey: named}, {Op: protocol.OpPut, Key: []byte("one"), IdempotencyKey: "1-old"},
+		{Op: protocol.OpIncrement, Key: []byte("n"), Delta: 3, IdempotencyKey: key}, {Op: protocol.OpIncrement, Key: []byte("one"), Delta: 1}, {Op: protocol.OpGet, Key: []byte("n")},
 	} {
-		q.bucket, q.timeout = b.Name(), 10*time.Second
+		q.Bucket, q.Timeout = b.Name(), 10*time.Second
 		var h, f response
 		if err := errors.Join(c.link.roundTrip(ctx, &to, &q, &h), byFrames.roundTrip(ctx, &to, &q, &f)); err != nil {
-			t.Fatalf("%s %s: %v", q.op, q.key, err)
+			t.Fatalf("%s %s: %v", q.Op, q.Key, err)
 		}
 		for _, p := range []*response{&h, &f} {
-			if p.status >= 400 || q.op == opIncrement { // a type of its own
-				p.contentType, p.size = "", 0
+			p.dropDerivedFrom()
+			if q.Op == protocol.OpGet { // frames add the number to the text of a counter, and Get ignores it
+				p.Strong.Count = 0
+			}
+			if p.Status >= 400 || q.Op == protocol.OpIncrement { // a type of its own
+				p.ContentType, p.Size = "", 0
 			}
 			if p.fault != nil {
 				p.requestID, p.fault.RequestID = "", ""
 			}
 			// The receipt depends on timing, and a retry may report a different one.
-			p.receipt.Acks, p.receipt.Owners, p.receipt.Synced = 0, 0, 0
+			p.Receipt.Acks, p.Receipt.Owners, p.Receipt.Synced = 0, 0, 0
 			if p.fault != nil && p.fault.Quorum != nil {
 				p.fault.Quorum.Acks, p.fault.Quorum.Owners = 0, 0
 			}
 		}
 		if !reflect.DeepEqual(h, f) {
-			t.Errorf("%s %.10s %+v:\n  HTTP   %+v %+v\n  frames %+v %+v", q.op, q.key, q, h, h.fault, f, f.fault)
+			t.Errorf("%s %.10s %+v:\n  HTTP   %+v %+v\n  frames %+v %+v", q.Op, q.Key, q, h, h.fault, f, f.fault)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func newStrongFake(t *testing.T) *fake {
 func (f *fake) primaryOf(c *Client, bucket, key string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.ring.Partitions[partitionOf(c.ring.Load(), bucket, key, false)].Primary
+	return f.ring.Partitions[partitionOf(c.ring.Load(), bucket, []byte(key), false)].Primary
 }
 
 // last is the newest request that reached a node.
@@ -110,7 +110,7 @@ func TestOtherReadsAreSpread(t *testing.T) {
 				t.Errorf("%d: %+v", l, v)
 			}
 			nodes[f.last().node]++
-			if q := f.last().query; q != "consistency="+levelNames[readLevels[l]] {
+			if q := f.last().query; q != "consistency="+readLevels[l].String() {
 				t.Errorf("query %q", q)
 			}
 		}
@@ -378,21 +378,21 @@ func TestBatchOfAStrongBucket(t *testing.T) {
 	var ids []string
 	f.set(func(_ *fakeNode, w http.ResponseWriter, r *http.Request) {
 		var ask struct {
-			Operations []operationJSON `json:"operations"`
+			Operations []protocol.BatchOperation `json:"operations"`
 		}
 		if err := json.NewDecoder(strings.NewReader(f.last().body)).Decode(&ask); err != nil {
 			t.Error(err)
 		}
-		var out resultsJSON
+		var out protocol.BatchReply
 		for _, o := range ask.Operations {
-			ids = append(ids, o.Idempotency)
+			ids = append(ids, o.IdempotencyKey)
 			switch {
-			case o.IfMatch == `"1.1.1"`:
-				out.Results = append(out.Results, resultJSON{Status: 412, ETag: `"1.5.9"`, Problem: &protocol.Problem{Code: "precondition_failed", Outcome: "not_applied", ETag: `"1.5.9"`}})
-			case o.IfNoneMatch == "*" && len(ids) <= 2:
-				out.Results = append(out.Results, resultJSON{Status: 503, Problem: &protocol.Problem{Code: "primary_changed", Outcome: "unknown", Retryable: true}})
+			case o.IfMatch != nil && *o.IfMatch == `"1.1.1"`:
+				out.Results = append(out.Results, protocol.BatchResult{Status: 412, ETag: `"1.5.9"`, Problem: &protocol.Problem{Code: "precondition_failed", Outcome: "not_applied", ETag: `"1.5.9"`}})
+			case o.IfNoneMatch != nil && *o.IfNoneMatch == "*" && len(ids) <= 2:
+				out.Results = append(out.Results, protocol.BatchResult{Status: 503, Problem: &protocol.Problem{Code: "primary_changed", Outcome: "unknown", Retryable: true}})
 			default:
-				out.Results = append(out.Results, resultJSON{Status: 201, ETag: `"1.5.10"`})
+				out.Results = append(out.Results, protocol.BatchResult{Status: 201, ETag: `"1.5.10"`})
 			}
 		}
 		_ = json.NewEncoder(w).Encode(&out)

@@ -46,11 +46,11 @@ func (b *Bucket) Swap(ctx context.Context, key string, change func(*Value) ([]by
 
 func (b *Bucket) update(ctx context.Context, key string, change func(*Value) ([]byte, error),
 	reads []GetOption, writes []PutOption) (*Result, error) {
-	given := b.call(opPut, key)
+	given := b.call(protocol.OpPut, key)
 	for _, o := range writes {
 		o.applyPut(given)
 	}
-	if given.hasCondition() || given.req.idempotency != "" {
+	if given.hasCondition() || given.req.IdempotencyKey != "" {
 		return nil, b.c.invalid(given, "With, IdempotencyKey, IfMatch and IfAbsent cannot be used with Update or Swap")
 	}
 	ctx, cancel := b.c.within(ctx)

@@ -1,8 +1,9 @@
 package client
 
 import (
-	"strconv"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Context is an opaque token for the versions of a key that a client has seen. A write that carries it
@@ -24,21 +25,31 @@ type Receipt struct {
 }
 
 func (r Receipt) String() string {
-	b := make([]byte, 0, 64)
-	for i, f := range [...]struct {
-		name string
-		v    int
-	}{{"n=", r.N}, {"need=", r.Need}, {"acks=", r.Acks}, {"owners=", r.Owners}, {"fallbacks=", r.Fallbacks}, {"synced=", r.Synced}} {
-		if i > 0 {
-			b = append(b, ", "...)
-		}
-		b = strconv.AppendInt(append(b, f.name...), int64(f.v), 10)
-	}
-	if r.Age != 0 {
-		b = strconv.AppendInt(append(b, ", age_ms="...), r.Age.Milliseconds(), 10)
-	}
-	return string(b)
+	return protocol.Receipt{
+		N:         r.N,
+		Need:      r.Need,
+		Acks:      r.Acks,
+		Owners:    r.Owners,
+		Fallbacks: r.Fallbacks,
+		Synced:    r.Synced,
+		AgeMS:     int(r.Age.Milliseconds()),
+	}.String()
 }
+
+func receiptOf(r protocol.Receipt) Receipt {
+	return Receipt{
+		N:         r.N,
+		Need:      r.Need,
+		Acks:      r.Acks,
+		Owners:    r.Owners,
+		Fallbacks: r.Fallbacks,
+		Synced:    r.Synced,
+		Age:       msDuration(int64(r.AgeMS)),
+	}
+}
+
+// parseReceipt parses the receipt of a result in a batch.
+func parseReceipt(text string) Receipt { return receiptOf(protocol.ParseReceipt([]byte(text))) }
 
 // Value is the result of a read.
 type Value struct {

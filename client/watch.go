@@ -218,9 +218,6 @@ type rawEvent struct {
 	data  []byte
 }
 
-// progressJSON is the data of a progress or synced event.
-type progressJSON struct{ Unavailable int }
-
 func parseEvent(text []byte) (raw rawEvent) {
 	for line := range bytes.Lines(text) {
 		field, value, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(":"))
@@ -252,14 +249,14 @@ func (w *watch) event(raw rawEvent) (Event, *Error) {
 		w.synced = false
 		clear(w.seen)
 	case EventSynced, EventProgress:
-		var v progressJSON
+		var v protocol.WatchProgress
 		err = json.Unmarshal(data, &v)
 		if e.Unavailable = v.Unavailable; w.synced {
 			e.Kind = EventProgress
 		}
 		w.synced = w.synced || e.Kind == EventSynced
 	case eventEnd:
-		var v struct{ Status int }
+		var v protocol.Problem
 		if err = json.Unmarshal(data, &v); err == nil {
 			return e, parseProblem(v.Status, data)
 		}
@@ -272,30 +269,30 @@ func (w *watch) event(raw rawEvent) (Event, *Error) {
 	return e, nil
 }
 
+// change completes the event of a put or delete from its data.
 func (w *watch) change(e *Event, data []byte) (err error) {
-	var v struct {
-		rowJSON
-		Partition uint32
-		Index     uint64
-		Expires   int64 `json:"expires_ms"`
+	var change protocol.WatchChange
+	if err := json.Unmarshal(data, &change); err != nil {
+		return err
 	}
-	if err = json.Unmarshal(data, &v); err == nil {
-		e.Item, err = v.item()
+	e.Item, err = itemOf(&change.ListEntry)
+	if err != nil {
+		return err
 	}
-	switch {
-	case err != nil:
-	case v.Index != 0 && v.Index < w.seen[v.Partition]:
-		e.Kind = ""
-	case v.Index != 0:
-		w.seen[v.Partition] = v.Index
-	}
-	if v.Expires != 0 {
-		e.Expires = time.UnixMilli(v.Expires)
+	if change.ExpiresMS != 0 {
+		e.Expires = time.UnixMilli(change.ExpiresMS)
 	}
 	if e.Kind == EventDelete {
 		e.Siblings = 0
 	}
-	return err
+	switch {
+	case change.Index == 0: // an initial key, or an eventual bucket
+	case change.Index < w.seen[change.Partition]:
+		e.Kind = ""
+	default:
+		w.seen[change.Partition] = change.Index
+	}
+	return nil
 }
 
 // splitEvents is a bufio.SplitFunc. It drops an event that the stream ends within.

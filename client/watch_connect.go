@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // How a watch chooses its node, and when it leaves it.
@@ -76,20 +78,20 @@ func (b *Bucket) openStream(ctx context.Context, o WatchOptions, prefer *node, a
 		req.header = map[string]string{"Last-Event-ID": o.Cursor}
 	}
 	exchange := c.web.exchange(req, nil)
-	k := &call{req: request{op: opMulti, bucket: b.name}, noHedge: true, prefer: prefer}
+	k := &call{req: protocol.Request{Op: protocol.OpRead, Bucket: b.name}, noHedge: true, prefer: prefer}
 	for _, n := range avoid {
 		if n != nil {
 			k.try(n)
 		}
 	}
-	k.exchange = func(attempt context.Context, to *target, r *request, p *response) error {
+	k.exchange = func(attempt context.Context, to *target, r *protocol.Request, p *response) error {
 		s.node = k.triedAt(to)
 		lasting, cancel := context.WithCancel(ctx)
 		defer context.AfterFunc(attempt, cancel)() // the attempt limits only the wait for the headers
 		s.stop = cancel
 		err := exchange(lasting, to, r, p)
 		if err == nil && p.fault == nil && s.body == nil {
-			err = badAnswer("unexpected status %d", p.status)
+			err = badAnswer("unexpected status %d", p.Status)
 		}
 		if err != nil || p.fault != nil {
 			cancel()
@@ -136,7 +138,7 @@ func (w *watch) mayPass(f *Error) bool {
 		return false // it is more likely a wrong setting
 	}
 	proxyRestarts := w.connected && f.Status == http.StatusNotFound && !f.Is(ErrBucketNotFound)
-	return f.Retryable || proxyRestarts || decide(opMulti, false, f).again
+	return f.Retryable || proxyRestarts || decide(protocol.OpRead, false, f).again
 }
 
 // standing is how a watch stood at its last progress event.
@@ -207,7 +209,7 @@ func (l *lookout) ask(ctx context.Context, avoid []*node) (n *node, better bool)
 		if e.name != EventProgress && e.name != EventSynced { // a reset may come first
 			continue
 		}
-		var there progressJSON
+		var there protocol.WatchProgress
 		return s.node, json.Unmarshal(e.data, &there) == nil && there.Unavailable < l.latest.Load().unavailable
 	}
 	return s.node, false

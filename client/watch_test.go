@@ -43,7 +43,7 @@ func TestWatchContinuesAtItsCursor(t *testing.T) {
 		fmt.Fprint(w, c.events)
 	}))
 	defer server.Close()
-	c, err := New(Config{Endpoints: []string{server.URL}, NoOwnerRouting: true, Timeout: maxNodeTimeout})
+	c, err := New(Config{Endpoints: []string{server.URL}, NoOwnerRouting: true, Timeout: protocol.MaxDeadline})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func watchServer(t *testing.T, serve func(n int, w http.ResponseWriter, r *http.
 	}))
 	t.Cleanup(server.Close)
 	trusting := server.Client().Transport.(*http.Transport).TLSClientConfig
-	c, err := New(Config{Endpoints: []string{server.URL}, TLS: trusting, NoOwnerRouting: true, MaxAttempts: 1, Timeout: maxNodeTimeout})
+	c, err := New(Config{Endpoints: []string{server.URL}, TLS: trusting, NoOwnerRouting: true, MaxAttempts: 1, Timeout: protocol.MaxDeadline})
 	if err != nil {
 		t.Fatal(err)
 	}

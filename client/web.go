@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/httpsent"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // web sends all but single-key requests, as JSON over net/http. It is not on the hot path.
@@ -32,7 +33,7 @@ func newWeb(cfg *Config) *web {
 		MaxConnsPerHost:       webConns,
 		MaxIdleConnsPerHost:   webConns,
 		IdleConnTimeout:       idleTimeout,
-		ResponseHeaderTimeout: maxNodeTimeout,
+		ResponseHeaderTimeout: protocol.MaxDeadline,
 		DisableCompression:    true,
 	}
 	single := t.Clone()
@@ -114,32 +115,32 @@ func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Respon
 }
 
 // exchange returns a call.exchange that sends q and passes a successful body to accept.
-func (w *web) exchange(q *webRequest, accept func(body []byte) error) func(context.Context, *target, *request, *response) error {
-	return func(ctx context.Context, to *target, r *request, p *response) error {
+func (w *web) exchange(q *webRequest, accept func(body []byte) error) func(context.Context, *target, *protocol.Request, *response) error {
+	return func(ctx context.Context, to *target, r *protocol.Request, p *response) error {
 		mine := *q
-		mine.header = map[string]string{"Quorate-Timeout": strconv.FormatInt(max(1, r.timeout.Milliseconds()), 10) + "ms"}
+		mine.header = map[string]string{"Quorate-Timeout": strconv.FormatInt(max(1, r.Timeout.Milliseconds()), 10) + "ms"}
 		for name, v := range q.header {
 			mine.header[name] = v
 		}
-		if r.ring != 0 {
-			mine.header["Quorate-Ring"] = strconv.FormatUint(r.ring, 10)
+		if r.RingVersion != 0 {
+			mine.header["Quorate-Ring"] = strconv.FormatUint(r.RingVersion, 10)
 		}
 		res, body, err := w.send(ctx, to, &mine)
 		if err != nil {
 			return err
 		}
-		p.status = res.StatusCode
+		p.Status = uint16(res.StatusCode)
 		p.repeated = httpsent.Repeated(res)
-		p.ring, _ = strconv.ParseUint(res.Header.Get("Quorate-Ring"), 10, 64)
-		p.servedBy, p.requestID = res.Header.Get("Quorate-Served-By"), res.Header.Get("Quorate-Request-Id")
+		p.RingVersion, _ = strconv.ParseUint(res.Header.Get("Quorate-Ring"), 10, 64)
+		p.ServedBy, p.requestID = res.Header.Get("Quorate-Served-By"), res.Header.Get("Quorate-Request-Id")
 		switch {
-		case p.status >= 400:
-			p.fault = parseProblem(p.status, body)
+		case p.Status >= 400:
+			p.fault = parseProblem(int(p.Status), body)
 			if s, err := strconv.ParseInt(res.Header.Get("Retry-After"), 10, 32); err == nil && p.fault.RetryAfter == 0 {
 				p.fault.RetryAfter = time.Duration(s) * time.Second
 			}
-		case p.status >= 300:
-			return badAnswer("unexpected status %d", p.status)
+		case p.Status >= 300:
+			return badAnswer("unexpected status %d", p.Status)
 		case accept != nil:
 			if err := accept(body); err != nil {
 				return badAnswer("%v", err)

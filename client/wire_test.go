@@ -14,6 +14,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // canned is a connection that answers every request with the same text. It serves
@@ -93,8 +95,8 @@ func cannedClient(t testing.TB, text string) (*Client, *lastSent) {
 // TestAllocations limits the allocations of one request. Encoding makes none.
 func TestAllocations(t *testing.T) {
 	to := &target{addr: "10.0.0.1:7400"}
-	q := &request{op: opPut, bucket: "carts", key: "user:1234/ü", contentType: "text/plain", context: "AQEAAAAAAAAAB7nJ", w: 2, pw: 1, sloppy: no, ttl: time.Second,
-		idempotency: NewIdempotencyKey(), timeout: time.Second, ring: 17, value: make([]byte, 80)}
+	q := &protocol.Request{Op: protocol.OpPut, Bucket: "carts", Key: []byte("user:1234/ü"), ContentType: "text/plain", ContextToken: "AQEAAAAAAAAAB7nJ", W: 2, PW: 1, Sloppy: protocol.No, TTL: time.Second,
+		IdempotencyKey: NewIdempotencyKey(), Timeout: time.Second, RingVersion: 17, Value: make([]byte, 80)}
 	buf := make([]byte, 0, 1024)
 	if n := testing.AllocsPerRun(100, func() { buf = appendRequest(buf[:0], to, q) }); n != 0 {
 		t.Errorf("encoding a request: %v allocations", n)
@@ -103,7 +105,7 @@ func TestAllocations(t *testing.T) {
 	put, _ := cannedClient(t, cannedPut)
 	conn := &httpConn{Conn: &canned{answer: []byte(cannedGet)}}
 	conn.br = bufio.NewReaderSize(conn.Conn, readBuffer)
-	q2 := &request{op: opGet, bucket: "carts", key: "k", timeout: time.Second}
+	q2 := &protocol.Request{Op: protocol.OpGet, Bucket: "carts", Key: []byte("k"), Timeout: time.Second}
 	var p response
 	ctx := context.Background()
 	gets, puts := get.Bucket("carts"), put.Bucket("carts")
@@ -124,7 +126,7 @@ func TestAllocations(t *testing.T) {
 		{"Get", getAllocs, func() error { return second(gets.Get(ctx, "user:1234")) }},
 		{"Put", putAllocs, func() error { return second(puts.Put(ctx, "user:1234", value)) }},
 		{"PutIf", putAllocs, func() error { return second(puts.PutIf(ctx, "user:1234", value, `"1.2.3"`)) }},
-		{"a key's place", 0, func() error { partitionOf(get.ring.Load(), "carts", "user:1234", false); return nil }},
+		{"a key's place", 0, func() error { partitionOf(get.ring.Load(), "carts", []byte("user:1234"), false); return nil }},
 	} {
 		var err error
 		n := math.Inf(1)
@@ -218,10 +220,10 @@ func TestEscaping(t *testing.T) {
 
 func TestReceipt(t *testing.T) {
 	want := Receipt{3, 2, 2, 1, 1, 2, 0}
-	if got := parseReceipt([]byte(want.String())); got != want {
+	if got := parseReceipt(want.String()); got != want {
 		t.Errorf("%+v", got)
 	}
-	if got := parseReceipt([]byte("n=3,new=7, acks=x, , =, synced=99999999999999999999999,owners=2")); got != (Receipt{N: 3, Owners: 2}) {
+	if got := parseReceipt("n=3,new=7, acks=x, , =, synced=99999999999999999999999,owners=2"); got != (Receipt{N: 3, Owners: 2}) {
 		t.Errorf("%+v", got)
 	}
 }
@@ -231,10 +233,10 @@ func TestReceipt(t *testing.T) {
 func FuzzReceive(f *testing.F) {
 	for _, seed := range []string{cannedGet, cannedPut, "HTTP/1.1 409 X\r\nQuorate-Siblings: 2\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 300 X\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 503 X\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n",
 		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n", "HTTP/1.0 200 OK\r\n\r\nx", "HTTP/1.1 100 C\r\n\r\nHTTP/1.1 204 N\r\n\r\n"} {
-		f.Add([]byte(seed), uint8(opGet))
+		f.Add([]byte(seed), uint8(protocol.OpGet))
 	}
 	f.Fuzz(func(t *testing.T, text []byte, o uint8) {
-		q := &request{op: op(o%4) + opGet}
+		q := &protocol.Request{Op: []protocol.Op{protocol.OpGet, protocol.OpHead, protocol.OpPut, protocol.OpDelete}[o%4]}
 		conn := &httpConn{Conn: &canned{left: text}}
 		conn.br = bufio.NewReaderSize(conn.Conn, readBuffer)
 		var p response
@@ -245,11 +247,11 @@ func FuzzReceive(f *testing.F) {
 			}
 			return
 		}
-		several := p.status == 300 || p.status == 409 && p.fault == nil && p.count > 1 && !q.op.write()
-		if p.status >= 400 && p.fault == nil && !several || p.status < 400 && p.fault != nil || several && q.op != opHead && len(p.siblings) < 2 {
+		several := p.Status == 409 && p.fault == nil && p.Siblings > 1 && !q.Op.Writes()
+		if p.Status >= 400 && p.fault == nil && !several || p.Status < 400 && p.fault != nil || several && q.Op != protocol.OpHead && len(p.siblings) < 2 {
 			t.Fatalf("%+v", p)
 		}
-		method := map[op]string{opGet: "GET", opHead: "HEAD", opPut: "PUT", opDelete: "DELETE"}[q.op]
+		method := map[protocol.Op]string{protocol.OpGet: "GET", protocol.OpHead: "HEAD", protocol.OpPut: "PUT", protocol.OpDelete: "DELETE"}[q.Op]
 		if !bytes.HasPrefix(text, []byte("HTTP/1.1 ")) || text[9] == '1' {
 			return // prefaces, and codings that HTTP/1.0 does not have
 		}
@@ -258,8 +260,8 @@ func FuzzReceive(f *testing.F) {
 			return // stricter than needed here
 		}
 		body, err := io.ReadAll(res.Body)
-		if err == nil && (res.StatusCode != p.status || p.status == 200 && q.op == opGet && !bytes.Equal(body, p.value)) {
-			t.Fatalf("net/http reads %d %q, this client %d %q", res.StatusCode, body, p.status, p.value)
+		if err == nil && (res.StatusCode != int(p.Status) || p.Status == 200 && q.Op == protocol.OpGet && !bytes.Equal(body, p.Value)) {
+			t.Fatalf("net/http reads %d %q, this client %d %q", res.StatusCode, body, p.Status, p.Value)
 		}
 	})
 }
@@ -283,7 +285,7 @@ func TestSiblingsNewestFirst(t *testing.T) {
 	var p response
 	err := p.parseSiblings([]byte(`{"siblings":[{"etag":"\"a-1\"","content_type":"a","value":"YQ==","hlc":"65536"},{"etag":"\"b-1\"","content_type":"b","value":"","hlc":"131072"}],"context":"tok"}`))
 	want := []Sibling{{Data: []byte{}, ContentType: "b", ETag: `"b-1"`, Stamp: 131072}, {Data: []byte("a"), ContentType: "a", ETag: `"a-1"`, Stamp: 65536}}
-	if err != nil || !reflect.DeepEqual(p.siblings, want) || p.context != "tok" || p.siblings[0].Time().UnixMilli() != 2 {
+	if err != nil || !reflect.DeepEqual(p.siblings, want) || p.Context != "tok" || p.siblings[0].Time().UnixMilli() != 2 {
 		t.Errorf("%+v %v", p.siblings, err)
 	}
 }

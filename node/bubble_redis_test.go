@@ -16,6 +16,7 @@ import (
 	"github.com/quoratedb/quorate/internal/testing/resptest"
 	"github.com/quoratedb/quorate/internal/testing/trusttest"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/internal/trust/authority"
 )
 
 const redisPortNumber = 7404
@@ -247,7 +248,7 @@ func (r redisRig) noMajority() {
 func TestBubbleRedisIsGuarded(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		r, n := newRedisRig(b), b.nodes[0]
-		dir, err := trusttest.New(b.t).Issue(trust.Subject{Identity: trust.Identity{Role: trust.Node, Name: n.name}}, time.Hour)
+		dir, err := trusttest.New(b.t).Issue(authority.Subject{Identity: trust.Identity{Role: trust.Node, Name: n.name}}, time.Hour)
 		must(b.t, err)
 		n.conf = func(c *Config) { c.Redis, c.Trust = n.addr(redisPortNumber), dir }
 		n.start()

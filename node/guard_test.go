@@ -12,18 +12,19 @@ import (
 
 	"github.com/quoratedb/quorate/internal/testing/freeport"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/internal/trust/authority"
 	"github.com/quoratedb/quorate/node/store"
 )
 
 // A node whose store is damaged runs an HTTP server of its own, which can still change the ring.
 func TestASuspectNodeIsGuardedToo(t *testing.T) {
-	ca, err := trust.Create(t.TempDir())
+	ca, err := authority.Create(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	cfg := Config{Name: "n1", Data: t.TempDir(), Partitions: 4, Replicas: 1, Shards: 1, MaxInFlight: 64}
 	var errs [4]error
-	cfg.Trust, errs[0] = ca.Issue(trust.Subject{Identity: trust.Identity{Role: trust.Node, Name: "n1"}}, time.Hour)
+	cfg.Trust, errs[0] = ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Node, Name: "n1"}}, time.Hour)
 	cfg.API, errs[1] = freeport.Addr()
 	cfg.Gossip, errs[2] = freeport.Addr()
 	cfg.Peer, errs[3] = freeport.Addr()

@@ -46,11 +46,6 @@ func (r *Reply) texts() [5]*string {
 	return [5]*string{&r.ServedBy, &r.Context, &r.ContentType, &r.Code, &r.Detail}
 }
 
-// counts returns the fields that replyReceipt announces, in the order in which they are sent.
-func (r *Receipt) counts() [6]*int {
-	return [6]*int{&r.N, &r.Need, &r.Acks, &r.Owners, &r.Fallbacks, &r.Synced}
-}
-
 func (r *Receipt) hasCounts() bool { return *r != Receipt{AgeMS: r.AgeMS} }
 
 // ReplySize returns an upper bound on the bytes that AppendReply appends.

@@ -1,6 +1,10 @@
 package protocol
 
-import "time"
+import (
+	"bytes"
+	"strconv"
+	"time"
+)
 
 // Reply is what a client learns about one Request, whichever port it uses. A field that does not apply is zero.
 type Reply struct {
@@ -70,6 +74,52 @@ type Receipt struct {
 	// AgeMS is 0 unless a read was answered from the cache. It is then the milliseconds, rounded up, since the
 	// read that filled the cache began; the counts are that read's. It is never sent to a peer.
 	AgeMS int
+}
+
+// counts returns the fields that every receipt has, in the order of receiptNames.
+func (r *Receipt) counts() [6]*int {
+	return [6]*int{&r.N, &r.Need, &r.Acks, &r.Owners, &r.Fallbacks, &r.Synced}
+}
+
+var receiptNames = [...]string{"n", "need", "acks", "owners", "fallbacks", "synced"}
+
+// Append appends the receipt as its HTTP header has it: "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2".
+func (r Receipt) Append(b []byte) []byte {
+	for i, count := range r.counts() {
+		if i > 0 {
+			b = append(b, ", "...)
+		}
+		b = append(b, receiptNames[i]...)
+		b = append(b, '=')
+		b = strconv.AppendInt(b, int64(*count), 10)
+	}
+	if r.AgeMS != 0 {
+		b = append(b, ", age_ms="...)
+		b = strconv.AppendInt(b, int64(r.AgeMS), 10)
+	}
+	return b
+}
+
+func (r Receipt) String() string { return string(r.Append(nil)) }
+
+// ParseReceipt parses what Append writes. It ignores fields that are unknown or above 65,536, and leaves missing ones 0.
+func ParseReceipt(text []byte) (r Receipt) {
+	for field := range bytes.SplitSeq(text, []byte{','}) {
+		name, digits, _ := bytes.Cut(bytes.TrimSpace(field), []byte{'='})
+		n, err := strconv.ParseUint(string(digits), 10, 32)
+		if err != nil || n > 1<<16 {
+			continue
+		}
+		for i, count := range r.counts() {
+			if string(name) == receiptNames[i] {
+				*count = int(n)
+			}
+		}
+		if string(name) == "age_ms" {
+			r.AgeMS = int(n)
+		}
+	}
+	return r
 }
 
 // Failure names a node that did not count towards the quorum, and the reason.

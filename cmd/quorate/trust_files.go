@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/internal/trust/authority"
 )
 
 // pki holds the flags of the commands that write trust directories. None of them contacts a node.
@@ -35,7 +36,7 @@ func (p *pki) flags(c *cobra.Command) *cobra.Command {
 func (p *pki) valid() time.Duration { return time.Duration(p.days) * 24 * time.Hour }
 
 // issue writes a directory for each subject and lists them.
-func (p *pki) issue(a *app, ca *trust.Authority, subjects []trust.Subject) error {
+func (p *pki) issue(a *app, ca *authority.Authority, subjects []authority.Subject) error {
 	var g grid
 	for _, s := range subjects {
 		dir, err := ca.Issue(s, p.valid())
@@ -49,25 +50,25 @@ func (p *pki) issue(a *app, ca *trust.Authority, subjects []trust.Subject) error
 }
 
 // parseSubjects parses nodes, given as NAME=HOST[,HOST...], and the names of admins and clients.
-func parseSubjects(nodes, admins, clients []string) (all []trust.Subject, err error) {
+func parseSubjects(nodes, admins, clients []string) (all []authority.Subject, err error) {
 	for _, arg := range nodes {
 		name, hosts, ok := strings.Cut(arg, "=")
 		if !ok {
 			return nil, usagef("%q: want NAME=HOST, such as n1=10.0.0.1 or n1=10.0.0.1,n1.example.com", arg)
 		}
-		all = append(all, trust.Subject{Identity: trust.Identity{Role: trust.Node, Name: name}, Hosts: strings.Split(hosts, ",")})
+		all = append(all, authority.Subject{Identity: trust.Identity{Role: trust.Node, Name: name}, Hosts: strings.Split(hosts, ",")})
 	}
 	for _, name := range admins {
-		all = append(all, trust.Subject{Identity: trust.Identity{Role: trust.Admin, Name: name}})
+		all = append(all, authority.Subject{Identity: trust.Identity{Role: trust.Admin, Name: name}})
 	}
 	for _, name := range clients {
-		all = append(all, trust.Subject{Identity: trust.Identity{Role: trust.Client, Name: name}})
+		all = append(all, authority.Subject{Identity: trust.Identity{Role: trust.Client, Name: name}})
 	}
 	for i, s := range all {
 		if err := s.Check(); err != nil {
 			return nil, &usageError{err}
 		}
-		if slices.ContainsFunc(all[:i], func(o trust.Subject) bool { return strings.EqualFold(o.Name, s.Name) }) {
+		if slices.ContainsFunc(all[:i], func(o authority.Subject) bool { return strings.EqualFold(o.Name, s.Name) }) {
 			return nil, usagef("the name %q is used twice", s.Name)
 		}
 	}
@@ -88,7 +89,7 @@ keep it offline, because whoever holds it can issue certificates.`,
 			if err != nil {
 				return err
 			}
-			ca, err := trust.Create(p.out)
+			ca, err := authority.Create(p.out)
 			if err != nil {
 				return fmt.Errorf("cannot create a new authority: %w", err)
 			}
@@ -109,7 +110,7 @@ func newTrustAdd(a *app) *cobra.Command {
 			if len(subjects) == 0 {
 				return usagef("name a node, an --admin or a --client")
 			}
-			ca, err := trust.OpenAuthority(p.out)
+			ca, err := authority.Open(p.out)
 			if err != nil {
 				return err
 			}
@@ -124,7 +125,7 @@ func newTrustRenew(a *app) *cobra.Command {
 	var p pki
 	return p.flags(&cobra.Command{Use: "renew [NAME...]", Short: "Issue new keys and certificates for the named directories, or for all",
 		RunE: func(_ *cobra.Command, names []string) error {
-			ca, err := trust.OpenAuthority(p.out)
+			ca, err := authority.Open(p.out)
 			if err != nil {
 				return err
 			}
@@ -133,11 +134,11 @@ func newTrustRenew(a *app) *cobra.Command {
 				return err
 			}
 			for _, name := range names {
-				if !slices.ContainsFunc(all, func(s trust.Subject) bool { return s.Name == name }) {
+				if !slices.ContainsFunc(all, func(s authority.Subject) bool { return s.Name == name }) {
 					return usagef(`%s holds no certificate; "quorate trust add" issues one`, ca.Dir(name))
 				}
 			}
-			return p.issue(a, ca, slices.DeleteFunc(all, func(s trust.Subject) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }))
+			return p.issue(a, ca, slices.DeleteFunc(all, func(s authority.Subject) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }))
 		}})
 }
 
@@ -153,11 +154,11 @@ func newTrustRotate(a *app) *cobra.Command {
 Each step updates the directories in --out. Copy them to where they are used, and wait until
 "quorate trust status" shows the change on all nodes before you take the next step.`,
 		RunE: func(_ *cobra.Command, args []string) error {
-			what, step := args[0], trust.Step(args[1])
-			if what != "ca" && what != "gossip" || !slices.Contains([]trust.Step{trust.Add, trust.Use, trust.Drop}, step) {
+			what, step := args[0], authority.Step(args[1])
+			if what != "ca" && what != "gossip" || !slices.Contains([]authority.Step{authority.Add, authority.Use, authority.Drop}, step) {
 				return usagef("want ca or gossip, and then add, use or drop")
 			}
-			ca, err := trust.OpenAuthority(p.out)
+			ca, err := authority.Open(p.out)
 			if err != nil {
 				return err
 			}

@@ -42,6 +42,7 @@ var table = []unit{
 	{dir: "internal/distance", level: 0, class: pure},
 	{dir: "internal/topk", level: 0, class: pure},
 	{dir: "internal/trust", level: 10, class: adapter},
+	{dir: "internal/trust/authority", level: 15, class: adapter},
 	{dir: "internal/workload", level: 0, class: adapter},
 	{dir: "internal/testing/freeport", level: 0, class: forTest},
 	{dir: "internal/httpsent", level: 0, class: adapter},

@@ -1,6 +1,6 @@
 // Package trust holds what nodes and clients need to recognize each other: a directory of certificates and
-// keys that can change while it is in use, the TLS configurations that follow it, and the certificate
-// authority that writes such directories. docs/SECURITY.md describes them for operators.
+// keys that can change while it is in use, and the TLS configurations that follow it. The package
+// authority below it writes such directories. docs/SECURITY.md describes them for operators.
 package trust
 
 import (

@@ -44,7 +44,7 @@ func load(dir string) (*Files, error) {
 	f := &Files{roots: x509.NewCertPool()}
 	sum := sha256.New()
 	read := func(name string) ([]byte, error) {
-		b, err := readFile(filepath.Join(dir, name))
+		b, err := ReadFile(filepath.Join(dir, name))
 		sum.Write(b)
 		return b, err
 	}
@@ -52,13 +52,13 @@ func load(dir string) (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.Authorities, err = parseCertificates(bundle); err != nil {
+	if f.Authorities, err = ParseCertificates(bundle); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, CAFile), err)
 	}
 	for _, c := range f.Authorities {
 		f.roots.AddCert(c)
 	}
-	if stem := stemIn(dir); stem != "" {
+	if stem := StemIn(dir); stem != "" {
 		if err := f.loadOwn(stem, read); err != nil {
 			return nil, fmt.Errorf("%s.crt: %w", filepath.Join(dir, stem), err)
 		}
@@ -76,8 +76,16 @@ func load(dir string) (*Files, error) {
 	return f, nil
 }
 
-// stemIn returns the stem of the certificate in dir, or "" if there is none.
-func stemIn(dir string) string {
+// Stem returns the name, without .crt or .key, of the files that hold the certificate of a role.
+func (r Role) Stem() string {
+	if r == Node {
+		return nodeStem
+	}
+	return clientStem
+}
+
+// StemIn returns the stem of the certificate in dir, or "" if there is none.
+func StemIn(dir string) string {
 	for _, stem := range []string{nodeStem, clientStem} {
 		if _, err := os.Stat(filepath.Join(dir, stem+".crt")); !errors.Is(err, fs.ErrNotExist) {
 			return stem
@@ -95,7 +103,7 @@ func (f *Files) loadOwn(stem string, read func(string) ([]byte, error)) error {
 	if err != nil {
 		return err
 	}
-	chain, err := parseCertificates(crt)
+	chain, err := ParseCertificates(crt)
 	if err != nil {
 		return err
 	}
@@ -113,7 +121,7 @@ func (f *Files) verify(chain []*x509.Certificate) (Identity, *x509.Certificate, 
 	if len(chain) == 0 {
 		return Identity{}, nil, errors.New("no certificate was presented")
 	}
-	id, err := identityOf(chain[0])
+	id, err := IdentityOf(chain[0])
 	if err != nil {
 		return Identity{}, nil, err
 	}
@@ -152,7 +160,8 @@ func fingerprint(b []byte) string {
 	return hex.EncodeToString(sum[:4])
 }
 
-func readFile(path string) ([]byte, error) {
+// ReadFile reads a file of a trust directory. It fails if the file is larger than 1 MiB.
+func ReadFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -165,9 +174,9 @@ func readFile(path string) ([]byte, error) {
 	return b, err
 }
 
-// parseCertificates parses one or more certificates in PEM. Unlike x509.CertPool it skips nothing, so that
+// ParseCertificates parses one or more certificates in PEM. Unlike x509.CertPool it skips nothing, so that
 // a half-written bundle is an error and not a shorter bundle.
-func parseCertificates(text []byte) (all []*x509.Certificate, err error) {
+func ParseCertificates(text []byte) (all []*x509.Certificate, err error) {
 	block, rest := pem.Decode(text)
 	for ; block != nil; block, rest = pem.Decode(rest) {
 		c, err := x509.ParseCertificate(block.Bytes)

@@ -30,14 +30,16 @@ func (id Identity) String() string { return string(id.Role) + " " + id.Name }
 
 const uriScheme = "quorate"
 
-func (id Identity) uri() *url.URL {
+// URI returns the name under which a certificate holds id.
+func (id Identity) URI() *url.URL {
 	return &url.URL{Scheme: uriScheme, Host: string(id.Role), Path: "/" + id.Name}
 }
 
 // validName matches node names. They are also safe as directory names and in logs.
 var validName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]{0,62}[A-Za-z0-9])?$`)
 
-func (id Identity) check() error {
+// Check returns an error unless id has a known role and a valid name.
+func (id Identity) Check() error {
 	if id.Role != Node && id.Role != Admin && id.Role != Client {
 		return fmt.Errorf("%.64q is not a role: want node, admin or client", id.Role)
 	}
@@ -47,14 +49,14 @@ func (id Identity) check() error {
 	return nil
 }
 
-// identityOf returns the one identity that c names. It does not verify c.
-func identityOf(c *x509.Certificate) (Identity, error) {
+// IdentityOf returns the one identity that c names. It does not verify c.
+func IdentityOf(c *x509.Certificate) (Identity, error) {
 	uris := slices.DeleteFunc(slices.Clone(c.URIs), func(u *url.URL) bool { return u.Scheme != uriScheme })
 	if len(uris) != 1 {
 		return Identity{}, fmt.Errorf("the certificate has %d names of the form %s://ROLE/NAME, want 1", len(uris), uriScheme)
 	}
 	id := Identity{Role(uris[0].Host), strings.TrimPrefix(uris[0].Path, "/")}
-	return id, id.check()
+	return id, id.Check()
 }
 
 // Holder returns the identity at the other end of a connection, or false if it presented no certificate.
@@ -63,6 +65,6 @@ func Holder(cs tls.ConnectionState) (Identity, bool) {
 	if !cs.HandshakeComplete || len(cs.PeerCertificates) == 0 {
 		return Identity{}, false
 	}
-	id, err := identityOf(cs.PeerCertificates[0])
+	id, err := IdentityOf(cs.PeerCertificates[0])
 	return id, err == nil
 }

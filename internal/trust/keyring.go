@@ -13,8 +13,10 @@ import (
 )
 
 const (
-	keyBytes = 32
-	keysMax  = 8 // a forged packet is tried with each
+	// KeyBytes is the length of a gossip key.
+	KeyBytes = 32
+	// MaxKeys limits a Keyring, because a forged packet is tried with each key.
+	MaxKeys = 8
 
 	// sealedMark is the first byte of a sealed packet. memberlist has no message of this type.
 	sealedMark = 0xe5
@@ -25,30 +27,32 @@ const (
 )
 
 // Keyring holds the keys of gossip packets. The first key seals, and all of them open.
-type Keyring [][keyBytes]byte
+type Keyring [][KeyBytes]byte
 
 // ParseKeyring parses gossip.keys: one key of 32 bytes on each line, in base64.
 func ParseKeyring(text []byte) (k Keyring, err error) {
 	for i, line := range strings.Fields(string(text)) {
 		key, err := base64.StdEncoding.DecodeString(line)
-		if err != nil || len(key) != keyBytes {
-			return nil, fmt.Errorf("key %d is not %d bytes in base64", i+1, keyBytes)
+		if err != nil || len(key) != KeyBytes {
+			return nil, fmt.Errorf("key %d is not %d bytes in base64", i+1, KeyBytes)
 		}
-		k = append(k, [keyBytes]byte(key))
+		k = append(k, [KeyBytes]byte(key))
 	}
-	if len(k) == 0 || len(k) > keysMax {
-		return nil, fmt.Errorf("%d keys, want 1 to %d", len(k), keysMax)
+	if len(k) == 0 || len(k) > MaxKeys {
+		return nil, fmt.Errorf("%d keys, want 1 to %d", len(k), MaxKeys)
 	}
 	return k, nil
 }
 
-func newKeyring() Keyring {
+// NewKeyring returns a keyring with one random key.
+func NewKeyring() Keyring {
 	k := make(Keyring, 1)
 	rand.Read(k[0][:])
 	return k
 }
 
-func (k Keyring) text() (b []byte) {
+// Text returns the content of gossip.keys.
+func (k Keyring) Text() (b []byte) {
 	for _, key := range k {
 		b = append(base64.StdEncoding.AppendEncode(b, key[:]), '\n')
 	}
@@ -92,9 +96,9 @@ func (k Keyring) Open(sealed []byte) ([]byte, error) {
 // zeroNonce is safe because each derived key seals one packet.
 var zeroNonce [12]byte
 
-func packetCipher(key [keyBytes]byte, salt []byte) cipher.AEAD {
+func packetCipher(key [KeyBytes]byte, salt []byte) cipher.AEAD {
 	// None of these fails with the fixed sizes given here.
-	derived, _ := hkdf.Expand(sha256.New, key[:], "quorate gossip packet "+string(salt), keyBytes)
+	derived, _ := hkdf.Expand(sha256.New, key[:], "quorate gossip packet "+string(salt), KeyBytes)
 	block, _ := aes.NewCipher(derived)
 	aead, _ := cipher.NewGCM(block)
 	return aead

@@ -125,7 +125,7 @@ func (o *putOp) mint(local *version.Object) (code protocol.Code, why string) {
 
 // maxSeenActors limits how far client contexts can grow a key's context. Clients cannot send back more
 // than version.MaxContextActors; the other half is reserved for the actors of future starts.
-const maxSeenActors = version.MaxContextActors / 2
+const maxSeenActors = protocol.MaxContextActors / 2
 
 func tooMany(code protocol.Code) string {
 	if code == protocol.ContextInvalid {

@@ -22,6 +22,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/internal/trust/authority"
 	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -152,7 +153,7 @@ func TestARouteWithoutANeedDoesNotStart(t *testing.T) {
 type guarded struct {
 	*rig
 	addr     string
-	ca       *trust.Authority
+	ca       *authority.Authority
 	tls      *http.Client // shows no certificate
 	optional atomic.Bool  // the trust mode is accept
 	ahead    atomic.Int64 // how far the clock is ahead
@@ -180,13 +181,13 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func issue(ca *trust.Authority, role trust.Role, name string) *trust.Dir {
-	return must(trust.Open(must(ca.Issue(trust.Subject{Identity: trust.Identity{Role: role, Name: name}}, 24*time.Hour))))
+func issue(ca *authority.Authority, role trust.Role, name string) *trust.Dir {
+	return must(trust.Open(must(ca.Issue(authority.Subject{Identity: trust.Identity{Role: role, Name: name}}, 24*time.Hour))))
 }
 
 // newGuarded starts the server. Its clock stands still.
 func newGuarded(t *testing.T) *guarded {
-	g := &guarded{ca: must(trust.Create(t.TempDir()))}
+	g := &guarded{ca: must(authority.Create(t.TempDir()))}
 	began := time.Now()
 	g.rig = newRig(t, func(o *rigOptions) {
 		o.Trust = issue(g.ca, trust.Node, "n1")
@@ -512,11 +513,11 @@ func TestCertificates(t *testing.T) {
 	g.revoke("app")
 	g.expect(401, app, "", "PUT /v1/kv/fixed/k", "v")
 
-	expired := must(g.ca.Issue(trust.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "late"}}, -time.Minute))
+	expired := must(g.ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "late"}}, -time.Minute))
 	pair := must(tls.LoadX509KeyPair(filepath.Join(expired, "client.crt"), filepath.Join(expired, "client.key")))
 	late := g.showing(nil)
 	late.Transport.(*http.Transport).TLSClientConfig.Certificates = []tls.Certificate{pair}
-	for name, hc := range map[string]*http.Client{"expired": late, "of another authority": g.showing(issue(must(trust.Create(t.TempDir())), trust.Admin, "alice"))} {
+	for name, hc := range map[string]*http.Client{"expired": late, "of another authority": g.showing(issue(must(authority.Create(t.TempDir())), trust.Admin, "alice"))} {
 		if a, err := g.try(hc, "", "GET /v1/buckets", ""); err == nil {
 			t.Errorf("a certificate %s: status %d", name, a.StatusCode)
 		}

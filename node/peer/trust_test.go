@@ -15,6 +15,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/trusttest"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/internal/trust/authority"
 )
 
 // trusting secures a station. Store n belongs to node n.
@@ -194,8 +195,8 @@ func TestConnectionsEndWithTheirLifetimeOrAuthority(t *testing.T) {
 		want := "end of its lifetime"
 		if lifetime == 0 {
 			want = "unknown authority"
-			err := errors.Join(ca.RotateAuthority(trust.Add, time.Hour), ca.RotateAuthority(trust.Use, time.Hour),
-				ca.RotateAuthority(trust.Drop, time.Hour))
+			err := errors.Join(ca.RotateAuthority(authority.Add, time.Hour), ca.RotateAuthority(authority.Use, time.Hour),
+				ca.RotateAuthority(authority.Drop, time.Hour))
 			if _, failed := own.Reload(); err != nil || failed != nil {
 				t.Fatal(err, failed)
 			}

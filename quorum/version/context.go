@@ -1,10 +1,10 @@
 package version
 
 import (
-	"encoding/base64"
 	"encoding/binary"
-	"errors"
 	"hash/crc32"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Context is what a client has seen of one key, carried as an opaque token
@@ -25,73 +25,47 @@ func (c Context) IsZero() bool {
 	return c.Bucket == 0 && c.KeyHash == 0 && c.HLC == 0 && len(c.Seen) == 0
 }
 
-// ErrContext is returned for a token that is truncated, altered or not from this package.
-var ErrContext = errors.New("the context token is damaged or was not made by quorate")
-
-const (
-	contextVersion = 1
-	// MaxContextActors bounds the size of a token. A key with more actors keeps working, but its contexts
-	// are refused as input.
-	MaxContextActors = 1024
-)
-
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// tokenText is strict, so that the unused bits of the last digit are checked too.
-var tokenText = base64.RawURLEncoding.Strict()
+// usualActors is how many actors a context may have before its conversion to or from a token allocates for them.
+const usualActors = 8
 
-// AppendToken appends the token's text: base64url of version, fields and CRC-32C.
+// AppendToken appends the token's text.
 func (c Context) AppendToken(dst []byte) []byte {
-	var arr [256]byte
-	b := append(arr[:0], contextVersion)
-	b = binary.AppendUvarint(b, c.Bucket)
-	b = binary.BigEndian.AppendUint64(b, c.KeyHash)
-	b = binary.AppendUvarint(b, uint64(c.HLC))
-	b = binary.AppendUvarint(b, uint64(len(c.Seen)))
+	var space [usualActors]protocol.Dot
+	seen := space[:0]
 	for _, d := range c.Seen {
-		b = binary.BigEndian.AppendUint64(b, uint64(d.Actor))
-		b = binary.AppendUvarint(b, d.Counter)
+		seen = append(seen, protocol.Dot{Actor: uint64(d.Actor), Counter: d.Counter})
 	}
+	token := protocol.Context{Bucket: c.Bucket, KeyHash: c.KeyHash, HLC: uint64(c.HLC), Seen: seen}
 	if c.Counter != nil {
-		b = AppendCounter(b, c.Counter)
+		token.Counter = AppendCounter(make([]byte, 0, 128), c.Counter)
 	}
-	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-	return tokenText.AppendEncode(dst, b)
+	return token.AppendToken(dst)
 }
 
 // Token returns the token as a string.
 func (c Context) Token() string { return string(c.AppendToken(nil)) }
 
-// ParseContext parses a token. Its only error is ErrContext.
-func ParseContext(token string) (c Context, err error) {
-	b, err := tokenText.DecodeString(token)
-	// the decoder silently skips line breaks
-	if err != nil || tokenText.EncodedLen(len(b)) != len(token) || len(b) < 5 || b[0] != contextVersion {
-		return c, ErrContext
+// ParseContext parses a token. Its only error is protocol.ErrContext.
+func ParseContext(text string) (Context, error) {
+	var space [usualActors]protocol.Dot
+	token, err := protocol.ParseContext(text, space[:])
+	if err != nil {
+		return Context{}, protocol.ErrContext
 	}
-	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
-	if crc32.Checksum(body, castagnoli) != sum {
-		return c, ErrContext
+	c := Context{Bucket: token.Bucket, KeyHash: token.KeyHash, HLC: HLC(token.HLC), Seen: make(Vector, len(token.Seen))}
+	for i, d := range token.Seen {
+		c.Seen[i] = Dot{Actor(d.Actor), d.Counter}
 	}
-	d := decoder{b: body[1:]}
-	c.Bucket = d.uvarint()
-	c.KeyHash = d.fixed64()
-	c.HLC = HLC(d.uvarint())
-	n := d.uvarint()
-	if d.bad || n > MaxContextActors || n > uint64(len(d.b)) {
-		return Context{}, ErrContext
+	if token.Counter == nil {
+		return c, nil
 	}
-	c.Seen = make(Vector, 0, n)
-	for range n {
-		c.Seen = append(c.Seen, Dot{Actor(d.fixed64()), d.uvarint()})
+	counter, rest := DecodeCounter(token.Counter)
+	if counter == nil || len(rest) != 0 {
+		return Context{}, protocol.ErrContext
 	}
-	if len(d.b) > 0 {
-		c.Counter, d.b = DecodeCounter(d.b)
-		d.bad = c.Counter == nil
-	}
-	if d.bad || len(d.b) != 0 || !c.Seen.Valid() {
-		return Context{}, ErrContext
-	}
+	c.Counter = counter
 	return c, nil
 }
 

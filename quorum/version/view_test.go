@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func TestLiveShowsWhatAReaderMaySee(t *testing.T) {
@@ -156,13 +158,13 @@ func TestContextRefusesEveryCorruption(t *testing.T) {
 // one beyond the bound is refused as input, without an allocation for its count.
 func TestContextActorsAreBounded(t *testing.T) {
 	var c Context
-	for i := range MaxContextActors {
+	for i := range protocol.MaxContextActors {
 		c.Seen = append(c.Seen, Dot{Actor(i + 1), 1})
 	}
 	if _, err := ParseContext(c.Token()); err != nil {
 		t.Errorf("%d actors: %v", len(c.Seen), err)
 	}
-	c.Seen = append(c.Seen, Dot{MaxContextActors + 1, 1})
+	c.Seen = append(c.Seen, Dot{protocol.MaxContextActors + 1, 1})
 	if _, err := ParseContext(c.Token()); err == nil {
 		t.Errorf("%d actors: accepted", len(c.Seen))
 	}
@@ -181,12 +183,12 @@ func FuzzParseContext(f *testing.F) {
 	f.Fuzz(func(t *testing.T, token string) {
 		c, err := ParseContext(token)
 		if err != nil {
-			if err != ErrContext {
+			if err != protocol.ErrContext {
 				t.Errorf("error %v", err)
 			}
 			return
 		}
-		if !c.Seen.Valid() || len(c.Seen) > MaxContextActors {
+		if !c.Seen.Valid() || len(c.Seen) > protocol.MaxContextActors {
 			t.Errorf("accepted %v", c.Seen)
 		}
 		if again, err := ParseContext(c.Token()); err != nil || !bytes.Equal(again.AppendToken(nil), c.AppendToken(nil)) {

@@ -9,17 +9,18 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/internal/trust/authority"
 )
 
 // CA is an authority in a temporary directory.
 type CA struct {
-	*trust.Authority
+	*authority.Authority
 	t testing.TB
 }
 
 // New creates an authority.
 func New(t testing.TB) CA {
-	a, err := trust.Create(t.TempDir())
+	a, err := authority.Create(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +28,7 @@ func New(t testing.TB) CA {
 }
 
 func (c CA) issue(role trust.Role, name string, valid time.Duration) string {
-	dir, err := c.Issue(trust.Subject{Identity: trust.Identity{Role: role, Name: name}}, valid)
+	dir, err := c.Issue(authority.Subject{Identity: trust.Identity{Role: role, Name: name}}, valid)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/internal/trust/authority"
 )
 
 const (
@@ -26,20 +27,20 @@ const (
 // secure gives every node a trust directory under dir, and makes the demo itself an administrator.
 func (d *demo) secure(dir string) error {
 	root := filepath.Join(dir, "pki")
-	ca, err := trust.OpenAuthority(root) // from an earlier demo in this directory
+	ca, err := authority.Open(root) // from an earlier demo in this directory
 	if errors.Is(err, fs.ErrNotExist) {
-		ca, err = trust.Create(root)
+		ca, err = authority.Create(root)
 	}
 	if err != nil {
 		return err
 	}
 	for i := range d.plans {
 		p := &d.plans[i]
-		if p.trust, err = ca.Issue(trust.Subject{Identity: trust.Identity{Role: trust.Node, Name: p.name}}, certificateLife); err != nil {
+		if p.trust, err = ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Node, Name: p.name}}, certificateLife); err != nil {
 			return err
 		}
 	}
-	if d.admin, err = ca.Issue(trust.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "admin"}}, certificateLife); err != nil {
+	if d.admin, err = ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "admin"}}, certificateLife); err != nil {
 		return err
 	}
 	d.creds, err = rest.NewCredentials(d.admin, "", "")

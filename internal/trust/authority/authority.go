@@ -1,4 +1,6 @@
-package trust
+// Package authority is the certificate authority of a cluster. It writes the trust directories of nodes and clients, and
+// replaces their authority or gossip key in steps that need no downtime. docs/SECURITY.md describes it for operators.
+package authority
 
 import (
 	"crypto"
@@ -20,6 +22,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/atomicfile"
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 const (
@@ -37,12 +40,12 @@ type Authority struct {
 	root   string
 	signer tls.Certificate
 	bundle []*x509.Certificate
-	gossip Keyring
+	gossip trust.Keyring
 }
 
 // Subject describes a certificate to issue.
 type Subject struct {
-	Identity
+	trust.Identity
 	Hosts []string // a node's host names and IP addresses, which curl and other HTTP clients check
 }
 
@@ -58,7 +61,7 @@ func (s Subject) Check() error {
 			return fmt.Errorf("%q is not a host name or an IP address without a port", h)
 		}
 	}
-	return s.check()
+	return s.Identity.Check()
 }
 
 // Create writes a new authority to root/ca, which must not exist.
@@ -73,20 +76,20 @@ func Create(root string) (*Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Authority{root: root, signer: signer, bundle: []*x509.Certificate{signer.Leaf}, gossip: newKeyring()}
+	a := &Authority{root: root, signer: signer, bundle: []*x509.Certificate{signer.Leaf}, gossip: trust.NewKeyring()}
 	return a, a.save()
 }
 
-// OpenAuthority reads root/ca.
-func OpenAuthority(root string) (a *Authority, err error) {
+// Open reads root/ca.
+func Open(root string) (a *Authority, err error) {
 	a = &Authority{root: root}
 	if a.signer, err = parseFile(a.path(caKeyFile), parseSigner); err != nil {
 		return nil, err
 	}
-	if a.bundle, err = parseFile(a.path(CAFile), parseCertificates); err != nil {
+	if a.bundle, err = parseFile(a.path(trust.CAFile), trust.ParseCertificates); err != nil {
 		return nil, err
 	}
-	if a.gossip, err = parseFile(a.path(GossipFile), ParseKeyring); err != nil {
+	if a.gossip, err = parseFile(a.path(trust.GossipFile), trust.ParseKeyring); err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -98,7 +101,7 @@ func (a *Authority) path(name string) string { return filepath.Join(a.root, auth
 func (a *Authority) Dir(name string) string { return filepath.Join(a.root, name) }
 
 func (a *Authority) save() error {
-	return writeFiles(a.path(""), file{CAFile, certificatesPEM(a.bundle...)}, file{caKeyFile, signerPEM(a.signer)}, file{GossipFile, a.gossip.text()})
+	return writeFiles(a.path(""), file{trust.CAFile, certificatesPEM(a.bundle...)}, file{caKeyFile, signerPEM(a.signer)}, file{trust.GossipFile, a.gossip.Text()})
 }
 
 // Issue writes the directory root/NAME with a new key, and returns its path. It replaces an earlier
@@ -118,18 +121,15 @@ func (a *Authority) Issue(s Subject, valid time.Duration) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
-	stem := clientStem
-	if s.Role == Node {
-		stem = nodeStem
-	}
+	stem := s.Role.Stem()
 	return dir, writeFiles(dir, append(a.shared(s.Role), file{stem + ".key", keyPEM(pair.PrivateKey)}, file{stem + ".crt", certificatesPEM(pair.Leaf)})...)
 }
 
 // shared returns the files that all holders of a role have in common.
-func (a *Authority) shared(r Role) []file {
-	files := []file{{CAFile, certificatesPEM(a.bundle...)}}
-	if r == Node {
-		files = append(files, file{GossipFile, a.gossip.text()})
+func (a *Authority) shared(r trust.Role) []file {
+	files := []file{{trust.CAFile, certificatesPEM(a.bundle...)}}
+	if r == trust.Node {
+		files = append(files, file{trust.GossipFile, a.gossip.Text()})
 	}
 	return files
 }
@@ -142,7 +142,7 @@ func (a *Authority) Subjects() (all []Subject, err error) {
 	}
 	for _, e := range entries {
 		dir := a.Dir(e.Name())
-		if !e.IsDir() || stemIn(dir) == "" {
+		if !e.IsDir() || trust.StemIn(dir) == "" {
 			continue
 		}
 		s, err := subjectIn(dir)
@@ -157,7 +157,7 @@ func (a *Authority) Subjects() (all []Subject, err error) {
 }
 
 func subjectIn(dir string) (s Subject, err error) {
-	chain, err := parseFile(filepath.Join(dir, stemIn(dir)+".crt"), parseCertificates)
+	chain, err := parseFile(filepath.Join(dir, trust.StemIn(dir)+".crt"), trust.ParseCertificates)
 	if err != nil {
 		return s, err
 	}
@@ -165,14 +165,14 @@ func subjectIn(dir string) (s Subject, err error) {
 	for _, ip := range chain[0].IPAddresses {
 		s.Hosts = append(s.Hosts, ip.String())
 	}
-	s.Identity, err = identityOf(chain[0])
+	s.Identity, err = trust.IdentityOf(chain[0])
 	return s, err
 }
 
 func (s Subject) template() *x509.Certificate {
-	t := &x509.Certificate{Subject: pkix.Name{CommonName: s.Name, OrganizationalUnit: []string{string(s.Role)}}, URIs: []*url.URL{s.uri()},
+	t := &x509.Certificate{Subject: pkix.Name{CommonName: s.Name, OrganizationalUnit: []string{string(s.Role)}}, URIs: []*url.URL{s.URI()},
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	if s.Role != Node {
+	if s.Role != trust.Node {
 		return t
 	}
 	t.ExtKeyUsage = append(t.ExtKeyUsage, x509.ExtKeyUsageServerAuth)
@@ -232,7 +232,7 @@ func signerPEM(s tls.Certificate) []byte {
 func parseSigner(text []byte) (tls.Certificate, error) { return tls.X509KeyPair(text, text) }
 
 func parseFile[T any](path string, parse func([]byte) (T, error)) (v T, err error) {
-	text, err := readFile(path)
+	text, err := trust.ReadFile(path)
 	if err != nil {
 		return v, err
 	}

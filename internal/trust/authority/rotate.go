@@ -1,4 +1,4 @@
-package trust
+package authority
 
 import (
 	"crypto/x509"
@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/trust"
 )
 
 // Step is one of the three steps that replace an authority or a gossip key. Holders that are one step
@@ -53,21 +55,21 @@ func (a *Authority) RotateAuthority(step Step, valid time.Duration) error {
 
 // RotateGossip takes one step towards a new gossip key and updates all directories in the tree.
 func (a *Authority) RotateGossip(step Step) error {
-	return a.rotate(step, nextGossipFile, newKeyring().text(), func(text []byte) error {
+	return a.rotate(step, nextGossipFile, trust.NewKeyring().Text(), func(text []byte) error {
 		if step == Drop {
 			a.gossip = a.gossip[:1]
 			return nil
 		}
-		next, err := ParseKeyring(text)
+		next, err := trust.ParseKeyring(text)
 		if err != nil {
 			return err
 		}
-		others := slices.DeleteFunc(a.gossip, func(key [keyBytes]byte) bool { return key == next[0] })
+		others := slices.DeleteFunc(a.gossip, func(key [trust.KeyBytes]byte) bool { return key == next[0] })
 		if a.gossip = slices.Concat(others, next); step == Use {
 			a.gossip = slices.Concat(next, others)
 		}
-		if len(a.gossip) > keysMax {
-			return fmt.Errorf("there are %d gossip keys already: drop the old ones", keysMax)
+		if len(a.gossip) > trust.MaxKeys {
+			return fmt.Errorf("there are %d gossip keys already: drop the old ones", trust.MaxKeys)
 		}
 		return nil
 	})
@@ -76,7 +78,7 @@ func (a *Authority) RotateGossip(step Step) error {
 // rotate checks the order of the steps, passes the new secret to change, and writes the result. Add stores
 // fresh as the new secret unless there is one already.
 func (a *Authority) rotate(step Step, nextFile string, fresh []byte, change func(next []byte) error) error {
-	next, err := readFile(a.path(nextFile))
+	next, err := trust.ReadFile(a.path(nextFile))
 	added := !errors.Is(err, fs.ErrNotExist)
 	switch {
 	case added && err != nil:
