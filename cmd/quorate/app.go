@@ -3,11 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"os/signal"
 	"strings"
@@ -16,7 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/internal/buildinfo"
 )
 
@@ -29,15 +28,15 @@ type app struct {
 
 	addrs            []string
 	trust, tokenFile string
-	creds            *rest.Credentials // read on first use
-	failed           rest.FailedNodes
 	output           string
 	timeout          time.Duration
-	running          bool // the arguments were valid and the command has started
+	running          bool     // the arguments were valid and the command has started
+	cleanups         []func() // run when the command has ended
 }
 
 // run executes one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
+	defer a.cleanUp()
 	root := a.root()
 	root.SetArgs(args)
 	root.SetIn(a.stdin)
@@ -61,6 +60,13 @@ func (a *app) run(ctx context.Context, args []string) int {
 	return exitCode(err)
 }
 
+func (a *app) cleanUp() {
+	for _, f := range a.cleanups {
+		f()
+	}
+	a.cleanups = nil
+}
+
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "quorate",
@@ -79,9 +85,11 @@ func (a *app) root() *cobra.Command {
 	}
 	root.PersistentFlags().StringVar(&a.trust, "trust", a.env("QUORATE_TRUST"), "directory with the cluster's ca.crt and, optionally, a client certificate (env QUORATE_TRUST)")
 	root.PersistentFlags().StringVar(&a.tokenFile, "token-file", a.env("QUORATE_TOKEN_FILE"), "file with a token's secret (env QUORATE_TOKEN_FILE, or the secret in QUORATE_TOKEN)")
-	root.AddCommand(newServe(a), newDemo(a), newGet(a), newPut(a), newDelete(a), newExpire(a), newList(a), newWatch(a), newInspect(a),
-		newExport(a), newImport(a), newBackup(a), newRestore(a),
-		newCounter(a), newBucket(a), newToken(a), newCluster(a), newNodes(a), newRing(a), newRepair(a), newTrust(a), newHotKeys(a), newBench(a), newCapacityPlan(a), newCheck(a), newSim(a), newConfig(a), newDebug(a), newVersion(a))
+	root.AddCommand(newServe(a), newDemo(a), newConfig(a), newVersion(a))
+	root.AddCommand(newGet(a), newPut(a), newDelete(a), newExpire(a), newList(a), newWatch(a), newInspect(a), newCounter(a))
+	root.AddCommand(newExport(a), newImport(a), newBackup(a), newRestore(a))
+	root.AddCommand(newBucket(a), newToken(a), newTrust(a), newCluster(a), newNodes(a), newRing(a), newRepair(a))
+	root.AddCommand(newHotKeys(a), newDebug(a), newBench(a), newCapacityPlan(a), newCheck(a), newSim(a))
 	return root
 }
 
@@ -122,7 +130,11 @@ func (a *app) clientFlags(c *cobra.Command, formats string) {
 // refuseEmpty rejects flags that are set to an empty string, as the API rejects empty headers. An unset
 // shell variable must not turn a compare-and-set into an unconditional write.
 func refuseEmpty(c *cobra.Command) error {
-	for _, name := range []string{"if-match", "if-none-match", "idempotency-key", "context", "read-after", "consistency", "sloppy", "expires", "like", "token-file", "trust"} {
+	names := []string{
+		"if-match", "if-none-match", "idempotency-key", "context", "read-after", "consistency", "sloppy",
+		"expires", "like", "token-file", "trust",
+	}
+	for _, name := range names {
 		if f := c.Flags().Lookup(name); f != nil && f.Changed && f.Value.String() == "" {
 			return usagef("--%s must not be empty", name)
 		}
@@ -149,57 +161,78 @@ func (a *app) defaultAddrs() []string {
 	return strings.Split(cmp.Or(a.env("QUORATE_ADDRS"), defaultAddr), ",")
 }
 
-// reach returns the base URLs of nodes, and a client with the user's credentials that keeps up to conns
-// connections to each.
-func (a *app) reach(addrs []string, conns int) (urls []string, hc *http.Client, err error) {
-	if a.creds == nil {
-		if a.creds, err = rest.NewCredentials(a.trust, a.tokenFile, a.env("QUORATE_TOKEN")); err != nil {
-			return nil, nil, &coded{exitAuth, err}
-		}
+// reach returns the nodes at addrs, with the user's credentials and without timeouts.
+func (a *app) reach(addrs []string) (connect.Nodes, error) {
+	creds, err := connect.NewCredentials(a.trust, a.tokenFile, a.env("QUORATE_TOKEN"))
+	if err != nil {
+		return connect.Nodes{}, &coded{exitAuth, err}
 	}
-	if urls, err = rest.ParseAddrs(addrs, a.creds); err != nil {
-		return nil, nil, usagef("--addrs: %w", err)
+	urls, err := connect.ParseAddrs(addrs, creds)
+	if err != nil {
+		return connect.Nodes{}, usagef("--addrs: %w", err)
 	}
-	return urls, rest.NewHTTP(conns, a.creds), nil
+	return connect.Nodes{Addrs: urls, Creds: creds}, nil
 }
 
 // timeoutMax is the longest deadline a node accepts.
 const timeoutMax = time.Minute
 
-func (a *app) client() (*rest.Client, error) { return a.clientFor(1) }
+// nodes returns the nodes that the flags of clientFlags describe.
+func (a *app) nodes() (connect.Nodes, error) {
+	nodes, err := a.reach(a.addrs)
+	if err != nil {
+		return nodes, err
+	}
+	if a.timeout <= 0 || a.timeout > timeoutMax {
+		return nodes, usagef("--timeout: %v is outside 1ms to %v", a.timeout, timeoutMax)
+	}
+	nodes.Timeout = a.timeout
+	if a.timeout == defaultTimeout {
+		nodes.LongTimeout = defaultLongTimeout
+	}
+	return nodes, nil
+}
 
-// clientFor returns a client that keeps conns connections to a node.
-func (a *app) clientFor(conns int) (*rest.Client, error) {
-	addrs, hc, err := a.reach(a.addrs, conns)
+// open returns a client that is closed when the command ends.
+func (a *app) open(cfg client.Config) (*client.Client, error) {
+	c, err := client.New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	if a.timeout <= 0 || a.timeout > timeoutMax {
-		return nil, usagef("--timeout: %v is outside 1ms to %v", a.timeout, timeoutMax)
-	}
-	c := &rest.Client{Addrs: addrs, HTTP: hc, Timeout: a.timeout, Failed: &a.failed}
-	if a.timeout == defaultTimeout {
-		c.LongTimeout = defaultLongTimeout
-	}
+	a.cleanups = append(a.cleanups, func() { _ = c.Close() }) // it never fails
 	return c, nil
 }
 
-// ask sends one request and returns the reply.
-func (a *app) ask(ctx context.Context, r rest.Request) (*rest.Reply, error) {
-	c, err := a.client()
+// client returns a client for the nodes that the flags describe.
+func (a *app) client() (*client.Client, error) {
+	nodes, err := a.nodes()
 	if err != nil {
 		return nil, err
+	}
+	return a.open(nodes.Config())
+}
+
+// withClient calls run with a client, and with a context that the first SIGINT or SIGTERM cancels. The command can
+// then still say what became of its write.
+func (a *app) withClient(ctx context.Context, run func(context.Context, *client.Client) error) error {
+	c, err := a.client()
+	if err != nil {
+		return err
 	}
 	ctx, cancel := interruptible(ctx)
 	defer cancel()
-	return c.Do(ctx, r)
+	context.AfterFunc(ctx, cancel) // a second signal ends a write to a blocked pipe
+	return run(ctx, c)
 }
 
-// read sends a request and decodes its JSON reply. See decode.
-func (a *app) read(ctx context.Context, r rest.Request, into any) (json.RawMessage, error) {
-	reply, err := a.ask(ctx, r)
-	if err != nil {
-		return nil, err
+// adminCommand is the body of a command that makes admin calls.
+type adminCommand func(ctx context.Context, admin *client.Admin, args []string) error
+
+// withAdmin turns run into a command's RunE.
+func (a *app) withAdmin(run adminCommand) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return a.withClient(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+			return run(ctx, c.Admin(), args)
+		})
 	}
-	return decode(reply.Body, into)
 }

@@ -239,7 +239,9 @@ func (a *app) backupJob(ctx context.Context, location string, cluster bool, run 
 		return &usageError{err}
 	}
 	if cluster {
-		if j.Client, err = a.clientFor(backup.Workers); err != nil {
+		j.Timeout = a.timeout
+		j.Client, err = a.client()
+		if err != nil {
 			return err
 		}
 	}

@@ -70,7 +70,7 @@ func newBench(a *app) *cobra.Command {
 }
 
 func (a *app) bench(ctx context.Context, o bench.Options) error {
-	addrs, hc, err := a.reach(a.addrs, o.Concurrency)
+	nodes, err := a.reach(a.addrs)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,9 @@ func (a *app) bench(ctx context.Context, o bench.Options) error {
 	if o.Sloppy != "" && o.Sloppy != "true" && o.Sloppy != "false" {
 		return usagef("--sloppy: %q is neither true nor false", o.Sloppy)
 	}
-	o.Addrs, o.HTTP, o.Progress = addrs, hc, a.stderr
+	o.Addrs = nodes.Addrs
+	o.Creds = nodes.Creds
+	o.Progress = a.stderr
 	if err := o.Check(); err != nil {
 		return &usageError{err}
 	}
@@ -90,6 +92,7 @@ func (a *app) bench(ctx context.Context, o bench.Options) error {
 	if err != nil {
 		return err
 	}
+	defer run.Close()
 	r, err := run.Do(ctx)
 	if err != nil {
 		return err

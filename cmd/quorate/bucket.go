@@ -4,10 +4,8 @@ import (
 	"bufio"
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"net/http"
-	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -15,24 +13,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/protocol"
 )
-
-type bucketRow struct {
-	Name     string           `json:"name"`
-	Mode     string           `json:"mode"`
-	Conflict string           `json:"conflict"`
-	N        int              `json:"n"`
-	R        int              `json:"r"`
-	W        int              `json:"w"`
-	Sloppy   bool             `json:"sloppy"`
-	TTLMS    int64            `json:"ttl_ms"`
-	CacheMS  int64            `json:"cache_ms"`
-	Tags     bool             `json:"tags"`
-	Resizing int              `json:"resizing"`
-	Restore  hashring.Restore `json:"restore"`
-}
 
 func newBucket(a *app) *cobra.Command {
 	return group("bucket", "List, create and change buckets",
@@ -40,28 +23,24 @@ func newBucket(a *app) *cobra.Command {
 }
 
 func newBucketList(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "list", Short: "List the buckets", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		var body struct {
-			Buckets []json.RawMessage `json:"buckets"`
-		}
-		doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: "/v1/buckets"}, &body)
+	c := &cobra.Command{Use: "list", Short: "List the buckets", Args: cobra.NoArgs}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
+		doc, err := admin.Buckets(ctx)
 		if err != nil {
 			return err
 		}
-		return a.showBuckets(doc, body.Buckets)
-	}}
+		g := a.bucketGrid(doc.Body.Buckets...)
+		return a.show(view{doc: doc.JSON, rows: rowsAt(doc.JSON, "buckets"), table: g.String, raw: g.raw})
+	})
 	a.clientFlags(c, asTable)
 	return c
 }
 
-func (a *app) showBuckets(doc json.RawMessage, list []json.RawMessage) error {
-	g := grid{head: []string{"name", "mode", "conflict", "n", "r", "w", "sloppy", "ttl", "cache"}, nums: []int{4}}
-	for _, raw := range list {
-		var b bucketRow
-		if _, err := decode(raw, &b); err != nil {
-			return err
-		}
-		if b.Mode == "strong" { // strong buckets have no conflicts
+// bucketGrid returns a row for each bucket, and notes unfinished changes on standard error.
+func (a *app) bucketGrid(list ...protocol.Bucket) *grid {
+	g := &grid{head: []string{"name", "mode", "conflict", "n", "r", "w", "sloppy", "ttl", "cache"}, nums: []int{4}}
+	for _, b := range list {
+		if b.Mode == protocol.ModeStrong { // strong buckets have no conflicts
 			b.Conflict = "-"
 		}
 		if b.Tags {
@@ -75,7 +54,7 @@ func (a *app) showBuckets(doc json.RawMessage, list []json.RawMessage) error {
 		}
 		g.add(b.Name, b.Mode, b.Conflict, b.N, orMajority(b.R), orMajority(b.W), yes(b.Sloppy), msOrNone(b.TTLMS), msOrNone(b.CacheMS))
 	}
-	return a.show(view{doc: doc, rows: items(list), table: g.String, raw: g.raw})
+	return g
 }
 
 func msOrNone(ms int64) string {
@@ -93,22 +72,21 @@ func orMajority(n int) string {
 }
 
 func newBucketShow(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "show NAME", Short: "Show a bucket", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		return a.bucketCall(c.Context(), rest.Request{Method: http.MethodGet, Path: bucketPath(args[0])})
-	}}
+	c := &cobra.Command{Use: "show NAME", Short: "Show a bucket", Args: cobra.ExactArgs(1)}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
+		doc, err := admin.Bucket(ctx, args[0])
+		if err != nil {
+			return err
+		}
+		return a.showBucket(doc)
+	})
 	a.clientFlags(c, asTable)
 	return c
 }
 
-func bucketPath(name string) string { return "/v1/buckets/" + url.PathEscape(name) }
-
-// bucketCall sends a request and prints the bucket that it returns.
-func (a *app) bucketCall(ctx context.Context, r rest.Request) error {
-	reply, err := a.ask(ctx, r)
-	if err != nil {
-		return err
-	}
-	return a.showBuckets(reply.Body, []json.RawMessage{reply.Body})
+func (a *app) showBucket(doc *client.Document[protocol.Bucket]) error {
+	g := a.bucketGrid(doc.Body)
+	return a.show(view{doc: doc.JSON, table: g.String, raw: g.raw})
 }
 
 // bucketFlags adds a flag for each bucket property. Only flags that the user sets are sent, so the other
@@ -127,72 +105,67 @@ func bucketFlags(fs *pflag.FlagSet, mutableOnly bool) {
 	fs.Duration("cache", 0, "age up to which reads of a hot key with r=1 may be answered from memory; 0 means never")
 }
 
-func bucketBody(fs *pflag.FlagSet) map[string]any {
-	body := map[string]any{}
-	for _, name := range []string{"mode", "conflict"} {
-		if fs.Changed(name) {
-			body[name], _ = fs.GetString(name) // registered above
-		}
+// bucketSettings returns the properties that the user has set with the flags of bucketFlags.
+func bucketSettings(fs *pflag.FlagSet) protocol.BucketSettings {
+	settings := protocol.BucketSettings{
+		Mode:     ifSet(fs, "mode", fs.GetString),
+		Conflict: ifSet(fs, "conflict", fs.GetString),
+		N:        ifSet(fs, "n", fs.GetInt),
+		R:        ifSet(fs, "r", fs.GetInt),
+		W:        ifSet(fs, "w", fs.GetInt),
+		Sloppy:   ifSet(fs, "sloppy", fs.GetBool),
+		Tags:     ifSet(fs, "tags", fs.GetBool),
 	}
-	for _, name := range []string{"n", "r", "w"} {
-		if fs.Changed(name) {
-			body[name], _ = fs.GetInt(name)
-		}
+	if ttl := ifSet(fs, "ttl", fs.GetDuration); ttl != nil {
+		settings.TTLMS = new(cmp.Or(ttl.Milliseconds(), int64(cmp.Compare(*ttl, 0)))) // do not round to 0, which means never
 	}
-	for _, name := range []string{"sloppy", "tags"} {
-		if fs.Changed(name) {
-			body[name], _ = fs.GetBool(name)
-		}
+	if cache := ifSet(fs, "cache", fs.GetDuration); cache != nil {
+		settings.CacheMS = new(cache.Milliseconds())
 	}
-	if fs.Changed("ttl") {
-		ttl, _ := fs.GetDuration("ttl")
-		body["ttl_ms"] = cmp.Or(ttl.Milliseconds(), int64(cmp.Compare(ttl, 0))) // do not round to 0, which means never
-	}
-	if fs.Changed("cache") {
-		cache, _ := fs.GetDuration("cache")
-		body["cache_ms"] = cache.Milliseconds()
-	}
-	return body
+	return settings
 }
 
-func jsonRequest(method, path string, body any) (rest.Request, error) {
-	b, err := json.Marshal(body)
-	return rest.Request{Method: method, Path: path, Body: b, Write: true, Header: http.Header{"Content-Type": {"application/json"}}}, err
+// ifSet returns the value of a flag, or nil unless the user has set it.
+func ifSet[T any](fs *pflag.FlagSet, name string, get func(name string) (T, error)) *T {
+	if !fs.Changed(name) {
+		return nil
+	}
+	value, _ := get(name) // fails only for a flag of another type
+	return &value
 }
 
 func newBucketCreate(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "create NAME", Short: "Create a bucket", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		body := bucketBody(c.Flags())
-		body["name"] = args[0]
-		r, err := jsonRequest(http.MethodPost, "/v1/buckets", body)
+	c := &cobra.Command{Use: "create NAME", Short: "Create a bucket", Args: cobra.ExactArgs(1)}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
+		settings := bucketSettings(c.Flags())
+		settings.Name = &args[0]
+		doc, err := admin.CreateBucket(ctx, settings)
 		if err != nil {
 			return err
 		}
-		r.Repeat = true // creating it again with the same properties changes nothing
-		return a.bucketCall(c.Context(), r)
-	}}
+		return a.showBucket(doc)
+	})
 	bucketFlags(c.Flags(), false)
 	a.clientFlags(c, asTable)
 	return c
 }
 
 func newBucketSet(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "set NAME", Short: "Change a bucket's defaults or its number of replicas", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		body := bucketBody(c.Flags())
-		if len(body) == 0 {
+	c := &cobra.Command{Use: "set NAME", Short: "Change a bucket's defaults or its number of replicas", Args: cobra.ExactArgs(1)}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
+		if !slices.ContainsFunc([]string{"n", "r", "w", "sloppy", "ttl", "cache"}, c.Flags().Changed) {
 			return usagef("nothing to set; use --n, --r, --w, --sloppy, --ttl or --cache")
 		}
-		r, err := jsonRequest(http.MethodPatch, bucketPath(args[0]), body)
+		doc, err := admin.UpdateBucket(ctx, args[0], bucketSettings(c.Flags()))
 		if err != nil {
 			return err
 		}
-		r.Repeat = true
-		err = a.bucketCall(c.Context(), r)
+		err = a.showBucket(doc)
 		if err == nil && c.Flags().Changed("n") {
-			a.sayWait(c.Context(), "moves")
+			a.sayWait(ctx, admin, protocol.OperationMoves)
 		}
 		return err
-	}}
+	})
 	bucketFlags(c.Flags(), true)
 	a.clientFlags(c, asTable)
 	return c
@@ -204,7 +177,9 @@ func newBucketDelete(a *app) *cobra.Command {
 		if !sure && !a.confirm(args[0]) {
 			return usagef("deleting a bucket deletes all its keys; confirm with --yes")
 		}
-		_, err := a.ask(c.Context(), rest.Request{Method: http.MethodDelete, Path: bucketPath(args[0]), Write: true})
+		err := a.withClient(c.Context(), func(ctx context.Context, c *client.Client) error {
+			return c.Admin().DeleteBucket(ctx, args[0])
+		})
 		if err == nil {
 			fmt.Fprintf(a.stderr, "bucket %s deleted\n", printable(args[0]))
 		}

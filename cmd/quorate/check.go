@@ -70,10 +70,13 @@ func newCheck(a *app) *cobra.Command {
 	a.outputFlag(c, asTable)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if f.Changed("addrs") {
-			var err error
-			if o.Addrs, o.HTTP, err = a.reach(addrs, o.Clients); err != nil {
+			nodes, err := a.reach(addrs)
+			if err != nil {
 				return err
 			}
+			o.Addrs = nodes.Addrs
+			o.TLS = nodes.Creds.TLS()
+			o.Token = nodes.Creds.Secret
 		}
 		if err := o.Check(); err != nil {
 			return &usageError{err}

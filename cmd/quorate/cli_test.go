@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -102,7 +103,7 @@ var sample = canned{
 		w.Header().Set("ETag", `"all"`)
 		w.Header().Set("Quorate-Siblings", "2")
 		w.WriteHeader(409)
-		_, _ = io.WriteString(w, `{"siblings":[{"etag":"\"e1\"","content_type":"text/plain","value":"b25l","hlc":"1"},{"etag":"\"e2\"","content_type":"","value":"/wA=","hlc":"2"}],"context":"both"}`)
+		_, _ = io.WriteString(w, `{"siblings":[{"etag":"\"e1\"","content_type":"text/plain","value":"b25l","hlc":"2"},{"etag":"\"e2\"","content_type":"","value":"/wA=","hlc":"1"}],"context":"both"}`)
 	},
 	"GET /v1/kv/default/none": func(w http.ResponseWriter, r *http.Request) {
 		for k, v := range map[string]string{"Quorate-Context": "nothing", "Quorate-Receipt": "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0", "Quorate-Served-By": "n1"} {
@@ -127,7 +128,7 @@ var sample = canned{
 		w.WriteHeader(204)
 	},
 	"DELETE /v1/kv/default/k": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(204) },
-	"GET /v1/inspect/default/k": jsonReply(`{"key":"k","partition":3,"epoch":1,"replicas":[
+	"GET /v1/inspect/default": jsonReply(`{"key":"k","partition":3,"epoch":1,"replicas":[
 		{"node":"n1","role":"owner","state":"present","etag":"\"e1\"","size":5,"in_sync":true},
 		{"node":"n2","role":"owner","state":"unreachable","in_sync":false},
 		{"node":"n4","role":"fallback","state":"present","etag":"\"e1\"","size":5,"in_sync":true}]}`),
@@ -135,7 +136,7 @@ var sample = canned{
 		{"name":"short","mode":"eventual","conflict":"lww","n":2,"r":1,"w":2,"sloppy":false,"ttl_ms":90000,"cache_ms":250}]}`),
 	"GET /v1/cluster": jsonReply(`{"ring_version":17,"raft_leader":"n2","nodes":[
 		{"name":"n1","state":"up","alive":true,"zone":"a","version":"0.1.0","voter":true,"partitions":26,"hints":12,"disk_bytes":5120,"dead_bytes":2048,"reclaiming":true,"api":"10.0.0.1:7400","later":"kept"},
-		{"name":"n2","state":"up","alive":false,"zone":"","version":"","note":"owns no partitions yet: it coordinates requests and acts as a fallback"},
+		{"name":"n2","state":"down","alive":false,"zone":"","version":"","note":"owns no partitions yet: it coordinates requests and acts as a fallback"},
 		{"name":"n3","state":"down","alive":false,"down_since":"2026-12-20T00:47:12Z","zone":"","version":""}],
 		"partitions":{"total":64,"ok":60,"degraded":4,"below_quorum":0,"lost":0},"hints":{"pending":12,"bytes":4096,"dirty_partitions":7},"repair":{"debt_keys":3}}`),
 	"GET /v1/repair": jsonReply(`{"debt_keys":1234,"behind_ms":75400,"partitions":76,"in_sync":60,"running":1,"tombstones":12,"nodes":[
@@ -254,10 +255,6 @@ func TestExitCodes(t *testing.T) {
 			w.WriteHeader(409)
 			_, _ = io.WriteString(w, `{"code":"siblings","siblings":[{},{}]}`)
 		},
-		"forked": func(w http.ResponseWriter, _ *http.Request) { // as sent by older versions
-			w.WriteHeader(300)
-			_, _ = io.WriteString(w, `{"siblings":[{},{}]}`)
-		},
 		"cut": func(w http.ResponseWriter, _ *http.Request) {
 			if c, _, err := w.(http.Hijacker).Hijack(); err == nil {
 				c.Close()
@@ -275,7 +272,7 @@ func TestExitCodes(t *testing.T) {
 		want int
 	}{
 		{"get ok", 0}, {"get missing", 3}, {"get unavailable", 5}, {"get slow", 5}, {"get denied", 7}, {"get who", 7},
-		{"get impossible", 2}, {"get siblings", 4}, {"get forked", 4}, {"get cut", 5},
+		{"get impossible", 2}, {"get siblings", 4}, {"get cut", 5},
 		{"put ok v", 0}, {"put conflict v", 4}, {"put failed v", 4}, {"put expired v", 6}, {"put unavailable v", 5},
 		{"put throttled v", 5}, {"put full v", 5}, {"put unknown v", 6}, {"put internal v", 6}, {"put proxy v", 6}, {"put cut v", 6},
 		{"list -b nowhere", 3},
@@ -391,7 +388,7 @@ func TestBucketRequestsCarryOnlyWhatWasSet(t *testing.T) {
 		}
 	}
 	want := []string{
-		`POST /v1/buckets {"cache_ms":50,"conflict":"lww","n":3,"name":"b","sloppy":false,"ttl_ms":60000}`,
+		`POST /v1/buckets {"name":"b","conflict":"lww","n":3,"sloppy":false,"ttl_ms":60000,"cache_ms":50}`,
 		`PATCH /v1/buckets/b {"r":2,"w":0}`, "GET /v1/buckets/b ", "DELETE /v1/buckets/b ",
 	}
 	if g := strings.Join(got.all(), "\n"); g != strings.Join(want, "\n") {
@@ -402,7 +399,12 @@ func TestBucketRequestsCarryOnlyWhatWasSet(t *testing.T) {
 func TestKeysReachTheServerByteForByte(t *testing.T) {
 	var got recorder
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		got.add(strings.TrimPrefix(r.URL.Path, "/v1/kv/default/"))
+		key, inPath := strings.CutPrefix(r.URL.Path, "/v1/kv/default/")
+		if !inPath { // proxies would remove "." and ".." from a path
+			decoded, _ := base64.RawURLEncoding.DecodeString(r.URL.Query().Get("key64"))
+			key = string(decoded)
+		}
+		got.add(key)
 	}))
 	defer srv.Close()
 	keys := []string{"a//b", "..", ".", "a/../b", "ä ?#%2F", "k\x00", "plain"}

@@ -1,13 +1,11 @@
 package main
 
 import (
-	"net/http"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
 )
 
 // conditions holds the flags for conditional writes and the idempotency key.
@@ -22,27 +20,25 @@ func (f *conditions) add(c *cobra.Command) {
 	fl.StringVar(&f.key, "idempotency-key", "", "`UNIX_MS-RANDOM`: marks this as the retry of a write with the same key; exit code 5 speaks only of the retry (default: a new key)")
 }
 
-// header converts the flags to request headers.
-func (f *conditions) header() (http.Header, error) {
-	h := http.Header{}
+// options converts the flags to options of a write. Without --idempotency-key, the client makes a key.
+func (f *conditions) options() ([]client.WriteOption, error) {
 	if f.match != "" && f.noneMatch != "" {
 		return nil, usagef("--if-match and --if-none-match cannot be used together")
 	}
 	if f.noneMatch != "" && f.noneMatch != "*" {
 		return nil, usagef("--if-none-match: %q is not *", f.noneMatch)
 	}
+	var options []client.WriteOption
 	if f.match != "" {
-		h.Set("If-Match", quoted(f.match))
+		options = append(options, client.IfMatch(client.ETag(quoted(f.match))))
 	}
 	if f.noneMatch != "" {
-		h.Set("If-None-Match", f.noneMatch)
+		options = append(options, client.IfAbsent())
 	}
-	if f.key == "" {
-		h.Set("Idempotency-Key", rest.NewIdempotencyKey(time.Now()))
-	} else {
-		h.Set("Idempotency-Key", f.key)
+	if f.key != "" {
+		options = append(options, client.IdempotencyKey(f.key))
 	}
-	return h, nil
+	return options, nil
 }
 
 // quoted restores the quotes of an ETag if the shell removed them.

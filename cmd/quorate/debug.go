@@ -46,13 +46,13 @@ in missing.txt. A token needs metrics; the load and the profiles need admin.`,
 }
 
 func (a *app) debugBundle(ctx context.Context, file string, now time.Time) error {
-	client, err := a.client()
+	nodes, err := a.nodes()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := interruptible(ctx)
 	defer cancel()
-	b, err := bundle.Collect(ctx, client)
+	b, err := bundle.Collect(ctx, nodes)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (a *app) debugBundle(ctx context.Context, file string, now time.Time) error
 	}{file, b.Nodes, b.Missing}
 	return a.show(view{doc: doc,
 		table: func() string { return fmt.Sprintf("wrote %s; nodes that answered: %d\n", file, b.Nodes) },
-		raw:   func(w io.Writer) error { _, err := fmt.Fprintln(w, file); return err }})
+		raw:   rawLine(file)})
 }
 
 // writeArchive writes files as a compressed tar archive with one top directory.

@@ -241,22 +241,8 @@ func damageAllCopies(t *testing.T) *monitor {
 func giveUpData(t *testing.T) *monitor {
 	nodes := startCluster(t, 3)
 	m := monitorNodes(t, nodes)
-	crowd(t, nodes, names("k", 300), change(http.MethodPut, strings.Repeat("value ", 50)))
-	for _, n := range nodes {
-		n.kill()
-		flipJournal(t, n.dir)
-	}
-	for _, n := range nodes {
-		n.start()
-	}
-	waitFor(t, "an operator gives the data up", 3*readyWithin, func() error {
-		plan := quorate(t, "repair", "force-full", "--addrs", nodes[1].api)
-		if strings.Count(plan.out, " (suspect)") < len(nodes) {
-			return errors.New(plan.out + plan.err)
-		}
-		quorate(t, "repair", "force-full", "--yes", "--addrs", nodes[1].api) // the node may restart before it replies
-		return nil
-	})
+	damageAllStores(t, nodes)
+	quorate(t, "repair", "force-full", "--yes", "--addrs", nodes[1].api) // the node may restart before it replies
 	return m
 }
 

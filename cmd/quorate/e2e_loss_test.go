@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // What an operator can do when data is really lost.
@@ -35,6 +37,14 @@ func flipJournal(t *testing.T, dir string) {
 	if err := os.WriteFile(name, b, 0o600); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// lossDoc is what the replies of both last-resort commands have in common.
+type lossDoc struct {
+	Applied    bool
+	Partitions []json.RawMessage
+	Refused    []protocol.RefusedPartition
+	Cluster    *protocol.Refound
 }
 
 // resort runs a last-resort command and returns its output.
@@ -143,11 +153,9 @@ func TestE2EForceFull(t *testing.T) {
 	}
 }
 
-// All three stores are damaged at once, so none can refill the others. They restart empty one at a time,
-// because Raft needs a majority throughout.
-func TestE2EForceFullOfNothing(t *testing.T) {
-	t.Parallel()
-	nodes := startCluster(t, 3)
+// damageAllStores writes keys, damages the store of every node, and waits until the cluster knows of all the damage.
+func damageAllStores(t *testing.T, nodes []*tnode) {
+	t.Helper()
 	crowd(t, nodes, names("k", 300), change(http.MethodPut, strings.Repeat("value ", 50)))
 	for _, n := range nodes {
 		n.kill()
@@ -165,6 +173,14 @@ func TestE2EForceFullOfNothing(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+// All three stores are damaged at once, so none can refill the others. They restart empty one at a time,
+// because Raft needs a majority throughout.
+func TestE2EForceFullOfNothing(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3)
+	damageAllStores(t, nodes)
 	// A node may start its new store before it replies. The command must either succeed or eventually find
 	// nothing left to give up.
 	empty := false

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,7 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Strong buckets over real processes: what clients see while primaries come and go.
@@ -31,7 +33,7 @@ func startStrong(t *testing.T, count int) []*tnode {
 	return nodes
 }
 
-// makeStrong creates the bucket; the feature level may still have to rise.
+// makeStrong creates the bucket; the cluster may still be electing its leader.
 func makeStrong(t *testing.T, n *tnode) {
 	t.Helper()
 	waitFor(t, "a strong bucket is made", readyWithin, func() error {
@@ -41,9 +43,9 @@ func makeStrong(t *testing.T, n *tnode) {
 }
 
 // ringOfNode reads the ring as a node knows it.
-func ringOfNode(t *testing.T, n *tnode) *strongRing {
+func ringOfNode(t *testing.T, n *tnode) *protocol.Ring {
 	t.Helper()
-	var r strongRing
+	var r protocol.Ring
 	text, err := httpDo(t, http.MethodGet, "http://"+n.api+"/v1/cluster/ring", "", 200)
 	if err == nil {
 		err = json.Unmarshal([]byte(text), &r)
@@ -105,7 +107,7 @@ func primaryOf(t *testing.T, n *tnode, key string) string {
 
 // strongDo sends one request on a key of the bucket.
 func strongDo(c *http.Client, method, api, key, value string, headers ...string) (status int, etag, body string, err error) {
-	req, err := http.NewRequest(method, "http://"+api+rest.KeyPath("/v1/kv/", strongBucket, key), strings.NewReader(value))
+	req, err := http.NewRequest(method, "http://"+api+"/v1/kv/"+strongBucket+"/"+url.PathEscape(key), strings.NewReader(value))
 	if err != nil {
 		return 0, "", "", err
 	}
@@ -216,7 +218,7 @@ func (l *strongLoad) drive(client *http.Client, key int) {
 
 func (l *strongLoad) write(c *http.Client, at, key, value int) (bool, string) {
 	status, _, body, err := l.patiently(c, http.MethodPut, at, key, strconv.Itoa(value),
-		"Quorate-Timeout: "+loadTimeout.String(), "Idempotency-Key: "+rest.NewIdempotencyKey(time.Now()))
+		"Quorate-Timeout: "+loadTimeout.String(), "Idempotency-Key: "+client.NewIdempotencyKey())
 	if err != nil || status >= 300 {
 		return false, fmt.Sprintf("PUT at %s: %d %s %v", l.nodes[at].name, status, body, err)
 	}

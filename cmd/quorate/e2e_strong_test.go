@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Exactly one of many concurrent creates wins. Increments by compare-and-set are neither lost nor
@@ -353,7 +355,7 @@ func TestE2EStrongMovePrimary(t *testing.T) {
 	settle(load, time.Second)
 	p := ringOfNode(t, nodes[0]).Partitions[5]
 	to := nodes[0].name
-	if p.primary() == to {
+	if orEmpty(p.Primary) == to {
 		to = nodes[1].name
 	}
 	r := quorate(t, "ring", "move-primary", "--partition", "5", "--to", to, "--addrs", apis(nodes))
@@ -362,8 +364,8 @@ func TestE2EStrongMovePrimary(t *testing.T) {
 	}
 	t.Log(strings.TrimSpace(r.out))
 	settle(load, time.Second)
-	if now := ringOfNode(t, nodes[2]).Partitions[5]; now.primary() != to {
-		t.Errorf("%s leads, not %s", now.primary(), to)
+	if now := ringOfNode(t, nodes[2]).Partitions[5]; orEmpty(now.Primary) != to {
+		t.Errorf("%s leads, not %s", orEmpty(now.Primary), to)
 	}
 	// Shards publish their metrics once per second.
 	waitFor(t, "the metrics show 64 active primaries, and what they did", 10*time.Second, func() error {
@@ -412,7 +414,7 @@ func TestE2EStrongHangingDisk(t *testing.T) {
 		t.Errorf("a disk that hangs kept keys from being written for %v, at most %v is right", back, most)
 	}
 	waitFor(t, victim.name+" leads nothing", 10*time.Second, func() error {
-		for _, n := range ringOfNode(t, nodes[0]).primaries(&clusterDoc{}).Nodes {
+		for _, n := range countPrimaries(ringOfNode(t, nodes[0]), &protocol.ClusterStatus{}).Nodes {
 			if n.Node == victim.name && n.Primaries > 0 {
 				return fmt.Errorf("%+v", n)
 			}

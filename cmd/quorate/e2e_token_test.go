@@ -14,8 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 )
 
 // secureDemo is a running "quorate demo --secure".
@@ -62,16 +63,16 @@ func (d *secureDemo) asAdmin(args ...string) string {
 
 // awaitUse waits until every node has served requests of a token, or the load has ended.
 func (d *secureDemo) awaitUse(name string, load *tnode) {
-	creds, err := rest.NewCredentials(d.admin, "", "")
+	creds, err := connect.NewCredentials(d.admin, "", "")
 	if err != nil {
 		d.t.Fatal(err)
 	}
 	used := regexp.MustCompile(`quorate_access_requests_total{who="token:` + name + `"} \d\d`)
 	for _, addr := range d.addrs {
-		c := rest.Client{Addrs: []string{"https://" + addr}, HTTP: rest.NewHTTP(-1, creds), Timeout: readyWithin}
+		node := connect.Nodes{Addrs: []string{"https://" + addr}, Creds: creds, Timeout: readyWithin}
 		waitFor(d.t, name+" is used at "+addr, readyWithin, func() error {
-			reply, err := c.Do(d.t.Context(), rest.Request{Method: "GET", Path: "/metrics"})
-			if err == nil && !used.Match(reply.Body) && running(load) {
+			metrics, err := connect.Ask(d.t.Context(), node, (*client.Admin).Metrics)
+			if err == nil && !used.Match(metrics) && running(load) {
 				err = os.ErrNotExist
 			}
 			return err

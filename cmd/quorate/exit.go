@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/conf"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 )
 
 // Exit codes are part of the public interface.
@@ -48,14 +48,12 @@ type coded struct {
 func (e *coded) Error() string { return e.err.Error() }
 func (e *coded) Unwrap() error { return e.err }
 
-// exitCode maps an error to an exit code. An unknown write outcome takes precedence over the HTTP status.
+// exitCode maps an error to an exit code.
 func exitCode(err error) int {
 	var usage *usageError
 	var config *conf.Error
 	var own *coded
-	var problem *rest.Problem
-	var away *rest.Unreachable
-	var lost *rest.Lost
+	var failed *client.Error
 	switch {
 	case err == nil:
 		return exitOK
@@ -63,34 +61,36 @@ func exitCode(err error) int {
 		return own.code
 	case errors.As(err, &usage), errors.As(err, &config):
 		return exitUsage
-	case errors.As(err, &problem):
-		return exitOfProblem(problem)
-	case errors.As(err, &away):
-		return exitUnavailable
-	case errors.As(err, &lost) && lost.Write:
-		return exitUnknown
-	case errors.As(err, &lost):
-		return exitUnavailable
+	case errors.As(err, &failed):
+		return exitOfCall(failed)
 	}
 	return exitOther
 }
 
-func exitOfProblem(p *rest.Problem) int {
+// exitOfCall returns the exit code of a failed call. An unknown outcome takes precedence over the cause.
+func exitOfCall(e *client.Error) int {
+	// A proxy that has no route to a node answers 404, which must not pass for an absent key.
+	proxyFailed := e.NoDocument && (e.Retryable || e.Status == http.StatusNotFound)
+	nodeIsAway := e.Is(client.ErrNoResponse) || proxyFailed
 	switch {
-	case p.Outcome == rest.Unknown:
+	case e.Status == 0 && !nodeIsAway: // something answered, but not in the API's terms
+		return exitOther
+	case e.Outcome == client.Unknown:
 		return exitUnknown
-	case p.Status == http.StatusUnauthorized, p.Status == http.StatusForbidden:
+	case nodeIsAway:
+		return exitUnavailable
+	}
+	switch e.Status {
+	case http.StatusUnauthorized, http.StatusForbidden:
 		return exitAuth
-	case p.Code == "http_404": // a proxy's, which must not pass for an absent key
-		return exitUnavailable
-	case p.Status == http.StatusNotFound:
+	case http.StatusNotFound:
 		return exitNotFound
-	case p.Status == http.StatusConflict, p.Status == http.StatusPreconditionFailed:
+	case http.StatusConflict, http.StatusPreconditionFailed:
 		return exitConflict
-	case p.Status == http.StatusTooManyRequests, p.Status == http.StatusServiceUnavailable,
-		p.Status == http.StatusGatewayTimeout, p.Status == http.StatusInsufficientStorage:
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout, http.StatusInsufficientStorage:
 		return exitUnavailable
-	case p.Status >= 400 && p.Status < 500:
+	}
+	if e.Status < http.StatusInternalServerError {
 		return exitUsage
 	}
 	return exitOther

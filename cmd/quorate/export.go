@@ -47,7 +47,9 @@ func fileArgument(args []string) string {
 }
 
 func (a *app) export(ctx context.Context, e *transfer.Export, file string) (err error) {
-	if e.Client, err = a.client(); err != nil {
+	e.Timeout = a.timeout
+	e.Client, err = a.client()
+	if err != nil {
 		return err
 	}
 	ctx, cancel := interruptible(ctx)

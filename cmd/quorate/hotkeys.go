@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
 )
 
 const hotKeysHelp = `Show the busiest keys, clients and buckets of the cluster, and what relieves each hot key.
@@ -30,44 +28,42 @@ const clearScreen = "\x1b[H\x1b[J"
 func newHotKeys(a *app) *cobra.Command {
 	var once bool
 	var top int
-	c := &cobra.Command{Use: "hotkeys", Short: "Show the busiest keys and what relieves them", Long: hotKeysHelp, Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if top < 1 {
-				return usagef("--top: %d is not positive", top)
-			}
-			v, err := a.hotKeys(c.Context(), top)
-			if err != nil {
-				return err
-			}
-			if once || !a.outTTY || a.output != asTable {
-				return a.show(v)
-			}
-			return a.watchHotKeys(c.Context(), top, v.table())
-		}}
+	c := &cobra.Command{Use: "hotkeys", Short: "Show the busiest keys and what relieves them", Long: hotKeysHelp, Args: cobra.NoArgs}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
+		if top < 1 {
+			return usagef("--top: %d is not positive", top)
+		}
+		v, err := hotKeysView(ctx, admin, top)
+		if err != nil {
+			return err
+		}
+		if once || !a.outTTY || a.output != asTable {
+			return a.show(v)
+		}
+		return a.watchHotKeys(ctx, admin, top, v.table())
+	})
 	c.Flags().BoolVar(&once, "once", false, "print the table once")
 	c.Flags().IntVar(&top, "top", 8, "number of keys in the table")
 	a.clientFlags(c, asTable)
 	return c
 }
 
-func (a *app) hotKeys(ctx context.Context, top int) (view, error) {
-	var d hotKeysDoc
-	doc, err := a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/hotkeys"}, &d)
+func hotKeysView(ctx context.Context, admin *client.Admin, top int) (view, error) {
+	doc, err := admin.HotKeys(ctx)
 	if err != nil {
 		return view{}, err
 	}
-	var rows struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	_, err = decode(doc, &rows)
-	return view{doc: doc, rows: items(rows.Keys), table: func() string { return d.table(top) }, raw: d.raw}, err
+	return view{
+		doc:   doc.JSON,
+		rows:  rowsAt(doc.JSON, "keys"),
+		table: func() string { return hotKeysTable(&doc.Body, top) },
+		raw:   hotKeysGrid(doc.Body.Keys).raw,
+	}, nil
 }
 
 // watchHotKeys redraws the table until the user interrupts it. It outlasts errors, since an overloaded
 // cluster is the usual reason to run it.
-func (a *app) watchHotKeys(ctx context.Context, top int, screen string) error {
-	ctx, cancel := interruptible(ctx)
-	defer cancel()
+func (a *app) watchHotKeys(ctx context.Context, admin *client.Admin, top int, screen string) error {
 	tick := time.NewTicker(hotKeysEvery)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -79,7 +75,7 @@ func (a *app) watchHotKeys(ctx context.Context, top int, screen string) error {
 			return nil
 		case <-tick.C:
 		}
-		if v, err := a.hotKeys(ctx, top); err != nil {
+		if v, err := hotKeysView(ctx, admin, top); err != nil {
 			screen = wrapped("", "no answer, trying again: "+err.Error())
 		} else {
 			screen = v.table()

@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"strconv"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/text"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Widths in terminal columns. With the figures, a row of the table fits screenWidth.
@@ -20,56 +21,7 @@ const (
 	shownBuckets = 3
 )
 
-type hotKeysDoc struct {
-	Requests float64     `json:"requests"`
-	Bytes    float64     `json:"bytes"`
-	Keys     []hotKeyRow `json:"keys"`
-	Clients  []struct {
-		Host  string  `json:"host"`
-		Rate  float64 `json:"rate"`
-		Share float64 `json:"share"`
-	} `json:"clients"`
-	Buckets []struct {
-		Bucket string  `json:"bucket"`
-		Rate   float64 `json:"rate"`
-		Share  float64 `json:"share"`
-	} `json:"buckets"`
-	Advice []struct {
-		Bucket  string `json:"bucket"`
-		Gain    string `json:"gain"`
-		Price   string `json:"price"`
-		Command string `json:"command"`
-	} `json:"advice"`
-	Nodes []struct {
-		Node string `json:"node"`
-		Note string `json:"note"`
-	} `json:"nodes"`
-}
-
-type hotRate struct {
-	Rate  float64 `json:"rate"`
-	Error float64 `json:"error"`
-}
-
-type hotKeyRow struct {
-	Bucket string `json:"bucket"`
-	Key    string `json:"key"`
-	Key64  string `json:"key64"`
-	Stripe *int   `json:"stripe"`
-	hotRate
-	Share     float64            `json:"share"`
-	Reads     hotRate            `json:"reads"`
-	Writes    hotRate            `json:"writes"`
-	Bytes     hotRate            `json:"bytes"`
-	Partition int                `json:"partition"`
-	Primary   string             `json:"primary"`
-	State     string             `json:"state"`
-	ForMS     int64              `json:"for_ms"`
-	HotAt     []string           `json:"hot_at"`
-	Relief    map[string]float64 `json:"relief"`
-}
-
-func (d *hotKeysDoc) table(top int) string {
+func hotKeysTable(d *protocol.HotKeyReport, top int) string {
 	out := fmt.Sprintf("%s requests and %s a second\n\n", brief(d.Requests), bytesText(int64(d.Bytes)))
 	out += keysTable(d.Keys[:min(top, len(d.Keys))])
 	if len(d.Clients) > 0 {
@@ -102,25 +54,25 @@ func (d *hotKeysDoc) table(top int) string {
 }
 
 // keysTable returns a row for each key. A key that is or was hot has its state on the next line.
-func keysTable(keys []hotKeyRow) string {
+func keysTable(keys []protocol.HotKey) string {
 	if len(keys) == 0 {
 		return "No key stands out.\n"
 	}
 	g := grid{head: []string{"key", "reads", "writes", "error", "share", "bytes", "part", "primary"}, nums: []int{2, 3, 4, 5, 6, 7}}
 	for i := range keys {
 		k := &keys[i]
-		g.add(shortened(k.Bucket+"/"+k.name(), keyWidth), brief(k.Reads.Rate), brief(k.Writes.Rate), brief(k.Error), percent(k.Share),
-			brief(k.Bytes.Rate), k.Partition, shortened(cmp.Or(k.Primary, "-"), primaryWidth))
+		g.add(shortened(k.Bucket+"/"+hotKeyName(k), keyWidth), brief(k.Reads.Rate), brief(k.Writes.Rate), brief(k.Error), percent(k.Share),
+			brief(k.Bytes.Rate), k.Partition, shortened(dash(orEmpty(k.Primary)), primaryWidth))
 	}
 	lines := strings.SplitAfter(g.String(), "\n")
 	for i := range keys {
-		lines[1+i] += wrapped("  ", keys[i].status())
+		lines[1+i] += wrapped("  ", hotKeyStatus(&keys[i]))
 	}
 	return strings.Join(lines, "")
 }
 
-func (k *hotKeyRow) name() string {
-	name := k.Key
+func hotKeyName(k *protocol.HotKey) string {
+	name := orEmpty(k.Key)
 	if key, err := base64.RawURLEncoding.DecodeString(k.Key64); err == nil && len(key) > 0 {
 		name = string(key)
 	}
@@ -130,11 +82,11 @@ func (k *hotKeyRow) name() string {
 	return name
 }
 
-func (k *hotKeyRow) status() string {
+func hotKeyStatus(k *protocol.HotKey) string {
 	switch k.State {
-	case "cooled":
+	case protocol.KeyCooled:
 		return "cooled " + ago(k.ForMS) + " ago; no longer relieved"
-	case "hot":
+	case protocol.KeyHot:
 		var by []string
 		for _, name := range sortedKeys(k.Relief) {
 			by = append(by, strings.ReplaceAll(name, "_", " ")+" "+brief(k.Relief[name])+"/s")
@@ -148,15 +100,16 @@ func (k *hotKeyRow) status() string {
 	return ""
 }
 
-// raw writes all keys, with whole names and plain numbers.
-func (d *hotKeysDoc) raw(w io.Writer) error {
-	g, plain := grid{}, func(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
-	for i := range d.Keys {
-		k := &d.Keys[i]
-		g.add(k.Bucket, escaped(k.name()), plain(k.Reads.Rate), plain(k.Writes.Rate), plain(k.Error), plain(k.Share), plain(k.Bytes.Rate),
-			k.Partition, cmp.Or(k.Primary, "-"), k.State)
+// hotKeysGrid is the raw output: all keys, with whole names and plain numbers.
+func hotKeysGrid(keys []protocol.HotKey) *grid {
+	g := &grid{}
+	plain := func(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
+	for i := range keys {
+		k := &keys[i]
+		g.add(k.Bucket, escaped(hotKeyName(k)), plain(k.Reads.Rate), plain(k.Writes.Rate), plain(k.Error), plain(k.Share), plain(k.Bytes.Rate),
+			k.Partition, dash(orEmpty(k.Primary)), k.State)
 	}
-	return g.raw(w)
+	return g
 }
 
 // brief formats a rate in at most five characters.

@@ -112,13 +112,18 @@ func (m *importing) connect() error {
 	if m.parallel < 1 || m.parallel > importParallelMax {
 		return usagef("--parallel: %d is outside 1 to %d", m.parallel, importParallelMax)
 	}
+	nodes, err := m.a.nodes()
+	if err != nil {
+		return err
+	}
+	m.Timeout = nodes.Timeout
 	for i := range m.parallel {
-		c, err := m.a.client()
+		first := i % len(nodes.Addrs)
+		rotated := slices.Concat(nodes.Addrs[first:], nodes.Addrs[:first])
+		c, err := m.a.open(nodes.At(rotated...).Config())
 		if err != nil {
 			return err
 		}
-		first := i % len(c.Addrs)
-		c.Addrs = slices.Concat(c.Addrs[first:], c.Addrs[:first])
 		m.Clients = append(m.Clients, c)
 	}
 	return nil

@@ -1,50 +1,32 @@
 package main
 
 import (
-	"encoding/json"
-	"net/http"
+	"context"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
 )
-
-type replicaRow struct {
-	Node   string `json:"node"`
-	Role   string `json:"role"`
-	State  string `json:"state"`
-	ETag   string `json:"etag"`
-	Size   int64  `json:"size"`
-	InSync bool   `json:"in_sync"`
-}
 
 func newInspect(a *app) *cobra.Command {
 	var f kvFlags
-	c := &cobra.Command{Use: "inspect KEY", Short: "Show the state of a key on each replica", Args: cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			path, err := f.path("/v1/inspect/", args[0])
-			if err != nil {
-				return err
-			}
-			var body struct {
-				Replicas []json.RawMessage `json:"replicas"`
-			}
-			doc, err := a.read(c.Context(), rest.Request{Method: http.MethodGet, Path: path}, &body)
-			if err != nil {
-				return err
-			}
-			g := grid{head: []string{"node", "role", "state", "in sync", "size", "etag"}, nums: []int{5}}
-			for _, raw := range body.Replicas {
-				var row replicaRow
-				if _, err := decode(raw, &row); err != nil {
-					return err
-				}
-				g.add(row.Node, row.Role, row.State, yes(row.InSync), row.Size, row.ETag)
-			}
-			return a.show(view{doc: doc, rows: items(body.Replicas), table: g.String, raw: g.raw})
-		}}
-	c.Flags().StringVarP(&f.bucket, "bucket", "b", "default", "bucket")
-	c.Flags().BoolVar(&f.key64, "key64", false, "KEY is base64url-encoded (for binary keys)")
+	c := &cobra.Command{Use: "inspect KEY", Short: "Show the state of a key on each replica", Args: cobra.ExactArgs(1)}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
+		key, err := f.key(args[0])
+		if err != nil {
+			return err
+		}
+		doc, err := admin.Inspect(ctx, f.bucket, key)
+		if err != nil {
+			return err
+		}
+		g := grid{head: []string{"node", "role", "state", "in sync", "size", "etag"}, nums: []int{5}}
+		for _, r := range doc.Body.Replicas {
+			g.add(r.Node, r.Role, r.State, yes(r.InSync), r.Size, r.ETag)
+		}
+		return a.show(view{doc: doc.JSON, rows: rowsAt(doc.JSON, "replicas"), table: g.String, raw: g.raw})
+	})
+	f.addKey(c)
 	a.clientFlags(c, asTable)
 	return c
 }

@@ -4,30 +4,25 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/protocol"
 )
-
-// valueMax is the API's hard limit. Larger values are rejected before they are sent.
-const valueMax = 4 << 20
 
 const consistencyHelp = "one, quorum or all; for reads in strong buckets: leader, lease, quorum, replica or stale"
 
 // kvFlags holds the flags shared by get, put and delete.
 type kvFlags struct {
 	bucket, context, consistency, sloppy string
-	quorum                               int
+	quorum                               int // --r or --w
+	owners                               int // --pw
 	key64                                bool
 }
 
@@ -45,8 +40,8 @@ func (f *kvFlags) add(c *cobra.Command, quorum string) {
 	fl.StringVar(&f.sloppy, "sloppy", "", "whether fallback nodes count toward the quorum: true or false (default: the bucket's setting)")
 }
 
-// path returns the URL path for the KEY argument.
-func (f *kvFlags) path(prefix, arg string) (string, error) {
+// key returns the key that the KEY argument names.
+func (f *kvFlags) key(arg string) (string, error) {
 	key := arg
 	if f.key64 {
 		raw, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(arg, "="))
@@ -58,20 +53,96 @@ func (f *kvFlags) path(prefix, arg string) (string, error) {
 	if key == "" {
 		return "", usagef("KEY is empty")
 	}
-	return rest.KeyPath(prefix, url.PathEscape(f.bucket), key), nil
+	return key, nil
 }
 
-func (f *kvFlags) query(quorum string) url.Values {
-	q := url.Values{}
-	if f.quorum != 0 {
-		q.Set(quorum, strconv.Itoa(f.quorum))
+// quorumOptions returns the options that reads and writes share. The node judges whether they suit the bucket.
+func (f *kvFlags) quorumOptions() ([]client.Option, error) {
+	if count := min(f.quorum, f.owners); count < 0 {
+		return nil, usagef("%d is not a number of replicas", count)
 	}
-	for k, v := range map[string]string{"consistency": f.consistency, "sloppy": f.sloppy} {
-		if v != "" {
-			q.Set(k, v)
+	var options []client.Option
+	if f.consistency != "" {
+		level, ok := client.ParseLevel(f.consistency)
+		if !ok {
+			return nil, usagef("--consistency: %q is not %s", f.consistency, consistencyHelp)
 		}
+		options = append(options, level)
 	}
-	return q
+	switch f.sloppy {
+	case "":
+	case "true":
+		options = append(options, client.Sloppy())
+	case "false":
+		options = append(options, client.Strict())
+	default:
+		return nil, usagef("--sloppy: %q is neither true nor false", f.sloppy)
+	}
+	return options, nil
+}
+
+func (f *kvFlags) readOptions() ([]client.GetOption, error) {
+	shared, err := f.quorumOptions()
+	options := []client.GetOption{client.R(f.quorum), client.ReadAfter(client.Context(f.context))}
+	for _, o := range shared {
+		options = append(options, o)
+	}
+	return options, err
+}
+
+func (f *kvFlags) writeOptions(cond *conditions) ([]client.WriteOption, error) {
+	shared, err := f.quorumOptions()
+	if err != nil {
+		return nil, err
+	}
+	options, err := cond.options()
+	if err != nil {
+		return nil, err
+	}
+	options = append(options, client.W(f.quorum), client.PW(f.owners))
+	if f.context != "" {
+		options = append(options, client.With(client.Context(f.context)))
+	}
+	for _, o := range shared {
+		options = append(options, o)
+	}
+	return options, nil
+}
+
+// keyRead and keyWrite are the bodies of commands for one key, which get the flags as options.
+type (
+	keyRead  func(ctx context.Context, b *client.Bucket, key string, options []client.GetOption) error
+	keyWrite func(ctx context.Context, b *client.Bucket, key string, options []client.WriteOption) error
+)
+
+// readKey calls read for the key that the KEY argument names.
+func (a *app) readKey(ctx context.Context, f *kvFlags, arg string, read keyRead) error {
+	key, err := f.key(arg)
+	if err != nil {
+		return err
+	}
+	options, err := f.readOptions()
+	if err != nil {
+		return err
+	}
+	return a.withClient(ctx, func(ctx context.Context, c *client.Client) error {
+		return read(ctx, c.Bucket(f.bucket), key, options)
+	})
+}
+
+// writeKey calls write for the key that the KEY argument names.
+func (a *app) writeKey(ctx context.Context, f *kvFlags, cond *conditions, arg string, write keyWrite) error {
+	key, err := f.key(arg)
+	if err != nil {
+		return err
+	}
+	options, err := f.writeOptions(cond)
+	if err != nil {
+		return err
+	}
+	return a.withClient(ctx, func(ctx context.Context, c *client.Client) error {
+		return write(ctx, c.Bucket(f.bucket), key, options)
+	})
 }
 
 func newGet(a *app) *cobra.Command {
@@ -87,26 +158,14 @@ missing key. Pass that context to put or delete to replace only the values you h
 If the key has siblings, raw output fails with exit code 4. Use -o table or -o json to see
 all siblings, or --newest to pick one.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			path, err := f.path("/v1/kv/", args[0])
-			if err != nil {
-				return err
+			get := func(ctx context.Context, b *client.Bucket, key string, options []client.GetOption) error {
+				if newest {
+					options = append(options, client.Newest())
+				}
+				value, err := b.Get(ctx, key, options...)
+				return a.showRead(args[0], value, err)
 			}
-			q, h := f.query("r"), http.Header{}
-			if newest {
-				q.Set("resolve", "newest")
-			}
-			if f.context != "" {
-				h.Set("Quorate-Read-After", f.context)
-			}
-			r, err := a.ask(c.Context(), rest.Request{Method: http.MethodGet, Path: path, Query: q, Header: h})
-			var none *rest.Problem
-			if errors.As(err, &none) && none.Code == "key_not_found" {
-				return a.showAbsent(args[0], none)
-			}
-			if err != nil {
-				return err
-			}
-			return a.showValue(args[0], r)
+			return a.readKey(c.Context(), &f, args[0], get)
 		}}
 	f.add(c, "r")
 	c.Flags().StringVar(&f.context, "read-after", "", "return a result at least as recent as this context")
@@ -120,7 +179,6 @@ func newPut(a *app) *cobra.Command {
 	var cond conditions
 	var file, contentType string
 	var ttl time.Duration
-	var pw int
 	c := &cobra.Command{Use: "put KEY [VALUE]", Short: "Write a key", Args: cobra.RangeArgs(1, 2),
 		Long: `Write a key. The value comes from VALUE, --file or standard input.
 
@@ -131,32 +189,30 @@ only if the key does not exist. If the condition fails, the exit code is 4.
 If the reply is lost, the request is retried on the next address in --addrs with the same
 idempotency key.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			path, err := f.path("/v1/kv/", args[0])
+			value, err := a.valueOf(args, file)
 			if err != nil {
 				return err
 			}
-			body, err := a.valueOf(args, file)
-			if err != nil {
-				return err
+			put := func(ctx context.Context, b *client.Bucket, key string, options []client.WriteOption) error {
+				all := []client.PutOption{client.ContentType(contentType)}
+				if c.Flags().Changed("ttl") {
+					all = append(all, client.TTL(ttl))
+				}
+				for _, o := range options {
+					all = append(all, o)
+				}
+				result, err := b.Put(ctx, key, value, all...)
+				if err != nil {
+					return err
+				}
+				return a.showWrite(args[0], result)
 			}
-			q := f.query("w")
-			if pw != 0 {
-				q.Set("pw", strconv.Itoa(pw))
-			}
-			if c.Flags().Changed("ttl") {
-				q.Set("ttl", ttl.String())
-			}
-			h, err := cond.header()
-			if err != nil {
-				return err
-			}
-			h.Set("Content-Type", contentType)
-			return a.write(c.Context(), args[0], rest.Request{Method: http.MethodPut, Path: path, Query: q, Body: body, Header: h}, f.context)
+			return a.writeKey(c.Context(), &f, &cond, args[0], put)
 		}}
 	f.add(c, "w")
 	cond.add(c)
 	c.Flags().StringVar(&f.context, "context", "", "causal context of the values to overwrite")
-	c.Flags().IntVar(&pw, "pw", 0, "acknowledgements that must come from owners")
+	c.Flags().IntVar(&f.owners, "pw", 0, "acknowledgements that must come from owners")
 	c.Flags().DurationVar(&ttl, "ttl", 0, "time until the value expires; 0 means never (default: the bucket's ttl)")
 	c.Flags().StringVarP(&file, "file", "f", "", "read the value from this file; - is standard input")
 	c.Flags().StringVar(&contentType, "content-type", "application/octet-stream", "content type to store with the value")
@@ -169,15 +225,18 @@ func newDelete(a *app) *cobra.Command {
 	var cond conditions
 	c := &cobra.Command{Use: "delete KEY", Short: "Delete a key", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			path, err := f.path("/v1/kv/", args[0])
-			if err != nil {
-				return err
+			remove := func(ctx context.Context, b *client.Bucket, key string, options []client.WriteOption) error {
+				var all []client.DeleteOption
+				for _, o := range options {
+					all = append(all, o)
+				}
+				result, err := b.Delete(ctx, key, all...)
+				if err != nil {
+					return err
+				}
+				return a.showWrite(args[0], result)
 			}
-			h, err := cond.header()
-			if err != nil {
-				return err
-			}
-			return a.write(c.Context(), args[0], rest.Request{Method: http.MethodDelete, Path: path, Query: f.query("w"), Header: h}, f.context)
+			return a.writeKey(c.Context(), &f, &cond, args[0], remove)
 		}}
 	f.add(c, "w")
 	cond.add(c)
@@ -198,19 +257,18 @@ With --if-match, this renews a lock. The exit code is 4 if the lock was lost.`,
   etag=$(quorate expire -b locks job 30s --if-match "$etag" -o raw)
   quorate delete -b locks job --if-match "$etag"`,
 		RunE: func(c *cobra.Command, args []string) error {
-			path, err := f.path("/v1/expire/", args[0])
-			if err != nil {
-				return err
-			}
 			ttl, err := time.ParseDuration(args[1])
 			if err != nil {
 				return usagef("TTL: %q is not a time such as 30s or 12h", args[1])
 			}
-			h, err := cond.header()
-			if err != nil {
-				return err
+			expire := func(ctx context.Context, b *client.Bucket, key string, options []client.WriteOption) error {
+				result, err := b.Expire(ctx, key, ttl, options...)
+				if err != nil {
+					return err
+				}
+				return a.showWrite(args[0], result)
 			}
-			return a.write(c.Context(), args[0], rest.Request{Method: http.MethodPost, Path: path, Query: url.Values{"ttl": {ttl.String()}}, Header: h}, "")
+			return a.writeKey(c.Context(), &f, &cond, args[0], expire)
 		}}
 	f.addKey(c)
 	cond.add(c)
@@ -240,35 +298,35 @@ func (a *app) valueOf(args []string, file string) ([]byte, error) {
 }
 
 func readValue(r io.Reader, name string) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(r, valueMax+1))
+	b, err := io.ReadAll(io.LimitReader(r, protocol.MaxValue+1))
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", name, err)
 	}
-	if len(b) > valueMax {
-		return nil, usagef("%s is longer than %d bytes", name, valueMax)
+	if len(b) > protocol.MaxValue {
+		return nil, usagef("%s is longer than %d bytes", name, protocol.MaxValue)
 	}
 	return b, nil
 }
 
-// write sends a write with retries and prints its receipt.
-func (a *app) write(ctx context.Context, key string, r rest.Request, causal string) error {
-	if causal != "" {
-		r.Header.Set("Quorate-Context", causal)
+// showWrite prints the receipt of a write.
+func (a *app) showWrite(key string, r *client.Result) error {
+	res := writeResult{
+		Key:     key,
+		ETag:    string(r.ETag),
+		Receipt: receiptText(r.Receipt),
+		Node:    r.Node,
+		Context: string(r.Context),
 	}
-	r.Write, r.Repeat = true, true
-	reply, err := a.ask(ctx, r)
-	if err != nil {
-		return err
+	g := grid{head: []string{"key", "etag", "receipt", "node"}}
+	g.add(res.Key, res.ETag, res.Receipt, res.Node)
+	return a.show(view{doc: res, table: g.String, raw: rawLine(cmp.Or(res.Context, res.ETag))})
+}
+
+func receiptText(r client.Receipt) string {
+	if r.N == 0 {
+		return ""
 	}
-	h := reply.Header
-	res := writeResult{Key: key, ETag: h.Get("ETag"), Receipt: h.Get("Quorate-Receipt"), Node: h.Get("Quorate-Served-By"), Context: h.Get("Quorate-Context")}
-	return a.show(view{doc: res,
-		table: func() string {
-			g := grid{head: []string{"key", "etag", "receipt", "node"}}
-			g.add(res.Key, res.ETag, res.Receipt, res.Node)
-			return g.String()
-		},
-		raw: func(w io.Writer) error { _, err := fmt.Fprintln(w, cmp.Or(res.Context, res.ETag)); return err }})
+	return r.String()
 }
 
 type writeResult struct {

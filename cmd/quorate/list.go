@@ -3,45 +3,28 @@ package main
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // listPageSize is the number of keys fetched per request.
 const listPageSize = 1000
 
-type listPage struct {
-	Keys []json.RawMessage `json:"keys"`
-	rest.ListStatus
-}
-
-type listRow struct {
-	Key      string    `json:"key"`
-	Key64    string    `json:"key64"`
-	ETag     string    `json:"etag"`
-	Siblings int       `json:"siblings"`
-	Value    []byte    `json:"value"`
-	Values   []sibling `json:"values"` // instead of Value, if there are several
-}
+type listPage = client.Document[protocol.ListPage]
 
 // listing iterates over a bucket page by page.
 type listing struct {
-	a               *app
-	bucket, prefix  string
-	start, end      string
-	limit           int // 0 means no limit
-	values, reverse bool
-	incomplete      bool
-	more            bool
+	a          *app
+	bucket     string
+	options    client.ListOptions
+	incomplete bool // a partition could not be read
+	more       bool // the limit has cut the listing short
 }
 
 func newList(a *app) *cobra.Command {
@@ -52,47 +35,48 @@ one key per line. Keys that are not UTF-8 appear as key64:BASE64URL. If a partit
 be read, the command reports that the list is incomplete and exits with code 5.`,
 		Example: "  quorate list --start 2026-03 --end 2026-04\n  quorate list --prefix log/ --reverse --limit 10",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if l.limit < 0 {
-				return usagef("--limit: %d is negative", l.limit)
+			if l.options.Limit < 0 {
+				return usagef("--limit: %d is negative", l.options.Limit)
 			}
-			return l.run(c.Context())
+			return a.withClient(c.Context(), l.run)
 		}}
 	f := c.Flags()
 	f.StringVarP(&l.bucket, "bucket", "b", "default", "bucket")
-	f.StringVar(&l.prefix, "prefix", "", "list only keys with this prefix")
-	f.StringVar(&l.start, "start", "", "list only keys from this one upwards")
-	f.StringVar(&l.end, "end", "", "list only keys below this one")
-	f.BoolVar(&l.reverse, "reverse", false, "list the same keys in descending order")
-	f.IntVar(&l.limit, "limit", listPageSize, "maximum number of keys; 0 means no limit")
-	f.BoolVar(&l.values, "values", false, "include the values")
+	f.StringVar(&l.options.Prefix, "prefix", "", "list only keys with this prefix")
+	f.StringVar(&l.options.Start, "start", "", "list only keys from this one upwards")
+	f.StringVar(&l.options.End, "end", "", "list only keys below this one")
+	f.BoolVar(&l.options.Reverse, "reverse", false, "list the same keys in descending order")
+	f.IntVar(&l.options.Limit, "limit", listPageSize, "maximum number of keys; 0 means no limit")
+	f.BoolVar(&l.options.Values, "values", false, "include the values")
 	a.clientFlags(c, asTable)
 	return c
 }
 
-func (l *listing) run(ctx context.Context) error {
+func (l *listing) run(ctx context.Context, c *client.Client) error {
 	a := l.a
-	var rows []json.RawMessage
+	rows := []any{}
 	g := grid{head: []string{"key", "etag"}}
-	if l.values {
+	if l.options.Values {
 		g.head = append(g.head, "value")
 	}
-	err := l.pages(ctx, func(page []json.RawMessage) error {
+	err := l.pages(ctx, c.Bucket(l.bucket), func(page *listPage) error {
 		switch a.output {
 		case asNDJSON:
-			return a.lines(items(page))
+			return a.lines(rowsAt(page.JSON, "keys"))
 		case asRaw:
-			return rawKeys(a.stdout, page)
+			return rawKeys(a.stdout, page.Body.Keys)
 		case asJSON:
-			rows = append(rows, page...)
+			rows = append(rows, rowsAt(page.JSON, "keys")...)
 			return nil
 		}
-		return l.fill(&g, page)
+		l.fill(&g, page.Body.Keys)
+		return nil
 	})
 	if err != nil {
 		return err
 	}
 	if a.output == asTable || a.output == asJSON {
-		doc := map[string]any{"keys": items(rows), "complete": !l.incomplete && !l.more, "partial": l.incomplete, "more": l.more}
+		doc := map[string]any{"keys": rows, "complete": !l.incomplete && !l.more, "partial": l.incomplete, "more": l.more}
 		if err := a.show(view{doc: doc, table: g.String}); err != nil {
 			return err
 		}
@@ -106,103 +90,68 @@ func (l *listing) run(ctx context.Context) error {
 	return nil
 }
 
-func (l *listing) pages(ctx context.Context, each func([]json.RawMessage) error) error {
+func (l *listing) pages(ctx context.Context, b *client.Bucket, each func(*listPage) error) error {
+	options := l.options
+	options.PageSize = listPageSize
 	cursor := ""
-	for left := l.limit; ; {
-		page, err := l.page(ctx, cursor, left)
+	for {
+		page, err := b.ListPage(ctx, options, cursor)
 		if err != nil {
 			return err
 		}
-		l.incomplete = l.incomplete || page.Incomplete()
-		if err := each(page.Keys); err != nil {
+		l.incomplete = l.incomplete || page.Body.Incomplete()
+		if err := each(page); err != nil {
 			return err
 		}
-		left -= len(page.Keys)
-		if page.Cursor == "" || page.Cursor == cursor {
+		if page.Body.Cursor == "" || page.Body.Cursor == cursor {
 			return nil
 		}
-		if l.limit > 0 && left <= 0 {
+		cursor = page.Body.Cursor
+		if options.Limit == 0 {
+			continue
+		}
+		options.Limit -= len(page.Body.Keys)
+		if options.Limit <= 0 {
 			l.more = true
 			return nil
 		}
-		cursor = page.Cursor
 	}
 }
 
-func (l *listing) page(ctx context.Context, cursor string, left int) (*listPage, error) {
-	size := listPageSize
-	if l.limit > 0 {
-		size = min(size, left)
-	}
-	q := url.Values{"limit": {strconv.Itoa(size)}}
-	set := func(name, v string) {
-		if v != "" {
-			q.Set(name, v)
+func (l *listing) fill(g *grid, entries []protocol.ListEntry) {
+	for _, e := range entries {
+		name := keyText(orEmpty(e.Key), e.Key64)
+		etag := e.ETag
+		if e.Siblings > 1 {
+			etag += fmt.Sprintf(" (%d siblings)", e.Siblings)
 		}
-	}
-	set("prefix", l.prefix)
-	set("cursor", cursor)
-	set("start", l.start)
-	set("end", l.end)
-	if l.reverse {
-		q.Set("reverse", "true")
-	}
-	if l.values {
-		q.Set("values", "true")
-	}
-	var page listPage
-	_, err := l.a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/kv/" + url.PathEscape(l.bucket), Query: q,
-		Header: http.Header{"Accept": {"application/json"}}}, &page)
-	return &page, err
-}
-
-func (l *listing) fill(g *grid, page []json.RawMessage) error {
-	for _, raw := range page {
-		row, err := readRow(raw)
-		if err != nil {
-			return err
-		}
-		etag := row.ETag
-		if row.Siblings > 1 {
-			etag += fmt.Sprintf(" (%d siblings)", row.Siblings)
-		}
-		if !l.values {
-			g.add(row.name(), etag)
+		if !l.options.Values {
+			g.add(name, etag)
 			continue
 		}
-		if len(row.Values) == 0 {
-			g.add(row.name(), etag, valueText(row.Value))
+		if len(e.Values) == 0 {
+			g.add(name, etag, valueText(e.Value))
 		}
-		for _, s := range row.Values {
-			g.add(row.name(), etag, valueText(s.Value))
+		for _, s := range e.Values {
+			g.add(name, etag, valueText(s.Value))
 		}
 	}
-	return nil
 }
 
-func readRow(raw json.RawMessage) (*listRow, error) {
-	var row listRow
-	_, err := decode(raw, &row)
-	return &row, err
-}
-
-func (r *listRow) name() string {
-	if r.Key64 != "" {
-		return "key64:" + r.Key64
+// keyText shows a key that a document gives either as text or in base64url.
+func keyText(key, key64 string) string {
+	if key64 != "" {
+		return "key64:" + key64
 	}
-	return r.Key
+	return key
 }
 
 // rawKeys prints one key per line. Keys with control characters are also printed as base64url.
-func rawKeys(w io.Writer, page []json.RawMessage) error {
-	for _, raw := range page {
-		row, err := readRow(raw)
-		if err != nil {
-			return err
-		}
-		name := row.name()
+func rawKeys(w io.Writer, entries []protocol.ListEntry) error {
+	for _, e := range entries {
+		name := keyText(orEmpty(e.Key), e.Key64)
 		if printable(name) != name {
-			name = "key64:" + base64.RawURLEncoding.EncodeToString([]byte(row.Key))
+			name = "key64:" + base64.RawURLEncoding.EncodeToString([]byte(orEmpty(e.Key)))
 		}
 		if _, err := fmt.Fprintln(w, name); err != nil {
 			return err

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const movesDoc = `{"ring_version":9,"paused":false,"operations":[
@@ -19,7 +21,7 @@ func TestBarOnATerminal(t *testing.T) {
 	var out strings.Builder
 	a := &app{stderr: &out, errTTY: true}
 	left := int64(90_000)
-	a.bar(&operationRow{State: "running", Left: 9, RateBytes: 1 << 20, ETAMS: &left}, 12)
+	a.bar(&protocol.Operation{State: "running", Left: 9, RateBytes: 1 << 20, ETAMS: &left}, 12)
 	if want := "\r\x1b[K[#######-----------------------] running: 3 of 12 replicas moved, 1.0 MiB/s, 1m30s left"; out.String() != want {
 		t.Errorf("%q", out.String())
 	}
@@ -85,10 +87,10 @@ func TestNodeCommands(t *testing.T) {
 			t.Errorf("%s: %+v", c.line, r)
 		}
 	}
-	want := []string{`POST /v1/nodes/n4:drain  {"fewer_zones":false}`, `POST /v1/nodes/n4:drain  {"fewer_zones":false}`, `POST /v1/nodes/n4:undrain  {}`,
-		`POST /v1/nodes/n4:decommission  {"accept_loss":true}`, `POST /v1/nodes/n1:decommission  {"accept_loss":false}`,
-		`POST /v1/nodes/n4:drain  {"fewer_zones":false}`, `POST /v1/nodes/n4:decommission  {}`, `POST /v1/nodes/n4:drain  {"fewer_zones":true}`, `POST /v1/nodes/n4:decommission  {}`,
-		`POST /v1/operations/moves:pause`, `POST /v1/operations/moves:cancel`, `POST /v1/cluster/plans  {"drain":["n4"],"fewer_zones":false}`, `POST /v1/cluster/plans/7.ab..n4:apply "7"`}
+	want := []string{`POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:undrain  {}`,
+		`POST /v1/nodes/n4:decommission  {"accept_loss":true}`, `POST /v1/nodes/n1:decommission  {}`,
+		`POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:decommission  {}`, `POST /v1/nodes/n4:drain  {"fewer_zones":true}`, `POST /v1/nodes/n4:decommission  {}`,
+		`POST /v1/operations/moves:pause`, `POST /v1/operations/moves:cancel`, `POST /v1/cluster/plans  {"drain":["n4"]}`, `POST /v1/cluster/plans/7.ab..n4:apply "7"`}
 	if got := strings.Join(asked.all(), "\n"); got != strings.Join(want, "\n") {
 		t.Errorf("asked\n%s", got)
 	}
@@ -99,8 +101,9 @@ func TestTimeLeftFollowsThePace(t *testing.T) {
 		moved      int
 		said, want int64
 	}{{0, 5, 5}, {50, 5, 40_000}, {50, 90_000, 90_000}} {
-		o := operationRow{Left: 200, ETAMS: &c.said}
-		if o.slowTo(c.moved, 10*time.Second); *o.ETAMS != c.want {
+		o := protocol.Operation{Left: 200, ETAMS: &c.said}
+		slowTo(&o, c.moved, 10*time.Second)
+		if *o.ETAMS != c.want {
 			t.Errorf("%+v: %d ms", c, *o.ETAMS)
 		}
 	}

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // waitPoll is the pause between two looks at the cluster. Each makes a node probe all others.
@@ -34,7 +37,8 @@ The nodes need not have started or joined yet. The exit code is 0 once they are
 up, and 5 if --timeout passes first.`,
 		Example: "  systemctl restart quorate && quorate node wait n2\n  quorate node wait n2 --for down --addrs 10.0.0.1:7400",
 		RunE: func(c *cobra.Command, names []string) error {
-			switch w.names = names; {
+			w.names = names
+			switch {
 			case w.state != "up" && w.state != "down":
 				return usagef("--for: %q is neither up nor down", w.state)
 			case w.state == "down" && len(names) == 0:
@@ -42,7 +46,10 @@ up, and 5 if --timeout passes first.`,
 			case w.limit < 0:
 				return usagef("--timeout: %v is negative", w.limit)
 			}
-			return w.run(c.Context(), a)
+			a.timeout = defaultTimeout // of one look; this command's --timeout limits the whole wait
+			return a.withClient(c.Context(), func(ctx context.Context, c *client.Client) error {
+				return w.run(ctx, a, c.Admin())
+			})
 		}}
 	f := c.Flags()
 	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
@@ -51,9 +58,7 @@ up, and 5 if --timeout passes first.`,
 	return c
 }
 
-func (w *nodeWait) run(ctx context.Context, a *app) error {
-	ctx, stop := interruptible(ctx)
-	defer stop()
+func (w *nodeWait) run(ctx context.Context, a *app, admin *client.Admin) error {
 	if w.limit > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, w.limit)
@@ -61,7 +66,7 @@ func (w *nodeWait) run(ctx context.Context, a *app) error {
 	}
 	said := ""
 	for ctx.Err() == nil {
-		why, err := w.look(ctx, a)
+		why, err := w.look(ctx, admin)
 		switch {
 		case err == nil && why == "":
 			return nil
@@ -88,36 +93,39 @@ func (w *nodeWait) run(ctx context.Context, a *app) error {
 }
 
 // look returns what is left to wait for, or "" if nothing is.
-func (w *nodeWait) look(ctx context.Context, a *app) (why string, err error) {
-	d, _, err := a.clusterDoc(ctx)
+func (w *nodeWait) look(ctx context.Context, admin *client.Admin) (why string, err error) {
+	doc, err := admin.Status(ctx)
 	if err != nil {
 		return "", err
 	}
+	d := &doc.Body
 	if d.Waiting != "" || d.Partitions.Total == 0 {
 		return strings.TrimSuffix("the cluster has no ring yet: "+d.Waiting, ": "), nil
 	}
-	nodes, err := d.nodes()
-	if err != nil {
-		return "", err
-	}
+	nodes := d.Nodes
 	advice := ""
 	if w.state == "up" {
 		advice = downAdvice(nodes)
 	}
-	nodes = slices.DeleteFunc(nodes, func(n nodeRow) bool {
-		return n.State == "retired" || len(w.names) > 0 && !slices.Contains(w.names, n.Name)
+	nodes = slices.DeleteFunc(nodes, func(n protocol.NodeStatus) bool {
+		return n.State == protocol.NodeRetired || len(w.names) > 0 && !slices.Contains(w.names, n.Name)
 	})
 	var left []string
 	for _, name := range w.names {
-		if !slices.ContainsFunc(nodes, func(n nodeRow) bool { return n.Name == name }) {
+		if !slices.ContainsFunc(nodes, func(n protocol.NodeStatus) bool { return n.Name == name }) {
 			left = append(left, name+" is not in the cluster")
 		}
 	}
-	reached := map[string]string{"up": "up", "draining": "up", "down": "down", "stopped": "down"}
+	reached := map[protocol.NodeState]string{
+		protocol.NodeUp:       "up",
+		protocol.NodeDraining: "up",
+		protocol.NodeDown:     "down",
+		protocol.NodeStopped:  "down",
+	}
 	for _, n := range nodes {
 		switch {
-		case reached[n.word()] != w.state:
-			left = append(left, n.Name+" is "+n.word())
+		case reached[n.State] != w.state:
+			left = append(left, n.Name+" is "+string(n.State))
 		case w.state == "up" && n.Version == "": // a frozen node stays up until gossip gives up on it
 			left = append(left, n.Name+" is not answering")
 		case w.state == "up" && n.Behind > 0:
@@ -131,13 +139,13 @@ func (w *nodeWait) look(ctx context.Context, a *app) (why string, err error) {
 }
 
 // downAdvice says how to stop waiting for the nodes that are down. Others may need them to fill or to catch up.
-func downAdvice(nodes []nodeRow) (advice string) {
+func downAdvice(nodes []protocol.NodeStatus) (advice string) {
 	down, members := 0, 0
 	for _, n := range nodes {
-		if n.State != "retired" {
+		if n.State != protocol.NodeRetired {
 			members++
 		}
-		if n.word() == "down" || n.word() == "stopped" {
+		if n.State == protocol.NodeDown || n.State == protocol.NodeStopped {
 			down++
 			advice += "; " + startOrRemove(n.Name)
 		}

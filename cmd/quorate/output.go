@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -149,6 +148,14 @@ func (g *grid) raw(w io.Writer) error {
 	return nil
 }
 
+// rawLine returns raw output that consists of one value.
+func rawLine(value any) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, value)
+		return err
+	}
+}
+
 func cells(list []string) table.Row {
 	row := make(table.Row, len(list))
 	for i, c := range list {
@@ -167,22 +174,33 @@ func printable(s string) string {
 	return quoted[1 : len(quoted)-1]
 }
 
-// decode unmarshals a JSON reply. It also returns the raw document, so that -o json shows fields added by
-// newer servers.
-func decode(body []byte, into any) (json.RawMessage, error) {
-	if err := json.Unmarshal(body, into); err != nil {
-		return nil, fmt.Errorf("the reply is not the expected JSON: %w", err)
+// rowsAt returns the elements of the array at a path of member names, as the node sent them. Like -o json,
+// -o ndjson thus shows members that this build does not know. The result is empty if there is no such array.
+func rowsAt(doc json.RawMessage, path ...string) []any {
+	for _, name := range path {
+		var members map[string]json.RawMessage
+		if json.Unmarshal(doc, &members) != nil {
+			return []any{}
+		}
+		doc = members[name]
 	}
-	return json.RawMessage(bytes.TrimSpace(body)), nil
+	var elements []json.RawMessage
+	if json.Unmarshal(doc, &elements) != nil {
+		return []any{}
+	}
+	rows := make([]any, len(elements))
+	for i, element := range elements {
+		rows[i] = element
+	}
+	return rows
 }
 
-// items converts the elements of a JSON array to ndjson rows.
-func items(list []json.RawMessage) []any {
-	out := make([]any, len(list))
-	for i, r := range list {
-		out[i] = r
+// orEmpty returns the text of an optional member, or "" if it is null.
+func orEmpty(text *string) string {
+	if text == nil {
+		return ""
 	}
-	return out
+	return *text
 }
 
 // bytesText formats a size in human-readable units.

@@ -231,13 +231,13 @@ func (a *app) calibrate(ctx context.Context, o *capacityOptions, doc *capacityDo
 
 // observe replaces the defaults in o with what a live cluster shows, and returns remarks on them.
 func (a *app) observe(ctx context.Context, o *capacityOptions) ([]string, error) {
-	client, err := a.client()
+	nodes, err := a.nodes()
 	if err != nil {
 		return nil, err
 	}
 	sample := cmp.Or(o.duration, 10*time.Second)
 	fmt.Fprintf(a.stderr, "watching the cluster for %v\n", sample)
-	seen, err := measure.Observe(ctx, *client, sample)
+	seen, err := measure.Observe(ctx, nodes, sample)
 	if err != nil {
 		return nil, err
 	}

@@ -114,7 +114,7 @@ func TestPlanReadsACluster(t *testing.T) {
 	var down atomic.Bool
 	server := httptest.NewServer(canned{
 		"GET /v1/cluster": func(w http.ResponseWriter, r *http.Request) {
-			node := fmt.Sprintf(`{"name":"n1","alive":%v,"api":%q,"disk_bytes":2e9,"room_bytes":88e9}`, !down.Load(), r.Host)
+			node := fmt.Sprintf(`{"name":"n1","alive":%v,"api":%q,"disk_bytes":2000000000,"room_bytes":88000000000}`, !down.Load(), r.Host)
 			fmt.Fprintf(w, `{"nodes":[%s,%[1]s,%[1]s,%[1]s]}`, node)
 		},
 		"GET /v1/cluster/ring": jsonReply(`{"partitions":[` + strings.Repeat(`{"replicas":["a","b","c"]},`, 63) + `{"replicas":["a","b","c"]}]}`),

@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,42 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
+	"github.com/quoratedb/quorate/protocol"
 )
-
-// strongRow holds the strong-mode fields of a partition in GET /v1/cluster/ring.
-type strongRow struct {
-	ID      int     `json:"id"`
-	Primary *string `json:"primary"`
-	Strong  *struct {
-		Epoch    uint64     `json:"epoch"`
-		Active   bool       `json:"active"`
-		Sets     [][]string `json:"sets"`
-		Learners []string   `json:"learners"`
-	} `json:"strong"`
-}
-
-func (p *strongRow) primary() string {
-	if p.Primary == nil {
-		return ""
-	}
-	return *p.Primary
-}
-
-type strongRing struct {
-	RingVersion uint64      `json:"ring_version"`
-	Partitions  []strongRow `json:"partitions"`
-	Nodes       []struct {
-		Name  string `json:"name"`
-		State string `json:"state"`
-	} `json:"nodes"`
-}
-
-func (a *app) strongRing(ctx context.Context) (*strongRing, error) {
-	var ring strongRing
-	_, err := a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/cluster/ring"}, &ring)
-	return &ring, err
-}
 
 // nodePrimaries counts one node's roles in strong partitions.
 type nodePrimaries struct {
@@ -76,14 +42,14 @@ type primariesDoc struct {
 	Inactive    []inactive      `json:"inactive"`
 }
 
-// primaries counts each node's roles. The ring names the primaries. Whether a primary and enough members
+// countPrimaries counts each node's roles. The ring names the primaries. Whether a primary and enough members
 // are reachable comes from now, the view of the queried node.
-func (r *strongRing) primaries(now *clusterDoc) *primariesDoc {
+func countPrimaries(r *protocol.Ring, now *protocol.ClusterStatus) *primariesDoc {
 	why := map[int]string{}
-	for _, p := range now.inactive() {
+	for _, p := range inactivePartitions(now) {
 		why[p.Partition] = p.Why
 	}
-	d := &primariesDoc{RingVersion: r.RingVersion, Nodes: []nodePrimaries{}, Inactive: []inactive{}}
+	d := &primariesDoc{RingVersion: r.Version, Nodes: []nodePrimaries{}, Inactive: []inactive{}}
 	at := map[string]*nodePrimaries{}
 	count := func(name string) *nodePrimaries {
 		if at[name] == nil {
@@ -102,13 +68,13 @@ func (r *strongRing) primaries(now *clusterDoc) *primariesDoc {
 			continue
 		}
 		d.Partitions++
-		lead := count(p.primary())
+		lead := count(orEmpty(p.Primary))
 		lead.Primaries++
 		if reason, not := why[p.ID]; p.Strong.Active && !not {
 			d.Active++
 			lead.Active++
 		} else {
-			d.Inactive = append(d.Inactive, inactive{p.ID, p.Strong.Epoch, p.primary(), reason})
+			d.Inactive = append(d.Inactive, inactive{p.ID, p.Strong.Epoch, orEmpty(p.Primary), reason})
 		}
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Strong.Sets...)))) {
 			count(name).Member++
@@ -125,24 +91,26 @@ func (r *strongRing) primaries(now *clusterDoc) *primariesDoc {
 }
 
 func newPrimaries(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "primaries", Short: "Show which nodes are primaries of strong partitions", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		ring, err := a.strongRing(c.Context())
+	c := &cobra.Command{Use: "primaries", Short: "Show which nodes are primaries of strong partitions", Args: cobra.NoArgs}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
+		ring, err := admin.Ring(ctx)
 		if err != nil {
 			return err
 		}
-		now, _, err := a.clusterDoc(c.Context())
+		status, err := admin.Status(ctx)
 		if err != nil {
 			return err
 		}
-		d := ring.primaries(now)
+		d := countPrimaries(&ring.Body, &status.Body)
 		g := grid{head: []string{"node", "primaries", "active", "member of", "learner of"}, nums: []int{2, 3, 4, 5}}
 		var rows []any
 		for _, n := range d.Nodes {
 			g.add(n.Node, n.Primaries, n.Active, n.Member, n.Learning)
 			rows = append(rows, n)
 		}
-		return a.show(view{doc: d, rows: rows, raw: g.raw, table: func() string { return d.head() + "\n" + g.String() + inactiveText(d.Inactive) }})
-	}}
+		table := func() string { return d.head() + "\n" + g.String() + inactiveText(d.Inactive) }
+		return a.show(view{doc: d, rows: rows, table: table, raw: g.raw})
+	})
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -205,27 +173,29 @@ const (
 )
 
 func newMovePrimary(a *app) *cobra.Command {
-	partition, to, wait := -1, "", moveWait
-	c := &cobra.Command{Use: "move-primary --partition P --to NODE", Short: "Make another member the primary of a partition", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
+	var partition int
+	var to string
+	var wait time.Duration
+	c := &cobra.Command{Use: "move-primary --partition P --to NODE", Short: "Make another member the primary of a partition", Args: cobra.NoArgs}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
 		if partition < 0 || to == "" {
 			return usagef("--partition and --to are required")
 		}
-		ctx, cancel := interruptible(c.Context())
+		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
-		ctx, cancelWait := context.WithTimeout(ctx, wait)
-		defer cancelWait()
-		m, err := a.movePrimary(ctx, partition, to)
+		m, err := a.movePrimary(ctx, admin, partition, to)
 		if err != nil {
 			return err
 		}
-		line := fmt.Sprintf("partition %d: %s is primary as of epoch %d, after %d ms; previously %s\n", m.Partition, m.To, m.Epoch, m.TookMS, dash(m.From))
+		line := fmt.Sprintf("partition %d: %s is primary as of epoch %d, after %d ms; previously %s\n",
+			m.Partition, m.To, m.Epoch, m.TookMS, dash(m.From))
 		g := grid{}
 		g.add(m.Partition, m.From, m.To, m.Epoch, m.TookMS)
 		return a.show(view{doc: m, table: func() string { return line }, raw: g.raw})
-	}}
+	})
 	c.Flags().IntVar(&partition, "partition", -1, "partition number")
 	c.Flags().StringVar(&to, "to", "", "the new primary; must be a member of the partition")
-	c.Flags().DurationVar(&wait, "wait", wait, "how long to wait for the handover")
+	c.Flags().DurationVar(&wait, "wait", moveWait, "how long to wait for the handover")
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -240,44 +210,50 @@ type moved struct {
 }
 
 // movePrimary requests the handover and polls the ring until it completes. It prints progress to stderr.
-func (a *app) movePrimary(ctx context.Context, partition int, to string) (*moved, error) {
-	body, err := json.Marshal(map[string]any{"partition": partition, "to": to})
-	if err != nil {
-		return nil, err
-	}
+func (a *app) movePrimary(ctx context.Context, admin *client.Admin, partition int, to string) (*moved, error) {
 	began := time.Now()
 	var asked time.Time
 	m := &moved{Partition: partition, To: to}
 	said := ""
 	for {
 		if now := time.Now(); now.Sub(asked) >= moveAsks {
-			if m.From, err = a.askMove(ctx, body, m.From); err != nil {
+			if err := m.request(ctx, admin); err != nil {
 				return nil, err
 			}
 			asked = now
 		}
-		ring, err := a.strongRing(ctx)
+		ring, err := admin.Ring(ctx)
 		if err != nil && ctx.Err() == nil {
 			return nil, err
 		}
-		if ring != nil && partition < len(ring.Partitions) {
-			if p := &ring.Partitions[partition]; p.Strong != nil {
-				if p.primary() == to && p.Strong.Active {
-					m.Epoch, m.TookMS = p.Strong.Epoch, time.Since(began).Milliseconds()
-					return m, nil
-				}
-				if now := fmt.Sprintf("epoch %d, primary %s, %s", p.Strong.Epoch, p.primary(), activeText(p.Strong.Active)); now != said {
-					said = now
-					fmt.Fprintf(a.stderr, "partition %d: %s\n", partition, now)
-				}
+		if p := strongPartition(ring, partition); p != nil {
+			if orEmpty(p.Primary) == to && p.Strong.Active {
+				m.Epoch = p.Strong.Epoch
+				m.TookMS = time.Since(began).Milliseconds()
+				return m, nil
+			}
+			state := fmt.Sprintf("epoch %d, primary %s, %s", p.Strong.Epoch, orEmpty(p.Primary), activeText(p.Strong.Active))
+			if state != said {
+				said = state
+				fmt.Fprintf(a.stderr, "partition %d: %s\n", partition, state)
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return nil, &coded{exitUnavailable, fmt.Errorf("node %s is not yet the primary of partition %d (%s); the handover may still complete: %w", to, partition, said, ctx.Err())}
+			err := fmt.Errorf("node %s is not yet the primary of partition %d (%s); the handover may still complete: %w",
+				to, partition, said, ctx.Err())
+			return nil, &coded{exitUnavailable, err}
 		case <-time.After(movePoll):
 		}
 	}
+}
+
+// strongPartition returns a partition, or nil if there is no ring or the partition has no strong configuration.
+func strongPartition(ring *client.Document[protocol.Ring], id int) *protocol.RingPartition {
+	if ring == nil || id >= len(ring.Body.Partitions) || ring.Body.Partitions[id].Strong == nil {
+		return nil
+	}
+	return &ring.Body.Partitions[id]
 }
 
 func activeText(active bool) string {
@@ -287,21 +263,17 @@ func activeText(active bool) string {
 	return "taking over"
 }
 
-// askMove sends the request and returns the node that was primary when it was first sent.
-func (a *app) askMove(ctx context.Context, body []byte, from string) (string, error) {
-	r, err := a.ask(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/cluster/primaries", Body: body, Header: http.Header{"Content-Type": {"application/json"}}, Write: true, Repeat: true})
-	var problem *rest.Problem
+// request asks for the handover, and notes which node was primary when it was first asked for.
+func (m *moved) request(ctx context.Context, admin *client.Admin) error {
+	doc, err := admin.MovePrimary(ctx, m.Partition, m.To)
+	accepted := m.From != ""
 	switch {
-	case errors.As(err, &problem) && problem.Status >= 500 && from != "":
-		return from, nil // the first request was accepted; an election may be in progress
+	case accepted && connect.Status(err) >= http.StatusInternalServerError: // an election may be in progress
+		return nil
 	case err != nil:
-		return "", err
-	case from != "":
-		return from, nil
+		return err
+	case !accepted:
+		m.From = orEmpty(doc.Body.From)
 	}
-	var d struct {
-		From string `json:"from"`
-	}
-	_, err = decode(r.Body, &d)
-	return strings.TrimSpace(d.From), err
+	return nil
 }

@@ -2,31 +2,19 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"math"
-	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/internal/access"
 	"github.com/quoratedb/quorate/protocol"
 )
-
-type tokenRow struct {
-	Name        string        `json:"name"`
-	Allow       []string      `json:"allow"`
-	Limits      access.Limits `json:"limits"`
-	Certificate bool          `json:"certificate"`
-	ExpiresMS   int64         `json:"expires_ms,omitempty"`
-	Secret      string        `json:"secret,omitempty"`
-}
 
 func newToken(a *app) *cobra.Command {
 	return group("token", "Create, list and revoke the tokens of clients", newTokenCreate(a), newTokenList(a), newTokenRevoke(a))
@@ -47,7 +35,7 @@ move the clients to it, and revoke the first.`
 
 // tokenOptions holds the flags of "token create".
 type tokenOptions struct {
-	tokenRow
+	protocol.TokenRequest
 	like, expires   string
 	requests, bytes float64
 }
@@ -55,11 +43,11 @@ type tokenOptions struct {
 func newTokenCreate(a *app) *cobra.Command {
 	var o tokenOptions
 	c := &cobra.Command{Use: "create NAME", Short: "Create a token and print its secret", Long: tokenCreateHelp, Args: cobra.ExactArgs(1),
-		Example: "  quorate --trust pki/admin token create billing --allow read,write:invoices/2026/ --allow read:rates --expires 90d",
-		RunE: func(c *cobra.Command, args []string) error {
-			o.Name = args[0]
-			return a.createToken(c.Context(), o)
-		}}
+		Example: "  quorate --trust pki/admin token create billing --allow read,write:invoices/2026/ --allow read:rates --expires 90d"}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
+		o.Name = args[0]
+		return a.createToken(ctx, admin, o)
+	})
 	f := c.Flags()
 	f.StringArrayVar(&o.Allow, "allow", nil, "a rule, such as read,write:invoices/2026/; may be repeated")
 	f.StringVar(&o.expires, "expires", "", "time until the token expires, such as 90d or 12h (default: never)")
@@ -82,32 +70,27 @@ func newTokenCreate(a *app) *cobra.Command {
 	return c
 }
 
-func (a *app) createToken(ctx context.Context, o tokenOptions) error {
+func (a *app) createToken(ctx context.Context, admin *client.Admin, o tokenOptions) error {
 	ttl, err := parseLifetime("--expires", o.expires)
 	if err != nil {
 		return err
 	}
-	o.Limits.Requests, o.Limits.Bytes = wholeLimit(o.requests), wholeLimit(o.bytes)
+	o.TTLMS = ttl.Milliseconds()
+	o.Limits.Requests = wholeLimit(o.requests)
+	o.Limits.Bytes = wholeLimit(o.bytes)
 	if o.like != "" {
-		if err := a.copyToken(ctx, o.like, &o.tokenRow); err != nil {
+		if err := copyToken(ctx, admin, o.like, &o.TokenRequest); err != nil {
 			return err
 		}
 	}
 	if len(o.Allow) == 0 {
 		return usagef("a token needs at least one --allow, or --like")
 	}
-	body, err := json.Marshal(struct {
-		tokenRow
-		TTLMS int64 `json:"ttl_ms"`
-	}{o.tokenRow, ttl.Milliseconds()})
+	doc, err := admin.CreateToken(ctx, o.TokenRequest)
 	if err != nil {
 		return err
 	}
-	var made tokenRow
-	doc, err := a.read(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/tokens", Body: body, Write: true}, &made)
-	if err != nil {
-		return err
-	}
+	made := &doc.Body
 	line := made.Secret + "\n"
 	if made.Certificate {
 		line = ""
@@ -115,7 +98,7 @@ func (a *app) createToken(ctx context.Context, o tokenOptions) error {
 	} else {
 		fmt.Fprintf(a.stderr, "token %s created; its secret cannot be shown again\n", made.Name)
 	}
-	return a.show(view{doc: doc, table: func() string { return line }, raw: func(w io.Writer) error {
+	return a.show(view{doc: doc.JSON, table: func() string { return line }, raw: func(w io.Writer) error {
 		_, err := io.WriteString(w, line)
 		return err
 	}})
@@ -141,12 +124,12 @@ func parseLifetime(flag, text string) (time.Duration, error) {
 	return d, nil
 }
 
-func (a *app) copyToken(ctx context.Context, name string, to *tokenRow) error {
-	_, all, err := a.tokens(ctx)
+func copyToken(ctx context.Context, admin *client.Admin, name string, to *protocol.TokenRequest) error {
+	doc, err := admin.Tokens(ctx)
 	if err != nil {
 		return err
 	}
-	for _, t := range all {
+	for _, t := range doc.Body.Tokens {
 		if t.Name == name {
 			to.Allow, to.Limits = t.Allow, t.Limits
 			return nil
@@ -155,31 +138,23 @@ func (a *app) copyToken(ctx context.Context, name string, to *tokenRow) error {
 	return &coded{exitNotFound, fmt.Errorf("--like: there is no token %s", printable(name))}
 }
 
-func (a *app) tokens(ctx context.Context) (json.RawMessage, []tokenRow, error) {
-	var body struct {
-		Tokens []tokenRow `json:"tokens"`
-	}
-	doc, err := a.read(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/tokens"}, &body)
-	return doc, body.Tokens, err
-}
-
 func newTokenList(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "list", Short: "List the tokens with their rules and limits", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		doc, all, err := a.tokens(c.Context())
+	c := &cobra.Command{Use: "list", Short: "List the tokens with their rules and limits", Args: cobra.NoArgs}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
+		doc, err := admin.Tokens(ctx)
 		if err != nil {
 			return err
 		}
-		g, rows := grid{head: []string{"name", "kind", "expires", "limits", "allow"}}, []any{}
-		for _, t := range all {
+		g := grid{head: []string{"name", "kind", "expires", "limits", "allow"}}
+		for _, t := range doc.Body.Tokens {
 			kind := "secret"
 			if t.Certificate {
 				kind = "certificate"
 			}
 			g.add(t.Name, kind, expiryText(t.ExpiresMS), limitsText(t.Limits), strings.Join(t.Allow, " "))
-			rows = append(rows, t)
 		}
-		return a.show(view{doc: doc, rows: rows, table: g.String, raw: g.raw})
-	}}
+		return a.show(view{doc: doc.JSON, rows: rowsAt(doc.JSON, "tokens"), table: g.String, raw: g.raw})
+	})
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -195,7 +170,7 @@ func expiryText(ms int64) string {
 	return at.Format(time.RFC3339)
 }
 
-func limitsText(l access.Limits) string {
+func limitsText(l protocol.TokenLimits) string {
 	var parts []string
 	if l.Requests != 0 {
 		parts = append(parts, fmt.Sprint(l.Requests, " requests/s"))
@@ -213,16 +188,17 @@ func limitsText(l access.Limits) string {
 }
 
 func newTokenRevoke(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token, also on open connections", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
+	c := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token, also on open connections", Args: cobra.ExactArgs(1)}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
 		if protocol.WellFormedSecret(args[0]) {
 			return usagef("give the token's name, not its secret")
 		}
-		_, err := a.ask(c.Context(), rest.Request{Method: http.MethodDelete, Path: "/v1/tokens/" + url.PathEscape(args[0]), Write: true})
-		if err == nil {
-			fmt.Fprintf(a.stderr, "token %s revoked\n", printable(args[0]))
+		if err := admin.RevokeToken(ctx, args[0]); err != nil {
+			return err
 		}
-		return err
-	}}
+		fmt.Fprintf(a.stderr, "token %s revoked\n", printable(args[0]))
+		return nil
+	})
 	a.clientFlags(c, asTable)
 	return c
 }

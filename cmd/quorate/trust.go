@@ -1,18 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"math"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 func newTrust(a *app) *cobra.Command {
@@ -20,19 +22,11 @@ func newTrust(a *app) *cobra.Command {
 		newTrustCreate(a), newTrustAdd(a), newTrustRenew(a), newTrustRotate(a), newTrustStatus(a), newTrustRequire(a))
 }
 
-// trustRow is the part of a node in /v1/cluster that concerns trust.
+// trustRow is what "trust status" prints about a node.
 type trustRow struct {
-	Name    string `json:"name"`
-	Version string `json:"version,omitempty"` // empty if the node did not answer
-	Trust   *struct {
-		Certificate string    `json:"certificate"`
-		Expires     time.Time `json:"expires"`
-		Issuer      string    `json:"issuer"`
-		Authorities []string  `json:"authorities"`
-		GossipKeys  []string  `json:"gossip_keys"`
-		PlainPeers  []string  `json:"plain_peers,omitempty"`
-		Problem     string    `json:"problem,omitempty"`
-	} `json:"trust,omitempty"`
+	Name    string              `json:"name"`
+	Version string              `json:"version,omitempty"` // empty if the node did not answer
+	Trust   *protocol.NodeTrust `json:"trust,omitempty"`
 }
 
 type trustDoc struct {
@@ -45,26 +39,30 @@ func newTrustStatus(a *app) *cobra.Command {
 	c := &cobra.Command{Use: "status", Short: "Show each node's certificate, authorities and gossip keys", Args: cobra.NoArgs,
 		Long: `Show what each node has loaded from its trust directory. Certificates and keys appear as
 fingerprints; a node sends with the first of its gossip keys. The warnings below the table name
-nodes that differ from the others, cannot use their files, or expire within 30 days.`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			_, raw, err := a.clusterDoc(c.Context())
-			if err != nil {
-				return err
+nodes that differ from the others, cannot use their files, or expire within 30 days.`}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
+		status, err := admin.Status(ctx)
+		if err != nil {
+			return err
+		}
+		d := trustDoc{
+			Mode:  cmp.Or(status.Body.TrustMode, protocol.TrustOff), // there is no mode before there is a ring
+			Nodes: []trustRow{},
+		}
+		for _, n := range status.Body.Nodes {
+			d.Nodes = append(d.Nodes, trustRow{Name: n.Name, Version: n.Version, Trust: n.Trust})
+		}
+		g := d.grid(time.Now())
+		d.Warnings = d.warnings(time.Now())
+		table := func() string {
+			text := "trust mode: " + printable(d.Mode) + "\n\n" + g.String()
+			for _, w := range d.Warnings {
+				text += "warning: " + printable(w) + "\n"
 			}
-			d := trustDoc{Mode: "off"} // older builds do not say
-			if _, err := decode(raw, &d); err != nil {
-				return err
-			}
-			g := d.grid(time.Now())
-			d.Warnings = d.warnings(time.Now())
-			return a.show(view{doc: d, raw: g.raw, table: func() string {
-				text := "trust mode: " + printable(d.Mode) + "\n\n" + g.String()
-				for _, w := range d.Warnings {
-					text += "warning: " + printable(w) + "\n"
-				}
-				return text
-			}})
-		}}
+			return text
+		}
+		return a.show(view{doc: d, table: table, raw: g.raw})
+	})
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -134,36 +132,29 @@ undone. It is refused while a node is down or still speaks plain. It does not ch
 those without TLS and credentials are refused from then on.
 
 Until then, anybody who reached the peer port could act as a node. The command therefore ends
-by naming the tokens that stay valid. Revoke any that you did not create.`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			req, err := jsonRequest(http.MethodPost, "/v1/cluster/trust", map[string]string{"mode": "require"})
-			if err != nil {
-				return err
-			}
-			req.Repeat = true
-			var d struct {
-				Mode string `json:"mode"`
-			}
-			doc, err := a.read(c.Context(), req, &d)
-			if err != nil {
-				return err
-			}
-			a.noteTokens(c.Context())
-			var g grid
-			g.add("trust mode:", d.Mode)
-			return a.show(view{doc: doc, table: g.String, raw: g.raw})
-		}}
+by naming the tokens that stay valid. Revoke any that you did not create.`}
+	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
+		doc, err := admin.RequireTrust(ctx)
+		if err != nil {
+			return err
+		}
+		a.noteTokens(ctx, admin)
+		var g grid
+		g.add("trust mode:", doc.Body.Mode)
+		return a.show(view{doc: doc.JSON, table: g.String, raw: g.raw})
+	})
 	a.clientFlags(c, asTable)
 	return c
 }
 
 // noteTokens names the cluster's tokens on standard error.
-func (a *app) noteTokens(ctx context.Context) {
-	_, all, err := a.tokens(ctx)
+func (a *app) noteTokens(ctx context.Context, admin *client.Admin) {
+	doc, err := admin.Tokens(ctx)
 	if err != nil {
 		fmt.Fprintf(a.stderr, "check \"quorate token list\" for tokens that you did not create; it failed just now: %v\n", err)
+		return
 	}
-	for _, t := range all {
+	for _, t := range doc.Body.Tokens {
 		fmt.Fprintf(a.stderr, "token %s stays valid: it allows %s\n", t.Name, printable(strings.Join(t.Allow, " ")))
 	}
 }

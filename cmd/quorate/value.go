@@ -2,16 +2,17 @@ package main
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
-	"net/http"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
 )
 
-// sibling is one of a key's concurrent values.
+// sibling is one of the values that "quorate get" prints. A single value has no HLC.
 type sibling struct {
 	ETag        string `json:"etag"`
 	ContentType string `json:"content_type"`
@@ -32,42 +33,75 @@ type readResult struct {
 	TTL         string `json:"ttl,omitempty"` // the time that the value has left
 }
 
-// readHeaders builds a result from the headers of a read reply.
-func readHeaders(key string, h http.Header) readResult {
-	return readResult{Key: key, ETag: h.Get("ETag"), Siblings: []sibling{}, Context: h.Get("Quorate-Context"), Receipt: h.Get("Quorate-Receipt"), Node: h.Get("Quorate-Served-By"),
-		Consistency: h.Get("Quorate-Consistency"), Stale: h.Get("Quorate-Stale"), TTL: h.Get("Quorate-TTL")}
+// describeRead returns what a read says about a key, apart from its values.
+func describeRead(key string, v *client.Value) readResult {
+	res := readResult{
+		Key:         key,
+		ETag:        string(v.ETag),
+		Siblings:    []sibling{},
+		Context:     string(v.Context),
+		Receipt:     receiptText(v.Receipt),
+		Node:        v.Node,
+		Consistency: v.Level,
+		Stale:       staleText(v.Stale, v.Applied),
+	}
+	if v.TTL != 0 {
+		res.TTL = fmt.Sprint(v.TTL.Milliseconds(), "ms")
+	}
+	return res
+}
+
+// staleText says which state of its partition a stale read reflects.
+func staleText(stale bool, applied uint64) string {
+	if !stale {
+		return ""
+	}
+	return fmt.Sprint("applied=", applied)
+}
+
+// showRead prints the result of a read: one value, siblings, or what is known about a missing key.
+func (a *app) showRead(key string, v *client.Value, err error) error {
+	if conflict, ok := errors.AsType[*client.SiblingsError](err); ok {
+		return a.showSiblings(key, conflict)
+	}
+	if e, ok := errors.AsType[*client.Error](err); ok && e.Absent != nil {
+		return a.showAbsent(key, e)
+	}
+	if err != nil {
+		return err
+	}
+	res := describeRead(key, v)
+	res.Siblings = []sibling{{ETag: res.ETag, ContentType: v.ContentType, Value: v.Data}}
+	return a.show(view{doc: res, table: res.table, raw: a.rawValue(&res)})
+}
+
+func (a *app) showSiblings(key string, conflict *client.SiblingsError) error {
+	res := describeRead(key, &client.Value{
+		ETag:    conflict.ETag,
+		Context: conflict.Context,
+		Receipt: conflict.Receipt,
+		Node:    conflict.Node,
+	})
+	for _, s := range conflict.Siblings {
+		res.Siblings = append(res.Siblings, sibling{
+			ETag:        string(s.ETag),
+			ContentType: s.ContentType,
+			Value:       s.Data,
+			HLC:         strconv.FormatUint(s.Stamp, 10),
+		})
+	}
+	return a.show(view{doc: res, table: res.table, raw: a.rawValue(&res)})
 }
 
 // showAbsent prints the metadata of a missing key, in particular the context for a later write. It returns
-// p, so that the exit code tells scripts that the key was not found.
-func (a *app) showAbsent(key string, p *rest.Problem) error {
-	res := readHeaders(key, p.Header)
-	if err := a.show(view{doc: res, table: res.table, raw: func(io.Writer) error { return nil }}); err != nil {
+// notFound, so that the exit code tells scripts that the key was not found.
+func (a *app) showAbsent(key string, notFound *client.Error) error {
+	res := describeRead(key, notFound.Absent)
+	nothing := func(io.Writer) error { return nil }
+	if err := a.show(view{doc: res, table: res.table, raw: nothing}); err != nil {
 		return err
 	}
-	return p
-}
-
-// showValue prints what a read returned: one value, or siblings.
-func (a *app) showValue(key string, r *rest.Reply) error {
-	h := r.Header
-	res := readHeaders(key, h)
-	if rest.Siblings(r.Status, h) {
-		var body struct {
-			Siblings []sibling `json:"siblings"`
-			Context  string    `json:"context"`
-		}
-		if _, err := decode(r.Body, &body); err != nil {
-			return err
-		}
-		res.Siblings = body.Siblings
-		if body.Context != "" {
-			res.Context = body.Context
-		}
-	} else {
-		res.Siblings = []sibling{{ETag: h.Get("ETag"), ContentType: h.Get("Content-Type"), Value: r.Body}}
-	}
-	return a.show(view{doc: res, table: res.table, raw: a.rawValue(&res)})
+	return notFound
 }
 
 func (r *readResult) table() string {

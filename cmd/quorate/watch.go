@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"unicode/utf8"
 
@@ -61,36 +60,28 @@ line, and includes the cursors from which --cursor continues.`,
 }
 
 func (w *watching) run(ctx context.Context) error {
-	a := w.a
-	nodes, err := a.client()
+	nodes, err := w.a.nodes()
 	if err != nil {
 		return err
 	}
-	c, err := client.New(client.Config{Endpoints: nodes.Addrs, NoOwnerRouting: true, Timeout: a.timeout, Trust: a.trust, Token: a.creds.Secret()})
+	// A watch has its own rules for choosing and leaving a node.
+	cfg := nodes.Config()
+	cfg.Failover = nil
+	cfg.Describe = nil
+	cfg.NoOwnerRouting = true
+	c, err := w.a.open(cfg)
 	if err != nil {
 		return err
 	}
-	defer c.Close()
 	for e, err := range c.Bucket(w.bucket).Watch(ctx, w.options) {
 		if err == nil {
-			err = errors.Join(w.print(&e), c.SetToken(a.creds.Secret())) // the token file may have changed
+			err = w.print(&e)
 		}
 		if err != nil && ctx.Err() == nil {
-			return watchError(err)
+			return err
 		}
 	}
 	return nil
-}
-
-// watchError gives a client's error its exit code.
-func watchError(err error) error {
-	for _, c := range []coded{{exitNotFound, client.ErrBucketNotFound}, {exitUsage, client.ErrInvalid}, {exitAuth, client.ErrUnauthenticated},
-		{exitAuth, client.ErrPermissionDenied}, {exitUnavailable, client.ErrUnavailable}, {exitUnavailable, client.ErrTimeout}} {
-		if errors.Is(err, c.err) {
-			return &coded{c.code, err}
-		}
-	}
-	return err
 }
 
 // printHealth says on standard error if an event changes the watch's health, and reports whether it does.
@@ -122,17 +113,18 @@ func (w *watching) print(e *client.Event) error {
 	if a.output == asJSON || a.output == asNDJSON {
 		return json.NewEncoder(a.stdout).Encode(line)
 	}
-	text, row := string(e.Kind), listRow{Key: line.Key, Key64: line.Key64}
+	text := string(e.Kind)
+	key := printable(keyText(line.Key, line.Key64))
 	switch {
 	case e.Kind == client.EventProgress:
 		return nil
 	case e.Key == "":
 	case e.Siblings > 1:
-		text = fmt.Sprintf("%-6s  %s  (%d siblings)", text, printable(row.name()), e.Siblings)
+		text = fmt.Sprintf("%-6s  %s  (%d siblings)", text, key, e.Siblings)
 	case e.Data != nil:
-		text = fmt.Sprintf("%-6s  %s  %s", text, printable(row.name()), printable(valueText(e.Data)))
+		text = fmt.Sprintf("%-6s  %s  %s", text, key, printable(valueText(e.Data)))
 	default:
-		text = fmt.Sprintf("%-6s  %s", text, printable(row.name()))
+		text = fmt.Sprintf("%-6s  %s", text, key)
 	}
 	_, err := fmt.Fprintln(a.stdout, text)
 	return err

@@ -60,16 +60,35 @@ type answer struct {
 	body          []byte // of control requests
 }
 
-// newHTTP keeps conns connections to each node. Redirects are not followed.
-func newHTTP(conns int) *http.Client {
+// newHTTP keeps a connection to each node for each of o's clients. Redirects are not followed.
+func newHTTP(o *Options) *http.Client {
+	transport := &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+		TLSClientConfig:     o.TLS,
+		MaxIdleConnsPerHost: o.Clients,
+		DisableCompression:  true,
+	}
 	return &http.Client{
-		Transport: httpsent.Transport{Transport: &http.Transport{
-			DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
-			MaxIdleConnsPerHost: conns,
-			DisableCompression:  true,
-		}},
+		Transport:     withToken{httpsent.Transport{Transport: transport}, o.Token},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+}
+
+// withToken adds a token to requests over TLS.
+type withToken struct {
+	httpsent.Transport
+	token func() string // may be nil
+}
+
+func (t withToken) RoundTrip(req *http.Request) (*http.Response, error) {
+	if t.token == nil || req.URL.Scheme != "https" {
+		return t.Transport.RoundTrip(req)
+	}
+	if secret := t.token(); secret != "" {
+		req = req.Clone(req.Context()) // a RoundTripper must not change its argument
+		req.Header.Set("Authorization", "Bearer "+secret)
+	}
+	return t.Transport.RoundTrip(req)
 }
 
 // send makes one attempt at one node.

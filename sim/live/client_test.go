@@ -20,7 +20,7 @@ func TestALostDeleteIsUnknown(t *testing.T) {
 		}
 	}))
 	defer srv.Close()
-	hc, s := newHTTP(1), server{base: srv.URL}
+	hc, s := newHTTP(&Options{Clients: 1}), server{base: srv.URL}
 	if a := send(t.Context(), hc, s, &request{method: http.MethodGet, path: "/", timeout: time.Second}); a.outcome != check.OK {
 		t.Fatalf("%+v", a)
 	}

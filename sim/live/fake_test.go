@@ -161,7 +161,7 @@ func TestWhatAnAnswerMeans(t *testing.T) {
 	}))
 	defer srv.Close()
 	defer close(hang)
-	hc := newHTTP(1)
+	hc := newHTTP(&Options{Clients: 1})
 	for _, c := range []struct {
 		method string
 		status int

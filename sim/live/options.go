@@ -1,9 +1,9 @@
 package live
 
 import (
+	"crypto/tls"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -29,8 +29,10 @@ type Options struct {
 	Workloads []string // names from Workloads(); nil: all
 	Clients   int
 	Rate      float64 // operations per second, across all clients
-	// HTTP, if set, is the client for Addrs.
-	HTTP *http.Client
+	// TLS, if not nil, is for https addresses in Addrs.
+	TLS *tls.Config
+	// Token, if not nil, returns the secret to send to https addresses, or "".
+	Token func() string
 	// Addrs lists the API addresses (http://host:port) of an existing cluster to check without faults. The
 	// run creates its own buckets and deletes them if it passes.
 	Addrs []string

@@ -66,7 +66,7 @@ func Run(ctx context.Context, o Options) (report *Report, err error) {
 	if o.Talk == nil {
 		o.Talk = io.Discard
 	}
-	r := &run{o: &o, id: fmt.Sprintf("%06x", rand.Uint32N(1<<24)), http: cmp.Or(o.HTTP, newHTTP(o.Clients)), history: newHistory()}
+	r := &run{o: &o, id: fmt.Sprintf("%06x", rand.Uint32N(1<<24)), http: newHTTP(&o), history: newHistory()}
 	temporary := o.Dir == ""
 	r.dir, err = workDir(o.Dir)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net/http"
 	"path"
 	"strings"
@@ -15,7 +16,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/internal/testing/testcluster"
 	"github.com/quoratedb/quorate/node"
 	"github.com/quoratedb/quorate/node/snapshot"
@@ -26,7 +28,8 @@ import (
 type rig struct {
 	*testing.T
 	ctx    context.Context
-	client *rest.Client
+	url    string // of the node
+	client *client.Client
 	store  Store
 }
 
@@ -38,8 +41,9 @@ func newRig(t *testing.T) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t, t.Context(), &rest.Client{Addrs: c.Endpoints, HTTP: rest.NewHTTP(Workers, nil), Timeout: 20 * time.Second}, Dir(t.TempDir())}
-	t.Cleanup(func() { r.client.HTTP.CloseIdleConnections(); r.must(c.Stop()) })
+	r := &rig{T: t, ctx: t.Context(), url: c.Endpoints[0], store: Dir(t.TempDir())}
+	t.Cleanup(func() { r.must(c.Stop()) })
+	r.client = r.open(r.url)
 	r.do("POST", "/v1/buckets", `{"name":"e"}`)
 	r.do("POST", "/v1/buckets", `{"name":"s","mode":"strong"}`)
 	for i := range 20 {
@@ -55,17 +59,48 @@ func (r *rig) must(err error) {
 	}
 }
 
-func (r *rig) job() *Job { return &Job{Store: r.store, Client: r.client, Note: r.Logf} }
+const requestTimeout = 20 * time.Second
 
-// do returns the response's body, or "absent".
+func (r *rig) open(url string) *client.Client {
+	c, err := connect.Nodes{Addrs: []string{url}, Timeout: requestTimeout}.Open()
+	r.must(err)
+	r.Cleanup(func() { r.must(c.Close()) })
+	return c
+}
+
+func (r *rig) job() *Job {
+	return &Job{Store: r.store, Client: r.client, Timeout: requestTimeout, Note: r.Logf}
+}
+
+// do sends a request as any other HTTP client would, and returns the response's body, or "absent". It repeats the
+// request while the node is unavailable.
 func (r *rig) do(method, path, body string) string {
 	r.Helper()
-	text, err := r.job().do(r.ctx, method, path, "application/json", []byte(body))
-	if p, ok := errors.AsType[*rest.Problem](err); ok && p.Status == http.StatusNotFound {
-		return "absent"
+	for end := time.Now().Add(patience); ; <-time.After(pauseMin) {
+		status, text := r.send(method, path, body)
+		switch {
+		case status < http.StatusBadRequest:
+			return text
+		case status == http.StatusNotFound:
+			return "absent"
+		case status < http.StatusServiceUnavailable || time.Now().After(end):
+			r.Fatalf("%s %s: status %d: %s", method, path, status, text)
+		}
 	}
+}
+
+func (r *rig) send(method, path, body string) (status int, text string) {
+	req, err := http.NewRequestWithContext(r.ctx, method, r.url+path, strings.NewReader(body))
 	r.must(err)
-	return string(text)
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Quorate-Timeout", requestTimeout.String())
+	req.Close = true
+	resp, err := http.DefaultClient.Do(req)
+	r.must(err)
+	defer resp.Body.Close()
+	reply, err := io.ReadAll(resp.Body)
+	r.must(err)
+	return resp.StatusCode, string(reply)
 }
 
 func (r *rig) each(method, key, body string) {

@@ -12,8 +12,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Workers is the number of parts in progress at a time, and so of requests.
@@ -34,7 +36,9 @@ const (
 // Job is one run of a backup, check, restore or prune. Its counters may be read while it runs.
 type Job struct {
 	Store  Store
-	Client *rest.Client // Check and Prune need none
+	Client *client.Client // Check and Prune need none
+	// Timeout is that of one request of Client. A failure after half of it counts as a sign of overload.
+	Timeout time.Duration
 	// Note tells the operator something, in one line. It must be safe for concurrent use.
 	Note func(format string, args ...any)
 	// SaveEvery is the least time between two records of progress.
@@ -51,24 +55,15 @@ type Job struct {
 	batch   batchSize
 }
 
-// do makes a request that may be repeated, until it succeeds, is refused or patience runs out.
-func (j *Job) do(ctx context.Context, method, path, contentType string, body []byte) (reply []byte, err error) {
-	err = j.retry(ctx, func() error {
-		reply, err = j.doOnce(ctx, method, path, contentType, body)
-		return err
-	})
-	return reply, err
-}
-
-// doOnce asks each node at most once.
-func (j *Job) doOnce(ctx context.Context, method, path, contentType string, body []byte) ([]byte, error) {
-	reply, err := j.Client.Do(ctx, rest.Request{Method: method, Path: path, Body: body, Header: http.Header{"Content-Type": {contentType}}})
+// call sends one message, and asks each node at most once.
+func (j *Job) call(ctx context.Context, bucket string, call snapshot.Call, m *snapshot.Message) ([]byte, error) {
+	request := m.Encode()
+	reply, err := j.Client.Admin().BackupCall(ctx, bucket, string(call), request)
 	if err != nil {
 		return nil, err
 	}
-	j.reached.Store(true)
-	j.Traffic.Add(int64(len(body) + len(reply.Body)))
-	return reply.Body, nil
+	j.Traffic.Add(int64(len(request) + len(reply)))
+	return reply, nil
 }
 
 // retry calls attempt until it succeeds, is refused or patience runs out.
@@ -78,7 +73,11 @@ func (j *Job) retry(ctx context.Context, attempt func() error) error {
 	noted := false
 	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
 		err := attempt()
-		if err == nil || !j.passes(err) {
+		if err == nil {
+			j.reached.Store(true)
+			return nil
+		}
+		if !j.passes(err) {
 			return err
 		}
 		gaveUp := j.gaveUp.Load()
@@ -104,18 +103,23 @@ func (j *Job) retry(ctx context.Context, attempt func() error) error {
 
 // passes reports whether waiting may help against err. It does not against a wrong address.
 func (j *Job) passes(err error) bool {
-	if p, ok := errors.AsType[*rest.Problem](err); ok {
+	if p, ok := connect.Refusal(err); ok {
 		wrongAddress := p.Status == http.StatusNotFound && !j.reached.Load()
 		return p.Retryable && !wrongAddress
 	}
-	return j.reached.Load() && (errors.As(err, new(*rest.Unreachable)) || errors.As(err, new(*rest.Lost)))
+	return j.reached.Load() && errors.Is(err, client.ErrNoResponse)
 }
 
 func (j *Job) source(ctx context.Context) (*snapshot.Source, error) {
-	body, err := j.do(ctx, http.MethodGet, "/v1/snapshots", "application/json", nil)
+	var body []byte
+	err := j.retry(ctx, func() (err error) {
+		body, err = j.Client.Admin().BackupSource(ctx)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
+	j.Traffic.Add(int64(len(body)))
 	s := &snapshot.Source{}
 	if err := json.Unmarshal(body, s); err != nil || s.Partitions < 1 {
 		return nil, errors.New("the reply to /v1/snapshots does not describe a cluster")
@@ -123,12 +127,18 @@ func (j *Job) source(ctx context.Context) (*snapshot.Source, error) {
 	return s, nil
 }
 
-func (j *Job) sendJSON(ctx context.Context, method, path string, v any) error {
-	body, err := json.Marshal(v)
-	if err == nil {
-		_, err = j.do(ctx, method, path, "application/json", body)
-	}
-	return err
+func (j *Job) createBucket(ctx context.Context, settings protocol.BucketSettings) error {
+	return j.retry(ctx, func() error {
+		_, err := j.Client.Admin().CreateBucket(ctx, settings)
+		return err
+	})
+}
+
+func (j *Job) updateBucket(ctx context.Context, name string, settings protocol.BucketSettings) error {
+	return j.retry(ctx, func() error {
+		_, err := j.Client.Admin().UpdateBucket(ctx, name, settings)
+		return err
+	})
 }
 
 // caller returns the snapshot.Copy.Call for a bucket.
@@ -138,8 +148,12 @@ func (j *Job) caller(ctx context.Context, bucket string) func(snapshot.Call, *sn
 			reply, _, err := j.callWithRecords(ctx, bucket, call, *m) // the response to a Read may have only the first keys
 			return reply, err
 		}
-		body, err := j.do(ctx, http.MethodPost, callPath(bucket, call), octets, m.Encode())
-		if hasStatus(err, http.StatusConflict) {
+		var body []byte
+		err := j.retry(ctx, func() (err error) {
+			body, err = j.call(ctx, bucket, call, m)
+			return err
+		})
+		if connect.Status(err) == http.StatusConflict {
 			return nil, snapshot.ErrRestart
 		}
 		if err != nil {
@@ -149,17 +163,6 @@ func (j *Job) caller(ctx context.Context, bucket string) func(snapshot.Call, *sn
 	}
 }
 
-const octets = "application/octet-stream"
-
-func callPath(bucket string, call snapshot.Call) string {
-	return fmt.Sprintf("/v1/snapshots/%s/%s", bucket, call)
-}
-
-func hasStatus(err error, status int) bool {
-	p, ok := errors.AsType[*rest.Problem](err)
-	return ok && p.Status == status
-}
-
 // callWithRecords makes a call with as many of m's first records as get through, and returns their number. It fails
 // with status 413 only if the first record alone is too large.
 func (j *Job) callWithRecords(ctx context.Context, bucket string, call snapshot.Call, m snapshot.Message) (*snapshot.Message, int, error) {
@@ -167,9 +170,10 @@ func (j *Job) callWithRecords(ctx context.Context, bucket string, call snapshot.
 	attempt := func() (err error) {
 		m.Records = j.batch.take(m.Records)
 		began := time.Now()
-		body, err = j.doOnce(ctx, http.MethodPost, callPath(bucket, call), octets, m.Encode())
+		body, err = j.call(ctx, bucket, call, &m)
 		// Some proxies close the connection in place of a 413, so a lost reply counts however soon it is lost.
-		overtaxed := errors.As(err, new(*rest.Lost)) || j.passes(err) && time.Since(began) > j.Client.Timeout/2
+		lost := errors.Is(err, client.ErrNoResponse) && !errors.Is(err, client.ErrNoConnection)
+		overtaxed := lost || j.passes(err) && time.Since(began) > j.Timeout/2
 		if err == nil {
 			j.batch.succeeded()
 		} else if overtaxed {
@@ -178,7 +182,7 @@ func (j *Job) callWithRecords(ctx context.Context, bucket string, call snapshot.
 		return err
 	}
 	err := j.retry(ctx, attempt)
-	for hasStatus(err, http.StatusRequestEntityTooLarge) && len(m.Records) > 1 {
+	for connect.Status(err) == http.StatusRequestEntityTooLarge && len(m.Records) > 1 {
 		j.batch.tooLarge(m.Records)
 		err = j.retry(ctx, attempt)
 	}

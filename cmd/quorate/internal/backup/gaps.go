@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
 )
 
 // Gap is something that a job has left out in order to go on with the rest (R9).
@@ -131,6 +131,5 @@ func (j *Job) canGoOn(ctx context.Context, err error) bool {
 
 // bucketIsGone reports whether a node has said that the bucket does not exist. A proxy's 404 does not count.
 func bucketIsGone(err error) bool {
-	p, ok := errors.AsType[*rest.Problem](err)
-	return ok && p.Code == "bucket_not_found"
+	return errors.Is(err, client.ErrBucketNotFound)
 }

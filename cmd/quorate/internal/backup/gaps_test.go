@@ -19,16 +19,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/node/snapshot"
 )
 
 // through returns a job whose requests pass a proxy. before sees each with its body, and returns true if it has answered.
 func (r *rig) through(before func(w http.ResponseWriter, path string, body []byte) bool) *Job {
-	node, err := url.Parse(r.client.Addrs[0])
+	node, err := url.Parse(r.url)
 	r.must(err)
 	proxy := httputil.NewSingleHostReverseProxy(node)
-	proxy.Transport = r.client.HTTP.Transport
+	transport := &http.Transport{}
+	r.Cleanup(transport.CloseIdleConnections)
+	proxy.Transport = transport
 	proxy.ErrorLog = log.New(io.Discard, "", 0) // requests that a job cancels
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		body, _ := io.ReadAll(req.Body) // the node refuses a part of one
@@ -39,7 +41,7 @@ func (r *rig) through(before func(w http.ResponseWriter, path string, body []byt
 	}))
 	r.Cleanup(server.Close)
 	j := r.job()
-	j.Client = &rest.Client{Addrs: []string{server.URL}, HTTP: r.client.HTTP, Timeout: r.client.Timeout}
+	j.Client = r.open(server.URL)
 	return j
 }
 
@@ -118,7 +120,7 @@ func TestABucketThatANodeDoesNotKnowYet(t *testing.T) {
 		t.Errorf("the backup is %+v; %v", m, err)
 	}
 	future := &snapshot.Message{Bucket: m.bucket("new").ID + 1000}
-	if _, err := r.job().doOnce(r.ctx, "POST", callPath("future", snapshot.Scan), octets, future.Encode()); !hasStatus(err, 503) {
+	if _, err := r.job().call(r.ctx, "future", snapshot.Scan, future); connect.Status(err) != 503 {
 		t.Errorf("a node that is behind the bucket's creation answered %v", err)
 	}
 }
@@ -283,4 +285,8 @@ func TestRestoreAdaptsItsBatches(t *testing.T) {
 	})
 	r.must(dropping.Restore(r.ctx, m, targets(m, "3")[:1], false))
 	r.wantEqual(targets(m, "3")[0])
+}
+
+func callPath(bucket string, call snapshot.Call) string {
+	return fmt.Sprintf("/v1/snapshots/%s/%s", bucket, call)
 }

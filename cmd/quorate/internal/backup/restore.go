@@ -11,9 +11,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/snapshot"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // incarnationGap is the range, in microseconds, from which a restore draws its incarnation if the clock is behind.
@@ -207,23 +209,45 @@ func newIncarnation(from *Bucket, own uint64, now time.Time) uint64 {
 // settings, because somebody has chosen them. That is not true of the default bucket.
 func (j *Job) begin(ctx context.Context, src *snapshot.Source, t Target, state hashring.Restore, merge bool) error {
 	old, b := findBucket(src, t.Name), t.From.Bucket
-	change := map[string]any{"restore": state}
+	change := protocol.BucketSettings{Restore: restoreDocument(state)}
 	switch {
 	case old == nil:
 		if b.N = min(b.N, src.Replicas); b.Mode == hashring.Strong {
 			b.N = src.Replicas
 		}
-		b.ID, b.Name, b.Restore = 0, t.Name, state
+		b.Name = t.Name
 		j.fit(&b, t.From, src)
-		return j.sendJSON(ctx, http.MethodPost, "/v1/buckets", b)
+		change = withDefaultsOf(&b, change)
+		change.Name = &b.Name
+		change.Mode = new(string(b.Mode))
+		if b.Conflict != "" {
+			change.Conflict = new(string(b.Conflict))
+		}
+		change.N = &b.N
+		change.Tags = &b.Tags
+		return j.createBucket(ctx, change)
 	case old.Restore == state:
 		return nil
 	case t.Name == hashring.DefaultBucket && !merge:
 		b.Name, b.N = t.Name, old.N
 		j.fit(&b, t.From, src)
-		change["r"], change["w"], change["sloppy"], change["ttl_ms"], change["cache_ms"] = b.R, b.W, b.Sloppy, b.TTLMS, b.CacheMS
+		change = withDefaultsOf(&b, change)
 	}
-	return j.sendJSON(ctx, http.MethodPatch, "/v1/buckets/"+t.Name, change)
+	return j.updateBucket(ctx, t.Name, change)
+}
+
+// withDefaultsOf returns settings with those properties of b that a bucket's owner can change at will.
+func withDefaultsOf(b *snapshot.Bucket, settings protocol.BucketSettings) protocol.BucketSettings {
+	settings.R = &b.R
+	settings.W = &b.W
+	settings.Sloppy = &b.Sloppy
+	settings.TTLMS = &b.TTLMS
+	settings.CacheMS = &b.CacheMS
+	return settings
+}
+
+func restoreDocument(state hashring.Restore) *protocol.BucketRestore {
+	return new(protocol.BucketRestore(state))
 }
 
 // fit replaces an r or w that the cluster is too small for by a majority.
@@ -272,7 +296,7 @@ func (j *Job) fill(ctx context.Context, b *snapshot.Bucket, from *Bucket, state 
 		if _, err := j.bucketOf(ctx, b.Name, state); err != nil {
 			return err
 		}
-		return j.sendJSON(ctx, http.MethodPatch, "/v1/buckets/"+b.Name, map[string]any{"restore": state})
+		return j.updateBucket(ctx, b.Name, protocol.BucketSettings{Restore: restoreDocument(state)})
 	}
 	gaps, err := j.everyPart(ctx, b.Name, n-int(state.Left), n, func(ctx context.Context, p int) error {
 		if err := j.restorePart(ctx, b, from.Parts[p], state.Incarnation, wanted); err != nil {
@@ -345,13 +369,13 @@ func (w *recordWriter) flush(ctx context.Context) error {
 		m := snapshot.Message{Bucket: w.bucket.ID, Incarnation: w.incarnation, Records: rest}
 		_, sent, err := w.job.callWithRecords(ctx, w.bucket.Name, snapshot.Restore, m)
 		switch {
-		case hasStatus(err, http.StatusRequestEntityTooLarge):
+		case connect.Status(err) == http.StatusRequestEntityTooLarge:
 			if len(w.tooLarge) < tooLargeShown {
 				w.tooLarge = append(w.tooLarge, fmt.Errorf("key %q needs a request of about %d bytes; raise the proxy's limit, "+
 					"or give the address of a node: %w", rest[0].Key, rest[0].Size(), err))
 			}
 			rest = rest[1:]
-		case hasStatus(err, http.StatusConflict):
+		case connect.Status(err) == http.StatusConflict:
 			return fmt.Errorf("%w: %w", errSuperseded, err)
 		case err != nil:
 			return err

@@ -243,6 +243,7 @@ func TestInterruptedRunSaysSo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer b.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	r, err := b.Do(ctx)
@@ -260,6 +261,7 @@ func TestProgressIsPrinted(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer b.Close()
 	r, err := b.Do(t.Context())
 	if all := out.String() + b.recent.take(time.Second); err != nil || !strings.Contains(out.String(), "ops/s") || r.Ops > 0 && !strings.Contains(all, " p99 ") {
 		t.Fatalf("got %q, %v", all, err)
@@ -327,24 +329,19 @@ func TestOptionsCheck(t *testing.T) {
 	}
 }
 
-// refuseAndCancel is a transport whose first request fails just as the run is cancelled.
-type refuseAndCancel func()
-
-func (cancel refuseAndCancel) RoundTrip(*http.Request) (*http.Response, error) {
-	cancel()
-	return nil, errors.New("connection refused")
-}
-
 func TestACancelledPreloadReportsTheCancellation(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	_, addrs := newFake(t, 1)
+	f, addrs := newFake(t, 1)
+	f.plant = func(int, *http.Request) plant { // the first request fails just as the run is cancelled
+		cancel()
+		return resetBefore
+	}
 	b, err := New(ctx, quick(addrs))
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.nodes.http.CloseIdleConnections()
-	b.nodes.http.Transport = refuseAndCancel(cancel)
+	defer b.Close()
 	if _, err := b.Do(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, want context.Canceled", err)
 	}

@@ -188,6 +188,7 @@ func run(t *testing.T, o Options) *Report {
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer b.Close()
 	r, err := b.Do(t.Context())
 	if err != nil {
 		t.Fatal(err)

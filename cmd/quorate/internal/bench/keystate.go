@@ -1,11 +1,6 @@
 package bench
 
-import (
-	"encoding/base64"
-	"encoding/json"
-	"fmt"
-	"net/http"
-)
+import "fmt"
 
 // keyState is what the only writer of a key knows about it. Every attempt after acked carried a context
 // that covers acked, so those attempts, and only those, may have overwritten it.
@@ -48,43 +43,10 @@ func (c *keyState) phantom(read []uint64) error {
 	return nil
 }
 
-type siblings struct {
-	Siblings []struct {
-		Value string `json:"value"`
-	} `json:"siblings"`
-}
-
-// values extracts the values from a read reply: none, one, or several siblings.
-func values(a *answer) ([][]byte, error) {
-	switch a.status {
-	case http.StatusOK:
-		return [][]byte{a.body}, nil
-	case http.StatusMultipleChoices, http.StatusConflict: // siblings; other conflicts never get here
-		var s siblings
-		if err := json.Unmarshal(a.body, &s); err != nil {
-			return nil, fmt.Errorf("siblings: %w", err)
-		}
-		out := make([][]byte, 0, len(s.Siblings))
-		for _, v := range s.Siblings {
-			b, err := base64.StdEncoding.DecodeString(v.Value)
-			if err != nil {
-				return nil, fmt.Errorf("siblings: %w", err)
-			}
-			out = append(out, b)
-		}
-		return out, nil
-	}
-	return nil, nil
-}
-
 // numbers returns the sequence numbers of all siblings.
 func numbers(run, key string, size int, a *answer) ([]uint64, error) {
-	vs, err := values(a)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]uint64, 0, len(vs))
-	for _, v := range vs {
+	out := make([]uint64, 0, len(a.values))
+	for _, v := range a.values {
 		seq, err := readValue(run, key, size, v)
 		if err != nil {
 			return nil, err

@@ -1,19 +1,20 @@
-// Package bench implements "quorate bench" and the demo's background load. It sends HTTP requests with
-// retries and can verify that no acknowledged write is lost.
+// Package bench implements "quorate bench" and the demo's background load. It sends requests through the Go
+// client and can verify that no acknowledged write is lost.
 package bench
 
 import (
 	"fmt"
 	"io"
-	"net/http"
 	"time"
+
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Limits on the options, so that a typo cannot exhaust the machine that generates the load.
 const (
 	ConcurrencyMax = 16384
 	KeysMax        = 50_000_000
-	valueSizeMax   = 4 << 20 // the API's hard limit
 	rateMax        = 10_000_000
 )
 
@@ -25,7 +26,8 @@ const (
 
 // Options configures a run. Sizes are in bytes.
 type Options struct {
-	Addrs       []string // base URLs, see rest.ParseAddrs
+	Addrs       []string             // base URLs, see connect.ParseAddrs
+	Creds       *connect.Credentials // nil if there are none
 	Bucket      string
 	Prefix      string  // key prefix, the same in every run; ignored with Verify
 	Concurrency int     // number of workers, which also limits the requests in flight
@@ -38,7 +40,7 @@ type Options struct {
 	Duration    time.Duration // 0 runs until the context is done
 	Warmup      time.Duration // operations in this period are verified but not measured
 	R, W        int           // 0 uses the bucket's default
-	Sloppy      string        // the query parameter: "", "true" or "false"
+	Sloppy      string        // "" for the bucket's setting, "true" or "false"
 	Preload     bool          // write every key once before the run; ignored with Verify
 	Verify      bool
 
@@ -46,7 +48,7 @@ type Options struct {
 	OpTimeout      time.Duration // one operation with all its retries
 	SettleTimeout  time.Duration // the final read of all keys
 
-	HTTP     *http.Client // lets several runs share connections; nil opens new ones
+	Cluster  *Cluster // lets several runs share connections and the count of retries; nil connects to Addrs
 	Seed     uint64
 	Progress io.Writer // receives one line per second; may be nil
 }
@@ -79,7 +81,7 @@ func (o *Options) Check() error {
 		{"keys", float64(o.Keys), float64(1 + o.hotKeys()), KeysMax},
 		{"hot", o.Hot, 0, 1},
 		{"mix", float64(o.ReadPercent), 0, 100},
-		{"value-size", float64(o.ValueSize), 0, valueSizeMax},
+		{"value-size", float64(o.ValueSize), 0, protocol.MaxValue},
 		{"rate", o.Rate, 0, rateMax},
 		{"r", float64(o.R), 0, 255},
 		{"w", float64(o.W), 0, 255},

@@ -100,7 +100,7 @@ func (b *Run) report(took time.Duration) *Report {
 	o := b.o
 	r := &Report{Addrs: o.Addrs, Bucket: o.Bucket, Loop: "closed", Concurrency: o.Concurrency, Rate: o.Rate, Keys: o.Keys,
 		Dist: o.Dist, Hot: o.Hot, ReadPercent: o.ReadPercent, ValueSize: o.ValueSize, R: o.R, W: o.W, MeasuredS: took.Seconds(),
-		Errors: b.errors.n.Load(), ErrorsBy: b.errors.snapshot(), Retries: b.tries.n.Load(), RetriesBy: b.tries.snapshot(),
+		Errors: b.errors.n.Load(), ErrorsBy: b.errors.snapshot(), Retries: b.nodes.retries.n.Load(), RetriesBy: b.nodes.retries.snapshot(),
 		Unserved: b.schedule.Unserved()}
 	if o.Rate > 0 {
 		r.Loop = "open"

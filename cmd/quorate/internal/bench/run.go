@@ -12,32 +12,34 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/internal/workload"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Run holds the workers of one benchmark run and their shared state.
 type Run struct {
-	o          Options
-	id         string // identifies this run in keys and values
-	nodes      *cluster
-	schedule   *workload.Schedule
-	warmEnd    time.Time
-	prefix     string // path before the key
-	readQuery  string
-	writeQuery string
-	strict     bool
-	workers    []*worker
-	hot        *hotKey // nil unless the run verifies and has a hot key
+	o            Options
+	id           string // identifies this run in keys and values
+	nodes        *Cluster
+	bucket       *client.Bucket
+	schedule     *workload.Schedule
+	warmEnd      time.Time
+	readOptions  []client.GetOption
+	writeOptions []client.PutOption
+	strict       bool // a stale read is a fault
+	versions     bool // a strong bucket is verified, where ETags and conditions replace contexts
+	workers      []*worker
+	hot          *hotKey // nil unless the run verifies and has a hot key
 
 	recent   recent
 	done     atomic.Uint64
 	faults   atomic.Uint64
-	tries    tally
 	errors   tally
 	firstErr atomic.Pointer[string]
 }
 
-// New prepares a run. If o.Verify is set, it fetches the bucket's properties.
+// New prepares a run. If o.Verify is set, it fetches the bucket's properties. The caller must close the run.
 func New(ctx context.Context, o Options) (*Run, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -45,22 +47,31 @@ func New(ctx context.Context, o Options) (*Run, error) {
 	if o.Seed == 0 {
 		o.Seed = rand.Uint64()
 	}
-	b := &Run{o: o, prefix: "/v1/kv/" + o.Bucket + "/", readQuery: query(o, "r", o.R), writeQuery: query(o, "w", o.W)}
-	b.id = runID(o.Seed)
-	nodes, err := newCluster(&o, &b.tries)
-	if err != nil {
-		return nil, err
-	}
-	b.nodes = nodes
-	if o.Verify {
-		if b.strict, err = b.inspectBucket(ctx); err != nil {
+	nodes := o.Cluster
+	if nodes == nil {
+		var err error
+		nodes, err = Connect(&o)
+		if err != nil {
 			return nil, err
 		}
-	} else {
-		b.readQuery = join(b.readQuery, "resolve=newest") // without a context, concurrent writes leave siblings
+	}
+	b := &Run{o: o, id: runID(o.Seed), nodes: nodes, bucket: nodes.client.Bucket(o.Bucket)}
+	b.setOptions()
+	if o.Verify {
+		if err := b.inspectBucket(ctx); err != nil {
+			b.Close()
+			return nil, err
+		}
 	}
 	b.makeWorkers()
 	return b, nil
+}
+
+// Close closes the run's connections, unless it shares them.
+func (b *Run) Close() {
+	if b.o.Cluster == nil {
+		b.nodes.Close()
+	}
 }
 
 func runID(seed uint64) string {
@@ -71,22 +82,20 @@ func runID(seed uint64) string {
 	return hex.EncodeToString(id[:]) + fmt.Sprintf("%x", time.Now().UnixMilli()&0xffffff)
 }
 
-func query(o Options, name string, n int) string {
-	q := ""
-	if n > 0 {
-		q = fmt.Sprintf("%s=%d", name, n)
+func (b *Run) setOptions() {
+	b.readOptions = []client.GetOption{client.R(b.o.R)}
+	b.writeOptions = []client.PutOption{client.W(b.o.W), client.ContentType(protocol.TypeOctets)}
+	if b.o.Sloppy != "" {
+		fallbacks := client.Strict()
+		if b.o.Sloppy == "true" {
+			fallbacks = client.Sloppy()
+		}
+		b.readOptions = append(b.readOptions, fallbacks)
+		b.writeOptions = append(b.writeOptions, fallbacks)
 	}
-	if o.Sloppy != "" {
-		q = join(q, "sloppy="+o.Sloppy)
+	if !b.o.Verify { // without a context, concurrent writes leave siblings
+		b.readOptions = append(b.readOptions, client.Newest())
 	}
-	return q
-}
-
-func join(query, parameter string) string {
-	if query == "" {
-		return parameter
-	}
-	return query + "&" + parameter
 }
 
 func (b *Run) makeWorkers() {
@@ -125,7 +134,7 @@ func (b *Run) Do(ctx context.Context) (*Report, error) {
 	if b.o.Verify && ctx.Err() == nil {
 		r.Verify = b.verify(ctx)
 	}
-	r.Interrupted = ctx.Err() != nil && b.o.Duration > 0
+	r.Interrupted = ended(ctx) && b.o.Duration > 0
 	return r, nil
 }
 
@@ -165,7 +174,7 @@ func (b *Run) watch(start time.Time) (stop func()) {
 				return
 			case now := <-tick.C:
 				fmt.Fprintf(b.o.Progress, "%s  %s  %d retries  %d errors%s\n", b.clock(now.Sub(start)),
-					b.recent.take(now.Sub(last)), b.tries.n.Load(), b.errors.n.Load(), b.faultText())
+					b.recent.take(now.Sub(last)), b.nodes.retries.n.Load(), b.errors.n.Load(), b.faultText())
 				last = now
 			}
 		}
@@ -199,7 +208,7 @@ type Counts struct{ Ops, Retries, Errors uint64 }
 
 // Counts returns the totals so far. It is safe for concurrent use.
 func (b *Run) Counts() Counts {
-	return Counts{Ops: b.done.Load(), Retries: b.tries.n.Load(), Errors: b.errors.n.Load()}
+	return Counts{Ops: b.done.Load(), Retries: b.nodes.retries.n.Load(), Errors: b.errors.n.Load()}
 }
 
 // preloadTries limits the attempts to preload one key. A node may die during the preload, and rewriting a

@@ -2,16 +2,15 @@ package bench
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/internal/workload"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // recheck is the delay before the final read of an incorrect key is repeated.
@@ -20,50 +19,44 @@ const recheck = 250 * time.Millisecond
 // rereadTimeout limits one final read, so that a key with unreachable owners does not block the others.
 const rereadTimeout = 5 * time.Second
 
-type bucketInfo struct {
-	Mode     string `json:"mode"`
-	Conflict string `json:"conflict"`
-	N        int    `json:"n"`
-	R        int    `json:"r"`
-	W        int    `json:"w"`
-	Sloppy   bool   `json:"sloppy"`
-}
-
-// inspectBucket reports whether stale reads are forbidden, as they are in a strong bucket and when R+W>N
+// inspectBucket finds out whether stale reads are forbidden, as they are in a strong bucket and when R+W>N
 // without fallbacks. It rejects last-write-wins buckets, which cannot be verified.
-func (b *Run) inspectBucket(ctx context.Context) (strict bool, err error) {
-	var info bucketInfo
-	var ring struct {
-		Nodes []json.RawMessage `json:"nodes"`
-	}
+func (b *Run) inspectBucket(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, b.o.OpTimeout)
 	defer cancel()
-	if err := b.fetch(ctx, "/v1/buckets/"+b.o.Bucket, &info); err != nil {
-		return false, fmt.Errorf("bucket %s: %w", b.o.Bucket, err)
+	admin := b.nodes.client.Admin()
+	doc, err := admin.Bucket(ctx, b.o.Bucket)
+	if err != nil {
+		return fmt.Errorf("bucket %s: %w", b.o.Bucket, err)
 	}
-	if err := b.fetch(ctx, "/v1/cluster/ring", &ring); err != nil {
-		return false, fmt.Errorf("ring: %w", err)
+	ring, err := admin.Ring(ctx)
+	if err != nil {
+		return fmt.Errorf("ring: %w", err)
 	}
-	if info.Conflict == "lww" {
-		return false, errors.New("verify needs a bucket with conflict=siblings: with lww, a retry of an older write may overwrite an acknowledged one")
+	bucket := &doc.Body
+	if bucket.Conflict == protocol.ConflictLWW {
+		return errors.New("verify needs a bucket with conflict=siblings: " +
+			"with lww, a retry of an older write may overwrite an acknowledged one")
 	}
-	if info.Mode == "strong" {
-		b.nodes.versions = true
+	if bucket.Mode == protocol.ModeStrong {
+		b.versions = true
+		b.strict = true
 		if b.o.R != 0 || b.o.W != 0 || b.o.Sloppy != "" {
-			return false, fmt.Errorf("bucket %s is strong, so --r, --w and --sloppy do not apply", b.o.Bucket)
+			return fmt.Errorf("bucket %s is strong, so --r, --w and --sloppy do not apply", b.o.Bucket)
 		}
-		return true, nil
+		return nil
 	}
-	n := info.N
-	if len(ring.Nodes) > 0 {
-		n = min(n, len(ring.Nodes))
+	n := bucket.N
+	if nodes := len(ring.Body.Nodes); nodes > 0 {
+		n = min(n, nodes)
 	}
-	sloppy := info.Sloppy
+	sloppy := bucket.Sloppy
 	if b.o.Sloppy != "" {
 		sloppy = b.o.Sloppy == "true"
 	}
-	r, w := effective(b.o.R, info.R, n), effective(b.o.W, info.W, n)
-	return !sloppy && r+w > n, nil
+	quorumsOverlap := effective(b.o.R, bucket.R, n)+effective(b.o.W, bucket.W, n) > n
+	b.strict = quorumsOverlap && !sloppy
+	return nil
 }
 
 // effective returns the R or W in effect: the requested one, else the bucket's, else a majority.
@@ -75,18 +68,6 @@ func effective(asked, bucket, n int) int {
 		return min(bucket, n)
 	}
 	return n/2 + 1
-}
-
-func (b *Run) fetch(ctx context.Context, path string, into any) error {
-	rng := rand.New(rand.NewPCG(b.o.Seed, 0))
-	a, f := b.nodes.do(ctx, rng, &call{method: http.MethodGet, path: path})
-	if f != nil {
-		return f
-	}
-	if a.status != http.StatusOK {
-		return fmt.Errorf("%s answered %d", path, a.status)
-	}
-	return json.Unmarshal(a.body, into)
 }
 
 // check returns the sequence numbers in a reply, and an error if a value is invalid.
@@ -106,7 +87,7 @@ func (b *Run) verify(ctx context.Context) *Verify {
 	defer cancel()
 	if b.o.Progress != nil {
 		from := "all replicas"
-		if b.nodes.versions {
+		if b.versions {
 			from = "a majority of their replicas"
 		}
 		fmt.Fprintf(b.o.Progress, "reading %d keys from %s\n", b.o.Keys, from)
@@ -185,12 +166,11 @@ type finding struct {
 func (w *worker) reread(ctx context.Context, f *finding) (siblings int, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, rereadTimeout)
 	defer cancel()
-	k := w.b.get(f.keyState.name)
-	k.query = "consistency=all&sloppy=false"
-	if w.b.nodes.versions {
-		k.query = "consistency=quorum"
+	options := []client.GetOption{client.All(), client.Strict()}
+	if w.b.versions {
+		options = []client.GetOption{client.Consistency(client.Quorum)}
 	}
-	a, failed := w.b.nodes.do(ctx, w.rng, k)
+	a, failed := w.b.get(ctx, f.keyState.name, options...)
 	if failed != nil {
 		if f.fault.Kind == "unread" {
 			f.fault.Detail = failed.Error()

@@ -3,18 +3,16 @@ package bench
 import (
 	"context"
 	"errors"
-	"net/http"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
 )
 
-// setCondition makes a PUT conditional on etag or, if etag is empty, on the key not existing.
-func setCondition(h http.Header, etag string) {
+// condition makes a write depend on etag or, if etag is empty, on the key not existing.
+func condition(etag string) client.PutOption {
 	if etag == "" {
-		h["If-None-Match"] = []string{"*"}
-		return
+		return client.IfAbsent()
 	}
-	h["If-Match"] = []string{etag}
+	return client.IfMatch(client.ETag(etag))
 }
 
 // writeVersion writes a key in a strong bucket, conditional on the last version that its only writer saw.
@@ -27,7 +25,7 @@ func (w *worker) writeVersion(ctx context.Context, c *keyState) *failure {
 	c.attempt++
 	value := makeValue(w.b.id, c.name, c.attempt, w.b.o.ValueSize)
 	for {
-		a, f := w.b.nodes.do(ctx, w.rng, w.b.put(c.name, value, c.context))
+		a, f := w.b.put(ctx, c.name, value, condition(c.context))
 		if etag := heldInstead(f); etag != "" && c.uncertain {
 			c.context, c.uncertain = etag, false
 			continue
@@ -42,9 +40,9 @@ func (w *worker) writeVersion(ctx context.Context, c *keyState) *failure {
 // heldInstead returns the current version reported by a failed precondition. It returns "" for other
 // results and if the key does not exist.
 func heldInstead(f *failure) string {
-	var p *rest.Problem
-	if f == nil || !errors.As(f.err, &p) || p.Code != "precondition_failed" {
+	var e *client.Error
+	if f == nil || !errors.As(f.err, &e) || !e.Is(client.ErrPreconditionFailed) {
 		return ""
 	}
-	return p.ETag
+	return string(e.ETag)
 }

@@ -4,11 +4,10 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"net/http"
 	"strconv"
 	"time"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/internal/workload"
 )
 
@@ -51,7 +50,7 @@ func (w *worker) step(ctx context.Context, due time.Time) {
 		f = w.operate(opCtx, i, read)
 	}
 	if f != nil {
-		if ctx.Err() == nil {
+		if !ended(ctx) {
 			b.fail(f)
 		}
 		return
@@ -71,6 +70,12 @@ func (w *worker) step(ctx context.Context, due time.Time) {
 	}
 }
 
+// ended reports whether ctx is done. The client notices a deadline a moment before ctx does.
+func ended(ctx context.Context) bool {
+	deadline, has := ctx.Deadline()
+	return ctx.Err() != nil || has && !time.Now().Before(deadline)
+}
+
 func (w *worker) operate(ctx context.Context, i int, read bool) *failure {
 	switch {
 	case w.keys != nil && read:
@@ -84,24 +89,24 @@ func (w *worker) operate(ctx context.Context, i int, read bool) *failure {
 }
 
 func (w *worker) plainRead(ctx context.Context, key string) *failure {
-	a, f := w.b.nodes.do(ctx, w.rng, w.b.get(key))
-	if f == nil && a.status == http.StatusNotFound {
+	a, f := w.b.get(ctx, key, w.b.readOptions...)
+	if f == nil && len(a.values) == 0 {
 		w.notFound++
 	}
 	return f
 }
 
 func (w *worker) plainWrite(ctx context.Context, key string) *failure {
-	_, f := w.b.nodes.do(ctx, w.rng, w.b.put(key, makeValue("plain", key, w.rng.Uint64N(1<<32), w.b.o.ValueSize), ""))
+	_, f := w.b.put(ctx, key, makeValue("plain", key, w.rng.Uint64N(1<<32), w.b.o.ValueSize))
 	return f
 }
 
 func (w *worker) verifiedRead(ctx context.Context, c *keyState) *failure {
-	a, f := w.b.nodes.do(ctx, w.rng, w.b.get(c.name))
+	a, f := w.b.get(ctx, c.name, w.b.readOptions...)
 	if f != nil {
 		return f
 	}
-	if a.status == http.StatusNotFound {
+	if len(a.values) == 0 {
 		w.notFound++
 	}
 	read, err := w.b.check(c, a)
@@ -121,15 +126,18 @@ func (w *worker) verifiedRead(ctx context.Context, c *keyState) *failure {
 
 func (w *worker) verifiedWrite(ctx context.Context, c *keyState) *failure {
 	switch {
-	case w.b.nodes.versions:
+	case w.b.versions:
 		return w.writeVersion(ctx, c)
 	case c.context == "":
 		return w.writeFirst(ctx, c)
 	}
 	c.attempt++
-	a, f := w.b.nodes.do(ctx, w.rng, w.b.put(c.name, makeValue(w.b.id, c.name, c.attempt, w.b.o.ValueSize), c.context))
+	a, f := w.b.put(ctx, c.name, makeValue(w.b.id, c.name, c.attempt, w.b.o.ValueSize), client.With(client.Context(c.context)))
 	return w.settle(c, a, f)
 }
+
+// renamePause keeps writeFirst from spinning while every write fails.
+const renamePause = 5 * time.Millisecond
 
 // writeFirst writes a key for which no context is known. Such a write replaces whatever its coordinator
 // holds, so a delayed attempt could legitimately overwrite later acknowledged writes. After an unknown
@@ -138,18 +146,16 @@ func (w *worker) writeFirst(ctx context.Context, c *keyState) *failure {
 	base := c.name
 	for {
 		c.attempt++
-		k := w.b.put(c.name, makeValue(w.b.id, c.name, c.attempt, w.b.o.ValueSize), "")
-		k.once = true
-		a, f := w.b.nodes.do(ctx, w.rng, k)
+		a, f := w.b.put(ctx, c.name, makeValue(w.b.id, c.name, c.attempt, w.b.o.ValueSize), client.Once())
 		if f == nil || !f.unknown || ctx.Err() != nil {
 			if f != nil && f.unknown {
 				w.rename(c, base)
 			}
 			return w.settle(c, a, f)
 		}
-		w.b.tries.add(f.reason)
+		w.b.nodes.retries.add(f.reason)
 		w.rename(c, base)
-		if workload.Sleep(ctx, backoffMin) != nil {
+		if workload.Sleep(ctx, renamePause) != nil {
 			return f
 		}
 	}
@@ -181,13 +187,4 @@ func (w *worker) fault(f Fault) {
 		w.faults = append(w.faults, f)
 	}
 	w.b.faults.Add(1)
-}
-
-func (b *Run) get(key string) *call {
-	return &call{method: http.MethodGet, path: b.prefix + key, query: b.readQuery}
-}
-
-func (b *Run) put(key string, value []byte, context string) *call {
-	return &call{method: http.MethodPut, path: b.prefix + key, query: b.writeQuery, body: value, context: context,
-		idem: rest.NewIdempotencyKey(time.Now())}
 }

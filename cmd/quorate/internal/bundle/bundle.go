@@ -18,7 +18,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Bundle is what was collected.
@@ -30,42 +32,57 @@ type Bundle struct {
 	mu sync.Mutex
 }
 
-// source is a route and the file that it is saved to.
+// source is a call and the file that it is saved to.
 type source struct {
-	file, path string
-	filter     func([]byte) ([]byte, error) // nil: keep all
+	file     string
+	get      getter
+	optional bool // nodes answer 404 unless it is switched on
 }
+
+type getter func(*client.Admin, context.Context) ([]byte, error)
 
 var (
 	// clusterSources are asked of one node.
 	clusterSources = []source{
-		{file: "ring.json", path: "/v1/cluster/ring"},
-		{file: "buckets.json", path: "/v1/buckets"},
-		{file: "operations.json", path: "/v1/operations"},
-		{file: "repair.json", path: "/v1/repair"},
-		{file: "hints.json", path: "/v1/hints"},
-		{file: "load.json", path: "/v1/hotkeys", filter: withoutKeys},
+		{file: "ring.json", get: asSent((*client.Admin).Ring)},
+		{file: "buckets.json", get: asSent((*client.Admin).Buckets)},
+		{file: "operations.json", get: asSent((*client.Admin).Operations)},
+		{file: "repair.json", get: asSent((*client.Admin).Repair)},
+		{file: "hints.json", get: asSent((*client.Admin).Hints)},
+		{file: "load.json", get: loadWithoutKeys},
 	}
 	// nodeSources are asked of every node, after its view of the cluster.
 	nodeSources = []source{
-		{file: "readyz.json", path: "/readyz?verbose"},
-		{file: "metrics.txt", path: "/metrics"},
-		{file: "goroutines.txt", path: profiles + "goroutine?debug=1"}, // debug=2 would show arguments
-		{file: "heap.pprof", path: profiles + "heap"},
+		{file: "readyz.json", get: asSent((*client.Admin).Readiness)},
+		{file: "metrics.txt", get: (*client.Admin).Metrics},
+		{file: "goroutines.txt", get: profile("goroutine", 1), optional: true}, // 2 would show arguments
+		{file: "heap.pprof", get: profile("heap", 0), optional: true},
 	}
 )
 
-const (
-	profiles    = "/debug/pprof/"
-	nodesAtOnce = 8
-)
+// asSent returns a getter for the JSON of a call, as the node sent it.
+func asSent[T any](call func(*client.Admin, context.Context) (*client.Document[T], error)) getter {
+	return func(admin *client.Admin, ctx context.Context) ([]byte, error) {
+		doc, err := call(admin, ctx)
+		if err != nil {
+			return nil, err
+		}
+		return doc.JSON, nil
+	}
+}
 
-// Collect asks the nodes at c.Addrs, and all nodes that they know. It fails only if none of c.Addrs shows
+func profile(name string, debug int) getter {
+	return func(admin *client.Admin, ctx context.Context) ([]byte, error) { return admin.Profile(ctx, name, debug) }
+}
+
+const nodesAtOnce = 8
+
+// Collect asks the nodes at nodes.Addrs, and all nodes that they know. It fails only if none of nodes.Addrs shows
 // its view of the cluster, or ctx ends.
-func Collect(ctx context.Context, c *rest.Client) (*Bundle, error) {
+func Collect(ctx context.Context, nodes connect.Nodes) (*Bundle, error) {
 	b := &Bundle{Files: map[string][]byte{}}
-	given := slices.Compact(slices.Sorted(slices.Values(c.Addrs)))
-	views := b.askNodes(ctx, c, given)
+	given := slices.Compact(slices.Sorted(slices.Values(nodes.Addrs)))
+	views := b.askNodes(ctx, nodes, given)
 	var answered []string
 	for i := range views {
 		if views[i].err == nil {
@@ -75,23 +92,25 @@ func Collect(ctx context.Context, c *rest.Client) (*Bundle, error) {
 	if len(answered) == 0 {
 		return nil, views[0].err
 	}
-	b.askNodes(ctx, c, others(given, views))
-	for _, s := range clusterSources {
-		b.save(ctx, at(c, answered...), "", s)
+	b.askNodes(ctx, nodes, others(given, views))
+	c, err := nodes.At(answered...).Open()
+	if err != nil {
+		return nil, err
 	}
-	if slices.Sort(b.Missing); len(b.Missing) > 0 {
+	defer c.Close()
+	for _, s := range clusterSources {
+		b.save(ctx, c.Admin(), "", s)
+	}
+	slices.Sort(b.Missing)
+	if len(b.Missing) > 0 {
 		b.Files["missing.txt"] = []byte(strings.Join(b.Missing, "\n") + "\n")
 	}
 	return b, ctx.Err()
 }
 
-func at(c *rest.Client, addrs ...string) *rest.Client {
-	return &rest.Client{Addrs: addrs, HTTP: c.HTTP, Timeout: c.Timeout, Failed: c.Failed}
-}
-
-// clusterView is the part of /v1/cluster that leads to other nodes.
+// clusterView is a node's status of the cluster, which leads to other nodes.
 type clusterView struct {
-	Nodes []struct{ Name, API string }
+	nodes []protocol.NodeStatus
 	from  string // the name of the node that answered
 	err   error
 }
@@ -101,7 +120,7 @@ type clusterView struct {
 func others(asked []string, views []clusterView) (addrs []string) {
 	for i := range views {
 		scheme, _, _ := strings.Cut(asked[i], "://")
-		for _, n := range views[i].Nodes {
+		for _, n := range views[i].nodes {
 			addr := scheme + "://" + n.API
 			if !slices.Contains(asked, addr) && !slices.ContainsFunc(views, func(v clusterView) bool { return v.from == n.Name }) {
 				addrs = append(addrs, addr)
@@ -115,26 +134,13 @@ func others(asked []string, views []clusterView) (addrs []string) {
 var notInFileName = regexp.MustCompile(`[^\w.-]+|\.\.+`)
 
 // askNodes saves the files of each node under its address, and returns their views in the order of addrs.
-func (b *Bundle) askNodes(ctx context.Context, c *rest.Client, addrs []string) []clusterView {
+func (b *Bundle) askNodes(ctx context.Context, nodes connect.Nodes, addrs []string) []clusterView {
 	views := make([]clusterView, len(addrs))
 	var all errgroup.Group
 	all.SetLimit(nodesAtOnce)
 	for i, addr := range addrs {
 		all.Go(func() error {
-			_, host, _ := strings.Cut(addr, "://")
-			node, dir, v := at(c, addr), "nodes/"+notInFileName.ReplaceAllString(host, "_")+"/", &views[i]
-			reply, err := b.save(ctx, node, dir, source{file: "cluster.json", path: "/v1/cluster"})
-			if v.err = err; err == nil {
-				v.from, v.err = reply.Header.Get("Quorate-Served-By"), json.Unmarshal(reply.Body, v)
-			} else if !errors.As(err, new(*rest.Problem)) {
-				return nil // an overloaded node refuses /v1/cluster but serves its metrics; a silent one serves nothing
-			}
-			for _, s := range nodeSources {
-				b.save(ctx, node, dir, s)
-			}
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			b.Nodes++
+			views[i] = b.askNode(ctx, nodes, addr)
 			return nil
 		})
 	}
@@ -142,27 +148,63 @@ func (b *Bundle) askNodes(ctx context.Context, c *rest.Client, addrs []string) [
 	return views
 }
 
-// save adds one file, or the reason why it is missing.
-func (b *Bundle) save(ctx context.Context, c *rest.Client, dir string, s source) (*rest.Reply, error) {
-	reply, err := c.Do(ctx, rest.Request{Method: http.MethodGet, Path: s.path})
-	if err == nil && s.filter != nil {
-		reply.Body, err = s.filter(reply.Body)
+func (b *Bundle) askNode(ctx context.Context, nodes connect.Nodes, addr string) clusterView {
+	c, err := nodes.At(addr).Open()
+	_, host, _ := strings.Cut(addr, "://")
+	dir := "nodes/" + notInFileName.ReplaceAllString(host, "_") + "/"
+	if err != nil { // a node has given an address that is none
+		b.add(dir+"cluster.json", nil, err)
+		return clusterView{err: err}
+	}
+	defer c.Close()
+
+	var view clusterView
+	var text []byte
+	status, err := c.Admin().Status(ctx)
+	if err == nil {
+		view = clusterView{nodes: status.Body.Nodes, from: status.Node}
+		text = status.JSON
+	}
+	view.err = err
+	b.add(dir+"cluster.json", text, err)
+	if errors.Is(err, client.ErrNoResponse) { // an overloaded node refuses its status, but still serves its metrics
+		return view
+	}
+	for _, s := range nodeSources {
+		b.save(ctx, c.Admin(), dir, s)
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	var p *rest.Problem
-	switch {
-	case err == nil:
-		b.Files[dir+s.file] = reply.Body
-	case errors.As(err, &p) && p.Status == http.StatusNotFound && strings.HasPrefix(s.path, profiles): // off by default
-	default:
-		b.Missing = append(b.Missing, fmt.Sprintf("%s%s: %v", dir, s.file, err))
-	}
-	return reply, err
+	b.Nodes++
+	return view
 }
 
-// withoutKeys copies the figures of /v1/hotkeys. It leaves out the keys, and the advice, which may name them.
-func withoutKeys(body []byte) ([]byte, error) {
+func (b *Bundle) save(ctx context.Context, admin *client.Admin, dir string, s source) {
+	content, err := s.get(admin, ctx)
+	if s.optional && connect.Status(err) == http.StatusNotFound {
+		return
+	}
+	b.add(dir+s.file, content, err)
+}
+
+// add adds one file, or the reason why it is missing.
+func (b *Bundle) add(path string, content []byte, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if err != nil {
+		b.Missing = append(b.Missing, fmt.Sprintf("%s: %v", path, err))
+		return
+	}
+	b.Files[path] = content
+}
+
+// loadWithoutKeys copies the figures of /v1/hotkeys. It leaves out the keys, and the advice, which may name them.
+// It lists what it copies, so that a member which is added to the document cannot leak.
+func loadWithoutKeys(admin *client.Admin, ctx context.Context) ([]byte, error) {
+	doc, err := admin.HotKeys(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var load struct {
 		Requests float64 `json:"requests"`
 		Bytes    float64 `json:"bytes"`
@@ -180,7 +222,7 @@ func withoutKeys(body []byte) ([]byte, error) {
 		Buckets json.RawMessage `json:"buckets"`
 		Nodes   json.RawMessage `json:"nodes"`
 	}
-	if err := json.Unmarshal(body, &load); err != nil {
+	if err := json.Unmarshal(doc.JSON, &load); err != nil {
 		return nil, err
 	}
 	return json.Marshal(load)

@@ -2,11 +2,11 @@ package demo
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"slices"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/internal/process"
 )
 
@@ -40,21 +40,10 @@ func (d *demo) addChild(p nodePlan) {
 	d.children = append(d.children, c)
 }
 
-// ready waits until /readyz returns 200.
-func (c *child) ready(ctx context.Context, hc *http.Client) error {
+// awaitReady waits until a node says that it is ready.
+func (d *demo) awaitReady(ctx context.Context, c *child) error {
 	return c.Await(ctx, "ready", readyTimeout, readyPoll, func(ctx context.Context) error {
-		req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url+"/readyz", nil)
-		if err != nil {
-			return err
-		}
-		resp, err := hc.Do(req)
-		if err != nil {
-			return err
-		}
-		defer resp.Body.Close()
-		if resp.StatusCode != http.StatusOK {
-			return errors.New(resp.Status)
-		}
-		return nil
+		_, err := connect.Ask(ctx, d.nodes(quickTimeout, c.url), (*client.Admin).Readiness)
+		return err
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -15,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 	"github.com/quoratedb/quorate/internal/process"
 	"github.com/quoratedb/quorate/sim/live"
@@ -39,10 +38,9 @@ type demo struct {
 	isolated map[int]bool // isolated nodes
 	links    *live.Links  // nil if the nodes connect to each other directly
 	exits    chan exit
-	http     *http.Client
-	creds    *rest.Credentials // nil unless the demo is secure
-	admin    string            // the trust directory of creds
-	secret   string            // of the token in the examples
+	creds    *connect.Credentials // nil unless the demo is secure
+	admin    string               // the trust directory of creds
+	secret   string               // of the token in the examples
 	console  *console
 	web      *webConsole
 	wg       sync.WaitGroup // background goroutines
@@ -62,6 +60,17 @@ func (d *demo) urls() (all []string) {
 		all = append(all, d.url(p.api))
 	}
 	return all
+}
+
+// Timeouts of one request to one node.
+const (
+	quickTimeout = time.Second      // the user may have paused the node
+	setupTimeout = 20 * time.Second // changes of the ring while the cluster is forming
+)
+
+// nodes returns the way to the nodes with these base URLs.
+func (d *demo) nodes(timeout time.Duration, urls ...string) connect.Nodes {
+	return connect.Nodes{Addrs: urls, Creds: d.creds, Timeout: timeout}
 }
 
 // Run runs a demo until the user quits, the duration elapses or ctx is done. It returns after all nodes
@@ -96,8 +105,6 @@ func run(ctx context.Context, o Options, stderr io.Writer, use func(*demo) error
 			return err
 		}
 	}
-	d.http = rest.NewHTTP(-1, d.creds) // nodes come and go, so it keeps no connections
-	d.http.Timeout = 2 * time.Second
 	if o.isolates() {
 		if err := d.openLinks(); err != nil {
 			return err
@@ -123,7 +130,7 @@ func (d *demo) startAll(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	for _, c := range d.children {
-		g.Go(func() error { return c.ready(ctx, d.http) })
+		g.Go(func() error { return d.awaitReady(ctx, c) })
 	}
 	return g.Wait()
 }
@@ -152,16 +159,24 @@ func (d *demo) live(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if d.web, err = d.serveConsole(ctx); err != nil {
+	defer load.Close()
+	d.web, err = d.serveConsole(ctx)
+	if err != nil {
 		return err
 	}
-	d.wg.Go(func() { d.writeSiblings(ctx) })
+	visitor, err := d.nodes(quickTimeout, d.urls()...).Open()
+	if err != nil {
+		return err
+	}
+	defer visitor.Close()
+	samples := visitor.Bucket("default")
+	d.wg.Go(func() { writeSiblings(ctx, samples) })
 	seeded := make(chan error, 1)
 	go func() {
 		_, err := load.Do(ctx)
 		seeded <- err
 	}()
-	d.wg.Go(func() { d.crowd(ctx) })
+	d.wg.Go(func() { crowd(ctx, samples) })
 	fmt.Fprint(d.o.Term.Out, d.welcome())
 	d.loop(ctx, load)
 	d.console.end()
@@ -180,7 +195,8 @@ func (d *demo) live(ctx context.Context) error {
 // newLoad prepares the background load. Its preload writes the sample data.
 func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 	o := bench.Default()
-	o.Addrs, o.HTTP = d.urls(), rest.NewHTTP(loadWorkers, d.creds)
+	o.Addrs = d.urls()
+	o.Creds = d.creds
 	o.Prefix, o.Keys, o.Concurrency, o.Rate, o.ReadPercent = "demo-", loadKeys, loadWorkers, loadRate, loadReads
 	o.Dist, o.Duration, o.Warmup = bench.Zipfian, 0, 0
 	return bench.New(ctx, o)

@@ -56,6 +56,8 @@ func playNode(args []string) {
 				os.Exit(2)
 			case r.Method == http.MethodPut:
 				w.WriteHeader(http.StatusNoContent)
+			default:
+				fmt.Fprint(w, "{}")
 			}
 		}))
 	}()

@@ -2,14 +2,14 @@ package demo
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/internal/process"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/sim/live"
 )
 
@@ -47,40 +47,40 @@ func (d *demo) add(ctx context.Context) {
 // drain starts or cancels the drain of a node.
 func (d *demo) drain(ctx context.Context, a Action, node int) {
 	name := d.plans[node].name
-	if _, err := d.ask(ctx, d.children, rest.Request{Method: http.MethodPost, Path: "/v1/nodes/" + name + ":" + string(a), Write: true, Repeat: true}); err != nil {
+	change := func(admin *client.Admin, ctx context.Context) (*client.Document[protocol.NodeChange], error) {
+		if a == Drain {
+			return admin.DrainNode(ctx, name, protocol.NodeChangeRequest{})
+		}
+		return admin.UndrainNode(ctx, name)
+	}
+	if _, err := askRunning(ctx, d, d.children, change); err != nil {
 		d.console.line("%s %s: %v", a, name, err)
 		return
 	}
 	d.console.line("%s %s: done; the status line shows the remaining moves", a, name)
 }
 
-// ask tries the running nodes until one answers.
-func (d *demo) ask(ctx context.Context, nodes []*child, r rest.Request) (*rest.Reply, error) {
-	c := rest.Client{HTTP: d.http, Timeout: time.Second}
+// askRunning tries the running ones of the nodes until one answers.
+func askRunning[T any](ctx context.Context, d *demo, nodes []*child, call func(*client.Admin, context.Context) (*T, error)) (*T, error) {
+	var urls []string
 	for _, n := range nodes {
 		if n.State() == process.Running {
-			c.Addrs = append(c.Addrs, n.url)
+			urls = append(urls, n.url)
 		}
 	}
-	if len(c.Addrs) == 0 {
+	if len(urls) == 0 {
 		return nil, errors.New("no node is running")
 	}
-	return c.Do(ctx, r)
+	return connect.Ask(ctx, d.nodes(quickTimeout, urls...), call)
 }
 
 // watchMoves polls the number of pending moves for the status line until ctx is done.
 func (d *demo) watchMoves(ctx context.Context, nodes []*child, every time.Duration) {
 	for {
-		var now struct {
-			Operations []struct {
-				Kind string
-				Left int
-			}
-		}
 		text := ""
-		if r, err := d.ask(ctx, nodes, rest.Request{Method: http.MethodGet, Path: "/v1/operations"}); err == nil && json.Unmarshal(r.Body, &now) == nil {
-			for _, o := range now.Operations {
-				if o.Kind == "moves" && o.Left > 0 {
+		if doc, err := askRunning(ctx, d, nodes, (*client.Admin).Operations); err == nil {
+			for _, o := range doc.Body.Operations {
+				if o.Kind == protocol.OperationMoves && o.Left > 0 {
 					text = fmt.Sprintf("  %d to move", o.Left)
 				}
 			}

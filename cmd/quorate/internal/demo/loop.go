@@ -113,7 +113,7 @@ func (d *demo) act(ctx context.Context, a Action, node int) {
 	if a == Start {
 		d.wg.Go(func() {
 			began := time.Now()
-			if err := c.ready(ctx, d.http); err == nil {
+			if err := d.awaitReady(ctx, c); err == nil {
 				d.console.line("%s is ready again after %v", c.Name, time.Since(began).Round(time.Millisecond))
 			} else if ctx.Err() == nil && c.State() == process.Running {
 				d.console.line("%v", err)

@@ -3,14 +3,14 @@ package demo
 import (
 	"context"
 	"net"
-	"net/http"
 	"path/filepath"
-	"time"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // redisOffset is a node's Redis port minus its API port.
@@ -18,9 +18,10 @@ const redisOffset = 4
 
 // createRedisBucket creates the bucket that Redis clients see as database 0.
 func (d *demo) createRedisBucket(ctx context.Context) {
-	c := rest.Client{Addrs: d.urls(), HTTP: rest.NewHTTP(1, d.creds), Timeout: 20 * time.Second}
-	defer c.HTTP.CloseIdleConnections()
-	_, err := c.Do(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/buckets", Body: []byte(`{"name":"` + node.RedisBucket + `","mode":"strong"}`)})
+	create := func(admin *client.Admin, ctx context.Context) (*client.Document[protocol.Bucket], error) {
+		return admin.CreateBucket(ctx, protocol.BucketSettings{Name: new(node.RedisBucket), Mode: new(protocol.ModeStrong)})
+	}
+	_, err := connect.Ask(ctx, d.nodes(setupTimeout, d.urls()...), create)
 	if err != nil && ctx.Err() == nil {
 		d.console.line("the bucket for Redis clients was not created: %v", err)
 	}

@@ -2,19 +2,18 @@ package demo
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/http"
 	"path/filepath"
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/internal/trust/authority"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -43,23 +42,23 @@ func (d *demo) secure(dir string) error {
 	if d.admin, err = ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "admin"}}, certificateLife); err != nil {
 		return err
 	}
-	d.creds, err = rest.NewCredentials(d.admin, "", "")
+	d.creds, err = connect.NewCredentials(d.admin, "", "")
 	return err
 }
 
 // createToken makes a token, replacing that of an earlier demo, and returns its secret.
 func (d *demo) createToken(ctx context.Context, name string, rules ...string) (string, error) {
-	c := rest.Client{Addrs: d.urls(), HTTP: rest.NewHTTP(1, d.creds), Timeout: 20 * time.Second}
-	defer c.HTTP.CloseIdleConnections()
-	_, _ = c.Do(ctx, rest.Request{Method: http.MethodDelete, Path: "/v1/tokens/" + name, Write: true}) // usually there is none
-	reply, err := c.Do(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/tokens", Write: true,
-		Body: fmt.Appendf(nil, `{"name":%q,"allow":["%s"]}`, name, strings.Join(rules, `","`))})
+	c, err := d.nodes(setupTimeout, d.urls()...).Open()
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	_ = c.Admin().RevokeToken(ctx, name) // usually there is none
+	token, err := c.Admin().CreateToken(ctx, protocol.TokenRequest{Name: name, Allow: rules})
 	if err != nil {
 		return "", fmt.Errorf("the token %s: %w", name, err)
 	}
-	var made struct{ Secret string }
-	err = json.Unmarshal(reply.Body, &made)
-	return made.Secret, err
+	return token.Body.Secret, nil
 }
 
 // curl returns an example request.

@@ -2,10 +2,10 @@ package demo
 
 import (
 	"context"
-	"net/http"
-	"strings"
+	"errors"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/internal/workload"
 )
 
@@ -13,29 +13,24 @@ import (
 const siblingsKey = "cart:alice"
 
 // writeSiblings plays two clients that read a key and then both write it, until the key has siblings.
-func (d *demo) writeSiblings(ctx context.Context) {
-	send := func(method, body string, header http.Header) http.Header {
-		req, err := http.NewRequestWithContext(ctx, method, d.urls()[0]+"/keys/"+siblingsKey, strings.NewReader(body))
-		if err != nil {
-			return nil
-		}
-		req.Header = header
-		resp, err := d.http.Do(req)
-		if err != nil {
-			return nil
-		}
-		defer resp.Body.Close()
-		return resp.Header
+func writeSiblings(ctx context.Context, b *client.Bucket) {
+	carts := []string{
+		`{"from":"laptop","items":["bread","salt"]}`,
+		`{"from":"phone","items":["bread","olives","tea"]}`,
 	}
 	for pause := time.Duration(0); workload.Sleep(ctx, pause) == nil; pause = time.Second {
-		read := send(http.MethodGet, "", http.Header{})
-		if read.Get("Quorate-Siblings") != "" {
+		v, err := b.Get(ctx, siblingsKey)
+		if errors.Is(err, client.ErrSiblings) {
 			return
 		}
-		if seen := read.Get("Quorate-Context"); seen != "" {
-			header := http.Header{"Content-Type": {"application/json"}, "Quorate-Context": {seen}}
-			send(http.MethodPut, `{"from":"laptop","items":["bread","salt"]}`, header)
-			send(http.MethodPut, `{"from":"phone","items":["bread","olives","tea"]}`, header)
+		if failed, ok := errors.AsType[*client.Error](err); ok {
+			v = failed.Absent
+		}
+		if v == nil || v.Context == "" {
+			continue
+		}
+		for _, cart := range carts { // the next read shows whether they have succeeded
+			_, _ = b.Put(ctx, siblingsKey, []byte(cart), client.With(v.Context), client.ContentType("application/json"))
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/term"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/sim/live"
@@ -21,7 +21,7 @@ func TestWelcomeFits80Columns(t *testing.T) {
 			d.admin, d.secret = filepath.Join(dir, "pki", "admin"), protocol.NewSecret([32]byte{})
 			d.web.secret = d.secret
 			var err error
-			if d.creds, err = rest.NewCredentials("", "", d.secret); err != nil {
+			if d.creds, err = connect.NewCredentials("", "", d.secret); err != nil {
 				t.Fatal(err)
 			}
 		}

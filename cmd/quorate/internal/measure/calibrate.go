@@ -5,16 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"runtime"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/bench"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/demo"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/internal/capacity"
 	"github.com/quoratedb/quorate/internal/workload"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // The calibration's cluster has more nodes than replicas, so that requests are forwarded as in a real one.
@@ -56,7 +57,16 @@ func Calibrate(ctx context.Context, o Options) (c Calibration, err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	r := capacity.Runs{Nodes: nodes, Replicas: replicas, KeyBytes: keyBytes}
 	err = demo.WithNodes(ctx, demo.Options{Nodes: nodes, Dir: dir, APIPort: o.APIPort, Command: o.Command, Env: o.Env}, o.Progress, func(addrs []string) error {
-		l := loader{client: rest.Client{Addrs: addrs, HTTP: rest.NewHTTP(clients, nil), Timeout: 30 * time.Second}, each: o.Duration / runs, progress: o.Progress}
+		l := loader{nodes: connect.Nodes{Addrs: addrs, Timeout: 30 * time.Second}, each: o.Duration / runs, progress: o.Progress}
+		load := bench.Default()
+		load.Addrs = addrs
+		load.Concurrency = clients
+		shared, err := bench.Connect(&load)
+		if err != nil {
+			return err
+		}
+		defer shared.Close()
+		l.shared = shared
 		return l.all(ctx, &r)
 	})
 	if err != nil {
@@ -70,7 +80,8 @@ func Calibrate(ctx context.Context, o Options) (c Calibration, err error) {
 
 // loader runs loads on the calibration's nodes.
 type loader struct {
-	client   rest.Client
+	nodes    connect.Nodes
+	shared   *bench.Cluster // opening connections must not count as the cost of operations
 	each     time.Duration
 	progress io.Writer
 }
@@ -84,7 +95,7 @@ func (l loader) all(ctx context.Context, r *capacity.Runs) error {
 	if err := workload.Sleep(ctx, l.each/2); err != nil {
 		return err
 	}
-	idle, err := during(ctx, l.client, func() error { return workload.Sleep(ctx, l.each/2) })
+	idle, err := during(ctx, l.nodes, func() error { return workload.Sleep(ctx, l.each/2) })
 	if err != nil {
 		return err
 	}
@@ -102,8 +113,11 @@ func (l loader) mode(ctx context.Context, mode string, r *capacity.ModeRuns) err
 		return err
 	}
 	o := bench.Default()
-	o.Addrs, o.Bucket, o.Concurrency, o.Duration, o.Warmup = l.client.Addrs, mode, clients, l.each, 0
-	o.HTTP = l.client.HTTP // opening connections must not count as the cost of operations
+	o.Cluster = l.shared
+	o.Bucket = mode
+	o.Concurrency = clients
+	o.Duration = l.each
+	o.Warmup = 0
 	o.ValueSize, o.Keys = smallValue, max(100, int(1000*l.each.Seconds()))
 	large := o
 	large.Prefix, large.ValueSize, large.Keys = "large-", largeValue, o.Keys/5
@@ -125,17 +139,20 @@ func (l loader) mode(ctx context.Context, mode string, r *capacity.ModeRuns) err
 
 // create creates a bucket named after its mode, and waits until every node knows it.
 func (l loader) create(ctx context.Context, mode string) error {
-	body := fmt.Appendf(nil, `{"name":%q,"mode":%[1]q}`, mode)
-	if _, err := l.client.Do(ctx, rest.Request{Method: http.MethodPost, Path: "/v1/buckets", Header: http.Header{"Content-Type": {"application/json"}}, Body: body, Write: true, Repeat: true}); err != nil {
+	create := func(admin *client.Admin, ctx context.Context) (*client.Document[protocol.Bucket], error) {
+		return admin.CreateBucket(ctx, protocol.BucketSettings{Name: &mode, Mode: &mode})
+	}
+	get := func(admin *client.Admin, ctx context.Context) (*client.Document[protocol.Bucket], error) {
+		return admin.Bucket(ctx, mode)
+	}
+	if _, err := connect.Ask(ctx, l.nodes, create); err != nil {
 		return fmt.Errorf("creating a bucket: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.client.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, l.nodes.Timeout)
 	defer cancel()
-	for _, addr := range l.client.Addrs {
-		one := l.client
-		one.Addrs = []string{addr}
+	for _, addr := range l.nodes.Addrs {
 		for {
-			_, err := one.Do(ctx, rest.Request{Method: http.MethodGet, Path: "/v1/buckets/" + mode})
+			_, err := connect.Ask(ctx, l.nodes.At(addr), get)
 			if err == nil {
 				break
 			}
@@ -169,7 +186,7 @@ func (l loader) curve(ctx context.Context, o bench.Options, readPercent int, r *
 func (l loader) run(ctx context.Context, o bench.Options, readPercent int, rate float64, r *capacity.Run) error {
 	o.ReadPercent, o.Rate, o.Preload = readPercent, rate, false
 	var report *bench.Report
-	used, err := during(ctx, l.client, func() (err error) {
+	used, err := during(ctx, l.nodes, func() (err error) {
 		report, err = do(ctx, o)
 		return err
 	})
@@ -196,6 +213,7 @@ func do(ctx context.Context, o bench.Options) (*bench.Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer run.Close()
 	report, err := run.Do(ctx)
 	if err != nil {
 		return nil, err

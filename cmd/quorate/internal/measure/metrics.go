@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -14,7 +13,8 @@ import (
 	"github.com/prometheus/common/model"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 )
 
 // totals holds metrics, added up over nodes. Names lack the prefix quorate_. "name" is the sum over all
@@ -55,14 +55,14 @@ func (t totals) add(text []byte) error {
 	return nil
 }
 
-// scrape reads the metrics of all of c's nodes at once, and returns their totals and the time.
-func scrape(ctx context.Context, c rest.Client) (totals, time.Time, error) {
-	replies := make([]*rest.Reply, len(c.Addrs))
+// scrape reads the metrics of all of the nodes at once, and returns their totals and the time.
+func scrape(ctx context.Context, nodes connect.Nodes) (totals, time.Time, error) {
+	pages := make([][]byte, len(nodes.Addrs))
 	g, ctx := errgroup.WithContext(ctx)
-	for i, addr := range c.Addrs {
+	for i, addr := range nodes.Addrs {
 		g.Go(func() (err error) {
-			one := rest.Client{Addrs: []string{addr}, HTTP: c.HTTP, Timeout: c.Timeout}
-			if replies[i], err = one.Do(ctx, rest.Request{Method: http.MethodGet, Path: "/metrics"}); err != nil {
+			pages[i], err = connect.Ask(ctx, nodes.At(addr), (*client.Admin).Metrics)
+			if err != nil {
 				return fmt.Errorf("metrics of %s: %w", addr, err)
 			}
 			return nil
@@ -72,9 +72,9 @@ func scrape(ctx context.Context, c rest.Client) (totals, time.Time, error) {
 		return nil, time.Time{}, err
 	}
 	t, at := totals{}, time.Now()
-	for i, r := range replies {
-		if err := t.add(r.Body); err != nil {
-			return nil, at, fmt.Errorf("metrics of %s: %w", c.Addrs[i], err)
+	for i, page := range pages {
+		if err := t.add(page); err != nil {
+			return nil, at, fmt.Errorf("metrics of %s: %w", nodes.Addrs[i], err)
 		}
 	}
 	return t, at, nil
@@ -86,15 +86,15 @@ type interval struct {
 	rise, end totals
 }
 
-// during returns what c's nodes did while f ran.
-func during(ctx context.Context, c rest.Client, f func() error) (interval, error) {
-	before, start, err := scrape(ctx, c)
+// during returns what the nodes did while f ran.
+func during(ctx context.Context, nodes connect.Nodes, f func() error) (interval, error) {
+	before, start, err := scrape(ctx, nodes)
 	if err != nil {
 		return interval{}, err
 	}
 	if err := f(); err != nil {
 		return interval{}, err
 	}
-	after, end, err := scrape(ctx, c)
+	after, end, err := scrape(ctx, nodes)
 	return interval{end.Sub(start).Seconds(), after.since(before), after}, err
 }

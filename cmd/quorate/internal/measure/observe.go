@@ -2,78 +2,61 @@ package measure
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
-	"net/http"
 	"strings"
 	"time"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/internal/capacity"
 	"github.com/quoratedb/quorate/internal/workload"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Observation is what a live cluster holds, and what it did during a sample.
 type Observation struct {
-	nodes []nodeDoc
-	ring  ringDoc
+	nodes []protocol.NodeStatus
+	ring  protocol.Ring
 	interval
-}
-
-type nodeDoc struct {
-	Name, Zone, API string
-	Alive           bool
-	Disk            float64  `json:"disk_bytes"`
-	Room            *float64 `json:"room_bytes"`
-}
-
-type ringDoc struct {
-	Partitions []struct{ Replicas []string }
 }
 
 // Observe watches every node of a cluster for the length of sample. It changes nothing. It fails if a node
 // is down or restarts, because its share of the data and of the requests would be missing.
-func Observe(ctx context.Context, c rest.Client, sample time.Duration) (*Observation, error) {
-	var o Observation
-	var cluster struct{ Nodes []nodeDoc }
-	if err := get(ctx, c, "/v1/cluster", &cluster); err != nil {
+func Observe(ctx context.Context, nodes connect.Nodes, sample time.Duration) (*Observation, error) {
+	c, err := nodes.Open()
+	if err != nil {
 		return nil, err
 	}
-	if err := get(ctx, c, "/v1/cluster/ring", &o.ring); err != nil {
+	defer c.Close()
+	status, err := c.Admin().Status(ctx)
+	if err != nil {
 		return nil, err
 	}
-	if o.nodes = cluster.Nodes; len(o.nodes) == 0 || len(o.ring.Partitions) == 0 {
+	ring, err := c.Admin().Ring(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o := Observation{nodes: status.Body.Nodes, ring: ring.Body}
+	if len(o.nodes) == 0 || len(o.ring.Partitions) == 0 {
 		return nil, errors.New("the cluster has not formed yet")
 	}
-	scheme, _, _ := strings.Cut(c.Addrs[0], "://")
-	c.Addrs = nil
+	scheme, _, _ := strings.Cut(nodes.Addrs[0], "://")
+	nodes.Addrs = nil
 	for _, n := range o.nodes {
 		if !n.Alive {
 			return nil, fmt.Errorf("node %s is down: bring it back or remove it first", n.Name)
 		}
-		c.Addrs = append(c.Addrs, scheme+"://"+n.API)
+		nodes.Addrs = append(nodes.Addrs, scheme+"://"+n.API)
 	}
-	var err error
-	if o.interval, err = during(ctx, c, func() error { return workload.Sleep(ctx, sample) }); err != nil {
+	o.interval, err = during(ctx, nodes, func() error { return workload.Sleep(ctx, sample) })
+	if err != nil {
 		return nil, err
 	}
 	if o.rise["process_start_time_seconds"] >= 1 {
 		return nil, errors.New("a node restarted during the sample: try again")
 	}
 	return &o, nil
-}
-
-func get(ctx context.Context, c rest.Client, path string, into any) error {
-	reply, err := c.Do(ctx, rest.Request{Method: http.MethodGet, Path: path})
-	if err != nil {
-		return err
-	}
-	if err := json.Unmarshal(reply.Body, into); err != nil {
-		return fmt.Errorf("%s is not the expected JSON: %w", path, err)
-	}
-	return nil
 }
 
 // requests returns the requests with a label during the sample, over all front ends.
@@ -115,8 +98,8 @@ func (o *Observation) Cluster(c capacity.Cluster) (capacity.Cluster, []string) {
 	zones, smallest := map[string]int{}, math.Inf(1)
 	for _, n := range o.nodes {
 		zones[n.Zone]++
-		if n.Room != nil {
-			smallest = min(smallest, capacity.DiskOf(n.Disk, *n.Room))
+		if n.RoomBytes != nil {
+			smallest = min(smallest, capacity.DiskOf(float64(n.DiskBytes), float64(*n.RoomBytes)))
 		}
 	}
 	if !math.IsInf(smallest, 1) {

@@ -6,12 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strconv"
+	"time"
 
+	"github.com/quoratedb/quorate/client"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -25,8 +24,9 @@ var (
 
 // Export writes buckets as NDJSON. It holds one page of a listing at a time.
 type Export struct {
-	Client  *rest.Client
-	Buckets []string // none means all
+	Client  *client.Client
+	Timeout time.Duration // of one request of Client; patience with a failing step is a multiple of it
+	Buckets []string      // none means all
 	Prefix  string
 	// Progress is called after each page with the number of keys so far.
 	Progress func(keys int64)
@@ -36,22 +36,6 @@ type Export struct {
 
 	keys    int64
 	outages outages
-}
-
-type page struct {
-	Keys []row `json:"keys"`
-	rest.ListStatus
-	NowMS int64 `json:"now_ms"`
-}
-
-type row struct {
-	dump.Name
-	dump.Value
-	Values  []dump.Value `json:"values"`
-	Counter bool         `json:"counter"`
-	Stripes uint8        `json:"stripes"`
-	ETag    string       `json:"etag"`
-	Context string       `json:"context"`
 }
 
 // Run writes the export and returns the number of keys. It goes on after a bucket or a partition has failed,
@@ -75,7 +59,7 @@ func (e *Export) Run(ctx context.Context, out io.Writer) (keys int64, err error)
 		}
 		switch {
 		case missing == nil:
-		case hasCode(missing, "bucket_not_found") && len(e.Buckets) == 0:
+		case hasCode(missing, protocol.BucketNotFound) && len(e.Buckets) == 0:
 			e.Deleted = append(e.Deleted, b.Name)
 			gaps = append(gaps, dump.Gap{Bucket: b.Name, Reason: "it was deleted during the export", Deleted: true})
 		default:
@@ -92,20 +76,24 @@ func (e *Export) Run(ctx context.Context, out io.Writer) (keys int64, err error)
 	return e.keys, fmt.Errorf("%w: %w", ErrIncomplete, errors.Join(causes...))
 }
 
-func (e *Export) buckets(ctx context.Context) ([]*bucket, error) {
-	var list struct{ Buckets []*bucket }
+func (e *Export) buckets(ctx context.Context) (buckets []*bucket, err error) {
 	if len(e.Buckets) == 0 {
-		_, err := call(ctx, e.Client, rest.Request{Method: http.MethodGet, Path: "/v1/buckets"}, &list)
-		return list.Buckets, err
+		list, err := e.Client.Admin().Buckets(ctx)
+		if err != nil {
+			return nil, err
+		}
+		for i := range list.Body.Buckets {
+			buckets = append(buckets, bucketOf(&list.Body.Buckets[i]))
+		}
 	}
 	for _, name := range e.Buckets {
 		b, err := getBucket(ctx, e.Client, name)
 		if err != nil {
 			return nil, err
 		}
-		list.Buckets = append(list.Buckets, b)
+		buckets = append(buckets, b)
 	}
-	return list.Buckets, nil
+	return buckets, nil
 }
 
 // bucket writes what it can read of a bucket. missing says why that is not everything, and err is the
@@ -126,7 +114,7 @@ func (e *Export) bucket(ctx context.Context, w *dump.Writer, b *bucket) (missing
 		}
 		missing = cmp.Or(missing, failed)
 		for i := range p.Keys {
-			rec, unfit := p.Keys[i].record(b.Name)
+			rec, unfit := recordOf(b.Name, &p.Keys[i])
 			if unfit != nil {
 				missing = cmp.Or(missing, unfit)
 				continue
@@ -153,10 +141,10 @@ type position struct {
 
 // page returns the page at a position, and lowers at.limit if pages of that size do not get through. With
 // errPartialPage, it returns the keys of the partitions that could be read.
-func (e *Export) page(ctx context.Context, b *bucket, at *position) (p page, err error) {
-	err = e.outages.retry(ctx, e.Client, b.Name, func() (err error) {
+func (e *Export) page(ctx context.Context, b *bucket, at *position) (p protocol.ListPage, err error) {
+	err = e.outages.retry(ctx, e.Timeout, b.Name, func() (err error) {
 		p, err = e.fetch(ctx, b, at)
-		for errors.Is(err, rest.ErrTooLong) && at.limit > 1 {
+		for errors.Is(err, client.ErrTooLong) && at.limit > 1 {
 			at.limit = max(1, min(at.limit/4, 4))
 			p, err = e.fetch(ctx, b, at)
 		}
@@ -168,43 +156,41 @@ func (e *Export) page(ctx context.Context, b *bucket, at *position) (p page, err
 	return p, err
 }
 
-func (e *Export) fetch(ctx context.Context, b *bucket, at *position) (p page, err error) {
-	q := url.Values{"values": {"true"}, "limit": {strconv.Itoa(at.limit)}}
-	if e.Prefix != "" {
-		q.Set("prefix", e.Prefix)
+func (e *Export) fetch(ctx context.Context, b *bucket, at *position) (protocol.ListPage, error) {
+	options := client.ListOptions{Prefix: e.Prefix, Values: true, PageSize: at.limit}
+	doc, err := e.Client.Bucket(b.Name).ListPage(ctx, options, at.cursor)
+	if err != nil {
+		return protocol.ListPage{}, err
 	}
-	if at.cursor != "" {
-		q.Set("cursor", at.cursor)
-	}
-	reply, err := call(ctx, e.Client, rest.Request{Method: http.MethodGet, Path: b.path(), Query: q}, &p)
+	p := doc.Body
 	switch {
-	case err != nil:
-		return p, err
 	case p.Incomplete():
 		return p, errPartialPage
-	case p.NowMS == 0:
-		return p, fmt.Errorf("%s is too old to list expiry times and counters; export through an upgraded node", reply.Node)
 	case p.Cursor == at.cursor && p.Cursor != "", p.Cursor == "" && p.Complete == nil:
-		return p, fmt.Errorf("%s sent a page that neither ends the listing nor continues it", reply.Node)
+		return p, fmt.Errorf("%s sent a page that neither ends the listing nor continues it", doc.Node)
 	}
 	return p, nil
 }
 
-// record converts a row, unless an export cannot hold it.
-func (r *row) record(bucket string) (dump.Record, error) {
-	key, err := r.Decode()
+// recordOf converts a key of a listing, unless an export cannot hold it.
+func recordOf(bucket string, r *protocol.ListEntry) (dump.Record, error) {
+	name := dump.Name{Key64: r.Key64}
+	if r.Key != nil {
+		name.Key = *r.Key
+	}
+	key, err := name.Decode()
 	if err != nil {
 		return dump.Record{}, err
 	}
-	rec := dump.Record{Bucket: bucket, Key: key, Values: r.Values, ETag: r.ETag, Context: r.Context}
+	rec := dump.Record{Bucket: bucket, Key: key, Values: valuesOf(r.Values), ETag: r.ETag, Context: r.Context}
 	if r.Counter {
-		n, err := strconv.ParseInt(string(r.Data), 10, 64)
+		n, err := strconv.ParseInt(string(r.Value), 10, 64)
 		if err != nil {
 			return rec, fmt.Errorf("the counter %q exceeds 64 bits; bring it back into range or delete it", key)
 		}
 		rec.Counter = &dump.Counter{Value: n, Stripes: r.Stripes, ExpiresMS: r.ExpiresMS}
 	} else if r.Values == nil {
-		rec.Values = []dump.Value{r.Value}
+		rec.Values = []dump.Value{{Data: r.Value, ContentType: r.ContentType, ExpiresMS: r.ExpiresMS}}
 	}
 	return rec, nil
 }

@@ -15,8 +15,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A batch is sent once it has this many values or bytes. Each client has at most three batches in memory.
@@ -38,7 +40,8 @@ var (
 // missing, so retrying a step and repeating a whole import are safe for the same reason.
 type Import struct {
 	Rules
-	Clients []*rest.Client // each sends one request at a time
+	Clients []*client.Client // each sends one request at a time
+	Timeout time.Duration    // of one request of theirs; patience with a failing step is a multiple of it
 	DryRun  bool
 	// Checked is called for each key while a file is checked, before anything is written.
 	Checked func()
@@ -119,8 +122,8 @@ func (m *Import) failure(err error) Fate {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.firstFail = cmp.Or(m.firstFail, err)
-	if p, ok := errors.AsType[*rest.Problem](err); ok {
-		return Fate("failed: " + p.Code)
+	if code := connect.Code(err); code != "" {
+		return Fate("failed: " + code)
 	}
 	return "failed"
 }
@@ -199,9 +202,9 @@ func (m *Import) target(ctx context.Context, rec *dump.Record) (*target, error) 
 	switch b, err := getBucket(ctx, m.Clients[0], name); {
 	case err == nil:
 		m.buckets[rec.Bucket] = &target{bucket: *b}
-	case hasCode(err, "permission_denied"):
+	case hasCode(err, protocol.PermissionDenied):
 		m.buckets[rec.Bucket] = &target{bucket: bucket{Name: name}, failed: err}
-	case !hasCode(err, "bucket_not_found"):
+	case !hasCode(err, protocol.BucketNotFound):
 		return nil, err
 	case rec.Properties == nil:
 		return nil, fmt.Errorf("%w; create it, or choose other buckets with --from and --bucket", err)

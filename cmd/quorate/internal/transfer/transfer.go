@@ -1,20 +1,19 @@
 // Package transfer moves keys between files and a cluster, for quorate export and quorate import. It uses
-// only the public HTTP API. docs/IMPORT.md says what it promises.
+// only the Go client. docs/IMPORT.md says what it promises.
 package transfer
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"strings"
 	"sync"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -25,53 +24,89 @@ const (
 	pauseMin, pauseMax = 20 * time.Millisecond, time.Second
 )
 
-// bucket is a bucket as the API shows it.
+// bucket is a bucket of the cluster, or one that the input describes.
 type bucket struct {
-	Name string `json:"name"`
+	Name string
 	dump.Properties
 }
 
-func (b *bucket) strong() bool { return b.Mode == "strong" }
+func (b *bucket) strong() bool { return b.Mode == protocol.ModeStrong }
 
-func (b *bucket) path() string { return "/v1/kv/" + url.PathEscape(b.Name) }
+func bucketOf(doc *protocol.Bucket) *bucket {
+	return &bucket{Name: doc.Name, Properties: dump.Properties{
+		Mode:     doc.Mode,
+		Conflict: doc.Conflict,
+		N:        doc.N,
+		R:        doc.R,
+		W:        doc.W,
+		Sloppy:   &doc.Sloppy,
+		TTLMS:    doc.TTLMS,
+		CacheMS:  doc.CacheMS,
+		Tags:     doc.Tags,
+	}}
+}
 
-func getBucket(ctx context.Context, c *rest.Client, name string) (*bucket, error) {
-	var b bucket
-	if _, err := call(ctx, c, rest.Request{Method: http.MethodGet, Path: "/v1/buckets/" + url.PathEscape(name)}, &b); err != nil {
+// settings returns the request that creates b. What b leaves open gets the cluster's default.
+func (b *bucket) settings() protocol.BucketSettings {
+	return protocol.BucketSettings{
+		Name:     &b.Name,
+		Mode:     &b.Mode,
+		Conflict: unlessZero(b.Conflict),
+		N:        unlessZero(b.N),
+		R:        unlessZero(b.R),
+		W:        unlessZero(b.W),
+		Sloppy:   b.Sloppy,
+		TTLMS:    unlessZero(b.TTLMS),
+		CacheMS:  unlessZero(b.CacheMS),
+		Tags:     unlessZero(b.Tags),
+	}
+}
+
+func unlessZero[T comparable](v T) *T {
+	var zero T
+	if v == zero {
+		return nil
+	}
+	return &v
+}
+
+func getBucket(ctx context.Context, c *client.Client, name string) (*bucket, error) {
+	doc, err := c.Admin().Bucket(ctx, name)
+	if err != nil {
 		return nil, fmt.Errorf("bucket %q: %w", name, err)
 	}
-	return &b, nil
+	return bucketOf(&doc.Body), nil
 }
 
-// call sends a request and decodes its JSON reply, unless into is nil.
-func call(ctx context.Context, c *rest.Client, r rest.Request, into any) (*rest.Reply, error) {
-	reply, err := c.Do(ctx, r)
-	if err != nil || into == nil {
-		return reply, err
+// quorum returns the options that make reads see all acknowledged writes, whatever the bucket's defaults are. O is
+// any kind of option that a client.Option satisfies.
+func quorum[O any](b *bucket) []O {
+	if b.strong() {
+		return nil
 	}
-	if err := json.Unmarshal(reply.Body, into); err != nil {
-		return nil, fmt.Errorf("the reply is not the expected JSON: %w", err)
-	}
-	return reply, nil
+	return []O{client.Majority().(O), client.Strict().(O)}
 }
 
-func post(path string, query url.Values, body any) rest.Request {
-	text, _ := json.Marshal(body) // cannot fail for this package's types
-	return rest.Request{Method: http.MethodPost, Path: path, Query: query, Body: text, Header: http.Header{"Content-Type": {"application/json"}}}
+// valuesOf converts siblings.
+func valuesOf(siblings []protocol.SiblingDoc) (values []dump.Value) {
+	for _, s := range siblings {
+		values = append(values, dump.Value{Data: s.Value, ContentType: s.ContentType, ExpiresMS: s.ExpiresMS})
+	}
+	return values
 }
 
 // retry calls step until it succeeds, fails for good, or has failed for longer than the patience. step must be
 // safe to repeat.
-func retry(ctx context.Context, c *rest.Client, step func() error) error {
-	end := time.Now().Add(patience * c.Timeout)
+func retry(ctx context.Context, timeout time.Duration, step func() error) error {
+	end := time.Now().Add(patience * timeout)
 	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
 		err := step()
 		if !transient(err) || time.Now().After(end) {
 			return err
 		}
 		wait := pause
-		if p, ok := errors.AsType[*rest.Problem](err); ok {
-			wait = max(wait, min(time.Duration(p.RetryAfterMS)*time.Millisecond, c.Timeout))
+		if p, ok := connect.Refusal(err); ok {
+			wait = max(wait, min(p.RetryAfter, timeout))
 		}
 		select {
 		case <-time.After(wait):
@@ -84,12 +119,10 @@ func retry(ctx context.Context, c *rest.Client, step func() error) error {
 // transient reports whether a step that failed with err may succeed later. That includes a failed
 // precondition, because steps read before they write.
 func transient(err error) bool {
-	if p, ok := errors.AsType[*rest.Problem](err); ok {
+	if p, ok := connect.Refusal(err); ok {
 		return p.Retryable || p.Status == http.StatusPreconditionFailed
 	}
-	_, lost := errors.AsType[*rest.Lost](err)
-	_, away := errors.AsType[*rest.Unreachable](err)
-	return lost || away || errors.Is(err, errPartialPage) || errors.Is(err, errAgain)
+	return errors.Is(err, client.ErrNoResponse) || errors.Is(err, errPartialPage) || errors.Is(err, errAgain)
 }
 
 // outages remembers the buckets that a step has already waited for in vain. A partition that is down has
@@ -97,13 +130,13 @@ func transient(err error) bool {
 type outages struct{ buckets sync.Map }
 
 // retry is like the function retry, but waits only once for each bucket while no node is silent.
-func (o *outages) retry(ctx context.Context, c *rest.Client, bucket string, step func() error) error {
+func (o *outages) retry(ctx context.Context, timeout time.Duration, bucket string, step func() error) error {
 	if _, known := o.buckets.Load(bucket); known {
 		if err := step(); !unanswered(err) {
 			return err
 		}
 	}
-	err := retry(ctx, c, step)
+	err := retry(ctx, timeout, step)
 	if transient(err) {
 		o.buckets.Store(bucket, true)
 	}
@@ -112,19 +145,15 @@ func (o *outages) retry(ctx context.Context, c *rest.Client, bucket string, step
 
 // unanswered reports whether err means that no node has replied.
 func unanswered(err error) bool {
-	_, lost := errors.AsType[*rest.Lost](err)
-	_, away := errors.AsType[*rest.Unreachable](err)
-	p, replied := errors.AsType[*rest.Problem](err)
-	return lost || away || replied && p.Retryable && strings.HasPrefix(p.Code, "http_") // a proxy's page
+	p, refused := connect.Refusal(err)
+	proxyFailed := refused && p.NoDocument && p.Retryable
+	return proxyFailed || errors.Is(err, client.ErrNoResponse)
 }
 
 // endsAll reports whether a step's last error leaves no hope for other keys and buckets either.
 func endsAll(ctx context.Context, err error) bool {
-	return ctx.Err() != nil || unanswered(err) || hasCode(err, "unauthenticated")
+	return ctx.Err() != nil || unanswered(err) || hasCode(err, protocol.Unauthenticated)
 }
 
-// hasCode reports whether err is an error reply with this code.
-func hasCode(err error, code string) bool {
-	p, ok := errors.AsType[*rest.Problem](err)
-	return ok && p.Code == code
-}
+// hasCode reports whether err is a node's error reply with this code.
+func hasCode(err error, code protocol.Code) bool { return connect.Code(err) == code.String() }

@@ -7,8 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"maps"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,8 +20,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
 	"github.com/quoratedb/quorate/internal/testing/testcluster"
 )
 
@@ -46,14 +51,38 @@ func newName() string { return fmt.Sprint("b", buckets.Add(1)) }
 type tamper func(r *http.Request, send func() (*http.Response, error)) (*http.Response, error)
 
 func (f tamper) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Body != nil { // so that f can look at it, and can answer without cutting the client off
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return nil, err
+		}
+		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+		r.Body, _ = r.GetBody()
+	}
 	return f(r, func() (*http.Response, error) { return http.DefaultTransport.RoundTrip(r) })
 }
 
-func newClient(f tamper) *rest.Client {
-	c := &rest.Client{Addrs: endpoints[:1], HTTP: &http.Client{}, Timeout: 10 * time.Second}
+const requestTimeout = 10 * time.Second
+
+// newClient returns a client of the cluster. Unless f is nil, its requests pass a proxy that calls f, and that hangs up
+// if f fails.
+func newClient(t *testing.T, f tamper) *client.Client {
+	addr := endpoints[0]
 	if f != nil {
-		c.HTTP.Transport = f
+		node, _ := url.Parse(addr)
+		proxy := httputil.NewSingleHostReverseProxy(node)
+		proxy.Transport = f
+		proxy.ErrorLog = log.New(io.Discard, "", 0)
+		proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
+		server := httptest.NewServer(proxy)
+		t.Cleanup(server.Close)
+		addr = server.URL
 	}
+	c, err := connect.Nodes{Addrs: []string{addr}, Timeout: requestTimeout}.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
 	return c
 }
 
@@ -65,7 +94,8 @@ type fates map[string]Fate
 
 func runImport(t *testing.T, m *Import, in io.Reader, f tamper) (fates, error) {
 	got := fates{}
-	m.Clients = []*rest.Client{newClient(f), newClient(f)}
+	m.Clients = []*client.Client{newClient(t, f), newClient(t, f)}
+	m.Timeout = requestTimeout
 	m.Checked, m.Created = func() {}, func(string) {}
 	if m.Noted == nil {
 		m.Noted = func(string) {}
@@ -85,16 +115,20 @@ func mustImport(t *testing.T, rules Rules, input string, want fates) {
 	}
 }
 
-func export(t *testing.T, c *rest.Client, bucket string) (string, error) {
+func export(t *testing.T, c *client.Client, bucket string) (string, error) {
+	return exportWithin(t, c, requestTimeout, bucket)
+}
+
+func exportWithin(t *testing.T, c *client.Client, timeout time.Duration, bucket string) (string, error) {
 	var out strings.Builder
-	_, err := (&Export{Client: c, Buckets: []string{bucket}, Progress: func(int64) {}}).Run(t.Context(), &out)
+	_, err := (&Export{Client: c, Timeout: timeout, Buckets: []string{bucket}, Progress: func(int64) {}}).Run(t.Context(), &out)
 	return out.String(), err
 }
 
 // contents exports a bucket, and describes each key in a few words.
 func contents(t *testing.T, bucket string) (got map[string]string, text string) {
 	got = map[string]string{}
-	text, err := export(t, newClient(nil), bucket)
+	text, err := export(t, newClient(t, nil), bucket)
 	if err == nil {
 		err = dump.Read(strings.NewReader(text), nil, func(r dump.Record) error {
 			if r.Counter != nil {
@@ -183,7 +217,7 @@ func TestExportThenImport(t *testing.T) {
 			t.Fatal(text)
 		}
 		mustImport(t, Rules{Bucket: to}, text, all(want, Written))
-		if b, err := getBucket(t.Context(), newClient(nil), to); err != nil || b.strong() != (mode == strong) {
+		if b, err := getBucket(t.Context(), newClient(t, nil), to); err != nil || b.strong() != (mode == strong) {
 			t.Fatal(b, err)
 		}
 		holds(t, to, want)
@@ -199,7 +233,7 @@ func TestImportKeepsTagsAndTTL(t *testing.T) {
 	properties := `{"properties":{"mode":"strong","tags":true,"ttl_ms":9000000}}`
 	mustImport(t, Rules{Bucket: from}, properties+"\n"+`{"key":"{t}a","value":"eA=="}`+"\n", nil)
 	mustImport(t, Rules{Bucket: to}, holds(t, from, want), all(want, Written))
-	if b, err := getBucket(t.Context(), newClient(nil), to); err != nil || !b.Tags || b.TTLMS != 9000000 {
+	if b, err := getBucket(t.Context(), newClient(t, nil), to); err != nil || !b.Tags || b.TTLMS != 9000000 {
 		t.Fatal(b, err)
 	}
 }
@@ -281,7 +315,7 @@ func TestAConcurrentWriteSurvives(t *testing.T) {
 		r := Rules{Bucket: newName()}
 		_, err := runImport(t, &Import{Rules: r}, strings.NewReader(mode+`{"key":"k","value":"eA=="}`), func(req *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
 			if strings.HasSuffix(req.URL.Path, ":batch") {
-				if _, err := newClient(nil).Do(t.Context(), rest.Request{Method: http.MethodPut, Path: "/v1/kv/" + r.Bucket + "/k", Body: []byte("y")}); err != nil {
+				if _, err := newClient(t, nil).Bucket(r.Bucket).Put(t.Context(), "k", []byte("y")); err != nil {
 					t.Error(err)
 				}
 			}
@@ -349,7 +383,7 @@ func TestExpiryInAStrongBucket(t *testing.T) {
 {"key":"m","counter":"2"}
 {"key":"lasting","value":"eA=="}
 {"key":"gone","counter":"2","expires_ms":1}`, fates{"k": Written, "n": Written, "m": Written, "lasting": Written, "gone": Expired})
-	text, err := export(t, newClient(nil), r.Bucket)
+	text, err := export(t, newClient(t, nil), r.Bucket)
 	got := map[string]bool{}
 	if err == nil {
 		err = dump.Read(strings.NewReader(text), nil, func(rec dump.Record) error {
@@ -426,7 +460,7 @@ func TestLongRepliesAreSplit(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	holds(t, name, want)
-	if text, err := export(t, newClient(tooLong), name); err != nil {
+	if text, err := export(t, newClient(t, tooLong), name); err != nil {
 		t.Fatal(text, err)
 	}
 }
@@ -462,7 +496,7 @@ func TestExportNeedsCompletePages(t *testing.T) {
 	const first, incomplete, last = `{"keys":[{"key":"a","value":""}],"cursor":"c","now_ms":1}`,
 		`{"keys":[{"key":"c","value":""}],"complete":false,"now_ms":1}`, `{"keys":[{"key":"b","value":""},{"key":"c","value":""}],"complete":true,"now_ms":1}`
 	run := func(timeout time.Duration, pages ...string) (string, error) {
-		c := newClient(func(r *http.Request, _ func() (*http.Response, error)) (*http.Response, error) {
+		c := newClient(t, func(r *http.Request, _ func() (*http.Response, error)) (*http.Response, error) {
 			if strings.HasPrefix(r.URL.Path, "/v1/buckets") {
 				return reply(200, `{"name":"b","mode":"eventual"}`)
 			}
@@ -470,16 +504,12 @@ func TestExportNeedsCompletePages(t *testing.T) {
 			pages = pages[min(1, len(pages)-1):]
 			return reply(200, page)
 		})
-		c.Timeout = timeout
-		return export(t, c, "b")
+		return exportWithin(t, c, timeout, "b")
 	}
 	if text, err := run(time.Millisecond, first, incomplete); !errors.Is(err, ErrIncomplete) || strings.Contains(text, `"end"`) {
 		t.Errorf("an incomplete listing gave %v and %s", err, text)
 	}
 	if text, err := run(time.Minute, first, `{"keys":[{"key":"x","value":""}],"cursor":"d","partial":true,"now_ms":1}`, incomplete, last); err != nil || !strings.Contains(text, `"keys":3`) {
 		t.Errorf("a listing that recovers gave %v and %s", err, text)
-	}
-	if _, err := run(time.Minute, `{"keys":[],"complete":true}`); !strings.Contains(fmt.Sprint(err), "too old") {
-		t.Errorf("an old node gave %v", err)
 	}
 }

@@ -6,18 +6,19 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
+	"github.com/quoratedb/quorate/client"
+	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/cmd/quorate/internal/dump"
-	"github.com/quoratedb/quorate/cmd/quorate/internal/rest"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // writer writes batches, one at a time.
 type writer struct {
 	*Import
-	client  *rest.Client
+	client  *client.Client
 	bodyMax int // bytes; 0 until a request has been too large
 }
 
@@ -30,24 +31,14 @@ type entry struct {
 	id   string // in an eventual bucket, the same for all attempts, so that a late one adds no sibling (E16)
 }
 
-// result is one result of :get or :batch.
-type result struct {
-	dump.Value
-	Status   int           `json:"status"`
-	Siblings []dump.Value  `json:"siblings"`
-	Context  string        `json:"context"`
-	Problem  *rest.Problem `json:"problem"`
-}
-
+// operation is the put of one value.
 type operation struct {
-	Op string `json:"op"`
-	dump.Name
-	Value       []byte `json:"value"`
-	ContentType string `json:"content_type,omitempty"`
-	TTLMS       *int64 `json:"ttl_ms,omitempty"`
-	Context     string `json:"context,omitempty"`
-	IfNoneMatch string `json:"if_none_match,omitempty"`
-	ID          string `json:"idempotency_key"`
+	key      string
+	value    dump.Value
+	ttlMS    int64  // 0 means no expiry, whatever the bucket's default is
+	context  string // "" for none
+	ifAbsent bool
+	id       string // the idempotency key
 }
 
 func (w *writer) run(ctx context.Context, queue <-chan *batch) error {
@@ -63,7 +54,7 @@ func (w *writer) run(ctx context.Context, queue <-chan *batch) error {
 func (w *writer) batch(ctx context.Context, b *batch) error {
 	entries := make([]*entry, len(b.records))
 	for i, rec := range b.records {
-		entries[i] = &entry{Record: rec, id: rest.NewIdempotencyKey(time.Now())}
+		entries[i] = &entry{Record: rec, id: client.NewIdempotencyKey()}
 	}
 	err := w.settle(ctx, b.to, entries)
 	for _, e := range entries {
@@ -92,7 +83,7 @@ func (w *writer) settle(ctx context.Context, to *target, entries []*entry) error
 	// get further rounds as long as each settles a key.
 	for len(values) > 0 {
 		before := len(values)
-		err := w.outages.retry(ctx, w.client, to.Name, func() error {
+		err := w.outages.retry(ctx, w.Timeout, to.Name, func() error {
 			err := w.values(ctx, &to.bucket, values)
 			values = slices.DeleteFunc(values, func(e *entry) bool { return e.fate != undecided })
 			return err
@@ -116,18 +107,10 @@ func (w *writer) giveUp(ctx context.Context, to *target, err error, entries ...*
 	return nil
 }
 
-// quorum makes reads see all acknowledged writes, whatever the bucket's defaults are.
-func quorum(b *bucket) url.Values {
-	if b.strong() {
-		return url.Values{}
-	}
-	return url.Values{"consistency": {"quorum"}, "sloppy": {"false"}}
-}
-
 // values reads keys and writes those that need it. It returns nil if all have a fate then.
 func (w *writer) values(ctx context.Context, b *bucket, entries []*entry) error {
 	found, err := w.get(ctx, b, entries)
-	tooLarge := errors.Is(err, rest.ErrTooLong) || bodyRefused(err) // the values that the bucket holds, or the keys
+	tooLarge := errors.Is(err, client.ErrTooLong) || bodyRefused(err) // the values that the bucket holds, or the keys
 	if tooLarge && len(entries) > 1 {
 		half := len(entries) / 2
 		return worst(w.values(ctx, b, entries[:half]), w.values(ctx, b, entries[half:]))
@@ -138,12 +121,13 @@ func (w *writer) values(ctx context.Context, b *bucket, entries []*entry) error 
 	var ops []operation
 	var of []*entry // for each operation
 	for i, e := range entries {
-		have, failed := found[i].held()
+		have, failed := held(&found[i])
 		if failed != nil {
 			err = worst(err, e.refused(failed))
 			continue
 		}
-		switch e.fate = w.compare(have, e.Values); {
+		e.fate = w.compare(have, e.Values)
+		switch {
 		case e.fate == Unchanged && e.sent, e.fate == undecided && w.DryRun:
 			e.fate = Written
 		case e.fate == undecided:
@@ -158,52 +142,36 @@ func (w *writer) values(ctx context.Context, b *bucket, entries []*entry) error 
 	return worst(err, w.put(ctx, b, ops, of))
 }
 
-func (w *writer) get(ctx context.Context, b *bucket, entries []*entry) ([]result, error) {
+func (w *writer) get(ctx context.Context, b *bucket, entries []*entry) ([]client.KeyResult, error) {
 	keys := make([]string, len(entries))
 	for i, e := range entries {
 		keys[i] = dump.Key64(e.Key)
 	}
-	return w.results(ctx, post(b.path()+":get", quorum(b), map[string]any{"keys64": keys}), len(keys))
-}
-
-func (w *writer) results(ctx context.Context, r rest.Request, want int) ([]result, error) {
-	var body struct{ Results []result }
-	reply, err := call(ctx, w.client, r, &body)
-	if err != nil {
-		return nil, err
-	}
-	if len(body.Results) != want {
-		return nil, fmt.Errorf("%s returned %d results instead of %d", reply.Node, len(body.Results), want)
-	}
-	for _, r := range body.Results {
-		if r.Problem != nil {
-			r.Problem.Node = reply.Node
-		}
-	}
-	return body.Results, nil
+	return w.client.Bucket(b.Name).SendMultiGet(ctx, protocol.MultiGet{Keys64: keys}, quorum[client.GetOption](b)...)
 }
 
 // held returns the values that a read has found.
-func (r *result) held() ([]dump.Value, error) {
+func held(r *client.KeyResult) ([]dump.Value, error) {
 	switch {
-	case r.Problem == nil:
-		return []dump.Value{r.Value}, nil
-	case len(r.Siblings) > 0, r.Problem.Code == "key_not_found":
-		return r.Siblings, nil
+	case len(r.Siblings) > 0, hasCode(r.Err, protocol.KeyNotFound):
+		return valuesOf(r.Siblings), nil
+	case r.Err != nil:
+		return nil, r.Err
 	}
-	return nil, r.Problem
+	return []dump.Value{{Data: r.Value, ContentType: r.ContentType}}, nil
 }
 
 // puts returns the writes that replace what a read has found. They all carry its context, so several become
 // siblings. The oldest goes first, which keeps their order.
-func (w *writer) puts(b *bucket, e *entry, found *result, nowMS int64) (ops []operation) {
+func (w *writer) puts(b *bucket, e *entry, found *client.KeyResult, nowMS int64) (ops []operation) {
 	for i, v := range slices.Backward(e.Values) {
-		op := operation{Op: "put", Name: dump.NameOf(e.Key), Value: v.Data, ContentType: v.ContentType, TTLMS: new(ttlMS(v.ExpiresMS, nowMS)), ID: rest.NewIdempotencyKey(time.Now())}
-		switch {
-		case !b.strong():
-			op.Context, op.ID = found.Context, fmt.Sprint(e.id, i)
-		case !w.Replace:
-			op.IfNoneMatch = "*"
+		op := operation{key: e.Key, value: v, ttlMS: ttlMS(v.ExpiresMS, nowMS)}
+		if b.strong() {
+			op.ifAbsent = !w.Replace
+			op.id = client.NewIdempotencyKey()
+		} else {
+			op.context = found.Context
+			op.id = fmt.Sprint(e.id, i)
 		}
 		ops = append(ops, op)
 	}
@@ -220,16 +188,14 @@ func (w *writer) put(ctx context.Context, b *bucket, ops []operation, of []*entr
 		return err
 	}
 	failed := map[*entry]error{}
-	for i, res := range results {
-		if res.Problem != nil {
-			failed[of[i]] = cmp.Or[error](failed[of[i]], res.Problem)
-		}
+	for i, result := range results {
+		failed[of[i]] = cmp.Or(failed[of[i]], result)
 	}
 	for _, e := range slices.Compact(of) {
 		switch why := failed[e]; {
 		case why == nil:
 			e.fate = Written
-		case w.Replace && hasCode(why, "conflict"): // the key holds a counter
+		case w.Replace && hasCode(why, protocol.Conflict): // the key holds a counter
 			err = worst(err, cmp.Or(w.remove(ctx, b, e), errAgain))
 		default:
 			err = worst(err, e.refused(why))
@@ -243,24 +209,25 @@ var errAgain = errors.New("a key changes its kind faster than it can be replaced
 
 // remove deletes a key, because a value and a counter cannot overwrite each other.
 func (w *writer) remove(ctx context.Context, b *bucket, e *entry) error {
-	_, err := w.client.Do(ctx, rest.Request{Method: http.MethodDelete, Path: rest.KeyPath("/v1/kv/", url.PathEscape(b.Name), e.Key), Query: quorum(b), Write: true})
+	options := append(quorum[client.DeleteOption](b), client.NoIdempotencyKey())
+	_, err := w.client.Bucket(b.Name).Delete(ctx, e.Key, options...)
 	return err
 }
 
 // refused settles e if err rejects this key for good, and returns nil then. Otherwise it returns err.
 func (e *entry) refused(err error) error {
 	e.err = err
-	p, ok := errors.AsType[*rest.Problem](err)
-	if !ok || p.Retryable || p.Outcome == rest.Unknown {
+	p, ok := connect.Refusal(err)
+	if !ok || p.Retryable || p.Outcome == client.Unknown {
 		return err
 	}
-	if p.Code == "http_413" {
+	if p.NoDocument && p.Status == http.StatusRequestEntityTooLarge {
 		e.fate = RefusedByProxy
 		return nil
 	}
 	switch p.Status {
 	case http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusUnprocessableEntity:
-		e.fate = Fate(p.Code)
+		e.fate = Fate(connect.Code(err))
 		return nil
 	}
 	return err

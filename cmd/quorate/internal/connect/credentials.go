@@ -1,10 +1,8 @@
-package rest
+package connect
 
 import (
 	"crypto/tls"
-	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"strings"
 	"sync"
@@ -22,7 +20,7 @@ const rereadEvery = time.Second
 type Credentials struct {
 	dir       *trust.Dir // nil: verify nodes against the system's authorities
 	tokenFile string
-	header    atomic.Pointer[[]string] // Authorization; nil without a token
+	secret    atomic.Pointer[string] // nil without a token
 
 	mu   sync.Mutex
 	read time.Time
@@ -58,10 +56,11 @@ func (c *Credentials) readToken() error {
 }
 
 func (c *Credentials) setToken(text, source string) error {
-	if text = strings.TrimSpace(text); !protocol.WellFormedSecret(text) {
+	text = strings.TrimSpace(text)
+	if !protocol.WellFormedSecret(text) {
 		return fmt.Errorf(`%s does not hold a secret as "quorate token create" prints it`, source)
 	}
-	c.header.Store(&[]string{"Bearer " + text})
+	c.secret.Store(&text)
 	return nil
 }
 
@@ -83,52 +82,31 @@ func (c *Credentials) reread() {
 	}
 }
 
-// Secret returns the current token, or "" if there is none.
+// Secret returns the current token, or "" if there is none. Clients call it for each request, so it is also where
+// rotated files are noticed.
 func (c *Credentials) Secret() string {
+	if c == nil {
+		return ""
+	}
 	c.reread()
-	if header := c.header.Load(); header != nil {
-		return strings.TrimPrefix((*header)[0], "Bearer ")
+	if secret := c.secret.Load(); secret != nil {
+		return *secret
 	}
 	return ""
 }
 
 // Scheme returns the scheme of addresses that have none: https if there are credentials, otherwise http.
 func (c *Credentials) Scheme() string {
-	if c != nil && (c.dir != nil || c.header.Load() != nil) {
+	if c != nil && (c.dir != nil || c.secret.Load() != nil) {
 		return "https"
 	}
 	return "http"
 }
 
-func (c *Credentials) tls() *tls.Config {
+// TLS returns the configuration for connections to nodes, or nil for the system's default.
+func (c *Credentials) TLS() *tls.Config {
 	if c == nil || c.dir == nil {
 		return nil
 	}
 	return c.dir.ClientConfig()
-}
-
-// presenter adds the token to each request.
-type presenter struct {
-	transport
-	creds *Credentials
-}
-
-type transport interface {
-	http.RoundTripper
-	CloseIdleConnections()
-}
-
-func (p presenter) RoundTrip(req *http.Request) (*http.Response, error) {
-	p.creds.reread()
-	header := p.creds.header.Load()
-	if header == nil {
-		return p.transport.RoundTrip(req)
-	}
-	if req.URL.Scheme != "https" {
-		return nil, errors.New("a token is sent only over https")
-	}
-	signed := *req // a RoundTripper must not change its argument
-	signed.Header = req.Header.Clone()
-	signed.Header["Authorization"] = *header
-	return p.transport.RoundTrip(&signed)
 }
