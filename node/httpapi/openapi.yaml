@@ -1842,7 +1842,7 @@ components:
       properties:
         keys: {type: array, items: {$ref: '#/components/schemas/ListRow'}}
         cursor: {type: string, description: Continues after this page. Absent on the last page.}
-        complete: {type: boolean, description: 'Only on the last page: no page of this listing was partial. Every page has it while older nodes are in the cluster.'}
+        complete: {type: boolean, description: 'Only on the last page: no page of this listing was partial.'}
         partial: &partial {type: boolean, description: A partition could not be read for this response.}
         r: {type: integer, enum: [1]}
         now_ms: {type: integer, format: int64, description: 'With values: the cluster time of the page, in unix milliseconds.'}
@@ -2063,7 +2063,7 @@ components:
               share: {type: number}
         buckets:
           type: array
-          description: At most 10 buckets, by reads and writes of their keys. Empty until all nodes are upgraded.
+          description: At most 10 buckets, by reads and writes of their keys.
           items:
             type: object
             required: [bucket, rate, error, share]
@@ -2203,7 +2203,7 @@ components:
         cluster: {$ref: '#/components/schemas/Cluster'}
         activity:
           type: object
-          description: By store id, the data requests that each node has answered since it started. Silent and older nodes are absent.
+          description: By store id, the data requests that each node has answered since it started. Silent nodes are absent.
           additionalProperties:
             type: object
             required: [uptime_ms, latency]

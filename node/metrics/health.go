@@ -29,7 +29,7 @@ var healthMetrics = []metric{
 		"Members that gossip sees alive, this node included.",
 		func(s *Snapshot) float64 { return float64(s.PeersAlive) }),
 	ofRing("feature_level",
-		"The ring's feature level. It rises once all nodes are upgraded.",
+		"The ring's feature level. It rises when every node supports a higher one.",
 		func(r *hashring.Ring) float64 { return float64(r.Feature) }),
 	gauge("members",
 		"Stores in the ring that are not retired. Compare with quorate_peers_alive.",

@@ -9,8 +9,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Forever is the longest TTL. It disables expiry, whatever the bucket's default. Older builds take it
-// literally, as a hundred years.
+// Forever is the longest TTL. It disables expiry, whatever the bucket's default.
 const Forever = strong.Forever
 
 // KeepTTL, as the TTL of a put in a strong bucket, keeps the key's expiry. A new key gets the bucket's default.
@@ -84,8 +83,8 @@ type Request struct {
 // ListRequest asks for one ordered page over all partitions.
 type ListRequest struct {
 	Prefix, Start []byte // Start is the inclusive lower bound
-	End           []byte // exclusive upper bound; empty: none. Needs hashring.FeatureExpiry
-	Reverse       bool   // the same keys in descending order. Needs hashring.FeatureExpiry
+	End           []byte // exclusive upper bound; empty: none
+	Reverse       bool   // the same keys in descending order
 	After         []byte // the last key of the previous page; nil: none
 	Limit         int    // 1..MaxListLimit
 	Values        bool   // large values may end the page before Limit

@@ -49,7 +49,7 @@ func (s *Store) CommitAll(turn []Staged) (err error) {
 	defer s.inUse.leave()
 	c := s.writers.Get().(*commit)
 	defer func() {
-		s.leaveLogs(c, err)
+		s.logs.leave(c, err)
 		s.release(c)
 	}()
 	for i := range turn {
@@ -89,13 +89,13 @@ func (s *Store) write(c *commit) error {
 	}
 	c.forgetBusy()
 	if c.logs {
-		if err := s.closePacks(c); err != nil {
+		if err := s.logs.closePacks(c); err != nil {
 			s.fail(err)
 			return err
 		}
 	}
 	if c.batch.Len() == 0 {
-		s.writtenLogs(c)
+		s.logs.written(c)
 		s.sweepUp(c.garbage) // there is no write to wait for
 		c.garbage = c.garbage[:0]
 		return nil
@@ -105,7 +105,7 @@ func (s *Store) write(c *commit) error {
 		s.fail(err)
 		return err
 	}
-	s.writtenLogs(c)
+	s.logs.written(c)
 	if err := c.batch.Replay(cacheUpdater{s.rows}); err != nil {
 		return err
 	}

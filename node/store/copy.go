@@ -64,7 +64,7 @@ func (s *Store) LogEnd(p uint32) (end step.StrongLog) {
 	if err != nil {
 		return end
 	}
-	lg, err := s.logOf(p)
+	lg, err := s.logs.logOf(p)
 	if err != nil {
 		return end
 	}
@@ -92,7 +92,7 @@ func (w *Suspect) database(f func(*Store) error) error {
 	}
 	err := s.checkOwner(w.id)
 	if err == nil {
-		err = s.loadLogs()
+		err = s.logs.load(s, s.db)
 	}
 	if err == nil {
 		err = f(s)

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -19,6 +20,9 @@ import (
 //   - A log that is cut entirely starts over, possibly at a lower index. A metaLog row names the first
 //     pack that may hold its live entries.
 type logs struct {
+	host logHost
+	db   *logdb.DB
+
 	// turn is held by a commit from its first log change until it is durable. It guards the fields that mu
 	// does not.
 	turn sync.Mutex
@@ -37,6 +41,16 @@ type logs struct {
 	spare [][]byte // reusable buffers for pack bodies
 	slack int      // packSlack
 	stuck bool     // a pack could not be moved, so packs are no longer compacted
+}
+
+// logHost is what the logs need of their store: its point reads, and its handling of damage.
+type logHost interface {
+	row(key []byte) ([]byte, error)
+	hard(p uint32) (*strong.Hard, error)
+	explain(what string, err error) error
+	damagedRow(what string, err error) error
+	checkDamage(err error)
+	ReportDamage(why error)
 }
 
 // partLog is the log of one partition.
@@ -71,13 +85,12 @@ func (l *partLog) isLive(index uint64, k *pack, at int) bool {
 	return ok && is.pack == k && int(is.at) == at
 }
 
-// changeLog applies one write to a partition's log.
-func (s *Store) changeLog(c *commit, p uint32, w *strong.Write) error {
-	lg, err := s.logOf(p)
+// change applies one write to a partition's log.
+func (l *logs) change(c *commit, p uint32, w *strong.Write) error {
+	lg, err := l.logOf(p)
 	if err != nil {
 		return err
 	}
-	l := &s.logs
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch w.Kind {
@@ -278,7 +291,7 @@ func (s *Store) StrongEntry(p uint32, index uint64) (*strong.Entry, error) {
 		return nil, ErrClosed
 	}
 	defer s.inUse.leave()
-	b, err := s.entry(p, index)
+	b, err := s.logs.entry(p, index)
 	if b == nil || err != nil {
 		return nil, err
 	}
@@ -293,26 +306,26 @@ func (s *Store) StrongEntry(p uint32, index uint64) (*strong.Entry, error) {
 }
 
 // entry returns an encoded entry, or nil if there is none.
-func (s *Store) entry(p uint32, index uint64) ([]byte, error) {
-	lg, err := s.logOf(p)
+func (l *logs) entry(p uint32, index uint64) ([]byte, error) {
+	lg, err := l.logOf(p)
 	if err != nil {
 		return nil, err
 	}
-	at, b, ok := s.logs.find(lg, index)
+	at, b, ok := l.find(lg, index)
 	if !ok || b != nil {
 		return b, nil
 	}
-	return s.entryFrom(lg, p, index, at)
+	return l.entryFrom(lg, p, index, at)
 }
 
 // entryFrom reads an entry from its last known location, and looks it up again if it has moved.
-func (s *Store) entryFrom(lg *partLog, p uint32, index uint64, at location) ([]byte, error) {
+func (l *logs) entryFrom(lg *partLog, p uint32, index uint64, at location) ([]byte, error) {
 	for {
-		b, err := s.entryAt(p, index, at)
+		b, err := l.entryAt(p, index, at)
 		if b != nil || err != nil {
 			return b, err
 		}
-		now, b, ok := s.logs.find(lg, index)
+		now, b, ok := l.find(lg, index)
 		if !ok || b != nil {
 			return b, nil
 		}
@@ -324,12 +337,12 @@ func (s *Store) entryFrom(lg *partLog, p uint32, index uint64, at location) ([]b
 }
 
 // entryAt reads the encoded entry at a location. It returns nil if the row does not exist.
-func (s *Store) entryAt(p uint32, index uint64, at location) ([]byte, error) {
+func (l *logs) entryAt(p uint32, index uint64, at location) ([]byte, error) {
 	var buf [keyBufSize]byte
 	if at.pack == nil {
-		return s.row(appendEntryKey(buf[:0], p, index))
+		return l.host.row(appendEntryKey(buf[:0], p, index))
 	}
-	row, err := s.row(appendPackKey(buf[:0], at.pack.number))
+	row, err := l.host.row(appendPackKey(buf[:0], at.pack.number))
 	if row == nil || err != nil {
 		return nil, err
 	}

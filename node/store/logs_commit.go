@@ -8,20 +8,19 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// enterLogs locks the logs for this commit.
-func (s *Store) enterLogs(c *commit) {
+// enter locks the logs for this commit.
+func (l *logs) enter(c *commit) {
 	if !c.logs {
-		s.logs.turn.Lock()
+		l.turn.Lock()
 		c.logs = true
 	}
 }
 
-// leaveLogs unlocks the logs. After a failed write it marks them broken, since memory and disk differ.
-func (s *Store) leaveLogs(c *commit, err error) {
+// leave unlocks the logs. After a failed write it marks them broken, since memory and disk differ.
+func (l *logs) leave(c *commit, err error) {
 	if !c.logs {
 		return
 	}
-	l := &s.logs
 	if err != nil {
 		l.mu.Lock()
 		l.broken = fmt.Errorf("a write has failed: %w", err)
@@ -40,21 +39,20 @@ func (l *logs) freshBytes() (n int) {
 }
 
 // closePacks rewrites cut and sparse packs, and adds the fresh ones to the batch.
-func (s *Store) closePacks(c *commit) error {
-	l := &s.logs
+func (l *logs) closePacks(c *commit) error {
 	for len(l.cut) > 0 {
 		k := l.cut[len(l.cut)-1]
 		l.cut = l.cut[:len(l.cut)-1]
 		if k.live == 0 {
 			continue // already deleted, or never to be written
 		}
-		if err := s.move(c, k); err != nil {
-			return s.damagedRow("a pack of log entries", err)
+		if err := l.move(c, k); err != nil {
+			return l.host.damagedRow("a pack of log entries", err)
 		}
 	}
 	for n := 0; n < movesMax && l.needsCompaction(); n++ {
-		if err := s.move(c, l.oldest); err != nil {
-			s.ReportDamage(err) // continue without compacting packs until the store is replaced
+		if err := l.move(c, l.oldest); err != nil {
+			l.host.ReportDamage(err) // continue without compacting packs until the store is replaced
 			l.stuck = true
 		}
 	}
@@ -79,9 +77,8 @@ func (l *logs) needsCompaction() bool {
 	return !l.stuck && l.bytes-l.live > l.live+l.slack && l.oldest.body == nil
 }
 
-// writtenLogs records that the batch's packs are durable.
-func (s *Store) writtenLogs(c *commit) {
-	l := &s.logs
+// written records that the batch's packs are durable.
+func (l *logs) written(c *commit) {
 	if !c.logs {
 		return
 	}
@@ -98,12 +95,11 @@ func (s *Store) writtenLogs(c *commit) {
 }
 
 // move copies a pack's live entries to the open pack and deletes it.
-func (s *Store) move(c *commit, k *pack) error {
-	l := &s.logs
+func (l *logs) move(c *commit, k *pack) error {
 	row, err := k.body, error(nil)
 	if row == nil {
 		c.key = appendPackKey(c.key[:0], k.number)
-		row, err = s.row(c.key)
+		row, err = l.host.row(c.key)
 		if err == nil {
 			row, err = openPack(row, k.number)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -20,30 +21,31 @@ type found struct {
 	location
 }
 
-// loadLogs indexes the packs during Open. A damaged pack does not fail Open, but breaks every log.
-func (s *Store) loadLogs() error {
-	l := &s.logs
+// load indexes the packs during Open. A damaged pack does not fail Open, but breaks every log.
+func (l *logs) load(host logHost, db *logdb.DB) error {
+	l.host = host
+	l.db = db
 	l.parts = map[uint32]*partLog{}
 	l.begins = map[uint32]uint64{}
 	l.next = 1
 	l.slack = packSlack
-	err := s.loadBegins()
+	err := l.loadBegins()
 	var all map[uint32][]found
 	if err == nil {
-		all, err = s.loadPacks()
+		all, err = l.loadPacks()
 	}
 	if errors.Is(err, step.ErrCorrupt) {
-		s.checkDamage(err)
+		l.host.checkDamage(err)
 		l.broken = fmt.Errorf("the packs of log entries: %w", err)
 		return nil
 	}
 	if err != nil {
-		return s.explain("read the logs", err)
+		return l.host.explain("read the logs", err)
 	}
 	for p, entries := range all {
-		lg, err := s.readLog(p, entries)
+		lg, err := l.readLog(p, entries)
 		if err != nil && !errors.Is(err, step.ErrCorrupt) {
-			return s.explain("read the logs", err)
+			return l.host.explain("read the logs", err)
 		}
 		lg.packed, lg.err = true, err
 		l.parts[p] = lg
@@ -58,9 +60,9 @@ func (s *Store) loadLogs() error {
 	return nil
 }
 
-func (s *Store) loadBegins() error {
+func (l *logs) loadBegins() error {
 	prefix := appendMetaKey(nil, metaLog)
-	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
+	it := l.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
 	defer it.Release()
 	for it.Next() {
 		rest := it.Key()[len(prefix):]
@@ -72,17 +74,17 @@ func (s *Store) loadBegins() error {
 		if err != nil {
 			return err
 		}
-		s.logs.begins[p], s.logs.next = n, max(s.logs.next, n)
+		l.begins[p], l.next = n, max(l.next, n)
 	}
 	return readError(it.Error())
 }
 
 // loadPacks reads all packs, oldest first, and returns their entries by partition.
-func (s *Store) loadPacks() (map[uint32][]found, error) {
+func (l *logs) loadPacks() (map[uint32][]found, error) {
 	prefix := appendHead(nil, NoPartition, KindPack)
-	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
+	it := l.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
 	defer it.Release()
-	l, all := &s.logs, map[uint32][]found{}
+	all := map[uint32][]found{}
 	for it.Next() {
 		key, err := DecodeKey(it.Key())
 		if err != nil {
@@ -111,12 +113,12 @@ func (s *Store) loadPacks() (map[uint32][]found, error) {
 
 // readLog assembles a partition's log from its packed entries and its entry rows. On error the log lists
 // only the packed entries.
-func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
-	lg := &partLog{begin: s.logs.begins[p]}
+func (l *logs) readLog(p uint32, packed []found) (*partLog, error) {
+	lg := &partLog{begin: l.begins[p]}
 	for i := range packed {
 		lg.locations = append(lg.locations, packed[i].location)
 	}
-	hard, err := s.hard(p)
+	hard, err := l.host.hard(p)
 	if err != nil {
 		return lg, err
 	}
@@ -128,7 +130,7 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 		base = hard.Base.Index
 	}
 	packed = slices.DeleteFunc(packed, func(f found) bool { return f.index <= base })
-	all, err := s.entryRows(p, base, packed)
+	all, err := l.entryRows(p, base, packed)
 	if err != nil {
 		return lg, err
 	}
@@ -148,9 +150,9 @@ func (s *Store) readLog(p uint32, packed []found) (*partLog, error) {
 
 // entryRows appends the entries after base that have their own rows. It seeks to base because a million
 // deletion markers may precede it.
-func (s *Store) entryRows(p uint32, base uint64, all []found) ([]found, error) {
+func (l *logs) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 	r := util.Range{Start: appendEntryKey(nil, p, base+1), Limit: upper(appendHead(nil, p, KindEntry))}
-	it := s.db.NewIterator(&r)
+	it := l.db.NewIterator(&r)
 	defer it.Release()
 	for it.Next() {
 		k, err := DecodeKey(it.Key())
@@ -170,8 +172,7 @@ func (s *Store) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 }
 
 // logOf returns a partition's log, reading it on first use. Errors: step.ErrCorrupt.
-func (s *Store) logOf(p uint32) (*partLog, error) {
-	l := &s.logs
+func (l *logs) logOf(p uint32) (*partLog, error) {
 	l.mu.Lock()
 	lg, err := l.parts[p], l.broken
 	l.mu.Unlock()
@@ -181,9 +182,9 @@ func (s *Store) logOf(p uint32) (*partLog, error) {
 	if lg != nil {
 		return lg, lg.err
 	}
-	lg, err = s.readLog(p, nil)
+	lg, err = l.readLog(p, nil)
 	if err != nil {
-		s.checkDamage(err)
+		l.host.checkDamage(err)
 		return nil, err
 	}
 	l.mu.Lock()

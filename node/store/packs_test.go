@@ -320,7 +320,7 @@ func TestReadWhilePacksMove(t *testing.T) {
 		})
 	}
 	before := s.logs.next
-	lg, err := s.logOf(1)
+	lg, err := s.logs.logOf(1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -336,13 +336,13 @@ func TestReadWhilePacksMove(t *testing.T) {
 	if s.logs.oldest.number <= before {
 		t.Fatalf("pack %d was never moved", s.logs.oldest.number)
 	}
-	if b, err := s.entryFrom(lg, 1, 1, was); b == nil || err != nil {
+	if b, err := s.logs.entryFrom(lg, 1, 1, was); b == nil || err != nil {
 		t.Fatalf("an entry that has moved: %x, %v", b, err)
 	}
 	if err := deleteRow(s, appendPackKey(nil, lg.locations[0].pack.number)); err != nil {
 		t.Fatal(err)
 	}
-	if b, err := s.entryFrom(lg, 1, 1, was); !errors.Is(err, step.ErrCorrupt) {
+	if b, err := s.logs.entryFrom(lg, 1, 1, was); !errors.Is(err, step.ErrCorrupt) {
 		t.Fatalf("an entry that is gone: %x, %v", b, err)
 	}
 }

@@ -130,7 +130,7 @@ func (s *Store) boot(id Identity) error {
 		return err
 	}
 	s.hlcBound = bound
-	if err := s.loadLogs(); err != nil {
+	if err := s.logs.load(s, s.db); err != nil {
 		return err
 	}
 	if err := s.nextStart(&id); err != nil {

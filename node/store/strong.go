@@ -17,12 +17,12 @@ import (
 
 // addStrong adds the effects of one step on strong partitions.
 func (s *Store) addStrong(c *commit, writes []step.StrongWrite) error {
-	s.enterLogs(c)
+	s.logs.enter(c)
 	for i := range writes {
 		w := &writes[i]
 		switch p := w.Partition; w.Kind {
 		case strong.PutEntry, strong.CutTail, strong.CutHead:
-			if err := s.changeLog(c, p, &w.Write); err != nil {
+			if err := s.logs.change(c, p, &w.Write); err != nil {
 				return err
 			}
 		case strong.PutHard:
@@ -90,7 +90,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 	if hard != nil {
 		out.Hard = *hard
 	}
-	lg, err := s.logOf(p)
+	lg, err := s.logs.logOf(p)
 	if err != nil {
 		return out, err
 	}
