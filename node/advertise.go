@@ -17,13 +17,15 @@ const ownHostWait = 3 * time.Second
 // reason, because a wrong host shows only when other nodes fail to connect.
 func ownHost(cfg Config, log *slog.Logger) (host string, err error) {
 	how := "set by --advertise"
-	if host = cfg.Advertise; host == "" {
+	host = cfg.Advertise
+	if host == "" {
 		if !slices.ContainsFunc([]string{cfg.API, cfg.Gossip, cfg.Peer, cfg.Frames}, gossip.Unspecified) {
 			return "", nil
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), ownHostWait)
 		defer cancel()
-		if host, how, err = gossip.OwnHost(ctx, cfg.Join); err != nil {
+		host, how, err = gossip.OwnHost(ctx, cfg.Join)
+		if err != nil {
 			return "", err
 		}
 		how += "; override it with --advertise"

@@ -38,15 +38,18 @@ func (b backend) Propose(ctx context.Context, cmd hashring.Command) (*hashring.S
 // election, which takes longer.
 const proposeAgainAfter = 100 * time.Millisecond
 
+type proposeFunc func(context.Context, hashring.Command) (*hashring.State, error)
+
 // proposeAgain retries the creation or update of a bucket, or the creation of a token, until the outcome is
 // known, since they are idempotent. It does not retry a deletion: the name may belong to a new bucket by then.
-func proposeAgain(ctx context.Context, cmd hashring.Command, propose func(context.Context, hashring.Command) (*hashring.State, error)) (*hashring.State, error) {
+func proposeAgain(ctx context.Context, cmd hashring.Command, propose proposeFunc) (*hashring.State, error) {
+	idempotent := cmd.Kind == hashring.KindCreateBucket || cmd.Kind == hashring.KindUpdateBucket || cmd.Kind == hashring.KindCreateToken
 	for {
 		st, err := propose(ctx, cmd)
 		if !errors.Is(err, ringraft.ErrUnknown) {
 			return st, err
 		}
-		if cmd.Kind == hashring.KindCreateBucket || cmd.Kind == hashring.KindUpdateBucket || cmd.Kind == hashring.KindCreateToken {
+		if idempotent {
 			select {
 			case <-time.After(proposeAgainAfter):
 				continue

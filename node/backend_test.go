@@ -30,7 +30,8 @@ func TestProposeAgain(t *testing.T) {
 			defer cancel()
 			calls := 0
 			_, err := proposeAgain(ctx, hashring.Command{Kind: x.kind}, func(context.Context, hashring.Command) (*hashring.State, error) {
-				if calls++; calls <= x.unknown {
+				calls++
+				if calls <= x.unknown {
 					return nil, ringraft.ErrUnknown
 				}
 				return nil, nil

@@ -47,7 +47,8 @@ func (h *halfPipe) arrived(n *memNet) bool {
 func (h *halfPipe) take(p []byte) int {
 	s := &h.buf[0]
 	n := copy(p, s.data)
-	if s.data = s.data[n:]; len(s.data) == 0 {
+	s.data = s.data[n:]
+	if len(s.data) == 0 {
 		h.buf = slices.Delete(h.buf, 0, 1)
 	}
 	h.held -= n
@@ -176,7 +177,10 @@ func (c *memConn) closeAs(end error) {
 	c.isClosed = true
 	c.read.stop()
 	c.write.stop()
-	c.out.end, c.in.deaf, c.in.buf, c.in.held = end, true, nil, 0
+	c.out.end = end
+	c.in.deaf = true
+	c.in.buf = nil
+	c.in.held = 0
 	c.in.wake.Broadcast()
 	c.out.wake.Broadcast()
 	delete(c.net.conns, c)

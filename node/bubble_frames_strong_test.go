@@ -28,7 +28,8 @@ func readStrong(t *testing.T, q protocol.Request, r *protocol.Reply, h http.Head
 	}
 	if word := h.Get("Quorate-Consistency"); word != "" {
 		var f *render.Fault
-		if s.Level, f = render.ParseLevel(word); f != nil {
+		s.Level, f = render.ParseLevel(word)
+		if f != nil {
 			t.Fatal(f)
 		}
 	}
@@ -78,8 +79,22 @@ func TestBubbleBothWaysStrong(t *testing.T) {
 			{name: "create", q: Q{Op: put, Value: []byte("v"), IfNoneMatch: "*"}, status: 201},
 			{name: "create what is there", before: wrote, q: Q{Op: put, IfNoneMatch: "*"}, status: 412, code: "precondition_failed"},
 			{name: "swap", before: wrote, use: "match", q: Q{Op: put, Value: []byte("w")}, status: 204},
-			{name: "swap too late", before: overwritten, use: "match", q: Q{Op: put, Value: []byte("w")}, status: 412, code: "precondition_failed"},
-			{name: "swap the deleted", before: deleted, use: "match", q: Q{Op: put, Value: []byte("w")}, status: 412, code: "precondition_failed"},
+			{
+				name:   "swap too late",
+				before: overwritten,
+				use:    "match",
+				q:      Q{Op: put, Value: []byte("w")},
+				status: 412,
+				code:   "precondition_failed",
+			},
+			{
+				name:   "swap the deleted",
+				before: deleted,
+				use:    "match",
+				q:      Q{Op: put, Value: []byte("w")},
+				status: 412,
+				code:   "precondition_failed",
+			},
 			{name: "swap anything", before: wrote, q: Q{Op: put, IfMatch: "*"}, status: 204},
 			{name: "swap nothing", q: Q{Op: put, IfMatch: "*"}, status: 412, code: "precondition_failed"},
 			{name: "weak tag", q: Q{Op: put, IfMatch: `W/"1.1.1"`}, status: 412, code: "precondition_failed"},
@@ -97,7 +112,14 @@ func TestBubbleBothWaysStrong(t *testing.T) {
 			{name: "get nothing", q: Q{Op: get}, status: 404, code: "key_not_found", sameKey: true},
 			{name: "get what is known", before: wrote, use: "none match", q: Q{Op: get}, status: 304, sameKey: true},
 			{name: "get as asked", before: wrote, use: "match", q: Q{Op: get}, status: 200, sameKey: true},
-			{name: "get another one", before: wrote, q: Q{Op: get, IfMatch: `"1.1.1"`}, status: 412, code: "precondition_failed", sameKey: true},
+			{
+				name:    "get another one",
+				before:  wrote,
+				q:       Q{Op: get, IfMatch: `"1.1.1"`},
+				status:  412,
+				code:    "precondition_failed",
+				sameKey: true,
+			},
 			{name: "head", before: wrote, q: Q{Op: head}, status: 200, sameKey: true},
 
 			{name: "r", q: Q{Op: get, R: 1}, status: 400, code: "invalid_argument", sameKey: true},
@@ -113,7 +135,13 @@ func TestBubbleBothWaysStrong(t *testing.T) {
 			{name: "no tag", q: Q{Op: put, IfMatch: "1.1.1"}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "not nothing", q: Q{Op: put, IfNoneMatch: `"1.1.1"`}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "too old", q: Q{Op: put, IdempotencyKey: "1-a"}, status: 409, code: "idempotency_expired", sameKey: true},
-			{name: "condition on an eventual counter", q: Q{Op: add, Bucket: "default", Delta: 1, IfMatch: "*"}, status: 422, code: "conditional_needs_strong", sameKey: true},
+			{
+				name:    "condition on an eventual counter",
+				q:       Q{Op: add, Bucket: "default", Delta: 1, IfMatch: "*"},
+				status:  422,
+				code:    "conditional_needs_strong",
+				sameKey: true,
+			},
 		} {
 			if c.q.Bucket == "" {
 				c.q.Bucket = "s"
@@ -165,10 +193,21 @@ func (w *twoWays) strongEverywhere() {
 	key := []byte("everywhere")
 	refused := 0
 	for _, n := range w.nodes {
-		c := oneCase{name: "at " + n.name, asIs: true, q: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: key, Value: []byte(n.name)}, status: 204}
+		c := oneCase{
+			name:   "at " + n.name,
+			asIs:   true,
+			q:      protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: key, Value: []byte(n.name)},
+			status: 204,
+		}
 		c.run(w, n)
 		for _, word := range []string{"leader", "quorum", "replica"} {
-			c = oneCase{name: word + " at " + n.name, asIs: true, q: protocol.Request{Op: protocol.OpGet, Bucket: "s", Key: key, Consistency: word}, status: 200, sameKey: true}
+			c = oneCase{
+				name:    word + " at " + n.name,
+				asIs:    true,
+				q:       protocol.Request{Op: protocol.OpGet, Bucket: "s", Key: key, Consistency: word},
+				status:  200,
+				sameKey: true,
+			}
 			c.run(w, n)
 		}
 		rep := w.byFrames(n, protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: key, OwnerOnly: true})
@@ -176,9 +215,17 @@ func (w *twoWays) strongEverywhere() {
 			continue
 		}
 		refused++
-		c = oneCase{name: "not the primary", asIs: true, q: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: key, OwnerOnly: true}, status: 421, code: "not_owner", sameKey: true}
+		c = oneCase{
+			name:    "not the primary",
+			asIs:    true,
+			q:       protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: key, OwnerOnly: true},
+			status:  421,
+			code:    "not_owner",
+			sameKey: true,
+		}
 		c.run(w, n)
-		if primary := w.nodes[0].node.ring.Load().Partitions[rep.Partition].Primary; len(rep.Owners) == 0 || rep.Owners[0] != w.nameOf(primary) {
+		if primary := w.nodes[0].node.ring.Load().Partitions[rep.Partition].Primary; len(rep.Owners) == 0 ||
+			rep.Owners[0] != w.nameOf(primary) {
 			w.t.Errorf("%v are named, the primary is %s", rep.Owners, w.nameOf(primary))
 		}
 	}
@@ -217,7 +264,9 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 	inTwoWays(t, 3, func(w *twoWays) {
 		w.startAll()
 		w.strongBucket("s")
-		n, second, last := w.nodes[0], w.nodes[1], w.nodes[2]
+		n := w.nodes[0]
+		second := w.nodes[1]
+		last := w.nodes[2]
 		key := last.led("count")
 		other := second.led("other")
 		for _, k := range [][]byte{key, other} {
@@ -245,12 +294,20 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		last.kill()
 		for i, do := range []way{w.byHTTP, w.byFrames} {
-			rep := do(n, Q{Op: add, Bucket: "s", Key: key, Delta: 1, Timeout: 20 * time.Second, IdempotencyKey: fmt.Sprintf("%d-%d", time.Now().UnixMilli(), i)})
+			rep := do(n, Q{
+				Op:             add,
+				Bucket:         "s",
+				Key:            key,
+				Delta:          1,
+				Timeout:        20 * time.Second,
+				IdempotencyKey: fmt.Sprintf("%d-%d", time.Now().UnixMilli(), i),
+			})
 			if rep.Status != 200 || rep.Strong.Count != int64(i)+2 {
 				t.Errorf("%d: %+v", i, rep)
 			}
 			// Partitions with another primary have noticed nothing.
-			if rep = do(n, Q{Op: get, Bucket: "s", Key: other}); rep.Status != 200 || rep.ServedBy != second.name {
+			rep = do(n, Q{Op: get, Bucket: "s", Key: other})
+			if rep.Status != 200 || rep.ServedBy != second.name {
 				t.Errorf("%d: %+v", i, rep)
 			}
 		}
@@ -258,12 +315,20 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 		time.Sleep(10 * time.Second) // until everybody knows
 		for _, c := range []oneCase{
 			{name: "write", q: Q{Op: put, Value: []byte("v")}, status: 503, code: "primary_unavailable"},
-			{name: "named write", q: Q{Op: put, IdempotencyKey: fmt.Sprint(time.Now().UnixMilli()) + "-a"}, status: 503, code: "primary_unavailable"},
+			{
+				name:   "named write",
+				q:      Q{Op: put, IdempotencyKey: fmt.Sprint(time.Now().UnixMilli()) + "-a"},
+				status: 503,
+				code:   "primary_unavailable",
+			},
 			{name: "read", q: Q{Op: get}, status: 503, code: "primary_unavailable", sameKey: true},
 			{name: "read by quorum", q: Q{Op: get, Consistency: "quorum"}, status: 504, code: "read_quorum_timeout", sameKey: true},
 			{name: "read of a replica", q: Q{Op: get, Consistency: "replica"}, status: 503, code: "primary_unavailable", sameKey: true},
 		} {
-			c.asIs, c.q.Bucket, c.q.Key, c.q.Timeout = true, "s", other, time.Second
+			c.asIs = true
+			c.q.Bucket = "s"
+			c.q.Key = other
+			c.q.Timeout = time.Second
 			c.run(w, n)
 		}
 		// An isolated primary cannot know whether the others accepted the write.
@@ -271,11 +336,19 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 			{name: "write at a primary without others", q: Q{Op: put, Value: []byte("v")}, status: 504, code: "write_quorum_timeout"},
 			{name: "read at a primary without others", q: Q{Op: get}, status: 504, code: "read_quorum_timeout", sameKey: true},
 		} {
-			c.pick, c.q.Bucket, c.q.Timeout = n.led, "s", time.Second
+			c.pick = n.led
+			c.q.Bucket = "s"
+			c.q.Timeout = time.Second
 			c.run(w, n)
 		}
 		// The dead nodes are the two others, so this one shows all that it has applied.
-		stale := oneCase{name: "stale", asIs: true, status: 200, sameKey: true, q: Q{Op: get, Bucket: "s", Key: value, Consistency: "stale"}}
+		stale := oneCase{
+			name:    "stale",
+			asIs:    true,
+			status:  200,
+			sameKey: true,
+			q:       Q{Op: get, Bucket: "s", Key: value, Consistency: "stale"},
+		}
 		stale.run(w, n)
 		last.start()
 		second.start()

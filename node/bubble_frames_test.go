@@ -67,7 +67,8 @@ func (w *twoWays) byFrames(n *bubbleNode, q protocol.Request) (rep protocol.Repl
 	c := w.conns[n.name]
 	if c == nil || !c.Usable() {
 		var err error
-		if c, err = client.DialFrames(ctx, n.addr(7403), client.FramesConfig{Dial: w.net.hosts[clientIP].dial}); err != nil {
+		c, err = client.DialFrames(ctx, n.addr(7403), client.FramesConfig{Dial: w.net.hosts[clientIP].dial})
+		if err != nil {
 			w.t.Fatal(err)
 		}
 		w.conns[n.name] = c
@@ -119,7 +120,8 @@ func httpRequest(t *testing.T, n *bubbleNode, q protocol.Request) *http.Request 
 	if q.Newest {
 		set("resolve", "newest")
 	}
-	target := "http://" + n.addr(7400) + "/v1/kv/" + url.PathEscape(q.Bucket) + "/" + strings.ReplaceAll(url.PathEscape(string(q.Key)), ".", "%2E")
+	target := "http://" + n.addr(7400) + "/v1/kv/" + url.PathEscape(q.Bucket) + "/" +
+		strings.ReplaceAll(url.PathEscape(string(q.Key)), ".", "%2E")
 	if q.Op == protocol.OpRing {
 		target = "http://" + n.addr(7400) + "/v1/cluster/ring"
 	}
@@ -172,7 +174,10 @@ func readHTTP(t *testing.T, q protocol.Request, res *http.Response, body []byte)
 		return v
 	}
 	r.Status, r.Context, r.ServedBy = uint16(res.StatusCode), h.Get("Quorate-Context"), h.Get("Quorate-Served-By")
-	r.RingVersion, r.Epoch, r.Partition, r.HasPlace = number("Quorate-Ring"), number("Quorate-Epoch"), uint32(number("Quorate-Partition")), h.Get("Quorate-Epoch") != ""
+	r.RingVersion = number("Quorate-Ring")
+	r.Epoch = number("Quorate-Epoch")
+	r.Partition = uint32(number("Quorate-Partition"))
+	r.HasPlace = h.Get("Quorate-Epoch") != ""
 	r.Siblings = uint32(number("Quorate-Siblings"))
 	readStrong(t, q, &r, h, body)
 	if tag := strings.Trim(h.Get("ETag"), `"`); tag != "" && q.Op != protocol.OpRing && !strings.Contains(tag, ".") {
@@ -183,7 +188,8 @@ func readHTTP(t *testing.T, q protocol.Request, res *http.Response, body []byte)
 		r.ETag, r.HasETag = v, true
 	}
 	c := &r.Receipt
-	_, _ = fmt.Sscanf(h.Get("Quorate-Receipt"), "n=%d, need=%d, acks=%d, owners=%d, fallbacks=%d, synced=%d", &c.N, &c.Need, &c.Acks, &c.Owners, &c.Fallbacks, &c.Synced)
+	_, _ = fmt.Sscanf(h.Get("Quorate-Receipt"), "n=%d, need=%d, acks=%d, owners=%d, fallbacks=%d, synced=%d",
+		&c.N, &c.Need, &c.Acks, &c.Owners, &c.Fallbacks, &c.Synced)
 	if len(h.Get("Quorate-Request-Id")) == 32 {
 		r.RequestID[0] = 1
 	}
@@ -251,14 +257,19 @@ func readProblem(t *testing.T, r *protocol.Reply, body []byte) {
 	if err := json.Unmarshal(body, &p); err != nil {
 		t.Fatalf("%v: %s", err, body)
 	}
-	r.Code, r.Detail, r.Retryable, r.RetryAfter, r.Owners = p.Code, p.Detail, p.Retryable, time.Duration(p.RetryAfterMS)*time.Millisecond, p.Owners
+	r.Code = p.Code
+	r.Detail = p.Detail
+	r.Retryable = p.Retryable
+	r.RetryAfter = time.Duration(p.RetryAfterMS) * time.Millisecond
+	r.Owners = p.Owners
 	r.Outcome = protocol.Outcome(max(0, slices.Index([]string{"", "not_applied", "applied", "unknown"}, p.Outcome)))
 	if p.Quorum != nil {
 		r.Quorum = true
 		if len(p.Quorum.Failed) > 0 {
 			r.Failed = p.Quorum.Failed
 		}
-		if q := p.Quorum; q.N != r.Receipt.N || q.Need != r.Receipt.Need || q.Acks != r.Receipt.Acks || q.Owners != r.Receipt.Owners || q.Fallbacks != r.Receipt.Fallbacks {
+		if q := p.Quorum; q.N != r.Receipt.N || q.Need != r.Receipt.Need || q.Acks != r.Receipt.Acks ||
+			q.Owners != r.Receipt.Owners || q.Fallbacks != r.Receipt.Fallbacks {
 			t.Errorf("the receipt says %+v, the problem %+v", r.Receipt, *q)
 		}
 	}
@@ -271,17 +282,23 @@ func blur(r protocol.Reply, twoKeys bool) protocol.Reply {
 		r.RequestID = [16]byte{1}
 	}
 	if c := &r.Receipt; r.Strong != (protocol.StrongReply{}) && c.Acks > c.Need { // who is not needed may be early
-		c.Acks, c.Owners, c.Synced = c.Need, c.Need, min(c.Synced, c.Need)
+		c.Acks = c.Need
+		c.Owners = c.Need
+		c.Synced = min(c.Synced, c.Need)
 	}
 	if twoKeys {
 		if r.Context != "" {
 			r.Context = "one"
 		}
-		r.ETag, r.Epoch, r.Partition = 0, 0, 0
+		r.ETag = 0
+		r.Epoch = 0
+		r.Partition = 0
 		r.Strong.Version, r.Strong.Applied = protocol.Version{}, 0
 		r.Values = slices.Clone(r.Values)
 		for i := range r.Values {
-			r.Values[i].Actor, r.Values[i].Counter, r.Values[i].HLC = 0, 0, 0
+			r.Values[i].Actor = 0
+			r.Values[i].Counter = 0
+			r.Values[i].HLC = 0
 		}
 	}
 	if len(r.Value) == 0 {
@@ -387,7 +404,13 @@ func wrote(n *bubbleNode, values ...string) func(way, []byte) string {
 	return func(do way, key []byte) string {
 		var last protocol.Reply
 		for _, v := range values {
-			last = do(n, protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: key, Value: []byte(v), ContentType: "text/plain"})
+			last = do(n, protocol.Request{
+				Op:          protocol.OpPut,
+				Bucket:      hashring.DefaultBucket,
+				Key:         key,
+				Value:       []byte(v),
+				ContentType: "text/plain",
+			})
 		}
 		return last.Context
 	}
@@ -398,7 +421,14 @@ func forked(n *bubbleNode, count int) func(way, []byte) string {
 	return func(do way, key []byte) string {
 		first := wrote(n, "first")(do, key)
 		for i := range count {
-			do(n, protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: key, Value: fmt.Appendf(nil, "v%d", i), ContextToken: first, ContentType: "text/plain"})
+			do(n, protocol.Request{
+				Op:           protocol.OpPut,
+				Bucket:       hashring.DefaultBucket,
+				Key:          key,
+				Value:        fmt.Appendf(nil, "v%d", i),
+				ContextToken: first,
+				ContentType:  "text/plain",
+			})
 		}
 		return first
 	}
@@ -431,7 +461,21 @@ func TestBubbleBothWays(t *testing.T) {
 		for _, c := range []oneCase{
 			{name: "put", q: Q{Op: put, Value: []byte("v")}, status: 204},
 			{name: "put nothing", q: Q{Op: put}, status: 204},
-			{name: "put with all", q: Q{Op: put, Value: []byte("v"), ContentType: "text/x", W: 3, PW: 1, Sloppy: protocol.No, TTL: time.Hour, Timeout: time.Second, IdempotencyKey: "1760000000000-a"}, status: 204},
+			{
+				name: "put with all",
+				q: Q{
+					Op:             put,
+					Value:          []byte("v"),
+					ContentType:    "text/x",
+					W:              3,
+					PW:             1,
+					Sloppy:         protocol.No,
+					TTL:            time.Hour,
+					Timeout:        time.Second,
+					IdempotencyKey: "1760000000000-a",
+				},
+				status: 204,
+			},
 			{name: "put at all", q: Q{Op: put, Value: []byte("v"), Consistency: "all"}, status: 204},
 			{name: "put at one", q: Q{Op: put, Value: []byte("v"), Consistency: "one", Sloppy: protocol.Yes}, status: 204},
 			{name: "put on a context", before: wrote(n, "v"), use: "context", q: Q{Op: put, Value: []byte("w")}, status: 204},
@@ -443,32 +487,98 @@ func TestBubbleBothWays(t *testing.T) {
 			{name: "get nothing", before: wrote(n, ""), q: Q{Op: get}, status: 200, sameKey: true},
 			{name: "get the largest", before: wrote(n, string(big)), q: Q{Op: get}, status: 200, sameKey: true},
 			{name: "get of all", before: wrote(n, "v"), q: Q{Op: get, R: 3}, status: 200, sameKey: true},
-			{name: "get of a level", before: wrote(n, "v"), q: Q{Op: get, Consistency: "all", Sloppy: protocol.No}, status: 200, sameKey: true},
-			{name: "get from owners", before: wrote(n, "v"), q: Q{Op: get, Sloppy: protocol.No, Timeout: time.Minute, RingVersion: 1}, status: 200, sameKey: true},
+			{
+				name:    "get of a level",
+				before:  wrote(n, "v"),
+				q:       Q{Op: get, Consistency: "all", Sloppy: protocol.No},
+				status:  200,
+				sameKey: true,
+			},
+			{
+				name:    "get from owners",
+				before:  wrote(n, "v"),
+				q:       Q{Op: get, Sloppy: protocol.No, Timeout: time.Minute, RingVersion: 1},
+				status:  200,
+				sameKey: true,
+			},
 			{name: "head", before: wrote(n, "value"), q: Q{Op: head}, status: 200, sameKey: true},
 			{name: "head nothing", q: Q{Op: head}, status: 404, sameKey: true},
 			{name: "head siblings", before: forked(n, 2), q: Q{Op: head}, status: 300, sameKey: true},
 			{name: "get siblings", before: forked(n, 3), q: Q{Op: get, R: 3}, status: 300, sameKey: true},
 			{name: "get the newest", before: forked(n, 3), q: Q{Op: get, R: 3, Newest: true}, status: 200, sameKey: true},
 			{name: "get what is known", before: etagOf, use: "none match", q: Q{Op: get, R: 3}, status: 304, sameKey: true},
-			{name: "get what is not known", before: wrote(n, "v"), q: Q{Op: get, IfNoneMatch: `"0123456789abcdef"`}, status: 200, sameKey: true},
+			{
+				name:    "get what is not known",
+				before:  wrote(n, "v"),
+				q:       Q{Op: get, IfNoneMatch: `"0123456789abcdef"`},
+				status:  200,
+				sameKey: true,
+			},
 			{name: "get after", before: wrote(n, "v"), use: "after", q: Q{Op: get}, status: 200, sameKey: true},
-			{name: "get after what nobody has", before: later, use: "after", q: Q{Op: get}, status: 503, code: "stale_replica", sameKey: true},
+			{
+				name:    "get after what nobody has",
+				before:  later,
+				use:     "after",
+				q:       Q{Op: get},
+				status:  503,
+				code:    "stale_replica",
+				sameKey: true,
+			},
 			{name: "get of nothing", q: Q{Op: get}, status: 404, code: "key_not_found", sameKey: true},
 			{name: "get of the deleted", before: deleted, q: Q{Op: get, R: 3}, status: 404, code: "key_not_found", sameKey: true},
-			{name: "sibling limit", before: forked(n, protocol.MaxSiblings), use: "context", q: Q{Op: put, Value: []byte("v"), W: 3}, status: 409, code: "sibling_limit", noDetail: true},
+			{
+				name:     "sibling limit",
+				before:   forked(n, protocol.MaxSiblings),
+				use:      "context",
+				q:        Q{Op: put, Value: []byte("v"), W: 3},
+				status:   409,
+				code:     "sibling_limit",
+				noDetail: true,
+			},
 
 			{name: "no such bucket", q: Q{Op: get, Bucket: "none"}, status: 404, code: "bucket_not_found", sameKey: true},
 			{name: "no bucket to write", q: Q{Op: put, Bucket: "none"}, status: 404, code: "bucket_not_found", sameKey: true},
 			{name: "bad bucket", q: Q{Op: get, Bucket: "Upper"}, status: 400, code: "invalid_argument", sameKey: true},
-			{name: "key of 1024", q: Q{Op: get, Key: bytes.Repeat([]byte{0}, 1024)}, asIs: true, status: 404, code: "key_not_found", sameKey: true},
-			{name: "key of 1025", q: Q{Op: put, Key: bytes.Repeat([]byte{0xff}, 1025)}, asIs: true, status: 414, code: "key_too_long", sameKey: true},
+			{
+				name:    "key of 1024",
+				q:       Q{Op: get, Key: bytes.Repeat([]byte{0}, 1024)},
+				asIs:    true,
+				status:  404,
+				code:    "key_not_found",
+				sameKey: true,
+			},
+			{
+				name:    "key of 1025",
+				q:       Q{Op: put, Key: bytes.Repeat([]byte{0xff}, 1025)},
+				asIs:    true,
+				status:  414,
+				code:    "key_too_long",
+				sameKey: true,
+			},
 			{name: "no key", q: Q{Op: get}, asIs: true, status: 400, code: "invalid_argument", sameKey: true},
-			{name: "value too large", q: Q{Op: put, Value: append(slices.Clone(big), 1)}, status: 413, code: "value_too_large", sameKey: true},
-			{name: "type too long", q: Q{Op: put, ContentType: strings.Repeat("t", 257)}, status: 400, code: "invalid_argument", sameKey: true},
+			{
+				name:    "value too large",
+				q:       Q{Op: put, Value: append(slices.Clone(big), 1)},
+				status:  413,
+				code:    "value_too_large",
+				sameKey: true,
+			},
+			{
+				name:    "type too long",
+				q:       Q{Op: put, ContentType: strings.Repeat("t", 257)},
+				status:  400,
+				code:    "invalid_argument",
+				sameKey: true,
+			},
 			{name: "damaged context", q: Q{Op: put, ContextToken: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
 			{name: "damaged session", q: Q{Op: get, AfterToken: "AAAA"}, status: 400, code: "context_invalid", sameKey: true},
-			{name: "other key's context", q: Q{Op: put, ContextToken: wrote(n, "v")(w.byHTTP, []byte("other"))}, status: 400, code: "context_invalid", sameKey: true},
+			{
+				name:    "other key's context",
+				q:       Q{Op: put, ContextToken: wrote(n, "v")(w.byHTTP, []byte("other"))},
+				status:  400,
+				code:    "context_invalid",
+				sameKey: true,
+			},
 			{name: "condition", q: Q{Op: put, IfNoneMatch: "*"}, status: 422, code: "conditional_needs_strong", sameKey: true},
 			{name: "condition on a read", q: Q{Op: get, IfMatch: `"0"`}, status: 422, code: "conditional_needs_strong", sameKey: true},
 			{name: "too many", q: Q{Op: put, W: 4}, status: 422, code: "quorum_impossible", sameKey: true},
@@ -486,7 +596,13 @@ func TestBubbleBothWays(t *testing.T) {
 			{name: "bad idempotency key", q: Q{Op: put, IdempotencyKey: "soon"}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "body of a delete", q: Q{Op: del, Value: []byte("v")}, status: 400, code: "invalid_argument", sameKey: true},
 			{name: "ring", q: Q{Op: protocol.OpRing}, asIs: true, status: 200, sameKey: true},
-			{name: "ring that is known", q: Q{Op: protocol.OpRing, IfNoneMatch: fmt.Sprintf(`"%d"`, n.node.ring.Load().Version)}, asIs: true, status: 304, sameKey: true},
+			{
+				name:    "ring that is known",
+				q:       Q{Op: protocol.OpRing, IfNoneMatch: fmt.Sprintf(`"%d"`, n.node.ring.Load().Version)},
+				asIs:    true,
+				status:  304,
+				sameKey: true,
+			},
 		} {
 			c.run(w, n)
 		}
@@ -516,7 +632,14 @@ func (w *twoWays) notOwner() {
 		if n.owns(string(key)) {
 			continue
 		}
-		c := oneCase{name: "not owner", asIs: true, q: protocol.Request{Op: protocol.OpPut, Key: key, OwnerOnly: true}, status: 421, code: "not_owner", sameKey: true}
+		c := oneCase{
+			name:    "not owner",
+			asIs:    true,
+			q:       protocol.Request{Op: protocol.OpPut, Key: key, OwnerOnly: true},
+			status:  421,
+			code:    "not_owner",
+			sameKey: true,
+		}
 		c.run(w, n)
 		c = oneCase{name: "forwarded", asIs: true, q: protocol.Request{Op: protocol.OpPut, Key: key, Value: []byte("v")}, status: 204}
 		c.run(w, n)
@@ -528,7 +651,13 @@ func (w *twoWays) notOwner() {
 // idempotent checks that an idempotency key identifies one write across front ends.
 func (w *twoWays) idempotent(n *bubbleNode) {
 	w.t.Helper()
-	q := protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("again"), Value: []byte("v"), IdempotencyKey: "1760000000000-again"}
+	q := protocol.Request{
+		Op:             protocol.OpPut,
+		Bucket:         hashring.DefaultBucket,
+		Key:            []byte("again"),
+		Value:          []byte("v"),
+		IdempotencyKey: "1760000000000-again",
+	}
 	res, _, err := w.send(n, httpRequest(w.t, n, q))
 	if err != nil {
 		w.t.Fatal(err)
@@ -558,8 +687,19 @@ func TestBubbleBothWaysInTrouble(t *testing.T) {
 		n := w.nodes[0]
 		w.split(n)
 		for _, c := range []oneCase{ // nobody knows yet: the deadline ends it
-			{name: "write timeout", q: Q{Op: put, W: 3, Sloppy: protocol.No, Timeout: 200 * time.Millisecond}, status: 504, code: "write_quorum_timeout"},
-			{name: "read timeout", q: Q{Op: get, R: 3, Sloppy: protocol.No, Timeout: 200 * time.Millisecond}, status: 504, code: "read_quorum_timeout", sameKey: true},
+			{
+				name:   "write timeout",
+				q:      Q{Op: put, W: 3, Sloppy: protocol.No, Timeout: 200 * time.Millisecond},
+				status: 504,
+				code:   "write_quorum_timeout",
+			},
+			{
+				name:    "read timeout",
+				q:       Q{Op: get, R: 3, Sloppy: protocol.No, Timeout: 200 * time.Millisecond},
+				status:  504,
+				code:    "read_quorum_timeout",
+				sameKey: true,
+			},
 		} {
 			time.Sleep(20 * time.Millisecond)
 			c.run(w, n)

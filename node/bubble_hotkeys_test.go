@@ -36,7 +36,9 @@ func TestBubbleHotKeyIsSeen(t *testing.T) {
 			n.conf = func(c *Config) { frames(c); c.HotKeyRate = 4 }
 		}
 		w.startAll()
-		a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
+		a := w.nodes[0]
+		b := w.nodes[1]
+		c := w.nodes[2]
 		look := func() (v hotKeysView) {
 			status, body := a.ask("GET", "/v1/hotkeys", "")
 			if err := json.Unmarshal([]byte(body), &v); err != nil || status != 200 {

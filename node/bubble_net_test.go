@@ -137,7 +137,12 @@ func tcpAddr(s string) net.Addr { return net.TCPAddrFromAddrPort(netip.MustParse
 func (h *memHost) seams(gossipPort uint16) seams {
 	h.net.mu.Lock() // other nodes may be dialling this host already
 	defer h.net.mu.Unlock()
-	h.gossip = &memGossip{host: h, port: gossipPort, packets: make(chan *memberlist.Packet, packetsMost), streams: make(chan net.Conn, backlogMost)}
+	h.gossip = &memGossip{
+		host:    h,
+		port:    gossipPort,
+		packets: make(chan *memberlist.Packet, packetsMost),
+		streams: make(chan net.Conn, backlogMost),
+	}
 	return seams{listen: h.listen, dial: h.dial, gossip: h.gossip}
 }
 
@@ -292,7 +297,8 @@ func (g *memGossip) WriteTo(b []byte, addr string) (time.Time, error) {
 	defer n.mu.Unlock()
 	ip := host(tcpAddr(addr))
 	to := n.hosts[ip]
-	if g.host.isGone || to == nil || to.gossip == nil || to.gossip.isClosed || to.gossip.addr() != addr || n.isCut(g.host.ip, ip) || rand.Float64() < n.loss {
+	if g.host.isGone || to == nil || to.gossip == nil || to.gossip.isClosed || to.gossip.addr() != addr ||
+		n.isCut(g.host.ip, ip) || rand.Float64() < n.loss {
 		return now, nil
 	}
 	p := &memberlist.Packet{Buf: slices.Clone(b), From: net.UDPAddrFromAddrPort(netip.MustParseAddrPort(g.addr()))}

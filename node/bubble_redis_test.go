@@ -31,7 +31,10 @@ type redisRig struct {
 func newRedisRig(b *bubble) redisRig {
 	for _, n := range b.nodes {
 		n.conf = func(c *Config) {
-			c.Redis, c.RedisDatabases, c.Insecure, c.MaxInFlight = n.addr(redisPortNumber), []string{"s", "lww", "default", "none", "tags"}, true, 1024
+			c.Redis = n.addr(redisPortNumber)
+			c.RedisDatabases = []string{"s", "lww", "default", "none", "tags"}
+			c.Insecure = true
+			c.MaxInFlight = 1024
 		}
 	}
 	return redisRig{b, b.net.plug("10.0.0.101")}
@@ -154,7 +157,8 @@ func (r redisRig) scans() {
 	for cursor, pages := "0", 0; pages == 0 || cursor != "0"; pages++ {
 		reply := r.dial(r.nodes[0]).Ask("SCAN " + cursor + " MATCH scan* COUNT 10")
 		words := regexp.MustCompile(`[^\[\]" ]+`).FindAllString(reply, -1)
-		if cursor, got = words[0], append(got, words[1:]...); pages > 3 {
+		cursor, got = words[0], append(got, words[1:]...)
+		if pages > 3 {
 			r.t.Fatal(reply)
 		}
 		if cursor != "0" {
@@ -162,7 +166,8 @@ func (r redisRig) scans() {
 			r.play(r.nodes[0], "SELECT 1 => +OK\nSCAN "+cursor+" => -ERR invalid cursor...")
 		}
 	}
-	if slices.Sort(keys); !slices.Equal(got, keys) {
+	slices.Sort(keys)
+	if !slices.Equal(got, keys) {
 		r.t.Errorf("scanned %v", got)
 	}
 }
@@ -240,7 +245,8 @@ func (r redisRig) noMajority() {
 	r.nodes[1].kill()
 	began := time.Now()
 	got := r.dial(r.nodes[0]).Do("SET "+key+" v", "INCR n", "GET k", "ECHO alive")
-	if !slices.EqualFunc(got, []string{"-UNKNOWN ...", "-UNAVAILABLE ...", "-UNAVAILABLE ...", `"alive"`}, resptest.Matches) || time.Since(began) >= 4*time.Second {
+	if !slices.EqualFunc(got, []string{"-UNKNOWN ...", "-UNAVAILABLE ...", "-UNAVAILABLE ...", `"alive"`}, resptest.Matches) ||
+		time.Since(began) >= 4*time.Second {
 		r.t.Errorf("after %v: %q", time.Since(began), got)
 	}
 }

@@ -53,7 +53,9 @@ func TestBubbleKill(t *testing.T) {
 
 func kill(b *bubble, hints bool) {
 	b.startAll()
-	n1, n2, last := b.nodes[0], b.nodes[1], b.nodes[len(b.nodes)-1]
+	n1 := b.nodes[0]
+	n2 := b.nodes[1]
+	last := b.nodes[len(b.nodes)-1]
 	before, during := numbered("before", 40), numbered("during", 40)
 	for _, key := range before {
 		n1.put(key, "v", "?w=3")
@@ -122,7 +124,9 @@ func TestBubblePartitionWithoutJoin(t *testing.T) {
 }
 
 func partition(b *bubble, lasts time.Duration) {
-	n1, n2, n3 := b.nodes[0], b.nodes[1], b.nodes[2]
+	n1 := b.nodes[0]
+	n2 := b.nodes[1]
+	n3 := b.nodes[2]
 	b.split(n3)
 	for i := range 20 {
 		n1.put(fmt.Sprintf("major%d", i), "v", "?w=2&sloppy=false")

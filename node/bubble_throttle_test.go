@@ -36,7 +36,8 @@ func TestBubbleOneKeyIsThrottled(t *testing.T) {
 		began := time.Now()
 		w.within(time.Second, "the queue has stood for a while", func() bool { return time.Since(began) >= stood })
 		for _, do := range []way{w.byFrames, w.byHTTP} {
-			if r := do(n, add); r.Status != 429 || r.Code != "hot_key_throttled" || r.Outcome != protocol.NotApplied || r.RetryAfter < stood/2 || r.RetryAfter > 2*stood {
+			if r := do(n, add); r.Status != 429 || r.Code != "hot_key_throttled" || r.Outcome != protocol.NotApplied ||
+				r.RetryAfter < stood/2 || r.RetryAfter > 2*stood {
 				t.Errorf("one write too many: %+v", r)
 			}
 		}

@@ -44,7 +44,9 @@ func (m *mirror) follow(ctx context.Context, t *testing.T, b *client.Bucket) {
 		case n < m.newest[e.Key]:
 			t.Errorf("%s is %d after %d", e.Key, n, m.newest[e.Key])
 		default:
-			m.keys[e.Key], m.newest[e.Key], m.written[n] = n, n, true
+			m.keys[e.Key] = n
+			m.newest[e.Key] = n
+			m.written[n] = true
 		}
 		m.mu.Unlock()
 	}
@@ -67,13 +69,19 @@ func TestBubbleWatchSurvivesRestarts(t *testing.T) {
 				t.Fatalf("%d %s", status, body)
 			}
 			dial := b.client.Transport.(*http.Transport).DialContext
-			c, err := client.New(client.Config{Endpoints: []string{b.nodes[0].addr(7400), b.nodes[1].addr(7400), b.nodes[2].addr(7400)}, Timeout: 30 * time.Second, MaxAttempts: 8,
-				Dial: func(ctx context.Context, network, addr string) (net.Conn, error) { return dial(ctx, network, addr) }})
+			c, err := client.New(client.Config{
+				Endpoints:   []string{b.nodes[0].addr(7400), b.nodes[1].addr(7400), b.nodes[2].addr(7400)},
+				Timeout:     30 * time.Second,
+				MaxAttempts: 8,
+				Dial:        func(ctx context.Context, network, addr string) (net.Conn, error) { return dial(ctx, network, addr) },
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			bucket, want, last := c.Bucket("w"), map[string]int{}, 0
+			bucket := c.Bucket("w")
+			want := map[string]int{}
+			last := 0
 			write := func() {
 				for range 20 {
 					last++
@@ -184,7 +192,8 @@ func TestBubbleWatchStream(t *testing.T) {
 		s.expect("synced")
 		ask(204, "PUT", "/v1/kv/s/k?ttl=200s", "v") // longer than any timeout of the server
 		s.expect(`put {"key":"k",.*"value":"dg==","expires_ms":\d+,"etag":.*,"partition":\d,"index":\d+}`, `delete {"key":"k","etag":`)
-		ask(200, "POST", "/v1/kv/s:batch", `{"atomic":true,"operations":[{"op":"put","key":"{t}1","value":"MQ=="},{"op":"put","key":"{t}2","value":"Mg=="}]}`)
+		ask(200, "POST", "/v1/kv/s:batch",
+			`{"atomic":true,"operations":[{"op":"put","key":"{t}1","value":"MQ=="},{"op":"put","key":"{t}2","value":"Mg=="}]}`)
 		s.expect(`put {"key":"{t}1"`, `put {"key":"{t}2"`)
 
 		slow := n.watch("default", "")
@@ -204,7 +213,8 @@ func TestBubbleWatchStream(t *testing.T) {
 		s.expect(`put {"key":"before"`)
 		began := time.Now()
 		n.stop()
-		if s.expect(`end {.*"code":"draining"`); time.Since(began) > 5*time.Second {
+		s.expect(`end {.*"code":"draining"`)
+		if time.Since(began) > 5*time.Second {
 			t.Errorf("the stop took %v", time.Since(began))
 		}
 		b.startAll()
@@ -230,7 +240,8 @@ func TestBubbleBlockedWatcherDoesNotDelayAStop(t *testing.T) {
 			n.put(fmt.Sprint(i), strings.Repeat("x", 1<<20), "")
 		}
 		began := time.Now()
-		if n.stop(); time.Since(began) > 5*time.Second {
+		n.stop()
+		if time.Since(began) > 5*time.Second {
 			t.Errorf("the stop took %v", time.Since(began))
 		}
 	})
@@ -252,7 +263,10 @@ func TestBubbleWatchLeavesANodeThatIsCutOff(t *testing.T) {
 				}
 				return b.client.Transport.(*http.Transport).DialContext(ctx, network, addr)
 			}
-			c, err := client.New(client.Config{Endpoints: []string{first.addr(7400), b.nodes[1].addr(7400), b.nodes[2].addr(7400)}, Dial: dial})
+			c, err := client.New(client.Config{
+				Endpoints: []string{first.addr(7400), b.nodes[1].addr(7400), b.nodes[2].addr(7400)},
+				Dial:      dial,
+			})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -28,7 +28,8 @@ func TestOneWrongClockChangesNoExpiry(t *testing.T) {
 					for _, r := range b.nodes {
 						for _, query := range []string{"", "?r=1"} {
 							if got, text := r.ask("GET", fmt.Sprintf("/keys/%s-%d%s", w.name, i, query), ""); got != status {
-								t.Errorf("clock %v off, %s: %s reads what %s wrote (%q): %d %s", off, when, r.name, w.name, query, got, text)
+								t.Errorf("clock %v off, %s: %s reads what %s wrote (%q): %d %s",
+									off, when, r.name, w.name, query, got, text)
 							}
 						}
 					}

@@ -75,3 +75,8 @@ func hundredths(capacity string) uint32 {
 	}
 	return uint32(math.Round(v * 100))
 }
+
+// isExplicit reports whether the operator has set a key, even if only to its default.
+func (c *Config) isExplicit(key string) bool {
+	return c.Origin[key] != "" && c.Origin[key] != "default"
+}

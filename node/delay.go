@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -69,14 +68,4 @@ func (d *delay) shed() { d.until.Store(int64(time.Since(d.began) + delayInterval
 func (d *delay) late() bool {
 	until := d.until.Load()
 	return until != 0 && int64(time.Since(d.began)) < until
-}
-
-// admit reports whether the request's shard is keeping up with its load.
-func (r *router) admit(ring *hashring.Ring, req *step.Request) bool {
-	for _, s := range r.shards {
-		if s.mailbox.late() {
-			return !r.shards[r.shardOf(ring, req)].mailbox.late()
-		}
-	}
-	return true
 }

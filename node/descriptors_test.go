@@ -19,7 +19,8 @@ func TestClientsLeaveFilesToTheNode(t *testing.T) {
 				t.Fatalf("%d files: %+v", files, c)
 			}
 		}
-		if c := shareFiles(1<<20, with.frames, with.redis); c.http != httpapi.DefaultMaxConns || with.frames && c.frames != frames.DefaultMaxConns {
+		if c := shareFiles(1<<20, with.frames,
+			with.redis); c.http != httpapi.DefaultMaxConns || with.frames && c.frames != frames.DefaultMaxConns {
 			t.Errorf("%+v", c)
 		}
 	}

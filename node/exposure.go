@@ -10,7 +10,8 @@ import (
 
 // exposed returns the listen addresses that other machines can reach, each after its flag.
 func (c *Config) exposed() (flags []string) {
-	for _, l := range []struct{ flag, addr string }{{"--api", c.API}, {"--gossip", c.Gossip}, {"--peer", c.Peer}, {"--frames", c.Frames}, {"--redis", c.Redis}} {
+	for _, l := range []struct{ flag, addr string }{{"--api", c.API}, {"--gossip", c.Gossip}, {"--peer", c.Peer},
+		{"--frames", c.Frames}, {"--redis", c.Redis}} {
 		if beyondLoopback(l.addr) {
 			flags = append(flags, l.flag+" "+l.addr)
 		}
@@ -51,7 +52,8 @@ func (c *Config) checkOptionalPorts() error {
 
 func exposureError(exposed []string) error {
 	return fmt.Errorf("other machines could reach %s, and anybody who does could read and change all data. "+
-		"Start with --trust DIR (see \"quorate trust create\"), or with --insecure if the network is protected otherwise", strings.Join(exposed, ", "))
+		"Start with --trust DIR (see \"quorate trust create\"), or with --insecure if the network is protected otherwise",
+		strings.Join(exposed, ", "))
 }
 
 // isOpen reports whether other machines can use this node without credentials.

@@ -24,7 +24,8 @@ func TestBubbleForeignCluster(t *testing.T) {
 			status, ready := n.ask("GET", "/readyz?verbose", "")
 			_, cluster := n.ask("GET", "/v1/cluster", "")
 			_, metrics := n.ask("GET", "/metrics", "")
-			return status == http.StatusOK && strings.Contains(ready, id) && strings.Contains(cluster, `"foreign_clusters":[{"cluster":"`+id) &&
+			return status == http.StatusOK && strings.Contains(ready, id) &&
+				strings.Contains(cluster, `"foreign_clusters":[{"cluster":"`+id) &&
 				strings.Contains(metrics, "quorate_foreign_clusters 1")
 		}
 		if says(one, two) || says(two, one) {

@@ -31,12 +31,14 @@ func (n *Node) handOver(ctx context.Context) {
 	left := waiting
 	for len(left) > 0 {
 		if !canElect(voters, n.self, n.alive) {
-			n.log.Warn("stopping while primary of strong partitions: the Raft group has no majority to appoint another primary", "partitions", len(left), "of", len(waiting))
+			n.log.Warn("stopping while primary of strong partitions: the Raft group has no majority to appoint another primary",
+				"partitions", len(left), "of", len(waiting))
 			return
 		}
 		select {
 		case <-ctx.Done():
-			n.log.Warn("stopping while still primary of strong partitions; they will fail over after a timeout", "partitions", len(left), "of", len(waiting))
+			n.log.Warn("stopping while still primary of strong partitions; they will fail over after a timeout",
+				"partitions", len(left), "of", len(waiting))
 			return
 		case <-poll.C:
 		}

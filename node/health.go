@@ -2,16 +2,13 @@ package node
 
 import (
 	"fmt"
-	"maps"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/status"
-	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -63,49 +60,6 @@ func (n *Node) aliveCount() int {
 	return count
 }
 
-// onView passes gossip's liveness view to the shards.
-func (n *Node) onView(v *gossip.View) {
-	n.view.Store(v)
-	n.away.Observe(v)
-	n.incidents.Observe(n.log, v, time.Now())
-	alive := make(map[hashring.SID]bool, len(v.Members)+1)
-	for _, m := range v.Members {
-		alive[m.SID] = v.Alive(m.SID)
-	}
-	alive[n.self] = true
-	n.clock.meet()                       // a member may have been found down
-	if !maps.Equal(alive, n.lastAlive) { // otherwise only metadata has changed
-		n.lastAlive = alive
-		n.router.tell(step.Event{View: &step.View{Alive: alive}})
-	}
-	n.membership.OnView(v)
-}
-
-// onRing passes a new, already saved ring to the shards.
-func (n *Node) onRing(ring *hashring.Ring) {
-	n.ring.Store(ring)
-	n.ready.mu.Lock()
-	first := ring.HasRing() && n.ready.known.IsZero()
-	if first {
-		n.ready.known = time.Now()
-	}
-	n.ready.mu.Unlock()
-	if first {
-		for _, ignored := range n.ignored(ring) {
-			n.log.Warn("a setting is ignored: " + ignored)
-		}
-	}
-	n.compareClocks()
-	n.tellRing()
-}
-
-// tellRing gives the shards the ring, which lets them serve, provided the cluster time has settled.
-func (n *Node) tellRing() {
-	if n.clock.settled.Load() {
-		n.router.tell(step.Event{Ring: n.ring.Load()})
-	}
-}
-
 // unreached returns the members that were neither reached nor found down, and how long the ring has been
 // known.
 func (n *Node) unreached(ring *hashring.Ring) (names []string, waited time.Duration) {
@@ -113,7 +67,8 @@ func (n *Node) unreached(ring *hashring.Ring) (names []string, waited time.Durat
 	defer n.ready.mu.Unlock()
 	for i := range ring.Stores {
 		st := &ring.Stores[i]
-		if st.SID != n.self && st.State != hashring.StoreRetired && !n.ready.settled[st.SID] && !n.seenDead(st.SID) {
+		isOther := st.SID != n.self && st.State != hashring.StoreRetired
+		if isOther && !n.ready.settled[st.SID] && !n.seenDead(st.SID) {
 			names = append(names, st.Node)
 		}
 	}
@@ -127,19 +82,12 @@ func (n *Node) ignored(ring *hashring.Ring) (out []string) {
 		key       string
 		own, ring int
 	}{{"partitions", n.cfg.Partitions, len(ring.Partitions)}, {"replicas", n.cfg.Replicas, ring.Replicas}} {
-		if from := n.cfg.Origin[k.key]; k.own != k.ring && from != "" && from != "default" {
+		if k.own != k.ring && n.cfg.isExplicit(k.key) {
+			from := n.cfg.Origin[k.key]
 			out = append(out, fmt.Sprintf("%s is %d (from %s), but the cluster was created with %d", k.key, k.own, from, k.ring))
 		}
 	}
 	return out
-}
-
-// onConfirmed lets the store answer as an owner, now that the cluster has accepted this start (D6).
-func (n *Node) onConfirmed() {
-	n.ready.mu.Lock()
-	n.ready.confirmed = true
-	n.ready.mu.Unlock()
-	n.router.tell(step.Event{Confirmed: true})
 }
 
 // NotReady returns the first check of /readyz that fails, with its reason, or "" if the node is ready.
@@ -163,23 +111,30 @@ func (b backend) Ready() []protocol.Check {
 	late := waited > readyWait
 	n.ready.mu.Lock()
 	defer n.ready.mu.Unlock()
-	checks := []protocol.Check{{Name: "ring", OK: true, Detail: fmt.Sprintf("version %d", ring.Version)},
-		{Name: "members", OK: len(missing) == 0 || late, Detail: "every member has been reached or found down"},
-		{Name: "registered", OK: n.ready.confirmed || late, Detail: "this start is known to the cluster"},
-		{Name: "accepted", OK: true, Detail: "the other nodes accept this node's store"},
-		{Name: "store", OK: true, Detail: "all of its replicas are full"}}
+
+	members := protocol.Check{Name: "members", OK: true, Detail: "every member has been reached or found down"}
 	if len(missing) > 0 {
-		checks[1].Detail = fmt.Sprintf("not reached yet: %v", missing)
+		members.OK = late
+		members.Detail = fmt.Sprintf("not reached yet: %v", missing)
 	}
+	registered := protocol.Check{Name: "registered", OK: true, Detail: "this start is known to the cluster"}
 	if !n.ready.confirmed {
-		checks[2].Detail = status.NoteNotConfirmed
+		registered.OK = late
+		registered.Detail = status.NoteNotConfirmed
 	}
+	accepted := protocol.Check{Name: "accepted", OK: true, Detail: "the other nodes accept this node's store"}
 	if why := n.status.Refused(ring.State); why != "" {
-		checks[3].OK, checks[3].Detail = false, "the other nodes refuse this node's store, so it serves nothing: "+why
+		accepted.OK = false
+		accepted.Detail = "the other nodes refuse this node's store, so it serves nothing: " + why
 	}
+	filled := protocol.Check{Name: "store", OK: true, Detail: "all of its replicas are full"}
 	if building, owned := ring.Owned(n.self); building > 0 {
-		checks[4].Detail = admin.BuildingNote(building, owned)
+		filled.Detail = admin.BuildingNote(building, owned)
 	}
+	hasRing := protocol.Check{Name: "ring", OK: true, Detail: fmt.Sprintf("version %d", ring.Version)}
+	checks := []protocol.Check{hasRing, members, registered, accepted, filled}
+
+	// The rest only informs.
 	if n.space.low.Load() {
 		checks = append(checks, protocol.Check{Name: "disk", OK: true, Detail: status.NoteDiskFull})
 	}

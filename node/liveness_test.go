@@ -40,7 +40,9 @@ func TestBubbleDownSince(t *testing.T) {
 		slices.SortFunc(b.nodes, func(x, y *bubbleNode) int {
 			return cmp.Compare(fmt.Sprint(!standing[x.name].Voter), fmt.Sprint(!standing[y.name].Voter))
 		})
-		stopped, killed, late := b.nodes[2], b.nodes[3], b.nodes[1]
+		stopped := b.nodes[2]
+		killed := b.nodes[3]
+		late := b.nodes[1]
 		at := map[string]time.Time{stopped.name: time.Now()}
 		stopped.stop()
 		time.Sleep(time.Hour) // if it had a vote in the Raft group, another node has it now
@@ -128,7 +130,8 @@ func TestBubbleBuildingIsNotOK(t *testing.T) {
 				t.Errorf("%s: %+v %+v", via.name, x, health)
 			}
 		}
-		if status, body := wiped.ask("GET", "/readyz?verbose", ""); status != http.StatusOK || !strings.Contains(body, "building: 8 of its 8") {
+		if status, body := wiped.ask("GET", "/readyz?verbose",
+			""); status != http.StatusOK || !strings.Contains(body, "building: 8 of its 8") {
 			t.Errorf("readyz: %d %s", status, body)
 		}
 	})

@@ -15,12 +15,14 @@ func TestLostRecordsAreLogged(t *testing.T) {
 	log := limitlog.New(slog.New(slog.NewTextHandler(&out, nil)))
 	n := &Node{router: &router{shards: []*shard{{}}}}
 	n.ring.Store(hashring.NewRing(&hashring.State{Buckets: map[string]hashring.Bucket{"b": {ID: 4, Name: "b", N: 1}}}))
-	if n.warnOfLostRecords(log); out.Len() > 0 {
+	n.warnOfLostRecords(log)
+	if out.Len() > 0 {
 		t.Errorf("nothing is damaged: %s", &out)
 	}
 	lost := []step.LostRecord{{Partition: 1, Bucket: 3}, {Partition: 7, Bucket: 4}, {Partition: 8, Bucket: 4}} // bucket 3 is deleted
 	n.router.shards[0].stats.Store(&step.Stats{Repair: step.RepairStats{Lost: lost}})
-	if n.warnOfLostRecords(log); !strings.Contains(out.String(), "2 (first in bucket b, partition 7)") {
+	n.warnOfLostRecords(log)
+	if !strings.Contains(out.String(), "2 (first in bucket b, partition 7)") {
 		t.Errorf("%s", &out)
 	}
 }

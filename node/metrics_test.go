@@ -53,7 +53,15 @@ func TestBubbleMetricsFollowAnOutage(t *testing.T) {
 				b.within(time.Minute, fmt.Sprint(name, " adds up to ", v), func() bool { return b.sum(name) == v })
 			}
 		}
-		shows(map[string]float64{"raft_is_leader": 1, "raft_has_leader": 3, "raft_is_voter": 3, "members": 9, "members_down": 0, `partitions{state="ok"}`: 24, "disk_full": 0})
+		shows(map[string]float64{
+			"raft_is_leader":         1,
+			"raft_has_leader":        3,
+			"raft_is_voter":          3,
+			"members":                9,
+			"members_down":           0,
+			`partitions{state="ok"}`: 24,
+			"disk_full":              0,
+		})
 		for _, name := range []string{"disk_free_bytes", "feature_level", "raft_last_index", "raft_commit_index", "raft_applied_index"} {
 			if b.sum(name) <= 0 {
 				b.t.Errorf("%s is not positive", name)
@@ -67,10 +75,13 @@ func TestBubbleMetricsFollowAnOutage(t *testing.T) {
 		time.Sleep(70 * time.Second) // the sink of go-metrics would have forgotten its counters by now
 		synctest.Wait()
 		after := rest[0].scrape()
-		for _, name := range []string{"raft_term", "raft_became_leader_total", "raft_became_candidate_total", "raft_heartbeat_timeouts_total", "raft_commit_seconds_count",
-			"raft_leader_write_seconds_count", "raft_heartbeat_seconds_count", "memberlist_suspect_total", "memberlist_dead_total", "memberlist_udp_sent_bytes_total",
+		for _, name := range []string{"raft_term", "raft_became_leader_total", "raft_became_candidate_total",
+			"raft_heartbeat_timeouts_total", "raft_commit_seconds_count",
+			"raft_leader_write_seconds_count", "raft_heartbeat_seconds_count", "memberlist_suspect_total",
+			"memberlist_dead_total", "memberlist_udp_sent_bytes_total",
 			"memberlist_tcp_sent_bytes_total", "memberlist_probe_seconds_count", "memberlist_push_pull_seconds_count"} {
-			if name = "quorate_" + name; after[name] <= before[name] {
+			name = "quorate_" + name
+			if after[name] <= before[name] {
 				b.t.Errorf("%s went from %v to %v", name, before[name], after[name])
 			}
 		}
@@ -205,7 +216,8 @@ func TestBubbleRulesAndDashboardUseMetricsThatExist(t *testing.T) {
 	}
 	queries := regexp.MustCompile(`quorate_\w+`).FindAllString(readDeploy(t, "RUNBOOK.md", nil), -1)
 	for _, r := range readRules(t) {
-		if queries = append(queries, r.Expr); r.Record != "" {
+		queries = append(queries, r.Expr)
+		if r.Record != "" {
 			c.labels[r.Record] = r.Expr // it names the labels that it keeps
 		}
 	}
@@ -245,7 +257,8 @@ func TestEveryAlertHasARunbookEntry(t *testing.T) {
 			continue
 		}
 		alerts++
-		if !regexp.MustCompile(`\n### `+r.Alert+`\n.`).MatchString(runbook) || !strings.HasSuffix(r.Annotations["runbook_url"], "/deploy/RUNBOOK.md#"+strings.ToLower(r.Alert)) {
+		if !regexp.MustCompile(`\n### `+r.Alert+`\n.`).MatchString(runbook) ||
+			!strings.HasSuffix(r.Annotations["runbook_url"], "/deploy/RUNBOOK.md#"+strings.ToLower(r.Alert)) {
 			t.Errorf("%s needs an entry in deploy/RUNBOOK.md, and a runbook_url that leads there", r.Alert)
 		}
 	}

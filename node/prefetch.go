@@ -68,9 +68,15 @@ type heldEvent struct {
 
 // newPrefetcher makes a prefetcher that signals wake when a row has been read.
 func newPrefetcher(self hashring.SID, s backing, out outlet, wake chan struct{}) *prefetcher {
-	p := &prefetcher{engine: timedEngine{backing: s, began: time.Now(), generations: map[uint32]uint64{}}, self: self, out: out,
+	p := &prefetcher{
+		engine:    timedEngine{backing: s, began: time.Now(), generations: map[uint32]uint64{}},
+		self:      self,
+		out:       out,
 		roundTrip: distance.None,
-		fetches:   map[rowName]*fetch{}, todo: make(chan *fetch, maxHeld), done: newQueue[*fetch]()}
+		fetches:   map[rowName]*fetch{},
+		todo:      make(chan *fetch, maxHeld),
+		done:      newQueue[*fetch](),
+	}
 	p.done.signal = wake
 	return p
 }
@@ -129,7 +135,7 @@ func (p *prefetcher) hold(e step.Event, now time.Time) bool {
 		return false
 	}
 	f := p.fetches[rowName{row.bucket, string(row.key)}]
-	if f == nil && (!p.engine.cold || !row.local || row.cached(p.engine.backing)) {
+	if f == nil && !p.needsDisk(&row) { // behind a fetch, even a cached row waits, to keep the order
 		return false
 	}
 	size, share := 0, 1
@@ -154,6 +160,11 @@ func (p *prefetcher) hold(e step.Event, now time.Time) bool {
 	f.events = append(f.events, heldEvent{e, now, size})
 	p.held, p.bytes = p.held+1, p.bytes+size
 	return true
+}
+
+// needsDisk predicts whether the core would wait for the disk to read a row.
+func (p *prefetcher) needsDisk(row *rowRef) bool {
+	return p.engine.cold && row.local && !row.cached(p.engine.backing)
 }
 
 // release passes the events of f on. The wait counts against a client's deadline.

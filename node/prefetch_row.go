@@ -30,7 +30,13 @@ func (p *prefetcher) rowOf(e *step.Event) (rowRef, bool) {
 	case m.Kind == step.MsgForward:
 		return p.rowOfRequest(m.Request)
 	case m.Kind == step.MsgWrite, m.Kind == step.MsgRead && !m.Fallback:
-		return rowRef{partition: m.Partition, bucket: m.Bucket, key: m.Key, summary: m.Kind == step.MsgWrite || m.Unless != 0, local: true}, true
+		return rowRef{
+			partition: m.Partition,
+			bucket:    m.Bucket,
+			key:       m.Key,
+			summary:   m.Kind == step.MsgWrite || m.Unless != 0,
+			local:     true,
+		}, true
 	}
 	return rowRef{}, false
 }
@@ -47,7 +53,9 @@ func (p *prefetcher) rowOfRequest(r *step.Request) (rowRef, bool) {
 	row := rowRef{partition: part, bucket: b.ID, key: r.Key, strong: b.Mode == hashring.Strong, generation: p.engine.generations[part]}
 	switch {
 	case !row.strong:
-		row.summary = r.Op == protocol.OpPut && r.Restore == nil || r.Op == protocol.OpDelete && r.HasContext
+		plainPut := r.Op == protocol.OpPut && r.Restore == nil
+		deleteWithContext := r.Op == protocol.OpDelete && r.HasContext
+		row.summary = plainPut || deleteWithContext
 		row.local = p.ring.Owns(part, p.ring.N(b, part), p.self)
 	case r.Level == protocol.LevelQuorum, r.Level == protocol.LevelReplica, r.Level == protocol.LevelStale:
 		row.local = slices.Contains(p.ring.StrongMembers(part), p.self)

@@ -46,7 +46,8 @@ func (warmDisk) BlocksRead() (int64, bool) { return 7, true }
 func TestABusyProcessorIsNoColdDisk(t *testing.T) {
 	e := timedEngine{backing: warmDisk{}}
 	for range 100 {
-		if e.missed(time.Millisecond, 100); e.cold {
+		e.missed(time.Millisecond, 100)
+		if e.cold {
 			t.Fatal("cold, though no device was read")
 		}
 	}
@@ -73,7 +74,9 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		disk, self, began := coldDisk{st, make(chan struct{})}, hashring.SID{1}, time.Now()
+		disk := coldDisk{st, make(chan struct{})}
+		self := hashring.SID{1}
+		began := time.Now()
 		c := &coldShard{open: sync.OnceFunc(func() { close(disk.gate) }), sent: make(chan *step.Message, 2*maxHeld)}
 		n, err := newNode(seams{}, Config{}, nil)
 		must(t, err)
@@ -82,7 +85,12 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 		clock := func() step.Now {
 			return step.Now{Mono: time.Second + time.Since(began), WallMS: time.Now().UnixMilli()}
 		}
-		c.shard = newShard(step.Config{Self: self, Shards: 1, Rand: seeded(), RepairOff: true}, disk, n.router, n.commit, clock, nil, nil, nil)
+		c.shard = newShard(step.Config{
+			Self:      self,
+			Shards:    1,
+			Rand:      seeded(),
+			RepairOff: true,
+		}, disk, n.router, n.commit, clock, nil, nil, nil)
 		n.router.shards, n.cancel = []*shard{c.shard}, c.open
 		n.runShards()
 		defer func() {
@@ -164,7 +172,8 @@ func TestColdEndsWhenAllIsCached(t *testing.T) {
 		for range coldScore / -hitWeight {
 			await(t, c.request(protocol.OpGet, "hot", nil))
 		}
-		if synctest.Wait(); c.prefetch.engine.cold {
+		synctest.Wait()
+		if c.prefetch.engine.cold {
 			t.Error("still cold")
 		}
 	})
@@ -200,7 +209,8 @@ func TestColdEventsAreBounded(t *testing.T) {
 				c.request(protocol.OpGet, "stuck", value)
 			}
 			start := time.Now()
-			if wantCode(t, c.request(protocol.OpPut, "stuck", nil), protocol.Overloaded); time.Since(start) > 0 {
+			wantCode(t, c.request(protocol.OpPut, "stuck", nil), protocol.Overloaded)
+			if time.Since(start) > 0 {
 				t.Error("a request beyond the bound was held")
 			}
 			for range maxHeld {
@@ -262,7 +272,8 @@ func TestColdRowsOfOwnersAndPrimaries(t *testing.T) {
 			}
 			f := <-p.todo
 			p.release(f, now.Add(time.Second))
-			if left := p.ready[0].Request.Timeout; left != protocol.DefaultDeadline-time.Second || f.row.strong != (bucket == "s") || f.row.generation != 7 {
+			if left := p.ready[0].Request.Timeout; left != protocol.DefaultDeadline-time.Second ||
+				f.row.strong != (bucket == "s") || f.row.generation != 7 {
 				t.Errorf("%+v with %v left", f.row, left)
 			}
 		}

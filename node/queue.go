@@ -40,6 +40,22 @@ func (q *queue[T]) put(item T, bound int) bool {
 	return true
 }
 
+// putAll appends as many items as fit within bound and returns their number.
+func (q *queue[T]) putAll(items []T, bound int) int {
+	q.mu.Lock()
+	n := min(len(items), max(0, bound-len(q.items)))
+	first := len(q.items) == 0 && n > 0
+	q.items = append(q.items, items[:n]...)
+	if first {
+		q.since = time.Since(q.began)
+	}
+	q.mu.Unlock()
+	if first {
+		q.wake()
+	}
+	return n
+}
+
 func (q *queue[T]) wake() {
 	select {
 	case q.signal <- struct{}{}:
@@ -53,7 +69,11 @@ func (q *queue[T]) take(spare []T) []T {
 	items, since := q.items, q.since
 	q.items = spare[:0]
 	q.mu.Unlock()
-	if len(items) > 0 && q.recordWait(since) && (q.crowded == nil || q.crowded(items)) {
+	if len(items) == 0 {
+		return items
+	}
+	standing := q.recordWait(since)
+	if standing && (q.crowded == nil || q.crowded(items)) {
 		q.shed()
 	}
 	return items

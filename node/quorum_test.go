@@ -20,7 +20,9 @@ func TestBubbleHealthChecksNeedAQuorum(t *testing.T) {
 		r := newRedisRig(b)
 		b.startAll()
 		(&twoWays{bubble: b}).strongBucket("s")
-		n1, n2, n3 := b.nodes[0], b.nodes[1], b.nodes[2]
+		n1 := b.nodes[0]
+		n2 := b.nodes[1]
+		n3 := b.nodes[2]
 		if status, body := n1.ask("POST", "/v1/buckets", `{"name":"lww","conflict":"lww"}`); status != http.StatusCreated {
 			t.Fatal(status, body)
 		}

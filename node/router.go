@@ -118,11 +118,20 @@ func (r *router) do(ctx context.Context, ring *hashring.Ring, req *step.Request)
 }
 
 func busy(req *step.Request) *step.Reply {
-	return &step.Reply{Code: protocol.Overloaded, Outcome: fate(req, protocol.NotApplied), Detail: "too many requests are waiting for this shard", RetryAfter: render.ShedRetryAfter}
+	return &step.Reply{
+		Code:       protocol.Overloaded,
+		Outcome:    fate(req, protocol.NotApplied),
+		Detail:     "too many requests are waiting for this shard",
+		RetryAfter: render.ShedRetryAfter,
+	}
 }
 
 func gone(req *step.Request, why error) *step.Reply {
-	return &step.Reply{Code: protocol.Internal, Outcome: fate(req, protocol.Unknown), Detail: "stopped waiting for the reply: " + why.Error()}
+	return &step.Reply{
+		Code:    protocol.Internal,
+		Outcome: fate(req, protocol.Unknown),
+		Detail:  "stopped waiting for the reply: " + why.Error(),
+	}
 }
 
 // fate returns o for a write, and OutcomeNone otherwise.
@@ -131,4 +140,62 @@ func fate(req *step.Request, o protocol.Outcome) protocol.Outcome {
 		return o
 	}
 	return protocol.OutcomeNone
+}
+
+// submitMax is how many requests are submitted at a time: about as many as one read from a connection
+// yields.
+const submitMax = 64
+
+// submit queues at most submitMax requests without waiting for replies. Requests for the same shard are
+// queued together, so they share a wake-up and a batch.
+func (r *router) submit(ring *hashring.Ring, reqs []*step.Request) {
+	var at [submitMax]int
+	for i, req := range reqs {
+		at[i] = r.shardOf(ring, req)
+		if stripes.Spread(req) {
+			at[i] = -1
+			go func() { r.reply(req.Waiter, r.striped.Do(context.Background(), req)) }() // ends by the request's deadline
+		}
+	}
+	var buf [submitMax]step.Event
+	for i, s := range r.shards {
+		events := buf[:0]
+		for k, req := range reqs {
+			if at[k] == i {
+				events = append(events, step.Event{Request: req})
+			}
+		}
+		if len(events) == 0 {
+			continue
+		}
+		if s.mailbox.late() { // queueing more would only raise the latency of all requests
+			for _, e := range events {
+				r.reply(e.Request.Waiter, late(e.Request))
+			}
+			continue
+		}
+		for _, e := range events[s.mailbox.putAll(events, maxMailbox):] {
+			r.reply(e.Request.Waiter, busy(e.Request))
+		}
+	}
+}
+
+// late sheds a request for a shard that has not kept up for a while.
+func late(req *step.Request) *step.Reply {
+	return &step.Reply{
+		Code:       protocol.Overloaded,
+		Outcome:    fate(req, protocol.NotApplied),
+		Detail:     "requests wait too long for this shard",
+		RetryAfter: render.ShedRetryAfter,
+	}
+}
+
+// admit reports whether the request's shard is keeping up with its load.
+func (r *router) admit(ring *hashring.Ring, req *step.Request) bool {
+	for _, s := range r.shards {
+		if s.mailbox.late() {
+			return !r.shards[r.shardOf(ring, req)].mailbox.late()
+		}
+	}
+	return true
 }

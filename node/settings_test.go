@@ -16,8 +16,19 @@ func TestIgnoredSettingsAreNamed(t *testing.T) {
 	leaktest.Check(t)
 	dir := t.TempDir()
 	stopNode(t, startNode(t, dir)) // 8 partitions, 3 replicas
-	cfg := Config{Name: "n1", Data: dir, API: "127.0.0.1:0", Gossip: freeAddr(t), Peer: freeAddr(t), Partitions: 16, Replicas: 5,
-		MaxValueBytes: 1 << 20, MaxInFlight: 64, HintBytesMax: 1 << 20, Origin: map[string]string{"partitions": "--partitions", "replicas": "default"}}
+	cfg := Config{
+		Name:          "n1",
+		Data:          dir,
+		API:           "127.0.0.1:0",
+		Gossip:        freeAddr(t),
+		Peer:          freeAddr(t),
+		Partitions:    16,
+		Replicas:      5,
+		MaxValueBytes: 1 << 20,
+		MaxInFlight:   64,
+		HintBytesMax:  1 << 20,
+		Origin:        map[string]string{"partitions": "--partitions", "replicas": "default"},
+	}
 	var logs lockedBuffer
 	n, err := Start(t.Context(), cfg, slog.New(slog.NewTextHandler(&logs, nil)))
 	if err != nil {
@@ -27,7 +38,8 @@ func TestIgnoredSettingsAreNamed(t *testing.T) {
 	until(t, "ready", func() error { return wantStatus(t, n, http.MethodGet, "/readyz", nil, 200) })
 	_, verbose := ask(t, n, http.MethodGet, "/readyz?verbose", nil)
 	for where, text := range map[string]string{"log": logs.String(), "readyz": string(verbose)} {
-		if !strings.Contains(text, "partitions is 16 (from --partitions), but the cluster was created with 8") || strings.Contains(text, "replicas is 5") {
+		if !strings.Contains(text, "partitions is 16 (from --partitions), but the cluster was created with 8") ||
+			strings.Contains(text, "replicas is 5") {
 			t.Errorf("%s: %s", where, text)
 		}
 	}
@@ -45,8 +57,20 @@ func TestAdvertisedHost(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, bind := range []string{"0.0.0.0", "127.0.0.1"} {
-		cfg := Config{Name: "n1", Data: t.TempDir(), API: bind + ":0", Gossip: bind + ":" + gossipPort, Peer: bind + ":" + peerPort, Frames: "127.0.0.1:0", Advertise: "127.0.0.9",
-			Partitions: 8, Replicas: 3, MaxValueBytes: 1 << 20, MaxInFlight: 64, HintBytesMax: 1 << 20}
+		cfg := Config{
+			Name:          "n1",
+			Data:          t.TempDir(),
+			API:           bind + ":0",
+			Gossip:        bind + ":" + gossipPort,
+			Peer:          bind + ":" + peerPort,
+			Frames:        "127.0.0.1:0",
+			Advertise:     "127.0.0.9",
+			Partitions:    8,
+			Replicas:      3,
+			MaxValueBytes: 1 << 20,
+			MaxInFlight:   64,
+			HintBytesMax:  1 << 20,
+		}
 		var logs lockedBuffer
 		n, err := Start(t.Context(), cfg, slog.New(slog.NewTextHandler(&logs, nil)))
 		if err != nil {
@@ -59,7 +83,13 @@ func TestAdvertisedHost(t *testing.T) {
 			return nil
 		})
 		me, _ := n.membership.Ring().Store(n.self)
-		for port, addr := range map[string]string{"api": me.API, "gossip": me.Gossip, "peer": me.Peer, "frames": me.Frames, "in gossip": n.gossip.Addr()} {
+		for port, addr := range map[string]string{
+			"api":       me.API,
+			"gossip":    me.Gossip,
+			"peer":      me.Peer,
+			"frames":    me.Frames,
+			"in gossip": n.gossip.Addr(),
+		} {
 			if host, _, err := net.SplitHostPort(addr); err != nil || host != "127.0.0.9" {
 				t.Errorf("%s, bound to %s: others are told %s", port, bind, addr)
 			}

@@ -33,7 +33,9 @@ func (n *Node) watchSpace() {
 		n.log.Warn("cannot measure free disk space", "err", err)
 		return
 	}
-	free, spare, reserve := int64(min(bytes, 1<<62)), n.store.Spare(), n.cfg.DiskReserve
+	free := int64(min(bytes, 1<<62))
+	spare := n.store.Spare()
+	reserve := n.cfg.DiskReserve
 	held := spare.Held()
 	low := free+held < reserve || n.testing.DiskFull()
 	room := free + held - reserve
@@ -48,14 +50,16 @@ func (n *Node) watchSpace() {
 		n.log.Warn("cannot allocate the spare file: the node may fail to start if the disk fills up", "bytes", keep, "err", err)
 	}
 	n.space.noSpare = err != nil
-	if n.space.low.Swap(low) == low {
+	wasLow := n.space.low.Swap(low)
+	if wasLow == low {
 		return
 	}
 	state := protocol.Yes
 	if low {
 		state = protocol.No
 	}
-	n.log.Warn("free disk space crossed the reserve", "free_bytes", free, "kept_bytes", held, "reserve_bytes", reserve, "new_values_refused", low)
+	n.log.Warn("free disk space crossed the reserve",
+		"free_bytes", free, "kept_bytes", held, "reserve_bytes", reserve, "new_values_refused", low)
 	n.router.tell(step.Event{Space: state})
 }
 

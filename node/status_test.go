@@ -13,7 +13,10 @@ func TestStatusOfARunningNode(t *testing.T) {
 	n := startNode(t, t.TempDir())
 	defer stopNode(t, n)
 	for _, c := range []struct{ method, path, member string }{
-		{"GET", "/v1/hints", "targets"}, {"GET", "/v1/hints?partition=3", "targets"}, {"GET", "/v1/repair", "nodes"}, {"POST", "/v1/repair", "asked"},
+		{"GET", "/v1/hints", "targets"},
+		{"GET", "/v1/hints?partition=3", "targets"},
+		{"GET", "/v1/repair", "nodes"},
+		{"POST", "/v1/repair", "asked"},
 	} {
 		status, b := ask(t, n, c.method, c.path, nil)
 		var doc map[string]json.RawMessage

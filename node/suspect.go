@@ -71,34 +71,52 @@ func setAside(ctx context.Context, seams seams, cfg Config, log *slog.Logger, wh
 		return err
 	}
 	s := &suspect{n: n, why: why, reg: prometheus.NewRegistry(), replaceable: make(chan struct{}), fatal: make(chan error, 1)}
-	if s.store, err = store.OpenSuspect(n.cfg.Data); err != nil {
+	s.store, err = store.OpenSuspect(n.cfg.Data)
+	if err != nil {
 		return errors.Join(why, err)
 	}
 	n.log.Error("this node's store must not serve; it keeps its data until its peers no longer need it", "reason", why)
 	err = s.start()
-	following, stopFollowing := context.WithCancel(ctx)
 	if err == nil {
-		s.rest.Go(func() { n.followTrust(following, func(context.Context) {}) })
-		select {
-		case <-s.replaceable:
-		case err = <-s.fatal:
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
+		err = s.awaitReplaceable(ctx)
 	}
-	stopFollowing()
 	err = errors.Join(err, s.stop())
 	if err == nil {
-		err = s.store.TakeBack(s.membership.Ring().State)
-	}
-	if errors.Is(err, store.ErrNotTakenBack) {
-		var where string
-		if where, err = s.store.SetAside(why); err == nil {
-			n.log.Warn("the store is set aside and a new one takes its place; the folder can be deleted once the cluster shows no building partitions",
-				"store", s.store.Identity().SID.Short(), "folder", where)
-		}
+		err = s.takeBackOrSetAside()
 	}
 	return errors.Join(err, s.store.Close())
+}
+
+// awaitReplaceable waits until the cluster no longer needs the store, or has taken it back.
+func (s *suspect) awaitReplaceable(ctx context.Context) error {
+	ctx, stopFollowing := context.WithCancel(ctx)
+	defer stopFollowing()
+	s.rest.Go(func() { s.n.followTrust(ctx, func(context.Context) {}) })
+	select {
+	case <-s.replaceable:
+		return nil
+	case err := <-s.fatal:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// takeBackOrSetAside leaves a directory that the next start can open: this store, if an operator has taken it back,
+// and otherwise a new one.
+func (s *suspect) takeBackOrSetAside() error {
+	err := s.store.TakeBack(s.membership.Ring().State)
+	if !errors.Is(err, store.ErrNotTakenBack) {
+		return err
+	}
+	folder, err := s.store.SetAside(s.why)
+	if err != nil {
+		return err
+	}
+	s.n.log.Warn("the store is set aside and a new one takes its place; "+
+		"the folder can be deleted once the cluster shows no building partitions",
+		"store", s.store.Identity().SID.Short(), "folder", folder)
+	return nil
 }
 
 func (s *suspect) fail(err error) {
@@ -114,12 +132,7 @@ func (s *suspect) start() (err error) {
 	if err != nil {
 		return err
 	}
-	cfg := n.membershipConfig(ports)
-	cfg.Store, cfg.OnRing, cfg.OnConfirmed, cfg.OnFatal = s.store, nil, nil, s.fail
-	cfg.Spare = s.store.Spare()
-	cfg.Unfit, cfg.OnReplaceable = s.why, func() { close(s.replaceable) }
-	cfg.Holdings = holdingsOf(s.store)
-	s.membership = membership.New(cfg)
+	s.membership = membership.New(s.membershipConfig(ports))
 	n.membership = s.membership
 	s.status = &status.Unfit{
 		Why:        s.why,
@@ -131,11 +144,7 @@ func (s *suspect) start() (err error) {
 	if err = n.loadTrustMode(s.store); err != nil {
 		return errors.Join(err, ports.close())
 	}
-	pc := n.peerConfig()
-	pc.Self = func() peer.Hello { return s.membership.Hello(hashring.FeatureMin, hashring.FeatureMax) }
-	pc.Control, pc.Deliver = s.control, func(*step.Message) {}
-	pc.Up, pc.Down = func(peer.Hello) {}, func(hashring.SID) {}
-	s.peers = peer.New(ports.peer, pc)
+	s.peers = peer.New(ports.peer, s.peerConfig())
 	if err = ports.closeOptional(); err != nil {
 		return errors.Join(err, ports.api.Close())
 	}
@@ -146,6 +155,30 @@ func (s *suspect) start() (err error) {
 	n.openGate(behind, s.reg)
 	n.serveHTTP(&ports, s.store.Identity(), behind, s.reg)
 	return nil
+}
+
+// membershipConfig is that of a whole node, but for the unfit store and without shards to tell.
+func (s *suspect) membershipConfig(p ports) membership.Config {
+	cfg := s.n.membershipConfig(p)
+	cfg.Store = s.store
+	cfg.Spare = s.store.Spare()
+	cfg.Holdings = holdingsOf(s.store)
+	cfg.Unfit = s.why
+	cfg.OnReplaceable = func() { close(s.replaceable) }
+	cfg.OnFatal = s.fail
+	cfg.OnRing = nil
+	cfg.OnConfirmed = nil
+	return cfg
+}
+
+// peerConfig is that of a whole node, but drops all that would go to the shards.
+func (s *suspect) peerConfig() peer.Config {
+	cfg := s.n.peerConfig()
+	cfg.Control = s.control
+	cfg.Deliver = func(*step.Message) {}
+	cfg.Up = func(peer.Hello) {}
+	cfg.Down = func(hashring.SID) {}
+	return cfg
 }
 
 // join starts gossip and, if its log is intact, Raft.
@@ -163,7 +196,8 @@ func (s *suspect) join(p ports) (err error) {
 	}
 	gc := s.n.gossipConfig(p)
 	gc.OnChange = s.membership.OnView
-	if s.gossip, err = gossip.Start(gc); err != nil {
+	s.gossip, err = gossip.Start(gc)
+	if err != nil {
 		return fmt.Errorf("--gossip %s: %w", s.n.cfg.Gossip, err)
 	}
 	return s.membership.Start(s.gossip)
@@ -196,6 +230,20 @@ func (s *suspect) stop() error {
 	return errors.Join(errs...)
 }
 
+// control answers status calls and passes all others to membership.
+func (s *suspect) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
+	if answer, handled, err := s.status.Serve(method); handled {
+		return answer, err
+	}
+	return s.membership.Control(ctx, from, method, payload)
+}
+
+// holdingsOf returns membership.Config.Holdings for a suspect store, which never changes and is read once.
+func holdingsOf(w *store.Suspect) func(context.Context) (store.Holdings, error) {
+	read := sync.OnceValues(w.Holdings)
+	return func(context.Context) (store.Holdings, error) { return read() }
+}
+
 // suspectBackend is a suspect node as its gate and its administration see it.
 type suspectBackend struct {
 	*status.Unfit
@@ -220,14 +268,6 @@ func (b suspectBackend) MovePrimary(ctx context.Context, partition uint32, to ha
 	return b.s.membership.MovePrimary(ctx, partition, to)
 }
 
-// control answers status calls and passes all others to membership.
-func (s *suspect) control(ctx context.Context, from peer.Hello, method string, payload []byte) ([]byte, error) {
-	if answer, handled, err := s.status.Serve(method); handled {
-		return answer, err
-	}
-	return s.membership.Control(ctx, from, method, payload)
-}
-
 func (b suspectBackend) Ready() []protocol.Check {
 	return []protocol.Check{{Name: "store", Detail: b.Reason()}}
 }
@@ -241,12 +281,6 @@ func (b suspectBackend) Behind(context.Context) (partitions int) {
 		_, partitions = ring.Owned(b.s.store.Identity().SID)
 	}
 	return partitions
-}
-
-// holdingsOf returns membership.Config.Holdings for a suspect store, which never changes and is read once.
-func holdingsOf(w *store.Suspect) func(context.Context) (store.Holdings, error) {
-	read := sync.OnceValues(w.Holdings)
-	return func(context.Context) (store.Holdings, error) { return read() }
 }
 
 func (b suspectBackend) Refound(ctx context.Context, apply bool) (*protocol.Refound, error) {

@@ -37,9 +37,24 @@ func wholeCluster(t *testing.T, count int) []*whole {
 	var join []string
 	all := make([]*whole, count)
 	for i := range all {
-		w := &whole{t: t, cfg: Config{Name: fmt.Sprintf("n%d", i+1), Data: t.TempDir(), API: freeAddr(t), Gossip: freeAddr(t), Peer: freeAddr(t),
-			Partitions: 8, Replicas: 3, MaxValueBytes: 1 << 20, MaxInFlight: 64, HintBytesMax: 1 << 20, BootstrapExpect: count, Shards: 1,
-			TestingRepairOff: true}} // no store that is being built becomes full, however long a test takes
+		w := &whole{
+			t: t,
+			cfg: Config{
+				Name:             fmt.Sprintf("n%d", i+1),
+				Data:             t.TempDir(),
+				API:              freeAddr(t),
+				Gossip:           freeAddr(t),
+				Peer:             freeAddr(t),
+				Partitions:       8,
+				Replicas:         3,
+				MaxValueBytes:    1 << 20,
+				MaxInFlight:      64,
+				HintBytesMax:     1 << 20,
+				BootstrapExpect:  count,
+				Shards:           1,
+				TestingRepairOff: true,
+			},
+		} // no store that is being built becomes full, however long a test takes
 		all[i] = w
 		join = append(join, w.cfg.Gossip)
 		t.Cleanup(func() {
@@ -107,9 +122,13 @@ func (w *whole) flip(pattern, what string) {
 		b, err := os.ReadFile(path)
 		must(w.t, err)
 		if i := bytes.Index(b, []byte(what)); what != "" && i >= 0 {
-			in, name, at = b, path, i
+			in = b
+			name = path
+			at = i
 		} else if what == "" && len(b) > len(in) {
-			in, name, at = b, path, len(b)/2
+			in = b
+			name = path
+			at = len(b) / 2
 		}
 	}
 	if at < 0 {
@@ -172,7 +191,9 @@ func (w *whole) replaced(old hashring.SID, seenBy *whole) {
 // owner keeps its data and waits.
 func TestStoresThatMustNotServe(t *testing.T) {
 	nodes := wholeCluster(t, 3)
-	a, b, c := nodes[0], nodes[1], nodes[2]
+	a := nodes[0]
+	b := nodes[1]
+	c := nodes[2]
 	for i := range 60 {
 		if status, text := ask(t, a.node, http.MethodPut, fmt.Sprintf("/keys/k%d?w=3", i), []byte(secret(i))); status != 204 {
 			t.Fatalf("%d: %s", status, text)
@@ -230,7 +251,8 @@ func TestStoresThatMustNotServe(t *testing.T) {
 		defer res.Body.Close()
 		var text [4096]byte
 		n, _ := res.Body.Read(text[:])
-		if s := string(text[:n]); res.StatusCode != 503 || !strings.Contains(s, "last_full_owner") && !strings.Contains(s, "do not hold all of it") {
+		if s := string(text[:n]); res.StatusCode != 503 ||
+			!strings.Contains(s, "last_full_owner") && !strings.Contains(s, "do not hold all of it") {
 			return fmt.Errorf("%d %s", res.StatusCode, s)
 		}
 		return nil

@@ -22,7 +22,8 @@ func (n *Node) openTrust() (err error) {
 	if n.cfg.Trust == "" {
 		return nil
 	}
-	if n.trust, err = trust.Open(n.cfg.Trust); err != nil {
+	n.trust, err = trust.Open(n.cfg.Trust)
+	if err != nil {
 		return fmt.Errorf("--trust: %w", err)
 	}
 	switch id := n.trust.Files().Identity; {
@@ -54,7 +55,8 @@ func (n *Node) gate() trust.Gate { return trust.Gate{Dir: n.trust, Plain: n.acce
 // protected than it could be.
 func (n *Node) loadTrustMode(s membership.Store) error {
 	saved, err := s.RingState() // an error is reported when membership reads the ring
-	if n.plainAtStart = err == nil && n.cfg.TrustMode == protocol.TrustAccept; saved != nil {
+	n.plainAtStart = err == nil && n.cfg.TrustMode == protocol.TrustAccept
+	if saved != nil {
 		n.plainAtStart = !saved.TrustRequired
 	}
 	switch {
@@ -63,7 +65,8 @@ func (n *Node) loadTrustMode(s membership.Store) error {
 	case n.trust != nil && n.acceptsPlain():
 		n.log.Warn(`this cluster still accepts plain connections and clients without credentials; "quorate trust require" ends that`)
 	case n.isOpen():
-		n.log.Warn("this node listens beyond loopback without --trust: anybody who reaches it can read and change all data", "listens", n.cfg.exposed())
+		n.log.Warn("this node listens beyond loopback without --trust: anybody who reaches it can read and change all data",
+			"listens", n.cfg.exposed())
 	}
 	return nil
 }
@@ -115,8 +118,9 @@ func (n *Node) reloadTrust() {
 // completeTrust makes the cluster require trust if the operator has set trust-mode to require. The default
 // does not, because clients may not be ready.
 func (n *Node) completeTrust(ctx context.Context) {
-	ring, from := n.ring.Load(), n.cfg.Origin["trust-mode"]
-	if ring == nil || ring.TrustRequired || n.cfg.TrustMode != protocol.TrustRequire || from == "" || from == "default" {
+	ring := n.ring.Load()
+	asked := n.cfg.TrustMode == protocol.TrustRequire && n.cfg.isExplicit("trust-mode")
+	if !asked || ring == nil || ring.TrustRequired {
 		return
 	}
 	err := admin.TrustObstacles(ring, n.status.Cluster(ctx).Nodes)
@@ -134,8 +138,13 @@ func (n *Node) trustReport() *protocol.NodeTrust {
 		return nil
 	}
 	f := n.trust.Files()
-	r := &protocol.NodeTrust{Certificate: trust.Fingerprint(f.Certificate.Leaf), Expires: f.Expires(), Issuer: trust.Fingerprint(f.Issuer),
-		GossipKeys: f.Gossip.Fingerprints(), PlainPeers: n.peers.Plain()}
+	r := &protocol.NodeTrust{
+		Certificate: trust.Fingerprint(f.Certificate.Leaf),
+		Expires:     f.Expires(),
+		Issuer:      trust.Fingerprint(f.Issuer),
+		GossipKeys:  f.Gossip.Fingerprints(),
+		PlainPeers:  n.peers.Plain(),
+	}
 	for _, c := range f.Authorities {
 		r.Authorities = append(r.Authorities, trust.Fingerprint(c))
 	}
