@@ -275,13 +275,15 @@ func (g *guarded) expect(status int, hc *http.Client, secret, request, body stri
 }
 
 func (d door) request(route string) string {
-	r := strings.NewReplacer("{bucket}", "fixed", "{key}", "in%2F"+hidden, "{id}", "n1:drain", "{name}", "", "{page}", "app.js").Replace(route)
+	r := strings.NewReplacer("{bucket}", "fixed", "{key}", "in%2F"+hidden, "{id}", "n1:drain", "{name}", "", "{page}",
+		"app.js").Replace(route)
 	return strings.TrimSuffix(r+"?"+d.query, "?")
 }
 
 // denied reports whether the request, or the one key of a batch, was refused.
 func denied(a *answer) bool {
-	return a.StatusCode == 403 || a.StatusCode == 200 && bytes.Contains(a.body, []byte(`"results":[`)) && bytes.Contains(a.body, []byte(`"status":403`))
+	return a.StatusCode == 403 ||
+		a.StatusCode == 200 && bytes.Contains(a.body, []byte(`"results":[`)) && bytes.Contains(a.body, []byte(`"status":403`))
 }
 
 func TestStrangersAreRefusedOnEveryRoute(t *testing.T) {
@@ -358,7 +360,8 @@ func TestEveryRouteNeedsItsRule(t *testing.T) {
 		if d.slow {
 			continue
 		}
-		if a := must(g.try(g.tls, g.allowing(rule.String()), d.request(route), d.body)); denied(a) || a.StatusCode == 401 || bytes.Contains(a.body, []byte("not checked against")) {
+		if a := must(g.try(g.tls, g.allowing(rule.String()), d.request(route),
+			d.body)); denied(a) || a.StatusCode == 401 || bytes.Contains(a.body, []byte("not checked against")) {
 			t.Errorf("%s with %v: status %d: %s", route, rule, a.StatusCode, a.body)
 		}
 	}
@@ -382,7 +385,9 @@ func nearMisses(d door, r access.Rule) (all [][]string) {
 	if r.Verbs == access.Read|access.Write {
 		return append(all, []string{"read:*", "list:*", "write:fixed/out/"}, []string{"write:*", "list:*", "read:fixed/out/"})
 	}
-	others := slices.DeleteFunc([]string{"read:*", "write:*", "list:*", "metrics"}, func(o string) bool { return strings.HasPrefix(o, r.Verbs.String()) })
+	others := slices.DeleteFunc([]string{"read:*", "write:*", "list:*", "metrics"}, func(o string) bool {
+		return strings.HasPrefix(o, r.Verbs.String())
+	})
 	all = append(all, others)
 	if r.Prefix != "" {
 		for _, prefix := range []string{"out/", "in/" + hidden + "x", "n/", "in%252F"} {
@@ -423,14 +428,25 @@ func TestListsAndBatchesStayInsideTheirRules(t *testing.T) {
 	g := newGuarded(t)
 	g.b.answer(&step.Reply{List: &step.ListPage{Complete: true}})
 	secret := g.allowing("list,write:fixed/in/", "read:fixed/in/open/")
-	for query, status := range map[string]int{"": 403, "prefix=in": 403, "start=in/": 403, "start=in/&end=in0": 403, "end=in0&reverse": 403, "prefix=in/": 200, "prefix=in/&values=true": 403, "prefix=in/open/&values=true": 200} {
+	for query, status := range map[string]int{
+		"":                            403,
+		"prefix=in":                   403,
+		"start=in/":                   403,
+		"start=in/&end=in0":           403,
+		"end=in0&reverse":             403,
+		"prefix=in/":                  200,
+		"prefix=in/&values=true":      403,
+		"prefix=in/open/&values=true": 200,
+	} {
 		g.expect(status, g.tls, secret, "GET /v1/kv/fixed?"+query, "")
 	}
 	g.b.answer(okReply(object(sibling(1, 1, 1000, "text/plain", "v"))))
 	before := len(g.b.requests())
-	a := g.expect(200, g.tls, secret, "POST /v1/kv/fixed:batch", `{"operations":[{"op":"delete","key":"out/k"},{"op":"put","key":"in/k","value":""}]}`)
-	if r := decodeInto[protocol.BatchReply](t, a).Results; r[0].Status != 403 || r[0].Problem.Outcome != "not_applied" || r[1].Status != 204 || len(g.b.requests()) != before+1 {
-		t.Errorf("%s", a.body)
+	a := g.expect(200, g.tls, secret, "POST /v1/kv/fixed:batch",
+		`{"operations":[{"op":"delete","key":"out/k"},{"op":"put","key":"in/k","value":""}]}`)
+	if r := decodeInto[protocol.BatchReply](t, a).Results; r[0].Status != 403 ||
+		r[0].Problem.Outcome != "not_applied" || r[1].Status != 204 || len(g.b.requests()) != before+1 {
+		t.Errorf("unexpected body %s", a.body)
 	}
 }
 
@@ -441,15 +457,25 @@ func TestAtomicBatchesStayInsideTheirRules(t *testing.T) {
 	g.b.mu.Lock()
 	g.b.ring = hashring.NewRing(state)
 	g.b.mu.Unlock()
-	g.change(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "tagged", Mode: hashring.Strong, Tags: true}})
+	g.change(hashring.Command{
+		Kind:         hashring.KindCreateBucket,
+		CreateBucket: &hashring.Bucket{Name: "tagged", Mode: hashring.Strong, Tags: true},
+	})
 	g.b.answer(strongReply(&step.StrongReply{Values: make([]*strong.Value, 2)}))
 	secret := g.allowing("write:tagged/w", "read:tagged/r")
-	for second, status := range map[string]int{`"delete","key":"w{t}2"`: 200, `"get","key":"r{t}"`: 200, `"check","key":"r{t}","if_match":"*"`: 200,
-		`"delete","key":"r{t}"`: 403, `"get","key":"w{t}2"`: 403, `"check","key":"w{t}2","if_match":"*"`: 403} {
+	for second, status := range map[string]int{
+		`"delete","key":"w{t}2"`:               200,
+		`"get","key":"r{t}"`:                   200,
+		`"check","key":"r{t}","if_match":"*"`:  200,
+		`"delete","key":"r{t}"`:                403,
+		`"get","key":"w{t}2"`:                  403,
+		`"check","key":"w{t}2","if_match":"*"`: 403,
+	} {
 		before := len(g.b.requests())
-		a := g.expect(status, g.tls, secret, "POST /v1/kv/tagged:batch", `{"atomic":true,"operations":[{"op":"delete","key":"w{t}"},{"op":`+second+`}]}`)
+		a := g.expect(status, g.tls, secret, "POST /v1/kv/tagged:batch",
+			`{"atomic":true,"operations":[{"op":"delete","key":"w{t}"},{"op":`+second+`}]}`)
 		if status == 403 && (!bytes.Contains(a.body, []byte(`"operation":1`)) || len(g.b.requests()) != before) {
-			t.Errorf("%s: %s", second, a.body)
+			t.Errorf("%s: unexpected body %s", second, a.body)
 		}
 	}
 	reader := g.allowing("read:tagged/r")
@@ -460,9 +486,11 @@ func TestAtomicBatchesStayInsideTheirRules(t *testing.T) {
 func TestTokensThroughTheAPI(t *testing.T) {
 	g := newGuarded(t)
 	admin := g.showing(issue(g.ca, trust.Admin, "alice"))
-	made := decodeInto[protocol.Token](t, g.expect(201, admin, "", "POST /v1/tokens", `{"name":"billing","allow":["write,read:fixed/a b"],"ttl_ms":60000}`))
+	made := decodeInto[protocol.Token](t,
+		g.expect(201, admin, "", "POST /v1/tokens", `{"name":"billing","allow":["write,read:fixed/a b"],"ttl_ms":60000}`))
 	g.expect(409, admin, "", "POST /v1/tokens", `{"name":"billing","allow":["admin"]}`)
-	for _, bad := range []string{`{"name":"x"}`, `{"name":"X","allow":["admin"]}`, `{"name":"x","allow":["read"]}`, `{"name":"x","allow":["read:No"]}`,
+	for _, bad := range []string{`{"name":"x"}`, `{"name":"X","allow":["admin"]}`, `{"name":"x","allow":["read"]}`,
+		`{"name":"x","allow":["read:No"]}`,
 		`{"name":"x","allow":["admin"],"ttl_ms":-1}`, `{"name":"x","allow":["admin"],"limits":{"connections":-1}}`} {
 		g.expect(400, admin, "", "POST /v1/tokens", bad)
 	}
@@ -471,13 +499,14 @@ func TestTokensThroughTheAPI(t *testing.T) {
 	hash := must(access.HashOf(made.Secret).MarshalText())
 	for route, d := range doors {
 		if strings.HasPrefix(route, "GET") && !d.slow {
-			if a := must(g.try(admin, "", d.request(route), "")); bytes.Contains(a.body, hash[:16]) || bytes.Contains(a.body, []byte(made.Secret)) {
+			if a := must(g.try(admin, "", d.request(route),
+				"")); bytes.Contains(a.body, hash[:16]) || bytes.Contains(a.body, []byte(made.Secret)) {
 				t.Errorf("%s shows the secret or its hash", route)
 			}
 		}
 	}
 	if a := g.expect(200, admin, "", "GET /v1/tokens", ""); !bytes.Contains(a.body, []byte(`"read,write:fixed/a%20b"`)) {
-		t.Errorf("%s", a.body)
+		t.Errorf("unexpected body %s", a.body)
 	}
 	g.ahead.Add(int64(time.Minute))
 	g.expect(401, g.tls, made.Secret, "PUT /v1/kv/fixed/a%20b", "v")
@@ -505,7 +534,8 @@ func TestTokensThroughTheAPI(t *testing.T) {
 func TestCertificates(t *testing.T) {
 	g := newGuarded(t)
 	admin, app := g.showing(issue(g.ca, trust.Admin, "alice")), g.showing(issue(g.ca, trust.Client, "app"))
-	if made := decodeInto[protocol.Token](t, g.expect(201, admin, "", "POST /v1/tokens", `{"name":"app","allow":["write:fixed"],"certificate":true}`)); made.Secret != "" {
+	if made := decodeInto[protocol.Token](t,
+		g.expect(201, admin, "", "POST /v1/tokens", `{"name":"app","allow":["write:fixed"],"certificate":true}`)); made.Secret != "" {
 		t.Error("it has a secret")
 	}
 	g.expect(204, app, "", "PUT /v1/kv/fixed/k", "v")
@@ -517,7 +547,10 @@ func TestCertificates(t *testing.T) {
 	pair := must(tls.LoadX509KeyPair(filepath.Join(expired, "client.crt"), filepath.Join(expired, "client.key")))
 	late := g.showing(nil)
 	late.Transport.(*http.Transport).TLSClientConfig.Certificates = []tls.Certificate{pair}
-	for name, hc := range map[string]*http.Client{"expired": late, "of another authority": g.showing(issue(must(authority.Create(t.TempDir())), trust.Admin, "alice"))} {
+	for name, hc := range map[string]*http.Client{
+		"expired":              late,
+		"of another authority": g.showing(issue(must(authority.Create(t.TempDir())), trust.Admin, "alice")),
+	} {
 		if a, err := g.try(hc, "", "GET /v1/buckets", ""); err == nil {
 			t.Errorf("a certificate %s: status %d", name, a.StatusCode)
 		}
@@ -545,8 +578,9 @@ func TestTrustModeAccept(t *testing.T) {
 	}
 	g.expect(403, g.tls, reader, "PUT /keys/k", "v")
 	g.expect(401, nil, reader, "GET /keys/k", "")
-	if a := g.expect(200, nil, "", "GET /metrics", ""); !bytes.Contains(a.body, []byte(`quorate_access_requests_total{who="anonymous"} 5`)) {
-		t.Errorf("%s", a.body)
+	if a := g.expect(200, nil, "", "GET /metrics",
+		""); !bytes.Contains(a.body, []byte(`quorate_access_requests_total{who="anonymous"} 5`)) {
+		t.Errorf("unexpected body %s", a.body)
 	}
 	g.optional.Store(false)
 	g.expect(401, g.tls, "", "PUT /keys/k", "v")
@@ -568,11 +602,12 @@ func TestLimitsOfTokens(t *testing.T) {
 		return g.token(access.Token{Name: name, Limits: l}, "write:*")
 	}
 	few := limited("few", access.Limits{Requests: 4})
-	g.expect(200, g.tls, few, "POST /v1/kv/fixed:batch", `{"operations":[{"op":"delete","key":"a"},{"op":"delete","key":"b"},{"op":"delete","key":"c"}]}`)
+	g.expect(200, g.tls, few, "POST /v1/kv/fixed:batch",
+		`{"operations":[{"op":"delete","key":"a"},{"op":"delete","key":"b"},{"op":"delete","key":"c"}]}`)
 	g.expect(204, g.tls, few, "PUT /keys/k", "v")
 	small := limited("small", access.Limits{Bytes: 100}) // a new ring does not reset what was used
 	if p := g.expect(429, g.tls, few, "PUT /keys/k", "v").problem(t); p.Code != "rate_limited" || p.Outcome != "not_applied" {
-		t.Errorf("%+v", p)
+		t.Errorf("unexpected problem %+v", p)
 	}
 	g.expect(204, g.tls, small, "PUT /keys/k", strings.Repeat("v", 300))
 	if p := g.expect(429, g.tls, small, "PUT /keys/k", "v").problem(t); p.RetryAfterMS != 2000 {
@@ -603,7 +638,8 @@ func TestRevocationEndsAStream(t *testing.T) {
 	pages := 0
 	g.b.reply = func(*step.Request) *step.Reply { // a long listing, which ends so that a failure does not hang
 		g.revoke("lister")
-		if pages++; pages == 100 {
+		pages++
+		if pages == 100 {
 			return &step.Reply{List: &step.ListPage{Complete: true}}
 		}
 		return &step.Reply{List: &step.ListPage{Complete: true, Next: []byte("k")}}

@@ -81,7 +81,9 @@ func TestRepairIsSummedUp(t *testing.T) {
 	if !reflect.DeepEqual(got, want) || len(got.Nodes) != 3 {
 		t.Fatalf("got  %+v\nwant %+v, with three nodes", got, want)
 	}
-	n1, n2, n3 := got.Nodes[0], got.Nodes[1], got.Nodes[2]
+	n1 := got.Nodes[0]
+	n2 := got.Nodes[1]
+	n3 := got.Nodes[2]
 	if !n1.Answered || n1.Pairs == nil || n3.Answered {
 		t.Errorf("got %+v and %+v, want n1 with an empty list and n3 without an answer", n1, n3)
 	}

@@ -23,7 +23,7 @@ func TestLateShardSheds(t *testing.T) {
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
 		a := r.want(503, "overloaded", method, "/keys/k", map[string]string{"PUT": "value"}[method])
 		if p := a.problem(t); p.Outcome != "not_applied" || !p.Retryable || p.RetryAfterMS != 100 || a.Header.Get("Retry-After") != "" {
-			t.Errorf("%s: %+v %v", method, p, a.Header)
+			t.Errorf("%s: unexpected problem %+v, headers %v", method, p, a.Header)
 		}
 	}
 	r.want(200, "", "GET", "/livez", "")
@@ -79,7 +79,7 @@ func TestSlowBodiesHoldNothing(t *testing.T) {
 	c, in := dial(t, addr)
 	fmt.Fprintf(c, putHead+"%s", len(value), value)
 	if got := readAnswer(t, in, "PUT"); got.StatusCode != 204 {
-		t.Errorf("%d %s", got.StatusCode, got.body)
+		t.Errorf("unexpected status %d, body %s", got.StatusCode, got.body)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestHalfSentBodyGivesWay(t *testing.T) {
 		}()
 	}
 	if a := <-told; a.StatusCode != 503 || a.problem(t).Outcome != "not_applied" {
-		t.Errorf("%d %s", a.StatusCode, a.body)
+		t.Errorf("unexpected status %d, body %s", a.StatusCode, a.body)
 	}
 	if n := len(r.b.requests()); n != 1 {
 		t.Errorf("%d writes reached the backend", n)
@@ -138,7 +138,8 @@ func deaf(t *testing.T, addr string) (*net.TCPConn, *bufio.Reader) {
 func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	const size = 16 << 20 // more than any socket buffers
 	r := newRig(t, func(o *rigOptions) { o.MaxInFlight, o.Memory = 1, intake.New(4*size, hurried()) })
-	big, small := okReply(object(sibling(1, 1, 1, "", strings.Repeat("v", size)))), okReply(object(sibling(1, 1, 1, "", "small")))
+	big := okReply(object(sibling(1, 1, 1, "", strings.Repeat("v", size))))
+	small := okReply(object(sibling(1, 1, 1, "", "small")))
 	r.b.mu.Lock()
 	r.b.reply = func(req *step.Request) *step.Reply {
 		if string(req.Key) == "big" {
@@ -150,12 +151,14 @@ func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	addr := r.serve(t)
 	for i := range 4 {
 		deaf(t, addr)
-		await(t, "the answer is on its way", func() bool { return r.gate.Memory().Stats().Used == int64(i+1)*size && r.h.port.Stats().InFlight == 0 })
+		await(t, "the answer is on its way", func() bool {
+			return r.gate.Memory().Stats().Used == int64(i+1)*size && r.h.port.Stats().InFlight == 0
+		})
 	}
 	c, in := dial(t, addr)
 	_, _ = io.WriteString(c, "GET /keys/small HTTP/1.1\r\nHost: n\r\n\r\n")
 	if got := readAnswer(t, in, "GET"); got.StatusCode != 200 || string(got.body) != "small" {
-		t.Errorf("%d %s", got.StatusCode, got.body)
+		t.Errorf("unexpected status %d, body %s", got.StatusCode, got.body)
 	}
 	await(t, "a large answer comes through", func() bool {
 		c, in := dial(t, addr)
@@ -182,7 +185,7 @@ func TestLargeValuesInParts(t *testing.T) {
 		}
 	}()
 	if a := readAnswer(t, in, "PUT"); a.StatusCode != 204 {
-		t.Fatalf("%d %s", a.StatusCode, a.body)
+		t.Fatalf("unexpected status %d, body %s", a.StatusCode, a.body)
 	}
 	if got := r.b.last(t); string(got.Value) != value || got.Sum != protocol.Checksum([]byte(value)) {
 		t.Errorf("%d bytes, sum %x", len(got.Value), got.Sum)

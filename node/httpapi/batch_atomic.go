@@ -78,7 +78,8 @@ func (b *batchCall) showStep(i int, req *step.Request, rep *step.Reply) {
 	case req.Op.Writes():
 		fault = showStrongResult(result, req, rep)
 	case rep.Strong.Again && rep.Strong.Values[i] == nil:
-		fault = render.Refuse(protocol.Conflict, "an earlier attempt has applied the batch, and what it read of this key is no longer known")
+		fault = render.Refuse(protocol.Conflict,
+			"an earlier attempt has applied the batch, and what it read of this key is no longer known")
 	default:
 		value := rep.Strong.Values[i]
 		read := &step.StrongReply{Value: value, TTL: step.Remaining(value.Expiry(), rep.LatestMS)}

@@ -41,7 +41,8 @@ func TestMultiGetHoldsOnePart(t *testing.T) {
 		t.Fatal(string(head), err)
 	}
 	await(t, "the request has left its place", func() bool { return r.h.port.Stats().InFlight == 0 && r.gate.Memory().Stats().Used > 0 })
-	if held, n := r.gate.Memory().Stats().Used, len(r.b.requests()); held > batch.PartBytes || n*size > 2*batch.PartBytes { // sockets hold some as well
+	// sockets hold some as well
+	if held, n := r.gate.Memory().Stats().Used, len(r.b.requests()); held > batch.PartBytes || n*size > 2*batch.PartBytes {
 		t.Errorf("%d bytes are charged, %d values were read", held, n)
 	}
 	_ = c.SetReadDeadline(time.Now().Add(time.Minute))

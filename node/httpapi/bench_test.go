@@ -71,7 +71,8 @@ func newBenchRig(t testing.TB) *rig {
 
 func newBenchBackend(t testing.TB) benchBackend {
 	value := strings.Repeat("v", 80)
-	return benchBackend{newFake(t), okReply(object(sibling(1, 4, 1000, "text/plain", value))), okReply(object(sibling(1, 4, 1000, "text/plain", "")))}
+	return benchBackend{newFake(t), okReply(object(sibling(1, 4, 1000, "text/plain", value))),
+		okReply(object(sibling(1, 4, 1000, "text/plain", "")))}
 }
 
 func (b benchBackend) Do(_ context.Context, req *step.Request) *step.Reply {

@@ -169,7 +169,8 @@ func TestDocumentSuitsGenerators(t *testing.T) {
 		}
 	}
 	types := map[string]string{} // generators make one of each of these, whatever its kind
-	for _, names := range [][]string{slices.Collect(maps.Keys(doc.Components.Schemas)), slices.Collect(maps.Keys(doc.Components.Parameters)), slices.Collect(maps.Keys(doc.Components.Responses))} {
+	for _, names := range [][]string{slices.Collect(maps.Keys(doc.Components.Schemas)),
+		slices.Collect(maps.Keys(doc.Components.Parameters)), slices.Collect(maps.Keys(doc.Components.Responses))} {
 		for _, name := range names {
 			if other := types[strings.ToLower(name)]; other != "" {
 				t.Errorf("two components would be one type: %s and %s", name, other)
@@ -218,7 +219,8 @@ func TestDocumentAndRoutesAgree(t *testing.T) {
 		t.Fatal(err)
 	}
 	for path, item := range c.doc.Paths.Map() {
-		target := strings.NewReplacer("operations/{id}", "operations/moves", "nodes/{id}", "nodes/n4:undrain", "plans/{id}", "plans/1.a.b.c:apply",
+		target := strings.NewReplacer("operations/{id}", "operations/moves", "nodes/{id}", "nodes/n4:undrain",
+			"plans/{id}", "plans/1.a.b.c:apply",
 			"{bucket:[^/:]+}", "default", "{key:.+}", "k", "{id}", "x:y", "{page:.*}", "app.js").Replace(path)
 		for _, method := range []string{"GET", "HEAD", "PUT", "POST", "PATCH", "DELETE"} {
 			action := ""
@@ -249,9 +251,15 @@ func TestContractCatchesDeviations(t *testing.T) {
 		{"a required header is missing", "/v1/kv/default/k", func(a *answer) { a.Header.Del("Quorate-Receipt") }},
 		{"a header has another form", "/v1/kv/default/k", func(a *answer) { a.Header.Set("ETag", `W/"12"`) }},
 		{"a status is not documented", "/v1/kv/default/k", func(a *answer) { a.StatusCode = 206 }},
-		{"a required member is missing", "/v1/cluster/ring", func(a *answer) { a.body = bytes.Replace(a.body, []byte(`"ring_version"`), []byte(`"version"`), 1) }},
-		{"a member is not documented", "/v1/buckets/default", func(a *answer) { a.body = bytes.Replace(a.body, []byte("{"), []byte(`{"quota":1,`), 1) }},
-		{"a problem has an unknown code", "/v1/kv/none/k", func(a *answer) { a.body = bytes.Replace(a.body, []byte("bucket_not_found"), []byte("no_bucket"), 2) }},
+		{"a required member is missing", "/v1/cluster/ring", func(a *answer) {
+			a.body = bytes.Replace(a.body, []byte(`"ring_version"`), []byte(`"version"`), 1)
+		}},
+		{"a member is not documented", "/v1/buckets/default", func(a *answer) {
+			a.body = bytes.Replace(a.body, []byte("{"), []byte(`{"quota":1,`), 1)
+		}},
+		{"a problem has an unknown code", "/v1/kv/none/k", func(a *answer) {
+			a.body = bytes.Replace(a.body, []byte("bucket_not_found"), []byte("no_bucket"), 2)
+		}},
 		{"a value of a listing is no base64 text", "/v1/buckets", func(a *answer) {
 			a.body = bytes.Replace(a.body, []byte(`"sloppy":true`), []byte(`"sloppy":"yes"`), 1)
 		}},

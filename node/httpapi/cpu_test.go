@@ -86,7 +86,8 @@ func benchText(method string) string {
 	if method == "GET" {
 		return requestText(method, "/v1/kv/default/some-key-of-usual-length", "", headers)
 	}
-	return requestText(method, "/v1/kv/default/some-key-of-usual-length", strings.Repeat("v", 80), append(headers, "Content-Type: application/octet-stream"))
+	return requestText(method, "/v1/kv/default/some-key-of-usual-length",
+		strings.Repeat("v", 80), append(headers, "Content-Type: application/octet-stream"))
 }
 
 // load sends n requests over some connections, each waiting for its answer.
@@ -136,7 +137,8 @@ func skipAnswer(in *bufio.Reader) error {
 			return err
 		}
 		if text, ok := strings.CutPrefix(string(line), "Content-Length: "); ok {
-			if length, err = strconv.Atoi(strings.TrimSpace(text)); err != nil {
+			length, err = strconv.Atoi(strings.TrimSpace(text))
+			if err != nil {
 				return err
 			}
 		}
@@ -162,7 +164,7 @@ func TestLoopAllocations(t *testing.T) {
 				t.Fatal(err)
 			}
 			if n, err := conn.Read(room); err != nil || !strings.HasPrefix(string(room[:n]), "HTTP/1.1 20") {
-				t.Fatalf("%q %v", room[:n], err)
+				t.Fatalf("unexpected response %q, error %v", room[:n], err)
 			}
 		}
 		once()

@@ -140,8 +140,9 @@ func checkProblem(t *testing.T, c protocol.Code, a *answer) {
 	if a.StatusCode != row.Status || p.Status != row.Status || p.Code != row.Name || p.Retryable != row.Retryable || p.Title != row.Title {
 		t.Errorf("%s: status %d, problem %+v", row.Name, a.StatusCode, p)
 	}
-	if p.Type != "urn:quorate:error:"+row.Name || p.Detail == "" || p.Instance != "urn:quorate:request:"+a.Header.Get("Quorate-Request-Id") {
-		t.Errorf("%s: %+v", row.Name, p)
+	if p.Type != "urn:quorate:error:"+row.Name || p.Detail == "" ||
+		p.Instance != "urn:quorate:request:"+a.Header.Get("Quorate-Request-Id") {
+		t.Errorf("%s: unexpected problem %+v", row.Name, p)
 	}
 	if a.Header.Get("Content-Type") != web.TypeProblem || a.Header.Get("Quorate-Served-By") == "" {
 		t.Errorf("%s: headers %v", row.Name, a.Header)
@@ -149,7 +150,8 @@ func checkProblem(t *testing.T, c protocol.Code, a *answer) {
 	if row.Status == 503 || row.Status == 429 {
 		// The header only where a whole second or more is meant: clients sleep for it.
 		after, _ := strconv.ParseInt(a.Header.Get("Retry-After"), 10, 64)
-		if p.RetryAfterMS < 1 || p.RetryAfterMS >= 1000 && after != (p.RetryAfterMS+999)/1000 || p.RetryAfterMS < 1000 && a.Header.Get("Retry-After") != "" {
+		if p.RetryAfterMS < 1 || p.RetryAfterMS >= 1000 && after != (p.RetryAfterMS+999)/1000 ||
+			p.RetryAfterMS < 1000 && a.Header.Get("Retry-After") != "" {
 			t.Errorf("%s: Retry-After %q, %d ms", row.Name, a.Header.Get("Retry-After"), p.RetryAfterMS)
 		}
 	}
@@ -202,9 +204,19 @@ func byCore(c protocol.Code) func(*rig) *answer {
 }
 
 func failure(k protocol.Code, write bool) *step.Reply {
-	rep := &step.Reply{Code: k, Detail: "scripted", RingVersion: 60, Epoch: 3, Partition: 7, ServedBy: testSID(2),
-		Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Synced: 1},
-		Failed:  []quorum.Failure{{Store: testSID(3), Reason: quorum.ReasonTimeout}, {Store: testSID(77), Reason: quorum.ReasonUnreachable}}}
+	rep := &step.Reply{
+		Code:        k,
+		Detail:      "scripted",
+		RingVersion: 60,
+		Epoch:       3,
+		Partition:   7,
+		ServedBy:    testSID(2),
+		Receipt:     quorum.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Synced: 1},
+		Failed: []quorum.Failure{
+			{Store: testSID(3), Reason: quorum.ReasonTimeout},
+			{Store: testSID(77), Reason: quorum.ReasonUnreachable},
+		},
+	}
 	if write {
 		rep.Outcome = k.Info().Outcome
 	}
@@ -221,18 +233,20 @@ func TestProblemMembers(t *testing.T) {
 	r.b.answer(rep)
 	p := r.want(504, "write_quorum_timeout", "PUT", "/keys/k", "v").problem(t)
 	if p.Outcome != "unknown" || p.RingVersion != 60 || p.Epoch != 3 || *p.Partition != 7 || p.Detail != "scripted" {
-		t.Errorf("%+v", p)
+		t.Errorf("unexpected problem %+v", p)
 	}
 	q := p.Quorum
 	if q.N != 3 || q.Need != 2 || q.Acks != 1 || q.Owners != 1 || q.Fallbacks != 0 || len(q.Failed) != 2 ||
-		q.Failed[0] != (protocol.ProblemReplica{"n3", "timeout"}) || q.Failed[1] != (protocol.ProblemReplica{testSID(77).String(), "unreachable"}) {
-		t.Errorf("%+v", q)
+		q.Failed[0] != (protocol.ProblemReplica{"n3", "timeout"}) ||
+		q.Failed[1] != (protocol.ProblemReplica{testSID(77).String(), "unreachable"}) {
+		t.Errorf("unexpected quorum %+v", q)
 	}
 	rep = failure(protocol.QuorumUnavailable, true)
 	rep.RetryAfter = 1500 * time.Millisecond
 	r.b.answer(rep)
 	a := r.want(503, "quorum_unavailable", "PUT", "/keys/k", "v")
-	if p = a.problem(t); p.RetryAfterMS != 1500 || a.Header.Get("Retry-After") != "2" {
+	p = a.problem(t)
+	if p.RetryAfterMS != 1500 || a.Header.Get("Retry-After") != "2" {
 		t.Errorf("%d ms, header %s", p.RetryAfterMS, a.Header.Get("Retry-After"))
 	}
 	r.b.answer(failure(protocol.NotOwner, false))
@@ -244,12 +258,14 @@ func TestProblemMembers(t *testing.T) {
 	rep = failure(protocol.ReplicaFailure, true)
 	rep.Outcome = protocol.NotApplied
 	r.b.answer(rep)
-	if p = r.want(503, "replica_failure", "PUT", "/keys/k", "v").problem(t); p.Outcome != "not_applied" {
+	p = r.want(503, "replica_failure", "PUT", "/keys/k", "v").problem(t)
+	if p.Outcome != "not_applied" {
 		t.Errorf("outcome %s", p.Outcome)
 	}
 	// A read that fails internally has no outcome.
 	r.b.answer(failure(protocol.Internal, false))
-	if p = r.want(500, "internal", "GET", "/keys/k", "").problem(t); p.Outcome != "" {
+	p = r.want(500, "internal", "GET", "/keys/k", "").problem(t)
+	if p.Outcome != "" {
 		t.Errorf("outcome %s", p.Outcome)
 	}
 }

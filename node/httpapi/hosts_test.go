@@ -22,9 +22,12 @@ func TestHostsThatAreNotAllowed(t *testing.T) {
 		return got[0]
 	}
 	const put = "PUT /keys/a|Content-Length: 0\r\n"
-	for _, host := range []string{"evil.example:7400", "evil.example", "localhost.evil.example", "127.0.0.1.evil.example:7400", "xlocalhost", "1.2.3", "store.example.evil.example"} {
-		for _, in := range []string{"GET /keys/a", "HEAD /keys/a", put, "DELETE /keys/a", "GET /v1/kv/default", "GET /v1/cluster", "GET /metrics", "GET /debug/pprof/heap", "GET /nowhere",
-			"PUT /keys/a|Origin: http://" + host + "\r\nSec-Fetch-Site: same-origin\r\nContent-Length: 0\r\n", "POST /v1/kv/default:get|Content-Length: 0\r\n"} {
+	for _, host := range []string{"evil.example:7400", "evil.example", "localhost.evil.example",
+		"127.0.0.1.evil.example:7400", "xlocalhost", "1.2.3", "store.example.evil.example"} {
+		for _, in := range []string{"GET /keys/a", "HEAD /keys/a", put, "DELETE /keys/a", "GET /v1/kv/default",
+			"GET /v1/cluster", "GET /metrics", "GET /debug/pprof/heap", "GET /nowhere",
+			"PUT /keys/a|Origin: http://" + host + "\r\nSec-Fetch-Site: same-origin\r\nContent-Length: 0\r\n",
+			"POST /v1/kv/default:get|Content-Length: 0\r\n"} {
 			a := ask(in, host)
 			if a.StatusCode != 403 || !strings.HasPrefix(in, "HEAD") && a.problem(t).Code != "permission_denied" {
 				t.Errorf("%s for %s: %d %s", in, host, a.StatusCode, a.body)
@@ -34,7 +37,8 @@ func TestHostsThatAreNotAllowed(t *testing.T) {
 	if got := r.b.requests(); len(got) != 0 {
 		t.Fatalf("%d requests were carried out", len(got))
 	}
-	for _, host := range []string{"", "127.0.0.1:7400", "10.1.2.3", "[::1]:7400", "[fe80::1]", "localhost:7400", "LocalHost", "node.localhost:80", "localhost.", "store.example", "STORE.example:443"} {
+	for _, host := range []string{"", "127.0.0.1:7400", "10.1.2.3", "[::1]:7400", "[fe80::1]", "localhost:7400",
+		"LocalHost", "node.localhost:80", "localhost.", "store.example", "STORE.example:443"} {
 		for _, in := range []string{"GET /keys/a", put, "GET /v1/cluster"} {
 			if a := ask(in, host); a.StatusCode == 403 {
 				t.Errorf("%s for %q: %d %s", in, host, a.StatusCode, a.body)
@@ -43,7 +47,7 @@ func TestHostsThatAreNotAllowed(t *testing.T) {
 	}
 	for _, in := range []string{"GET /livez", "GET /readyz"} { // health checks
 		if a := ask(in, "node-1.pool.example"); a.StatusCode != 200 {
-			t.Errorf("%s: %d", in, a.StatusCode)
+			t.Errorf("%s: unexpected status %d", in, a.StatusCode)
 		}
 	}
 	if got := talk(t, addr, []byte("GET http://evil.example/keys/a HTTP/1.1\r\nHost: localhost\r\n\r\n")); got[0].StatusCode != 403 {

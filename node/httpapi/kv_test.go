@@ -36,7 +36,8 @@ func TestGetOneValue(t *testing.T) {
 		}
 	}
 	got := r.b.last(t)
-	if got.Op != protocol.OpGet || got.Bucket != "default" || string(got.Key) != "k" || got.ID.String() != a.Header.Get("Quorate-Request-Id") {
+	if got.Op != protocol.OpGet || got.Bucket != "default" || string(got.Key) != "k" ||
+		got.ID.String() != a.Header.Get("Quorate-Request-Id") {
 		t.Errorf("request %+v", got)
 	}
 	if got.R != 0 || got.Sloppy != protocol.Unset || got.Timeout != 0 || got.OwnerOnly || got.HasAfter {
@@ -95,10 +96,12 @@ func TestExpiryByTheClustersTime(t *testing.T) {
 		status, in int
 	}{{4999, 200, 1}, {5000, 404, 0}} {
 		rep := okReply(object(value))
-		rep.AtMS, rep.List = at.ms, &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Object: rep.Object}}, Complete: true}
+		rep.AtMS = at.ms
+		rep.List = &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Object: rep.Object}}, Complete: true}
 		r.b.answer(rep)
 		r.want(at.status, "", "GET", "/keys/k", "")
-		if got := decodeInto[protocol.BatchReply](t, r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)).Results; got[0].Status != at.status {
+		if got := decodeInto[protocol.BatchReply](t,
+			r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)).Results; got[0].Status != at.status {
 			t.Errorf("at %d :get shows %+v", at.ms, got)
 		}
 		if got := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default", "")).Keys; len(got) != at.in {
@@ -119,7 +122,8 @@ func TestSiblings(t *testing.T) {
 	}
 	tag := a.Header.Get("ETag")
 	if got.Context != rep.Context.Token() || a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Quorate-Siblings") != "2" ||
-		tag != protocol.ETag(rep.Object.Hash()) || got.ETag != tag || a.Header.Get("Quorate-Receipt") == "" || got.Outcome != "" || got.Retryable {
+		tag != protocol.ETag(rep.Object.Hash()) || got.ETag != tag || a.Header.Get("Quorate-Receipt") == "" ||
+		got.Outcome != "" || got.Retryable {
 		t.Errorf("%+v, headers %v", got, a.Header)
 	}
 	// RFC 9110, 13.2.1: a condition is for what would be a 200. The newest value, read before,
@@ -128,7 +132,8 @@ func TestSiblings(t *testing.T) {
 	r.want(409, "siblings", "GET", "/v1/kv/default/k", "", "If-None-Match: *")
 	r.want(304, "", "GET", "/v1/kv/default/k?resolve=newest", "", "If-None-Match: "+tag)
 	a = r.want(200, "", "GET", "/v1/kv/default/k?resolve=newest", "")
-	if string(a.body) != "two\x00" || a.Header.Get("Quorate-Siblings") != "2" || a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Content-Type") != "image/png" {
+	if string(a.body) != "two\x00" || a.Header.Get("Quorate-Siblings") != "2" ||
+		a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Content-Type") != "image/png" {
 		t.Errorf("newest: %q %v", a.body, a.Header)
 	}
 }
@@ -160,7 +165,7 @@ func TestDamagedValueIsNotShown(t *testing.T) {
 	}
 	a := r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["k"]}`)
 	if res := decodeInto[protocol.BatchReply](t, a).Results[0]; res.Status != 500 || res.Value != nil || res.Problem.Code != "internal" {
-		t.Errorf("%+v", res)
+		t.Errorf("unexpected response %+v", res)
 	}
 	r.b.answer(&step.Reply{List: &step.ListPage{Rows: []step.ListRow{{Key: []byte("k"), Object: object(bad)}}, Complete: true}})
 	r.want(500, "internal", "GET", "/v1/kv/default?values=true", "")
@@ -168,7 +173,8 @@ func TestDamagedValueIsNotShown(t *testing.T) {
 
 func TestHeadEqualsGet(t *testing.T) {
 	r := newRig(t)
-	for _, o := range []*version.Object{nil, object(sibling(1, 4, 1000, "text/plain", "hello")), object(sibling(1, 4, 1000, "", "a"), sibling(2, 4, 1000, "", "b"))} {
+	for _, o := range []*version.Object{nil, object(sibling(1, 4, 1000, "text/plain", "hello")),
+		object(sibling(1, 4, 1000, "", "a"), sibling(2, 4, 1000, "", "b"))} {
 		r.b.answer(okReply(o))
 		get, head := r.do("GET", "/v1/kv/default/k", ""), r.do("HEAD", "/v1/kv/default/k", "")
 		if get.StatusCode != head.StatusCode {
@@ -190,7 +196,7 @@ func TestIfNoneMatchOnRead(t *testing.T) {
 	for list, want := range map[string]int{tag: 304, `"x", ` + tag: 304, "W/" + tag: 304, "*": 304, `"0000000000000001"`: 200} {
 		a := r.want(want, "", "GET", "/v1/kv/default/k", "", "If-None-Match: "+list)
 		if a.Header.Get("ETag") != tag || want == 304 && (len(a.body) != 0 || a.Header.Get("Quorate-Context") == "") {
-			t.Errorf("%s: %v %q", list, a.Header, a.body)
+			t.Errorf("%s: unexpected headers %v, body %q", list, a.Header, a.body)
 		}
 	}
 	r.b.answer(okReply(nil))
@@ -204,17 +210,21 @@ func TestPut(t *testing.T) {
 	rep.Outcome = protocol.Applied
 	r.b.answer(rep)
 	a := r.want(204, "", "PUT", "/v1/kv/default/k", "hello", "Content-Type: text/x")
-	if a.Header.Get("ETag") != protocol.ETag(brief.Hash()) || a.Header.Get("Quorate-Context") == "" || a.Header.Get("Quorate-Served-By") != "n2" {
+	if a.Header.Get("ETag") != protocol.ETag(brief.Hash()) || a.Header.Get("Quorate-Context") == "" ||
+		a.Header.Get("Quorate-Served-By") != "n2" {
 		t.Errorf("headers %v", a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != protocol.OpPut || string(got.Value) != "hello" || got.ContentType != "text/x" || got.Sum != protocol.Checksum([]byte("hello")) || got.HasContext {
+	if got.Op != protocol.OpPut || string(got.Value) != "hello" || got.ContentType != "text/x" ||
+		got.Sum != protocol.Checksum([]byte("hello")) || got.HasContext {
 		t.Errorf("request %+v", got)
 	}
 	token := rep.Context.Token()
-	r.want(204, "", "PUT", "/v1/kv/default/k?w=3&pw=1&ttl=90s&sloppy=false", "", "Quorate-Context: "+token, "Quorate-Timeout: 250ms", "Quorate-Route: owner")
+	r.want(204, "", "PUT", "/v1/kv/default/k?w=3&pw=1&ttl=90s&sloppy=false",
+		"", "Quorate-Context: "+token, "Quorate-Timeout: 250ms", "Quorate-Route: owner")
 	got = r.b.last(t)
-	if got.W != 3 || got.PW != 1 || got.TTL != 90*time.Second || got.Sloppy != protocol.No || !got.HasContext || got.Context.Token() != token ||
+	if got.W != 3 || got.PW != 1 || got.TTL != 90*time.Second || got.Sloppy != protocol.No || !got.HasContext ||
+		got.Context.Token() != token ||
 		got.Timeout != 250*time.Millisecond || !got.OwnerOnly || got.ContentType != "application/octet-stream" || got.Value == nil {
 		t.Errorf("request %+v", got)
 	}
@@ -226,13 +236,13 @@ func TestTTLOfZeroIsForEver(t *testing.T) {
 	for text, want := range map[string]time.Duration{"": 0, "?ttl=0": step.Forever, "?ttl=0s": step.Forever, "?ttl=5s": 5 * time.Second} {
 		r.want(204, "", "PUT", "/v1/kv/default/k"+text, "v")
 		if got := r.b.last(t).TTL; got != want {
-			t.Errorf("%q: %v", text, got)
+			t.Errorf("%q: unexpected result %v", text, got)
 		}
 	}
 	for text, want := range map[string]time.Duration{"": 0, `,"ttl_ms":0`: step.Forever, `,"ttl_ms":5000`: 5 * time.Second} {
 		r.want(200, "", "POST", "/v1/kv/default:batch", `{"operations":[{"op":"put","key":"k","value":"AA=="`+text+`}]}`)
 		if got := r.b.last(t).TTL; got != want {
-			t.Errorf("%q: %v", text, got)
+			t.Errorf("%q: unexpected result %v", text, got)
 		}
 	}
 }
@@ -240,7 +250,9 @@ func TestTTLOfZeroIsForEver(t *testing.T) {
 func TestDelete(t *testing.T) {
 	r := newRig(t)
 	rep := okReply(nil)
-	rep.NothingWritten, rep.Outcome, rep.Context = true, protocol.Applied, version.Context{Bucket: 7, KeyHash: 9}
+	rep.NothingWritten = true
+	rep.Outcome = protocol.Applied
+	rep.Context = version.Context{Bucket: 7, KeyHash: 9}
 	r.b.answer(rep)
 	a := r.want(204, "", "DELETE", "/v1/kv/default/k?w=2&sloppy=true", "")
 	if a.Header.Get("ETag") != `"0000000000000000"` {
@@ -259,8 +271,22 @@ func TestDelete(t *testing.T) {
 func TestKeys(t *testing.T) {
 	r := newRig(t)
 	for path, key := range map[string]string{
-		"a//b": "a//b", "..": "..", "../..": "../..", ".": ".", "/": "/", "a%2Fb": "a/b", "%252F": "%2F", "%00%ff": "\x00\xff",
-		"a+b": "a+b", "a%20b": "a b", "k?": "k", "%3F": "?", "a;b=c": "a;b=c", "%0A": "\n", "a:get": "a:get", strings.Repeat("%61", 1024): strings.Repeat("a", 1024),
+		"a//b":                      "a//b",
+		"..":                        "..",
+		"../..":                     "../..",
+		".":                         ".",
+		"/":                         "/",
+		"a%2Fb":                     "a/b",
+		"%252F":                     "%2F",
+		"%00%ff":                    "\x00\xff",
+		"a+b":                       "a+b",
+		"a%20b":                     "a b",
+		"k?":                        "k",
+		"%3F":                       "?",
+		"a;b=c":                     "a;b=c",
+		"%0A":                       "\n",
+		"a:get":                     "a:get",
+		strings.Repeat("%61", 1024): strings.Repeat("a", 1024),
 	} {
 		r.do("GET", "/v1/kv/default/"+path, "")
 		if got := r.b.last(t); string(got.Key) != key || got.Bucket != "default" {
@@ -325,7 +351,10 @@ func TestBuckets404And400(t *testing.T) {
 // A bucket that another node has just created is found by fetching the ring.
 func TestNewBucketIsFound(t *testing.T) {
 	r := newRig(t)
-	next, err := r.b.ring.State.Apply(r.b.ring.Version+1, hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "fresh"}})
+	next, err := r.b.ring.State.Apply(r.b.ring.Version+1, hashring.Command{
+		Kind:         hashring.KindCreateBucket,
+		CreateBucket: &hashring.Bucket{Name: "fresh"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -385,7 +414,7 @@ func TestReadAfter(t *testing.T) {
 	token := version.Context{Bucket: 10, KeyHash: 7, Seen: version.Vector{{Actor: 1, Counter: 2}}}.Token()
 	r.do("GET", "/keys/k", "", "Quorate-Read-After: "+token)
 	if got := r.b.last(t); !got.HasAfter || got.After.Token() != token || got.HasContext {
-		t.Errorf("%+v", got)
+		t.Errorf("unexpected result %+v", got)
 	}
 }
 
@@ -430,7 +459,7 @@ func TestValueLimits(t *testing.T) {
 	n := len(r.b.requests())
 	a := r.want(413, "value_too_large", "PUT", "/keys/k", "0123456789a")
 	if p := a.problem(t); p.Outcome != "not_applied" || !strings.Contains(p.Detail, "11") || !strings.Contains(p.Detail, "10") {
-		t.Errorf("%+v", p)
+		t.Errorf("unexpected problem %+v", p)
 	}
 	req := r.request("PUT", "/keys/k", "0123456789a", nil)
 	req.ContentLength = -1 // chunked
@@ -443,7 +472,7 @@ func TestValueLimits(t *testing.T) {
 	req.ContentLength = -1
 	r.h.ServeHTTP(rec, req)
 	if got := r.b.last(t); string(got.Value) != "0123456789" {
-		t.Errorf("%q", got.Value)
+		t.Errorf("unexpected value %q", got.Value)
 	}
 }
 
@@ -451,10 +480,11 @@ func TestValueLimits(t *testing.T) {
 func TestNoRingYet(t *testing.T) {
 	r := newRig(t)
 	r.b.ring = nil
-	for _, target := range []string{"/keys/k", "/v1/kv/default", "/v1/buckets", "/v1/cluster/ring", "/v1/cluster/locate?bucket=default&key=a"} {
+	for _, target := range []string{"/keys/k", "/v1/kv/default", "/v1/buckets", "/v1/cluster/ring",
+		"/v1/cluster/locate?bucket=default&key=a"} {
 		a := r.want(503, "starting", "GET", target, "")
 		if a.Header.Get("Retry-After") != "1" || a.Header.Get("Quorate-Served-By") != "n1" {
-			t.Errorf("%s: %v", target, a.Header)
+			t.Errorf("%s: unexpected headers %v", target, a.Header)
 		}
 	}
 	r.want(200, "", "GET", "/v1/cluster", "")

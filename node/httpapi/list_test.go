@@ -37,7 +37,8 @@ func shelf(t testing.TB, b *fakeBackend, keys ...string) {
 		page := &step.ListPage{Complete: true}
 		for _, k := range keys {
 			switch {
-			case !strings.HasPrefix(k, string(req.List.Prefix)), k < string(req.List.Start), len(req.List.End) > 0 && k >= string(req.List.End),
+			case !strings.HasPrefix(k, string(req.List.Prefix)), k < string(req.List.Start),
+				len(req.List.End) > 0 && k >= string(req.List.End),
 				after != nil && (k == string(after) || k > string(after) == req.List.Reverse):
 				continue
 			case len(page.Rows) == req.List.Limit:
@@ -92,8 +93,9 @@ func TestListPages(t *testing.T) {
 		t.Errorf("got %d keys", len(got))
 	}
 	page := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default?prefix=k1&start=k11&limit=3&values=true", ""))
-	if fmt.Sprint(names(page.Keys)) != "[k110 k111 k112]" || string(page.Keys[0].Value) != "v-k110" || page.Keys[0].ContentType != "text/plain" {
-		t.Errorf("%+v", page)
+	if fmt.Sprint(names(page.Keys)) != "[k110 k111 k112]" || string(page.Keys[0].Value) != "v-k110" ||
+		page.Keys[0].ContentType != "text/plain" {
+		t.Errorf("unexpected page %+v", page)
 	}
 	// A cursor belongs to its bucket.
 	r.want(400, "invalid_argument", "GET", "/v1/kv/fixed?cursor="+page.Cursor, "")
@@ -146,7 +148,9 @@ func TestListIsCompleteOnlyAtItsEnd(t *testing.T) {
 		"first": {newRig(t), 1, `{"partial":true} {} {"complete":false} `},
 		"last":  {newRig(t), 3, `{} {} {"complete":false,"partial":true} `},
 	} {
-		r, got, query := c.rig, "", ""
+		r := c.rig
+		got := ""
+		query := ""
 		shelf(t, r.b, "a", "b", "c")
 		whole, pages := r.b.reply, 0
 		r.b.reply = func(req *step.Request) *step.Reply {
@@ -167,7 +171,8 @@ func TestListIsCompleteOnlyAtItsEnd(t *testing.T) {
 	}
 	r := newRig(t)
 	shelf(t, r.b, "a", "b")
-	if _, end := lines(t, r.want(200, "", "GET", "/v1/kv/default?limit=1", "", "Accept: "+web.TypeNDJSON)); end.Cursor == "" || *end.Complete {
+	if _, end := lines(t, r.want(200, "", "GET", "/v1/kv/default?limit=1", "",
+		"Accept: "+web.TypeNDJSON)); end.Cursor == "" || *end.Complete {
 		t.Errorf("a stream that stops at its limit ends with %+v", end)
 	}
 }
@@ -183,17 +188,18 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 	}, Complete: false}})
 	page := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default?values", ""))
 	if *page.Complete || !page.Partial || len(page.Keys) != 2 {
-		t.Fatalf("%+v", page)
+		t.Fatalf("unexpected page %+v", page)
 	}
 	b, c := page.Keys[0], page.Keys[1]
 	if b.Key != nil || b.Key64 != "Yv8" || b.Siblings != 2 || len(b.Values) != 2 || b.Values[0].ContentType != "t/2" {
-		t.Errorf("%+v", b)
+		t.Errorf("unexpected result %+v", b)
 	}
 	for row, want := range map[*protocol.ListEntry]struct {
 		key  string
 		seen int
 	}{&b: {"b\xff", 2}, &c: {"c", 1}} { // what is shown can be replaced, without another read
-		if got, err := version.ParseContext(row.Context); err != nil || got.KeyHash != protocol.Hash("default", []byte(want.key)) || got.Bucket == 0 || len(got.Seen) != want.seen {
+		if got, err := version.ParseContext(row.Context); err != nil ||
+			got.KeyHash != protocol.Hash("default", []byte(want.key)) || got.Bucket == 0 || len(got.Seen) != want.seen {
 			t.Errorf("%q: context %+v (%v)", want.key, got, err)
 		}
 	}
@@ -238,7 +244,8 @@ func TestListStream(t *testing.T) {
 	const accept = "Accept: application/x-ndjson"
 	a := r.want(200, "", "GET", "/v1/kv/default", "", accept)
 	rows, end := lines(t, a)
-	if !slices.Equal(names(rows), keys) || !end.End || !*end.Complete || end.Cursor != "" || a.Header.Get("Content-Type") != web.TypeNDJSON {
+	if !slices.Equal(names(rows), keys) || !end.End || !*end.Complete || end.Cursor != "" ||
+		a.Header.Get("Content-Type") != web.TypeNDJSON {
 		t.Errorf("%d rows, end %+v", len(rows), end)
 	}
 	if len(r.b.requests()) != 3 {
@@ -263,11 +270,15 @@ func TestListStreamThatFails(t *testing.T) {
 			return failure(protocol.QuorumUnavailable, false)
 		}
 		first = false
-		return &step.Reply{List: &step.ListPage{Rows: []step.ListRow{{Key: []byte("a"), Object: object(sibling(1, 1, 1, "", ""))}}, Next: []byte("a"), Complete: true}}
+		return &step.Reply{List: &step.ListPage{
+			Rows:     []step.ListRow{{Key: []byte("a"), Object: object(sibling(1, 1, 1, "", ""))}},
+			Next:     []byte("a"),
+			Complete: true,
+		}}
 	}
 	rows, end := lines(t, r.want(200, "", "GET", "/v1/kv/default", "", "Accept: text/plain, application/x-ndjson;q=0.9"))
 	if len(rows) != 1 || !end.End || *end.Complete || end.Problem == nil || end.Problem.Code != "quorum_unavailable" {
-		t.Errorf("%+v", end)
+		t.Errorf("unexpected last line %+v", end)
 	}
 	r.b.answer(failure(protocol.QuorumUnavailable, false))
 	r.want(503, "quorum_unavailable", "GET", "/v1/kv/default", "", "Accept: application/x-ndjson")
@@ -283,7 +294,10 @@ func TestListValuesAreBounded(t *testing.T) {
 		page := &step.ListPage{Complete: true}
 		for range min(req.List.Limit, step.ListPageRows) { // as the core does with such values
 			n++
-			page.Rows = append(page.Rows, step.ListRow{Key: fmt.Appendf(nil, "k%05d", n), Object: object(sibling(1, uint64(n), 1, "", big))})
+			page.Rows = append(page.Rows, step.ListRow{
+				Key:    fmt.Appendf(nil, "k%05d", n),
+				Object: object(sibling(1, uint64(n), 1, "", big)),
+			})
 		}
 		page.Next = page.Rows[len(page.Rows)-1].Key
 		return &step.Reply{List: page}
@@ -323,30 +337,33 @@ func TestMultiGet(t *testing.T) {
 		}
 		return okReply(nil)
 	}
-	a := r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["one","none","two","late",""],"keys64":["_w"]}`, "Quorate-Timeout: 5s", "Quorate-Consistency: all")
+	a := r.want(200, "", "POST", "/v1/kv/default:get", `{"keys":["one","none","two","late",""],"keys64":["_w"]}`,
+		"Quorate-Timeout: 5s", "Quorate-Consistency: all")
 	got := decodeInto[protocol.BatchReply](t, a).Results
 	var status []int
 	for _, x := range got {
 		status = append(status, x.Status)
 	}
 	if fmt.Sprint(status) != "[200 404 409 504 400 200]" {
-		t.Fatalf("%v", status)
+		t.Fatalf("unexpected status %v", status)
 	}
-	if *got[0].Key != "one" || string(got[0].Value) != "v-one" || got[0].ContentType != "text/plain" || got[0].ETag == "" || got[0].Context == "" || got[0].Receipt == "" {
-		t.Errorf("%+v", got[0])
+	if *got[0].Key != "one" || string(got[0].Value) != "v-one" || got[0].ContentType != "text/plain" ||
+		got[0].ETag == "" || got[0].Context == "" || got[0].Receipt == "" {
+		t.Errorf("unexpected request %+v", got[0])
 	}
 	if got[1].Context == "" || got[2].Problem.Code != "siblings" || got[2].Count != 2 || got[2].ETag == "" || got[2].Receipt == "" {
-		t.Errorf("%+v", got)
+		t.Errorf("unexpected result %+v", got)
 	}
-	if got[1].Problem.Code != "key_not_found" || len(got[2].Siblings) != 2 || got[2].Context == "" || got[3].Problem.Quorum == nil || got[5].Key64 != "_w" || string(got[5].Value) != "v-\xff" {
-		t.Errorf("%+v", got)
+	if got[1].Problem.Code != "key_not_found" || len(got[2].Siblings) != 2 || got[2].Context == "" ||
+		got[3].Problem.Quorum == nil || got[5].Key64 != "_w" || string(got[5].Value) != "v-\xff" {
+		t.Errorf("unexpected result %+v", got)
 	}
 	if req := r.b.last(t); req.R != protocol.All || req.Timeout <= 0 || req.Timeout.Seconds() > 5 {
-		t.Errorf("%+v", req)
+		t.Errorf("unexpected request %+v", req)
 	}
 	a = r.want(200, "", "POST", "/v1/kv/default%3Aget?resolve=newest", `{"keys":["two"]}`)
 	if x := decodeInto[protocol.BatchReply](t, a).Results[0]; x.Status != 200 || string(x.Value) != "b" || x.Count != 2 {
-		t.Errorf("%+v", x)
+		t.Errorf("unexpected result %+v", x)
 	}
 }
 
@@ -384,8 +401,9 @@ func TestBatch(t *testing.T) {
 			t.Errorf("operation %d: %+v", i, x)
 		}
 	}
-	if got[0].ETag == "" || got[0].Context == "" || got[2].Problem.Outcome != "unknown" || got[6].Problem.Code != "context_invalid" || got[3].Problem.Outcome != "not_applied" {
-		t.Errorf("%+v", got)
+	if got[0].ETag == "" || got[0].Context == "" || got[2].Problem.Outcome != "unknown" ||
+		got[6].Problem.Code != "context_invalid" || got[3].Problem.Outcome != "not_applied" {
+		t.Errorf("unexpected result %+v", got)
 	}
 	seen := map[string]step.Request{}
 	for _, req := range r.b.requests() {
@@ -395,11 +413,12 @@ func TestBatch(t *testing.T) {
 		t.Fatalf("%d requests reached the backend", len(seen))
 	}
 	put, del := seen["a"], seen["b"]
-	if put.Op != protocol.OpPut || string(put.Value) != "hi" || put.Sum != protocol.Checksum([]byte("hi")) || put.TTL.Seconds() != 5 || !put.HasContext || put.W != 2 || put.PW != 1 || put.ContentType != "text/plain" {
-		t.Errorf("%+v", put)
+	if put.Op != protocol.OpPut || string(put.Value) != "hi" || put.Sum != protocol.Checksum([]byte("hi")) ||
+		put.TTL.Seconds() != 5 || !put.HasContext || put.W != 2 || put.PW != 1 || put.ContentType != "text/plain" {
+		t.Errorf("unexpected request %+v", put)
 	}
 	if del.Op != protocol.OpDelete || del.ID == put.ID || del.HasContext {
-		t.Errorf("%+v", del)
+		t.Errorf("unexpected request %+v", del)
 	}
 	first := put.ID
 	r.raw("POST", "/v1/kv/default:batch?w=2&pw=1", body, "Idempotency-Key: 1760000000000-b")
@@ -520,14 +539,15 @@ func TestBatchDeadline(t *testing.T) {
 		body.Operations = append(body.Operations, protocol.BatchOperation{Op: "put", Key: &key, Value: &value})
 	}
 	done, late := 0, 0
-	for _, x := range decodeInto[protocol.BatchReply](t, r.raw("POST", "/v1/kv/default:batch", r.json(body), "Quorate-Timeout: 1s")).Results {
+	for _, x := range decodeInto[protocol.BatchReply](t,
+		r.raw("POST", "/v1/kv/default:batch", r.json(body), "Quorate-Timeout: 1s")).Results {
 		switch {
 		case x.Status == 204:
 			done++
 		case x.Status == 503 && x.Problem.Code == "overloaded" && x.Problem.Outcome == "not_applied":
 			late++
 		default:
-			t.Errorf("%+v", x)
+			t.Errorf("unexpected result %+v", x)
 		}
 	}
 	if done != len(r.b.requests()) || done < 10 || done > 10+batch.NearWidth || done+late != 200 {

@@ -13,7 +13,8 @@ func TestPagesOfOtherOriginsAreRefused(t *testing.T) {
 	r := newRig(t)
 	r.b.answer(okReply(object(sibling(1, 1, 1000, "text/javascript", "leak = 1"))))
 	for _, header := range []string{"Sec-Fetch-Site: cross-site", "Sec-Fetch-Site: same-site", "Origin: https://evil.example"} {
-		for _, target := range []string{"/keys/k", "/v1/kv/default/k", "/v1/kv/default", "/v1/counter/default/k", "/v1/watch/default", "/metrics"} {
+		for _, target := range []string{"/keys/k", "/v1/kv/default/k", "/v1/kv/default", "/v1/counter/default/k",
+			"/v1/watch/default", "/metrics"} {
 			for _, method := range []string{"GET", "HEAD"} {
 				if a := r.raw(method, target, "", header); a.StatusCode != 403 {
 					t.Errorf("%s %s with %s: status %d, want 403", method, target, header, a.StatusCode)
@@ -65,7 +66,8 @@ func TestA412NamesARewrittenETag(t *testing.T) {
 	} {
 		alone := r.want(412, "precondition_failed", "PUT", "/v1/kv/s/k", "v", "If-Match: "+sent).problem(t).Detail
 		batch := r.json(map[string]any{"operations": []any{map[string]string{"op": "delete", "key": "k", "if_match": sent}}})
-		inBatch := decodeInto[protocol.BatchReply](t, r.want(200, "", "POST", "/v1/kv/s:batch", batch, "Content-Type: application/json")).Results[0].Problem.Detail
+		inBatch := decodeInto[protocol.BatchReply](t,
+			r.want(200, "", "POST", "/v1/kv/s:batch", batch, "Content-Type: application/json")).Results[0].Problem.Detail
 		for _, detail := range []string{alone, inBatch} {
 			if !strings.Contains(detail, want) || strings.Contains(detail, "proxy") != (want != "") {
 				t.Errorf("If-Match: %s: the detail is %q, want %q", sent, detail, want)

@@ -159,7 +159,9 @@ func parseConsistency(c *web.Call) (string, *render.Fault) {
 		return "", fault
 	}
 	query, inQuery := c.Query.Get(web.ParamConsistency)
-	if inHeader && header == "" || inQuery && query == "" {
+	emptyHeader := inHeader && header == ""
+	emptyQuery := inQuery && query == ""
+	if emptyHeader || emptyQuery {
 		return "", invalid("consistency is empty")
 	}
 	overridden := inQuery || c.Query.Has(web.ParamR) || c.Query.Has(web.ParamW)

@@ -130,8 +130,13 @@ func TestBadRequestsReachNobody(t *testing.T) {
 func TestAllow(t *testing.T) {
 	r := newRig(t)
 	for target, want := range map[string]string{
-		"/keys/k": "GET, HEAD, PUT, DELETE", "/v1/kv/default/a/b": "GET, HEAD, PUT, DELETE", "/v1/kv/default": "GET, HEAD",
-		"/v1/kv/default:batch": "POST", "/v1/buckets": "GET, HEAD, POST", "/v1/buckets/b": "GET, HEAD, PATCH, DELETE", "/metrics": "GET, HEAD",
+		"/keys/k":              "GET, HEAD, PUT, DELETE",
+		"/v1/kv/default/a/b":   "GET, HEAD, PUT, DELETE",
+		"/v1/kv/default":       "GET, HEAD",
+		"/v1/kv/default:batch": "POST",
+		"/v1/buckets":          "GET, HEAD, POST",
+		"/v1/buckets/b":        "GET, HEAD, PATCH, DELETE",
+		"/metrics":             "GET, HEAD",
 	} {
 		a := r.want(405, "method_not_allowed", "TRACE", target, "")
 		if a.Header.Get("Allow") != want {

@@ -35,10 +35,13 @@ func TestRefusalsAreProblems(t *testing.T) {
 		{"GET /keys/a HTTP/1.1\r\nHost: n m\r\n\r\n", 400, "malformed Host header"},
 		{"GET /keys/a HTTP/1.1\r\nHost: n\r\nX : y\r\n\r\n", 400, "header field"},
 		{"GET /keys/a HTTP/2.0\r\nHost: n\r\n\r\n", 505, "unsupported protocol version"},
-		{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n", 501, "Transfer-Encoding other than chunked"},
+		{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n", 501,
+			"Transfer-Encoding other than chunked"},
 		{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nExpect: 200-ok\r\n\r\nabc", 417, "Expect other than 100-continue"},
-		{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400, "both Content-Length and Transfer-Encoding are present"},
-		{"OPTIONS * HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400, "both Content-Length and Transfer-Encoding are present"},
+		{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400,
+			"both Content-Length and Transfer-Encoding are present"},
+		{"OPTIONS * HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 400,
+			"both Content-Length and Transfer-Encoding are present"},
 		{"PUT /keys/a HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n", 400, "HTTP/1.0"},
 		{"GET /keys/a HTTP/1.1\r\nHost: n\r\nX: " + strings.Repeat("x", 2*MaxHeaderBytes) + "\r\n\r\n", 431, "too large"},
 		{"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\n", 400, "malformed"},
@@ -51,11 +54,13 @@ func TestRefusalsAreProblems(t *testing.T) {
 		a := got[0]
 		var p protocol.Problem
 		err := json.Unmarshal(a.body, &p)
-		if err != nil || a.StatusCode != s.status || p.Status != s.status || p.Code != "invalid_argument" || p.Retryable || p.Outcome != "not_applied" || !strings.Contains(p.Detail, s.detail) {
+		if err != nil || a.StatusCode != s.status || p.Status != s.status || p.Code != "invalid_argument" ||
+			p.Retryable || p.Outcome != "not_applied" || !strings.Contains(p.Detail, s.detail) {
 			t.Errorf("%.60q: %d %s, %v; want %d with %q", s.in, a.StatusCode, a.body, err, s.status, s.detail)
 		}
-		if id := a.Header.Get("Quorate-Request-Id"); a.Header.Get("Content-Type") != web.TypeProblem || !a.Close || id == "" || !strings.HasSuffix(p.Instance, id) || a.ContentLength != int64(len(a.body)) {
-			t.Errorf("%.60q: %v", s.in, a.Header)
+		if id := a.Header.Get("Quorate-Request-Id"); a.Header.Get("Content-Type") != web.TypeProblem || !a.Close ||
+			id == "" || !strings.HasSuffix(p.Instance, id) || a.ContentLength != int64(len(a.body)) {
+			t.Errorf("%.60q: unexpected headers %v", s.in, a.Header)
 		}
 	}
 }
@@ -73,7 +78,7 @@ func TestAnswersAreNoRefusals(t *testing.T) {
 		var p protocol.Problem
 		if a.StatusCode >= http.StatusBadRequest {
 			if err := json.Unmarshal(a.body, &p); err != nil {
-				t.Errorf("%s: %v", a.body, err)
+				t.Errorf("%s: unexpected error %v", a.body, err)
 			}
 		}
 		_, _ = io.Copy(io.Discard, a.Body)

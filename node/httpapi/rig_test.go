@@ -69,8 +69,18 @@ func testState(t testing.TB) *hashring.State {
 	var first []hashring.SID
 	for i := byte(1); i <= 4; i++ {
 		digit := string('0' + rune(i))
-		apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: testSID(i), Node: "n" + digit,
-			API: "127.0.0.1:740" + digit, Gossip: "127.0.0.1:750" + digit, Peer: "127.0.0.1:760" + digit, Boot: 1, FeatureMax: hashring.FeatureMax}}})
+		apply(hashring.Command{
+			Kind: hashring.KindRegister,
+			Register: &hashring.Register{Store: hashring.Store{
+				SID:        testSID(i),
+				Node:       "n" + digit,
+				API:        "127.0.0.1:740" + digit,
+				Gossip:     "127.0.0.1:750" + digit,
+				Peer:       "127.0.0.1:760" + digit,
+				Boot:       1,
+				FeatureMax: hashring.FeatureMax,
+			}},
+		})
 		if i <= 3 {
 			first = append(first, testSID(i))
 		}
@@ -333,7 +343,7 @@ func decodeInto[T any](t testing.TB, a *answer) (v T) {
 	d := json.NewDecoder(bytes.NewReader(a.body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&v); err != nil {
-		t.Fatalf("%v: %s", err, a.body)
+		t.Fatalf("%v: unexpected body %s", err, a.body)
 	}
 	return v
 }

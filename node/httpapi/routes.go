@@ -160,7 +160,10 @@ func (s *Server) nodeRoutes() []web.Route {
 		{Path: "/console/{page:.*}", Get: console},
 		{Path: "/console", Get: console},
 		{Path: "/livez", Get: &web.Operation{Label: web.LabelProbe, Needs: web.NeedNothing, Params: verbose, Exempt: true, Run: livez}},
-		{Path: "/readyz", Get: &web.Operation{Label: web.LabelProbe, Needs: web.NeedNothing, Params: readiness, Exempt: true, Run: s.readyz}},
+		{
+			Path: "/readyz",
+			Get:  &web.Operation{Label: web.LabelProbe, Needs: web.NeedNothing, Params: readiness, Exempt: true, Run: s.readyz},
+		},
 		{Path: "/metrics", Get: &web.Operation{Label: web.LabelMetrics, Needs: web.NeedMetrics, Exempt: true, Run: s.metricsPage()}},
 		{Path: "/openapi.json", Get: &web.Operation{Needs: web.NeedCredentials, Run: s.openAPI}},
 	}

@@ -111,7 +111,8 @@ func looks(a *answer) string {
 		}
 	}
 	slices.Sort(lines)
-	return fmt.Sprintf("%s %d\n%s\nlength %d\n%s", a.Proto, a.StatusCode, strings.Join(lines, "\n"), a.ContentLength, randomPart.ReplaceAll(a.body, nil))
+	return fmt.Sprintf("%s %d\n%s\nlength %d\n%s",
+		a.Proto, a.StatusCode, strings.Join(lines, "\n"), a.ContentLength, randomPart.ReplaceAll(a.body, nil))
 }
 
 // compare sends the same bytes to both servers. The loop may differ in three ways: it closes the
@@ -138,11 +139,14 @@ func (tw twins) compare(t interface {
 // inDoubt are the refusals that net/http does not have, with what a request must contain
 // to get one.
 var inDoubt = map[string]*regexp.Regexp{
-	"both Content-Length and Transfer-Encoding are present":                    regexp.MustCompile(`(?is)content-length.*transfer-encoding|transfer-encoding.*content-length`),
-	"Transfer-Encoding in HTTP/1.0":                                            regexp.MustCompile(`(?is)HTTP/1\.0.*transfer-encoding`),
-	"a PUT in HTTP/1.0 needs a Content-Length":                                 regexp.MustCompile(`PUT .* HTTP/1\.0`),
-	"the body could not be read completely; this attempt wrote nothing":        regexp.MustCompile(`(?is)chunked.*[^\r]\n`), // chunks and trailers whose lines end in LF alone
-	"a request with a body must not have folded headers or mixed line endings": regexp.MustCompile(`(?is)([^\r]\n|\n[ \t]).*(content-length|transfer-encoding)|(content-length|transfer-encoding).*([^\r]\n|\n[ \t])`),
+	"both Content-Length and Transfer-Encoding are present": regexp.MustCompile(
+		`(?is)content-length.*transfer-encoding|transfer-encoding.*content-length`),
+	"Transfer-Encoding in HTTP/1.0":            regexp.MustCompile(`(?is)HTTP/1\.0.*transfer-encoding`),
+	"a PUT in HTTP/1.0 needs a Content-Length": regexp.MustCompile(`PUT .* HTTP/1\.0`),
+	// chunks and trailers whose lines end in LF alone
+	"the body could not be read completely; this attempt wrote nothing": regexp.MustCompile(`(?is)chunked.*[^\r]\n`),
+	"a request with a body must not have folded headers or mixed line endings": regexp.MustCompile(
+		`(?is)([^\r]\n|\n[ \t]).*(content-length|transfer-encoding)|(content-length|transfer-encoding).*([^\r]\n|\n[ \t])`),
 }
 
 func refusesFraming(in []byte, a *answer) bool {
@@ -178,14 +182,16 @@ var streams = []struct {
 	{"HEAD /keys/a HTTP/1.1\r\nHost: n\r\n\r\nHEAD /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 5\r\nContent-Type: x/y\r\n\r\nhelloGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 5\r\nConnection: close\r\n\r\nhelloGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 1},
-	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0;x=y\r\nT: v\r\n\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
+	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0;x=y\r\nT: " +
+		"v\r\n\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhelloX\r\n0\r\n\r\n", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n-5\r\nhello\r\n0\r\n\r\n", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nbad trailer\r\n\r\n", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n", 1},
 	{"GET /keys/ HTTP/1.0\r\nConnection:\r\nConnection: Keep-Alive\r\n\r\nGET /keys/ HTTP/1.0\r\n\r\n", 1},
 	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\n\r\n\r\n", 1},
-	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 0},
+	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: " +
+		"chunked\r\n\r\n0\r\n\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 0},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: xchunked\r\nContent-Length: 3\r\n\r\nabc", 0},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nContent-Length: 4\r\n\r\nabcd", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nContent-Length: 3\r\n\r\nabc", 1},
@@ -195,20 +201,27 @@ var streams = []struct {
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\nabc", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nExpect: 200-ok\r\n\r\nabc", 1},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 1},
-	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 2000\r\n\r\n" + strings.Repeat("x", 2000) + "GET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
+	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 2000\r\n\r\n" + strings.Repeat("x", 2000) +
+		"GET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"PUT /keys/ HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabcGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"DELETE /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabcDELETE /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"GET /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabcGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
-	{"GET /livez HTTP/1.1\r\nHost: n\r\n\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\nGET /v1/cluster/ring HTTP/1.1\r\nHost: n\r\n\r\nGET /keys/c HTTP/1.1\r\nHost: n\r\n\r\n", 4},
-	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nContent-Length: 14\r\n\r\n{\"keys\":[\"a\"]}\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
-	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\ne\r\n{\"keys\":[\"a\"]}\r\n0\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
+	{"GET /livez HTTP/1.1\r\nHost: n\r\n\r\nGET /keys/b HTTP/1.1\r\nHost: " +
+		"n\r\n\r\nGET /v1/cluster/ring HTTP/1.1\r\nHost: n\r\n\r\nGET /keys/c HTTP/1.1\r\nHost: n\r\n\r\n", 4},
+	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nContent-Length: " +
+		"14\r\n\r\n{\"keys\":[\"a\"]}\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 2},
+	{"POST /v1/kv/default:get HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: " +
+		"chunked\r\n\r\ne\r\n{\"keys\":[\"a\"]}\r\n0\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"PUT /keys/a HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabc\r\nGET /keys/b HTTP/1.1\r\nHost: n\r\n\r\n", 1},
 	{"GET /keys/a HTTP/1.0\r\n\r\n", 1},
-	{"GET /keys/a HTTP/1.0\r\nConnection: keep-alive\r\n\r\nGET /livez HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\nGET /keys/b HTTP/1.0\r\n\r\nGET /keys/a HTTP/1.0\r\n\r\n", 3},
+	{"GET /keys/a HTTP/1.0\r\nConnection: keep-alive\r\n\r\nGET /livez HTTP/1.0\r\nConnection: " +
+		"Keep-Alive\r\n\r\nGET /keys/b HTTP/1.0\r\n\r\nGET /keys/a HTTP/1.0\r\n\r\n", 3},
 	{"PUT /keys/a HTTP/1.0\r\nConnection: keep-alive\r\nContent-Length: 3\r\n\r\nabcGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"PUT /keys/a HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n", 1},
-	{"OPTIONS * HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 1},
-	{"GET /keys/a HTTP/1.1\r\nHost: n\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAA\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
+	{"OPTIONS * HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nTransfer-Encoding: " +
+		"chunked\r\n\r\n0\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 1},
+	{"GET /keys/a HTTP/1.1\r\nHost: n\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: " +
+		"AAEAAEAA\r\n\r\nGET /keys/a HTTP/1.1\r\nHost: n\r\n\r\n", 2},
 	{"GET /keys/a HTTP/1.1\r\n\r\n", 1},
 	{"GET /keys/a HTTP/1.1\r\nHost: n\r\nHost: m\r\n\r\n", 1},
 	{"GET /keys/a HTTP/1.1\r\nHost: n m\r\n\r\n", 1},
@@ -283,17 +296,27 @@ func TestSameAsNetHTTPForRandomRequests(t *testing.T) {
 			if !isHead {
 				method = pick(r, "method", 2, "GET", "PUT", "PUT", "DELETE", "POST", "PATCH", "FOO", "G(T")
 			}
-			target := pick(r, "target", 6, "/keys/k", "/v1/kv/default/k", "/v1/kv/none/k", "/v1/kv/Bad/k", "/v1/kv/default/", "/keys/", "/keys", "/v1/kv/default",
-				"/v1/kv/default?key64=YQ", "/v1/kv/default/?key64=YQ", "/livez", "/nowhere", "/keys/a%20b%2Fc", "/keys/%", "/keys/\"{}|", "/keys/\xe4", "/keys/a\tb", "keys/a")
+			target := pick(r, "target", 6, "/keys/k", "/v1/kv/default/k", "/v1/kv/none/k", "/v1/kv/Bad/k",
+				"/v1/kv/default/", "/keys/", "/keys", "/v1/kv/default",
+				"/v1/kv/default?key64=YQ", "/v1/kv/default/?key64=YQ",
+				"/livez", "/nowhere", "/keys/a%20b%2Fc", "/keys/%", "/keys/\"{}|", "/keys/\xe4", "/keys/a\tb", "keys/a")
 			query := pick(r, "query", 9, "", "?r=2", "?w=1", "?r=x", "?nonsense", "?", "?resolve=newest&r=1", "?r=1&r=1")
 			end := pick(r, "end", 40, "\r\n", "\n", "\r", "\r\r\n")
-			fmt.Fprintf(&in, "%s %s%s %s%s", method, target, query, pick(r, "version", 20, "HTTP/1.1", "HTTP/1.0", "HTTP/1.0", "HTTP/1.0", "HTTP/1.2", "HTTP/11", "http/1.1"), end)
+			fmt.Fprintf(&in, "%s %s%s %s%s", method, target, query,
+				pick(r, "version", 20, "HTTP/1.1", "HTTP/1.0", "HTTP/1.0", "HTTP/1.0", "HTTP/1.2", "HTTP/11", "http/1.1"), end)
 			in.WriteString(pick(r, "host", 20, "Host: n\r\n", "", "Host: a\r\nHost: b\r\n", "Host: [::1]:80\r\n", "Host: a/b\r\n"))
 			for range rapid.IntRange(0, 3).Draw(r, "fields") {
-				in.WriteString(pick(r, "field", 3, "Accept: */*\r\n", "content-type: text/plain\r\n", "Quorate-Timeout: 1s\r\n", "quorate-timeout:\t2s \r\n", "Quorate-Timeout: x\r\n",
-					"Quorate-Consistency: one\r\n", "Quorate-Context: AA\r\n", "If-None-Match: *\r\n", "If-Match: *\r\n", "Idempotency-Key: 1-a\r\n", "Connection: close\r\n",
-					"Connection: foo\r\n", "Connection: keep-alive\r\n", "Connection: foo, Keep-Alive\r\n", "Expect: 100-continue\r\n", "X\r\n", "X:\r\n", " X: y\r\n", "X: y\n", "X: \x01\r\n", "Trailer: X\r\n", "Upgrade: h2c\r\n",
-					"Content-Encoding: gzip\r\n", "Content-Range: bytes 0-1/2\r\n", "Content-Digest: sha-256=:AA==:\r\n", "Origin: http://n\r\n", "Origin: http://x\r\n"))
+				in.WriteString(pick(r, "field", 3, "Accept: */*\r\n", "content-type: text/plain\r\n",
+					"Quorate-Timeout: 1s\r\n", "quorate-timeout:\t2s \r\n", "Quorate-Timeout: x\r\n",
+					"Quorate-Consistency: one\r\n",
+					"Quorate-Context: AA\r\n", "If-None-Match: *\r\n", "If-Match: *\r\n", "Idempotency-Key: 1-a\r\n",
+					"Connection: close\r\n",
+					"Connection: foo\r\n", "Connection: keep-alive\r\n",
+					"Connection: foo, Keep-Alive\r\n",
+					"Expect: 100-continue\r\n",
+					"X\r\n", "X:\r\n", " X: y\r\n", "X: y\n", "X: \x01\r\n", "Trailer: X\r\n", "Upgrade: h2c\r\n",
+					"Content-Encoding: gzip\r\n",
+					"Content-Range: bytes 0-1/2\r\n", "Content-Digest: sha-256=:AA==:\r\n", "Origin: http://n\r\n", "Origin: http://x\r\n"))
 			}
 			body := pick(r, "body", 3, "", "hello", "\r\n", "GET /keys/z HTTP/1.1\r\nHost: n\r\n\r\n")
 			framing := rapid.IntRange(0, 7).Draw(r, "framing")

@@ -54,7 +54,7 @@ func TestHalfSentBodies(t *testing.T) {
 		_ = c.CloseWrite()
 		a := readAnswer(t, in, "PUT")
 		if a.StatusCode != 400 || a.problem(t).Code != "invalid_argument" || a.problem(t).Outcome != "not_applied" {
-			t.Errorf("%q: %d %s", request, a.StatusCode, a.body)
+			t.Errorf("%q: unexpected status %d, body %s", request, a.StatusCode, a.body)
 		}
 	}
 	if n := len(r.b.requests()); n != 0 {
@@ -70,7 +70,7 @@ func TestTooLargeIsRefusedBeforeTheBody(t *testing.T) {
 	fmt.Fprintf(c, "PUT /keys/k HTTP/1.1\r\nHost: n\r\nContent-Length: %d\r\nExpect: 100-continue\r\n\r\n", gate.DefaultMaxValue+1)
 	a := readAnswer(t, in, "PUT")
 	if a.StatusCode != 413 || a.problem(t).Code != "value_too_large" {
-		t.Errorf("%d %s", a.StatusCode, a.body)
+		t.Errorf("unexpected status %d, body %s", a.StatusCode, a.body)
 	}
 	if len(r.b.requests()) != 0 {
 		t.Error("it reached the backend")
@@ -88,7 +88,8 @@ func TestTooLargeIsRefusedBeforeTheBody(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = res.Body.Close()
-		if got := r.b.last(t); res.StatusCode != 204 || len(got.Value) != gate.DefaultMaxValue || cap(got.Value) > gate.DefaultMaxValue+gate.DefaultMaxValue/8 {
+		if got := r.b.last(t); res.StatusCode != 204 || len(got.Value) != gate.DefaultMaxValue ||
+			cap(got.Value) > gate.DefaultMaxValue+gate.DefaultMaxValue/8 {
 			t.Errorf("chunked %v: %d, %d bytes in room for %d", chunked, res.StatusCode, len(got.Value), cap(got.Value))
 		}
 	}
@@ -100,11 +101,21 @@ func TestRawPaths(t *testing.T) {
 	r := newRig(t)
 	addr := r.serve(t)
 	c, in := dial(t, addr)
-	for path, key := range map[string]string{"/keys/a//b": "a//b", "/keys/..": "..", "/keys/../../etc": "../../etc", "/keys/%2e%2e": "..", "/keys//": "/",
-		"/keys/a%2Fb": "a/b", "/keys/%2F": "/", "/keys/a%252Fb": "a%2Fb", "/v1/kv/default/x%00y": "x\x00y", "/v1/kv/default/\"{}|": "\"{}|"} {
+	for path, key := range map[string]string{
+		"/keys/a//b":           "a//b",
+		"/keys/..":             "..",
+		"/keys/../../etc":      "../../etc",
+		"/keys/%2e%2e":         "..",
+		"/keys//":              "/",
+		"/keys/a%2Fb":          "a/b",
+		"/keys/%2F":            "/",
+		"/keys/a%252Fb":        "a%2Fb",
+		"/v1/kv/default/x%00y": "x\x00y",
+		"/v1/kv/default/\"{}|": "\"{}|",
+	} {
 		fmt.Fprintf(c, "GET %s HTTP/1.1\r\nHost: n\r\n\r\n", path)
 		if a := readAnswer(t, in, "GET"); a.StatusCode != 404 || a.problem(t).Code != "key_not_found" {
-			t.Errorf("%s: %d %s", path, a.StatusCode, a.body)
+			t.Errorf("%s: unexpected status %d, body %s", path, a.StatusCode, a.body)
 		}
 		if got := r.b.last(t); string(got.Key) != key {
 			t.Errorf("%s: key %q", path, got.Key)
@@ -140,7 +151,7 @@ func TestPipelining(t *testing.T) {
 		switch i % 4 {
 		case 0:
 			if a.StatusCode != 204 || len(a.body) != 0 {
-				t.Errorf("%d: %d %q", i, a.StatusCode, a.body)
+				t.Errorf("%d: unexpected status %d, body %q", i, a.StatusCode, a.body)
 			}
 		case 1:
 			if a.StatusCode != 200 || a.ContentLength != int64(len(want)) || len(a.body) != 0 {
@@ -148,11 +159,11 @@ func TestPipelining(t *testing.T) {
 			}
 		case 2:
 			if a.StatusCode != 405 || a.Header.Get("Allow") != "GET, HEAD, PUT, DELETE" {
-				t.Errorf("%d: %d %v", i, a.StatusCode, a.Header)
+				t.Errorf("%d: unexpected status %d, headers %v", i, a.StatusCode, a.Header)
 			}
 		default:
 			if a.StatusCode != 200 || string(a.body) != want {
-				t.Errorf("%d: %d %q", i, a.StatusCode, a.body)
+				t.Errorf("%d: unexpected status %d, body %q", i, a.StatusCode, a.body)
 			}
 		}
 	}
@@ -174,13 +185,14 @@ func TestAdmission(t *testing.T) {
 	}
 	a := r.want(503, "overloaded", "PUT", "/keys/k", "never read")
 	if p := a.problem(t); a.Header.Get("Retry-After") != "" || p.RetryAfterMS != 100 || p.Outcome != "not_applied" || !p.Retryable {
-		t.Errorf("%+v %v", p, a.Header)
+		t.Errorf("unexpected problem %+v, headers %v", p, a.Header)
 	}
 	for _, target := range []string{"/livez", "/readyz", "/metrics"} {
 		r.want(200, "", "GET", target, "")
 	}
 	text := string(r.want(200, "", "GET", "/metrics", "").body)
-	for _, want := range []string{"quorate_http_in_flight 2\n", "quorate_http_shed_total 1\n", `quorate_http_requests_total{code="overloaded",mode="none",op="put"} 1`} {
+	for _, want := range []string{"quorate_http_in_flight 2\n", "quorate_http_shed_total 1\n",
+		`quorate_http_requests_total{code="overloaded",mode="none",op="put"} 1`} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%s is missing from\n%s", want, text)
 		}
@@ -208,8 +220,10 @@ func TestMetrics(t *testing.T) {
 	r.do("GET", "/keys/k?x", "")
 	text := string(r.want(200, "", "GET", "/metrics", "").body)
 	for _, want := range []string{
-		`quorate_http_requests_total{code="ok",mode="eventual",op="put"} 1`, `quorate_http_requests_total{code="ok",mode="eventual",op="get"} 1`,
-		`quorate_http_requests_total{code="ok",mode="eventual",op="head"} 1`, `quorate_http_requests_total{code="unknown_parameter",mode="none",op="get"} 1`,
+		`quorate_http_requests_total{code="ok",mode="eventual",op="put"} 1`,
+		`quorate_http_requests_total{code="ok",mode="eventual",op="get"} 1`,
+		`quorate_http_requests_total{code="ok",mode="eventual",op="head"} 1`,
+		`quorate_http_requests_total{code="unknown_parameter",mode="none",op="get"} 1`,
 		`quorate_http_request_seconds_count{op="put"} 1`, `quorate_http_value_in_bytes_sum 3`, `quorate_http_value_out_bytes_sum 10`,
 	} {
 		if !strings.Contains(text, want) {
@@ -220,8 +234,9 @@ func TestMetrics(t *testing.T) {
 
 func TestProfilesOnlyOnRequest(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.Profile = true })
-	if a := r.raw("GET", "/debug/pprof/goroutine?debug=1", ""); a.StatusCode != 200 || !strings.Contains(string(a.body), "goroutine profile") {
-		t.Errorf("%d", a.StatusCode)
+	if a := r.raw("GET", "/debug/pprof/goroutine?debug=1",
+		""); a.StatusCode != 200 || !strings.Contains(string(a.body), "goroutine profile") {
+		t.Errorf("unexpected status %d", a.StatusCode)
 	}
 }
 
@@ -229,11 +244,11 @@ func TestServerHasLimits(t *testing.T) {
 	r := newRig(t)
 	s := r.h.netServer()
 	if s.ReadHeaderTimeout == 0 || s.ReadTimeout == 0 || s.WriteTimeout == 0 || s.IdleTimeout == 0 || s.MaxHeaderBytes != 64<<10 {
-		t.Errorf("%+v", s)
+		t.Errorf("unexpected result %+v", s)
 	}
 	c, in := dial(t, r.serve(t))
 	fmt.Fprintf(c, "GET /keys/k HTTP/1.1\r\nHost: n\r\nX: %s\r\n\r\n", strings.Repeat("x", 70<<10))
 	if a := readAnswer(t, in, "GET"); a.StatusCode != 431 {
-		t.Errorf("%d", a.StatusCode)
+		t.Errorf("unexpected status %d", a.StatusCode)
 	}
 }

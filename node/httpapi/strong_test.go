@@ -18,7 +18,10 @@ import (
 func strongState(t testing.TB) *hashring.State {
 	t.Helper()
 	s := testState(t)
-	s, err := s.Apply(s.Version+1, hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "s", Mode: hashring.Strong}})
+	s, err := s.Apply(s.Version+1, hashring.Command{
+		Kind:         hashring.KindCreateBucket,
+		CreateBucket: &hashring.Bucket{Name: "s", Mode: hashring.Strong},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,11 +56,12 @@ func TestStrongWrites(t *testing.T) {
 	a := r.want(204, "", "PUT", "/v1/kv/s/k", "v")
 	if a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Quorate-Context") != "" || a.Header.Get("Quorate-Consistency") != "" ||
 		a.Header.Get("Quorate-Receipt") != "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2" || a.Header.Get("Quorate-Epoch") != "7" {
-		t.Errorf("%v", a.Header)
+		t.Errorf("unexpected headers %v", a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != protocol.OpPut || string(got.Value) != "v" || got.Sum != protocol.Checksum([]byte("v")) || !got.StrongID.IsZero() || got.If.IfNoneMatch || got.HasContext {
-		t.Errorf("%+v", got)
+	if got.Op != protocol.OpPut || string(got.Value) != "v" || got.Sum != protocol.Checksum([]byte("v")) ||
+		!got.StrongID.IsZero() || got.If.IfNoneMatch || got.HasContext {
+		t.Errorf("unexpected result %+v", got)
 	}
 	never := strong.Version{Incarnation: 1<<64 - 1, Epoch: 1<<64 - 1, Index: 1<<64 - 1}
 	for _, c := range []struct {
@@ -68,7 +72,10 @@ func TestStrongWrites(t *testing.T) {
 		{"If-None-Match: *", strong.Condition{IfNoneMatch: true}, 201},
 		{"If-Match: *", strong.Condition{IfPresent: true}, 204},
 		{`If-Match: "1.7.3"`, strong.Condition{IfMatch: strongVersion(3)}, 204},
-		{`If-Match: "1.7.3", "x,y" ,W/"1.7.4","1.7.5"`, strong.Condition{IfMatch: strongVersion(3), Or: []strong.Version{strongVersion(5)}}, 204},
+		{`If-Match: "1.7.3", "x,y" ,W/"1.7.4","1.7.5"`, strong.Condition{
+			IfMatch: strongVersion(3),
+			Or:      []strong.Version{strongVersion(5)},
+		}, 204},
 		{`If-Match: W/"1.7.3"`, strong.Condition{IfMatch: never}, 204}, // weak tags match nothing, and the core finds that
 		{`If-Match: "0123456789abcdef"`, strong.Condition{IfMatch: never}, 204},
 		{`If-Match: "1.07.3"`, strong.Condition{IfMatch: never}, 204},
@@ -92,7 +99,7 @@ func TestStrongWrites(t *testing.T) {
 	r.want(204, "", "DELETE", "/v1/kv/s/k", "", "Idempotency-Key: 1700000000000-abd")
 	ids := r.b.requests()
 	if first.StampMS != 1700000000000 || ids[len(ids)-2].StrongID != first || ids[len(ids)-1].StrongID == first {
-		t.Errorf("%+v", first)
+		t.Errorf("unexpected page %+v", first)
 	}
 }
 
@@ -150,8 +157,14 @@ func TestStrongRefusals(t *testing.T) {
 func TestStrongReads(t *testing.T) {
 	r := newStrongRig(t)
 	r.b.answer(held(9, "hello"))
-	for word, level := range map[string]protocol.Level{"": protocol.LevelDefault, "leader": protocol.LevelLeader, "quorum": protocol.LevelQuorum,
-		"replica": protocol.LevelReplica, "stale": protocol.LevelStale, "lease": protocol.LevelLease} {
+	for word, level := range map[string]protocol.Level{
+		"":        protocol.LevelDefault,
+		"leader":  protocol.LevelLeader,
+		"quorum":  protocol.LevelQuorum,
+		"replica": protocol.LevelReplica,
+		"stale":   protocol.LevelStale,
+		"lease":   protocol.LevelLease,
+	} {
 		target := "/v1/kv/s/k?resolve=newest"
 		if word != "" {
 			target += "&consistency=" + word
@@ -162,35 +175,36 @@ func TestStrongReads(t *testing.T) {
 			level = protocol.LevelQuorum // the header's
 		}
 		if got.Op != protocol.OpGet || got.Level != level {
-			t.Errorf("%s: %+v", word, got)
+			t.Errorf("%s: unexpected result %+v", word, got)
 		}
 	}
 	a := r.want(200, "", "GET", "/v1/kv/s/k", "")
 	if string(a.body) != "hello" || a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Content-Type") != "text/plain" ||
 		a.Header.Get("Quorate-Consistency") != "leader" || a.Header.Get("Quorate-Stale") != "" || a.Header.Get("Quorate-Receipt") == "" {
-		t.Errorf("%s %v", a.body, a.Header)
+		t.Errorf("unexpected body %s, headers %v", a.body, a.Header)
 	}
 	a = r.want(200, "", "HEAD", "/v1/kv/s/k", "")
 	if a.Header.Get("Content-Length") != "5" || a.Header.Get("ETag") != `"1.7.9"` {
-		t.Errorf("%v", a.Header)
+		t.Errorf("unexpected headers %v", a.Header)
 	}
 	rep := held(9, "hello")
 	rep.Strong.Level = protocol.LevelLease
 	r.b.answer(rep)
-	if a = r.want(200, "", "GET", "/v1/kv/s/k?consistency=lease", ""); a.Header.Get("Quorate-Consistency") != "lease" {
-		t.Errorf("%v", a.Header)
+	a = r.want(200, "", "GET", "/v1/kv/s/k?consistency=lease", "")
+	if a.Header.Get("Quorate-Consistency") != "lease" {
+		t.Errorf("unexpected headers %v", a.Header)
 	}
 	rep = held(9, "hello")
 	rep.Strong.Level, rep.Strong.Applied = protocol.LevelStale, 12
 	r.b.answer(rep)
 	a = r.want(200, "", "GET", "/v1/kv/s/k?consistency=stale", "")
 	if a.Header.Get("Quorate-Consistency") != "stale" || a.Header.Get("Quorate-Stale") != "applied=12" {
-		t.Errorf("%v", a.Header)
+		t.Errorf("unexpected headers %v", a.Header)
 	}
 	for _, known := range []string{`"1.7.9"`, `W/"1.7.9"`, `"x", "1.7.9"`, "*"} {
 		a = r.want(304, "", "GET", "/v1/kv/s/k", "", "If-None-Match: "+known)
 		if len(a.body) != 0 || a.Header.Get("ETag") != `"1.7.9"` {
-			t.Errorf("%s: %v", known, a.Header)
+			t.Errorf("%s: unexpected headers %v", known, a.Header)
 		}
 		r.want(304, "", "HEAD", "/v1/kv/s/k", "", "If-None-Match: "+known)
 	}
@@ -198,7 +212,7 @@ func TestStrongReads(t *testing.T) {
 	r.want(200, "", "GET", "/v1/kv/s/k", "", `If-Match: "1.7.8", "1.7.9"`)
 	a = r.want(412, "precondition_failed", "GET", "/v1/kv/s/k", "", `If-Match: "1.7.8"`)
 	if a.Header.Get("ETag") != `"1.7.9"` || a.problem(t).ETag != `"1.7.9"` {
-		t.Errorf("%v %s", a.Header, a.body)
+		t.Errorf("unexpected headers %v, body %s", a.Header, a.body)
 	}
 	rep = held(9, "hello")
 	rep.Strong.Value.Sum++
@@ -213,12 +227,17 @@ func TestStrongAbsence(t *testing.T) {
 	for _, rep := range []*step.Reply{
 		strongReply(&step.StrongReply{Level: protocol.LevelStale, Applied: 12}),
 		strongReply(&step.StrongReply{Level: protocol.LevelStale, Applied: 12, Value: gone, Version: gone.Version}),
-		{Code: protocol.KeyNotFound, Strong: &step.StrongReply{Level: protocol.LevelStale, Applied: 12}, RingVersion: 60, ServedBy: testSID(2)},
+		{
+			Code:        protocol.KeyNotFound,
+			Strong:      &step.StrongReply{Level: protocol.LevelStale, Applied: 12},
+			RingVersion: 60,
+			ServedBy:    testSID(2),
+		},
 	} {
 		r.b.answer(rep)
 		a := r.want(404, "key_not_found", "GET", "/v1/kv/s/k", "")
 		if a.Header.Get("ETag") != "" || a.Header.Get("Quorate-Stale") != "applied=12" || a.Header.Get("Quorate-Context") != "" {
-			t.Errorf("%v", a.Header)
+			t.Errorf("unexpected headers %v", a.Header)
 		}
 		r.want(404, "key_not_found", "GET", "/v1/counter/s/k", "")
 		r.want(412, "precondition_failed", "GET", "/v1/kv/s/k", "", "If-Match: *")
@@ -246,7 +265,11 @@ func TestStrongFates(t *testing.T) {
 		rep := failure(c.code, true)
 		rep.Strong = &step.StrongReply{Version: strongVersion(9)}
 		r.b.answer(rep)
-		for _, call := range [][3]string{{"PUT", "/v1/kv/s/k", "v"}, {"DELETE", "/v1/kv/s/k", ""}, {"POST", "/v1/counter/s/k", `{"delta":1}`}} {
+		for _, call := range [][3]string{
+			{"PUT", "/v1/kv/s/k", "v"},
+			{"DELETE", "/v1/kv/s/k", ""},
+			{"POST", "/v1/counter/s/k", `{"delta":1}`},
+		} {
 			a := r.want(c.status, c.name, call[0], call[1], call[2])
 			p := a.problem(t)
 			if p.Outcome != c.outcome {
@@ -264,14 +287,15 @@ func TestStrongFates(t *testing.T) {
 	rep := failure(protocol.PreconditionFailed, true)
 	rep.Strong = &step.StrongReply{}
 	r.b.answer(rep)
-	if a := r.want(412, "precondition_failed", "PUT", "/v1/kv/s/k", "v", `If-Match: "1.1.1"`); a.Header["Etag"] != nil || a.problem(t).ETag != "" {
-		t.Errorf("%v", a.Header)
+	if a := r.want(412, "precondition_failed", "PUT", "/v1/kv/s/k", "v",
+		`If-Match: "1.1.1"`); a.Header["Etag"] != nil || a.problem(t).ETag != "" {
+		t.Errorf("unexpected headers %v", a.Header)
 	}
 	rep = failure(protocol.NotOwner, true)
 	r.b.answer(rep)
 	p := r.want(421, "not_owner", "PUT", "/v1/kv/s/k", "v", "Quorate-Route: owner").problem(t)
 	if fmt.Sprint(p.Owners) != "[n3 n1]" || !r.b.last(t).OwnerOnly {
-		t.Errorf("%v", p.Owners)
+		t.Errorf("unexpected owners %v", p.Owners)
 	}
 }
 
@@ -281,19 +305,22 @@ func TestCounters(t *testing.T) {
 	added.Outcome = protocol.Applied
 	r.b.answer(added)
 	a := r.want(200, "", "POST", "/v1/counter/s/a/b", `{"delta":-5}`, "Idempotency-Key: 1700000000000-abc", `If-Match: "1.7.8"`)
-	if got := decodeInto[protocol.Counter](t, a); *got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Quorate-Receipt") == "" {
-		t.Errorf("%s %v", a.body, a.Header)
+	if got := decodeInto[protocol.Counter](t,
+		a); *got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || a.Header.Get("Quorate-Receipt") == "" {
+		t.Errorf("unexpected body %s, headers %v", a.body, a.Header)
 	}
 	got := r.b.last(t)
-	if got.Op != protocol.OpIncrement || got.Delta != -5 || string(got.Key) != "a/b" || got.StrongID.StampMS != 1700000000000 || got.If.IfMatch != strongVersion(8) {
-		t.Errorf("%+v", got)
+	if got.Op != protocol.OpIncrement || got.Delta != -5 || string(got.Key) != "a/b" ||
+		got.StrongID.StampMS != 1700000000000 || got.If.IfMatch != strongVersion(8) {
+		t.Errorf("unexpected result %+v", got)
 	}
 	r.want(200, "", "POST", "/v1/counter/s/?key64=YQ", `{"delta":9223372036854775807}`)
 	if got := r.b.last(t); got.Delta != 1<<63-1 || string(got.Key) != "a" {
-		t.Errorf("%+v", got)
+		t.Errorf("unexpected result %+v", got)
 	}
 	before := len(r.b.requests())
-	for _, body := range []string{`{}`, `{"delta":1.5}`, `{"delta":"1"}`, `{"delta":9223372036854775808}`, `{"delta":1,"by":2}`, `{"delta":1,"stripes":0}`, `{"delta":1,"stripes":65}`, `[]`} {
+	for _, body := range []string{`{}`, `{"delta":1.5}`, `{"delta":"1"}`, `{"delta":9223372036854775808}`,
+		`{"delta":1,"by":2}`, `{"delta":1,"stripes":0}`, `{"delta":1,"stripes":65}`, `[]`} {
 		r.want(400, "invalid_argument", "POST", "/v1/counter/s/k", body)
 	}
 	r.want(400, "invalid_argument", "POST", "/v1/counter/s/k?w=2", `{"delta":1}`)
@@ -311,12 +338,14 @@ func TestCounters(t *testing.T) {
 	rep.Strong.Value = &strong.Value{Version: strongVersion(9), Counter: true, Data: []byte("-3")}
 	r.b.answer(rep)
 	a = r.want(200, "", "GET", "/v1/counter/s/k?consistency=replica", "")
-	if got := decodeInto[protocol.Counter](t, a); *got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || r.b.last(t).Level != protocol.LevelReplica {
-		t.Errorf("%s %v", a.body, a.Header)
+	if got := decodeInto[protocol.Counter](t,
+		a); *got.Value != -3 || a.Header.Get("ETag") != `"1.7.9"` || r.b.last(t).Level != protocol.LevelReplica {
+		t.Errorf("unexpected body %s, headers %v", a.body, a.Header)
 	}
 	r.want(304, "", "GET", "/v1/counter/s/k", "", `If-None-Match: "1.7.9"`)
-	if a = r.want(200, "", "GET", "/v1/kv/s/k", ""); string(a.body) != "-3" || a.Header.Get("Content-Type") != "text/plain" {
-		t.Errorf("%s %v", a.body, a.Header)
+	a = r.want(200, "", "GET", "/v1/kv/s/k", "")
+	if string(a.body) != "-3" || a.Header.Get("Content-Type") != "text/plain" {
+		t.Errorf("unexpected body %s, headers %v", a.body, a.Header)
 	}
 	r.b.answer(held(9, "7"))
 	r.want(409, "conflict", "GET", "/v1/counter/s/k", "")
@@ -352,7 +381,7 @@ func TestStrongBatches(t *testing.T) {
 	want := []string{`a 201 "1.7.9" `, `b 204 "1.7.9" `, `c 204 "1.7.9" `, `lost 412 "1.7.4" precondition_failed`, `d 204 "1.7.9" `,
 		"e 400  context_invalid", "f 400  invalid_argument", "g 400  invalid_argument"}
 	if !slices.Equal(got, want) {
-		t.Errorf("%q", got)
+		t.Errorf("unexpected result %q", got)
 	}
 	stamps := map[string]int64{}
 	ids := map[strong.RequestID]bool{}
@@ -361,7 +390,7 @@ func TestStrongBatches(t *testing.T) {
 		ids[req.StrongID] = true
 	}
 	if stamps["a"] != 1600000000000 || stamps["b"] != 1700000000000 || len(ids) != 5 {
-		t.Errorf("%v %v", stamps, ids)
+		t.Errorf("unexpected timestamps %v, ids %v", stamps, ids)
 	}
 	r.b.reply = func(req *step.Request) *step.Reply {
 		if string(req.Key) == "none" {
@@ -373,14 +402,16 @@ func TestStrongBatches(t *testing.T) {
 	}
 	a = r.want(200, "", "POST", "/v1/kv/s:get?consistency=stale", `{"keys":["a","none"]}`)
 	res := decodeInto[protocol.BatchReply](t, a).Results
-	if res[0].Status != 200 || string(res[0].Value) != "a" || res[0].ETag != `"1.7.9"` || res[0].Stale != "applied=9" || res[0].Consistency != "stale" || res[1].Status != 404 || res[1].Consistency != "stale" || r.b.last(t).Level != protocol.LevelStale {
-		t.Errorf("%s", a.body)
+	if res[0].Status != 200 || string(res[0].Value) != "a" || res[0].ETag != `"1.7.9"` ||
+		res[0].Stale != "applied=9" || res[0].Consistency != "stale" || res[1].Status != 404 ||
+		res[1].Consistency != "stale" || r.b.last(t).Level != protocol.LevelStale {
+		t.Errorf("unexpected body %s", a.body)
 	}
 	r.want(400, "invalid_argument", "POST", "/v1/kv/s:batch?w=1", `{"operations":[{"op":"delete","key":"c"}]}`)
 	r.want(400, "invalid_argument", "POST", "/v1/kv/s:batch", `{"operations":[{"op":"delete","key":"c"}]}`, "If-Match: *")
 	a = r.want(200, "", "POST", "/v1/kv/default:batch", `{"operations":[{"op":"delete","key":"c","if_match":"*"}]}`)
 	if res := decodeInto[protocol.BatchReply](t, a).Results; res[0].Problem == nil || res[0].Problem.Code != "conditional_needs_strong" {
-		t.Errorf("%s", a.body)
+		t.Errorf("unexpected body %s", a.body)
 	}
 }
 
@@ -388,20 +419,27 @@ func TestStrongListAndInspect(t *testing.T) {
 	r := newStrongRig(t)
 	rep := strongReply(nil)
 	v := held(9, "hello").Strong.Value
-	rep.List = &step.ListPage{Complete: true, Rows: []step.ListRow{{Key: []byte("a"), Strong: v}, {Key: []byte("b"), Strong: &strong.Value{Tombstone: true}}}}
-	rep.Inspect = []step.InspectRow{{Store: testSID(1), State: step.Present, Version: v.Version, Size: 5, InSync: true}, {Store: testSID(2), State: step.Absent}}
+	rep.List = &step.ListPage{
+		Complete: true,
+		Rows:     []step.ListRow{{Key: []byte("a"), Strong: v}, {Key: []byte("b"), Strong: &strong.Value{Tombstone: true}}},
+	}
+	rep.Inspect = []step.InspectRow{
+		{Store: testSID(1), State: step.Present, Version: v.Version, Size: 5, InSync: true},
+		{Store: testSID(2), State: step.Absent},
+	}
 	r.b.answer(rep)
 	a := r.want(200, "", "GET", "/v1/kv/s?values=true", "", "Quorate-Consistency: stale")
 	page := decodeInto[protocol.ListPage](t, a)
-	if a.Header.Get("Quorate-Consistency") != "stale" || len(page.Keys) != 1 || *page.Keys[0].Key != "a" || page.Keys[0].ETag != `"1.7.9"` || string(page.Keys[0].Value) != "hello" || page.R != 1 {
-		t.Errorf("%s", a.body)
+	if a.Header.Get("Quorate-Consistency") != "stale" || len(page.Keys) != 1 || *page.Keys[0].Key != "a" ||
+		page.Keys[0].ETag != `"1.7.9"` || string(page.Keys[0].Value) != "hello" || page.R != 1 {
+		t.Errorf("unexpected body %s", a.body)
 	}
 	r.want(200, "", "GET", "/v1/kv/s", "", "Accept: application/x-ndjson")
 	r.want(400, "invalid_argument", "GET", "/v1/kv/s", "", "Quorate-Consistency: one")
 	a = r.want(200, "", "GET", "/v1/inspect/s/a", "")
 	rows := decodeInto[protocol.Inspection](t, a).Replicas
 	if len(rows) != 2 || rows[0].ETag != `"1.7.9"` || rows[0].State != "present" || rows[1].ETag != "" {
-		t.Errorf("%s", a.body)
+		t.Errorf("unexpected body %s", a.body)
 	}
 	r.want(400, "invalid_argument", "GET", "/v1/inspect/s/a", "", "Quorate-Consistency: leader")
 	v.Sum++
@@ -419,16 +457,22 @@ func TestStrongSameAsNetHTTP(t *testing.T) {
 			rep := held(9, fmt.Sprintf("%d %q %s", req.Op, req.Key, req.Value))
 			rep.Strong.Level = req.Level
 			if string(req.Key) == "lost" {
-				rep.Code, rep.Outcome, rep.Strong.Value = protocol.PreconditionFailed, protocol.NotApplied, nil
+				rep.Code = protocol.PreconditionFailed
+				rep.Outcome = protocol.NotApplied
+				rep.Strong.Value = nil
 			}
 			return rep
 		}
 	})
-	for _, head := range []string{"GET /v1/kv/s/a HTTP/1.1", "HEAD /v1/kv/s/a HTTP/1.1", "GET /v1/kv/s/a?consistency=stale HTTP/1.1", "GET /v1/kv/s/a?r=1 HTTP/1.1",
-		"PUT /v1/kv/s/a HTTP/1.1\r\nContent-Length: 0", "PUT /v1/kv/s/lost HTTP/1.1\r\nContent-Length: 0", "PUT /v1/kv/s/a?ttl=1s HTTP/1.1\r\nContent-Length: 0",
+	for _, head := range []string{"GET /v1/kv/s/a HTTP/1.1", "HEAD /v1/kv/s/a HTTP/1.1",
+		"GET /v1/kv/s/a?consistency=stale HTTP/1.1", "GET /v1/kv/s/a?r=1 HTTP/1.1",
+		"PUT /v1/kv/s/a HTTP/1.1\r\nContent-Length: 0", "PUT /v1/kv/s/lost HTTP/1.1\r\nContent-Length: 0",
+		"PUT /v1/kv/s/a?ttl=1s HTTP/1.1\r\nContent-Length: 0",
 		"DELETE /v1/kv/s/a HTTP/1.1", "DELETE /v1/kv/s/lost HTTP/1.1"} {
-		for _, field := range []string{"", "If-None-Match: *\r\n", "If-None-Match: \"1.7.9\"\r\n", "If-Match: \"1.7.9\"\r\n", "If-Match: \"1.7.9\"\r\nIf-Match: *\r\n", "If-Match:\r\n",
-			"If-Match: \"1.7.9\"\r\nIf-None-Match: *\r\n", "Quorate-Consistency: quorum\r\n", "Idempotency-Key: 1-a\r\n", "Quorate-Context: AA\r\n", "Quorate-Read-After: AA\r\n"} {
+		for _, field := range []string{"", "If-None-Match: *\r\n", "If-None-Match: \"1.7.9\"\r\n",
+			"If-Match: \"1.7.9\"\r\n", "If-Match: \"1.7.9\"\r\nIf-Match: *\r\n", "If-Match:\r\n",
+			"If-Match: \"1.7.9\"\r\nIf-None-Match: *\r\n", "Quorate-Consistency: quorum\r\n",
+			"Idempotency-Key: 1-a\r\n", "Quorate-Context: AA\r\n", "Quorate-Read-After: AA\r\n"} {
 			in := head + "\r\nHost: n\r\n" + field + "\r\n"
 			if n := tw.compare(t, []byte(in)); n != 1 {
 				t.Errorf("%q: %d answers", in, n)

@@ -118,7 +118,7 @@ func (w *wireClient) send(r *rig, method, target, body string, headers []string)
 	}
 	a, err := parseAnswer(c.in, method)
 	if err != nil {
-		r.t.Fatalf("%s %s: %v", method, target, err)
+		r.t.Fatalf("%s %s: unexpected error %v", method, target, err)
 	}
 	if !a.Close {
 		w.mu.Lock()

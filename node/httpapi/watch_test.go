@@ -73,10 +73,13 @@ func TestCursorsOfAWatch(t *testing.T) {
 		want    string
 	}{
 		{"a cursor precedes the first event", []step.Changes{with(append(slices.Clip(open), wrote(1, "v"))...)}, "progress@0 put end@1"},
-		{"one follows many bytes", []step.Changes{with(open...), with(wrote(1, strings.Repeat("v", watcher.CursorBytes)))}, "progress@0 put progress@1 end@1"},
-		{"synced comes once", []step.Changes{with(open...), {Open: true, Synced: true}, {Open: true, Synced: true}}, "progress@0 synced@0 end@0"},
+		{"one follows many bytes",
+			[]step.Changes{with(open...), with(wrote(1, strings.Repeat("v", watcher.CursorBytes)))}, "progress@0 put progress@1 end@1"},
+		{"synced comes once", []step.Changes{with(open...), {Open: true, Synced: true}, {Open: true, Synced: true}},
+			"progress@0 synced@0 end@0"},
 		{"a reset voids it", []step.Changes{with(open...), with(wrote(1, "v")), {Reset: true}}, "progress@0 put reset end"},
-		{"it stays before a damaged value", []step.Changes{with(open...), with(wrote(2, "v"), damaged, wrote(4, "v"))}, "progress@0 put end@2"},
+		{"it stays before a damaged value", []step.Changes{with(open...), with(wrote(2, "v"), damaged, wrote(4, "v"))},
+			"progress@0 put end@2"},
 	} {
 		g := newGuarded(t) // its clock stands still
 		g.b.pulls(func(int) {}, c.changes...)
@@ -93,12 +96,17 @@ func TestAWatchFollowsItsToken(t *testing.T) {
 		if pull == 2 {
 			g.revoke("watcher")
 		}
-	}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Updates: []step.Update{wrote(1, "v")}}, step.Changes{Updates: []step.Update{wrote(2, "v")}})
+	}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Updates: []step.Update{wrote(1, "v")}},
+		step.Changes{Updates: []step.Update{wrote(2, "v")}})
 	secret := g.token(access.Token{Name: "watcher"}, "list:fixed/in/")
 	g.expect(403, g.tls, secret, "GET /v1/watch/fixed?prefix=in/", "") // values need read
 	a := must(g.try(g.tls, secret, "GET /v1/watch/fixed?prefix=in/&values=false", ""))
-	if body := string(a.body); eventsOf(t, a.body, "in/") != "progress@0 put end@1" || !strings.Contains(body, `"code":"unauthenticated"`) || strings.Contains(body, `"value"`) {
-		t.Error(body)
+	if body := string(a.body); eventsOf(t, a.body, "in/") != "progress@0 put end@1" ||
+		!strings.Contains(body, `"code":"unauthenticated"`) || strings.Contains(body, `"value"`) {
+		t.Errorf("want one put without its value, and then an end for the revoked token; got:\n%s", body)
+	}
+	if !g.b.last(t).Watch.Close {
+		t.Error("the watch of a token with a prefix was not closed in its shard")
 	}
 }
 
@@ -112,7 +120,8 @@ func TestAThrottledWatchSendsItsCursorAndEndsWithItsNode(t *testing.T) {
 			stopping.Go(func() { _ = g.gate.Shutdown(context.Background()) })
 			<-g.gate.Draining().Done()
 		}
-	}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Updates: []step.Update{wrote(1, strings.Repeat("v", 100_000))}}, step.Changes{Updates: []step.Update{wrote(2, "v")}})
+	}, step.Changes{Open: true, Updates: g.b.opening()},
+		step.Changes{Updates: []step.Update{wrote(1, strings.Repeat("v", 100_000))}}, step.Changes{Updates: []step.Update{wrote(2, "v")}})
 	secret := g.token(access.Token{Limits: access.Limits{Bytes: 1000}}, "read,list:*")
 	a := must(g.try(g.tls, secret, "GET /v1/watch/fixed", ""))
 	if got, want := eventsOf(t, a.body, ""), "progress@0 put progress@1 end@1"; got != want {
@@ -154,7 +163,8 @@ func TestAWatchKnowsTheAgeOfItsToken(t *testing.T) {
 // The clock stands still, so no progress event is due otherwise.
 func TestAWatchSaysAtOnceThatPartitionsAreHeldUp(t *testing.T) {
 	g := newGuarded(t)
-	g.b.pulls(func(int) {}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Open: true, Unavailable: 2}, step.Changes{Open: true})
+	g.b.pulls(func(int) {}, step.Changes{Open: true, Updates: g.b.opening()}, step.Changes{Open: true, Unavailable: 2},
+		step.Changes{Open: true})
 	a := must(g.try(g.tls, g.token(access.Token{Name: "watcher"}, "read,list:*"), "GET /v1/watch/fixed", ""))
 	got := regexp.MustCompile(`"unavailable":\d`).FindAllString(string(a.body), -1)
 	if want := []string{`"unavailable":0`, `"unavailable":2`, `"unavailable":0`}; !slices.Equal(got, want) {

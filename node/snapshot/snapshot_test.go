@@ -114,7 +114,7 @@ func TestServeRefuses(t *testing.T) {
 		}, protocol.InvalidArgument},
 	} {
 		if _, failed := Serve(c.call, b, &c.m, shards); failed == nil || failed.Code != c.want {
-			t.Errorf("%s: %+v", name, failed)
+			t.Errorf("%s: unexpected failure %+v", name, failed)
 		}
 	}
 }

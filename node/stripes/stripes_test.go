@@ -140,7 +140,7 @@ func TestADeleteLeavesNothingBehind(t *testing.T) {
 				wg.Go(func() { time.Sleep(start); add(c, 10, 2, 0) })
 				time.Sleep(time.Millisecond)
 				if rep := remove(b.node()); rep.Outcome != protocol.Applied {
-					t.Error(rep.Code)
+					t.Errorf("unexpected code %v", rep.Code)
 				}
 				wg.Wait()
 				if b.values["k"] == nil && len(b.values) > 0 {
@@ -246,7 +246,7 @@ func TestAPageOfSlowSumsEndsEarly(t *testing.T) {
 		}
 		rep := b.node().Do(context.Background(), &step.Request{Op: protocol.OpList, Bucket: "b", List: step.ListRequest{Values: true}})
 		if rep.Code != protocol.OK {
-			t.Fatal(rep.Code)
+			t.Fatalf("unexpected code %v", rep.Code)
 		}
 		if rows := rep.List.Rows; len(rows) != 20 || string(rep.List.Next) != string(rows[19].Key) {
 			t.Errorf("%d rows, then %q", len(rows), rep.List.Next)
@@ -273,7 +273,7 @@ func TestTheRetryOfADeleteWaitsForTheLeases(t *testing.T) {
 			}
 		}
 		if rep := remove(b.node()); rep.Outcome != protocol.Applied {
-			t.Error(rep.Code)
+			t.Errorf("unexpected code %v", rep.Code)
 		}
 		add(c, 10, 2, 0)
 		wantSum(t, c, "10")

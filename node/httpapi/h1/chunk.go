@@ -46,7 +46,8 @@ func (x *Exchange) nextChunk() error {
 		return errChunk
 	}
 	x.excess -= 16 + 2*n
-	if x.left, x.chunk = n, chunkData; n > 0 {
+	x.left, x.chunk = n, chunkData
+	if n > 0 {
 		return nil
 	}
 	for {
@@ -78,12 +79,14 @@ func (x *Exchange) line() ([]byte, error) {
 			if bytes.IndexByte(line, '\r') >= 0 {
 				return nil, errChunk
 			}
-			if x.excess = max(x.excess, 0) + int64(len(line)) + 2; x.excess > chunkExcess {
+			x.excess = max(x.excess, 0) + int64(len(line)) + 2
+			if x.excess > chunkExcess {
 				return nil, errChunk
 			}
 			return line, nil
 		}
-		if scan = c.w - c.r; scan > chunkExcess {
+		scan = c.w - c.r
+		if scan > chunkExcess {
 			return nil, errChunk
 		}
 		if err := x.reading(); err != nil {

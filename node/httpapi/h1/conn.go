@@ -188,7 +188,8 @@ func (c *conn) idle() bool { return c.enter(phaseIdle, c.s.cfg.IdleTimeout) && !
 
 // resetBuffer resets the empty buffer and releases it if it was enlarged.
 func (c *conn) resetBuffer() {
-	if c.r, c.w = 0, 0; len(c.buf) > bufferSize {
+	c.r, c.w = 0, 0
+	if len(c.buf) > bufferSize {
 		c.buf = c.small[:]
 		c.releaseBuffer()
 	}
@@ -223,7 +224,8 @@ func (c *conn) fill() error {
 		to := c.buf
 		if c.r == 0 { // callers limit the growth
 			var err error
-			if to, err = c.grow(); err != nil {
+			to, err = c.grow()
+			if err != nil {
 				return err
 			}
 		}
@@ -302,7 +304,8 @@ func (c *conn) write(body []byte, taken func(int)) (ok bool) {
 		}
 		body = body[len(part):]
 	}
-	if c.out = c.out[:0]; cap(c.out) > maxPending {
+	c.out = c.out[:0]
+	if cap(c.out) > maxPending {
 		c.out = nil
 	}
 	return err == nil

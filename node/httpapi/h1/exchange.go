@@ -38,7 +38,9 @@ func (x *Exchange) begin(b []byte) {
 		x.names = append(x.names, x.c.s.names.wanted[i])
 		x.values = append(x.values, x.cut(x.head.known[i]))
 	}
-	x.left, x.chunk, x.excess = x.head.length, chunkNone, 0
+	x.left = x.head.length
+	x.chunk = chunkNone
+	x.excess = 0
 	if x.head.chunked {
 		x.left, x.chunk = 0, chunkSize
 	}
@@ -135,7 +137,8 @@ func (x *Exchange) End(b, body []byte, taken func(n int)) {
 	case len(body) <= MaxCopy:
 		c.out = append(b, body...)
 	default:
-		if c.out = b; !c.write(body, taken) {
+		c.out = b
+		if !c.write(body, taken) {
 			x.keep = false
 		}
 	}
@@ -205,7 +208,8 @@ func (x *Exchange) readSome(p []byte) (n int, err error) {
 	} else {
 		n, err = c.nc.Read(p)
 	}
-	if x.left -= int64(n); n > 0 {
+	x.left -= int64(n)
+	if n > 0 {
 		return n, nil
 	}
 	return 0, unexpected(err)

@@ -12,8 +12,9 @@
 //  3. Every phase in which the node waits for the client has a timeout. One ticker enforces them all, so a request sets
 //     no timer and no socket deadline.
 //
-// net/http alone would be simpler, but its header maps, timers and goroutine for each request cost more than the rest
-// of a GET. Replacing it altogether would mean owning all of HTTP's rare cases.
+// net/http alone would be simpler, but it spends header maps, timers and a goroutine on each request
+// (BenchmarkServerCPU in node/httpapi compares the two). Replacing it altogether
+// would mean owning all of HTTP's rare cases.
 package h1
 
 import (
@@ -36,7 +37,7 @@ type Config struct {
 	Takes func(*Exchange) bool
 	// Serve answers a request by calling Begin and End once. The exchange is valid until it returns.
 	Serve func(*Exchange)
-	// Other serves all other requests, with its own limits and timeouts.
+	// Other serves all other requests, with its own limits and timeouts. Its hooks and contexts are replaced.
 	Other *http.Server
 	// Refusal returns the complete response, including the Connection header, for a request that is refused before it
 	// reaches a handler. reason is the status line's text. If nil, refusals are plain text, as in net/http.

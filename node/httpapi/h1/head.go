@@ -84,7 +84,8 @@ var isToken, isValue, isTarget, isHost [256]bool
 
 func init() {
 	for c := range 256 {
-		alnum := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
+		letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+		alnum := letter || c >= '0' && c <= '9'
 		isToken[c] = alnum || c < 0x80 && bytes.IndexByte([]byte("!#$%&'*+-.^_`|~"), byte(c)) >= 0
 		isValue[c] = c >= 0x20 && c != 0x7f || c == '\t'
 		isTarget[c] = c > 0x20 && c < 0x7f && c != '#'
@@ -178,7 +179,8 @@ func (h *head) parseLoose(b []byte, names *names) ([]byte, verdict) {
 		// Unfolding may have made either field a part of the line before it.
 		lower := bytes.ToLower(b)
 		named := bytes.Contains(lower, []byte(frameNames[frameLength])) || bytes.Contains(lower, []byte(frameNames[frameCoding]))
-		if h.hasLength || h.hasCoding || named && v <= unusual {
+		mayHideFraming := named && v <= unusual
+		if h.hasLength || h.hasCoding || mayHideFraming {
 			v = max(v, unevenLines)
 		}
 	}
@@ -221,15 +223,19 @@ func (h *head) line(b []byte) verdict {
 		case c == '?':
 			inQuery = true
 			h.path.to, h.query = i, span{i + 1, last}
-		case c == '%' && (i+2 >= last || !isHex(b[i+1]) || !isHex(b[i+2])):
+		case c == '%' && !isEscape(b[i:last]):
 			return unusual
 		}
 	}
 	return plain
 }
 
+// isEscape reports whether two hexadecimal digits follow the percent sign with which b begins.
+func isEscape(b []byte) bool { return len(b) > 2 && isHex(b[1]) && isHex(b[2]) }
+
 func isHex(c byte) bool {
-	return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
+	letter := c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
+	return letter || c >= '0' && c <= '9'
 }
 
 // fieldAt parses the header line at b[at:]. The line is always terminated, since a head ends with an empty
@@ -268,7 +274,8 @@ func (h *head) frame(id int, b []byte, at span) verdict {
 		for _, c := range value {
 			ok = ok && isHost[c]
 		}
-		if h.hasHost = true; ok {
+		h.hasHost = true
+		if ok {
 			return plain
 		}
 	case frameLength:
@@ -291,7 +298,8 @@ func (h *head) frame(id int, b []byte, at span) verdict {
 		h.connection(value)
 		return plain
 	case frameExpect:
-		if h.expects = fold(value, "100-continue"); h.expects {
+		h.expects = fold(value, "100-continue")
+		if h.expects {
 			return plain
 		}
 	}

@@ -18,7 +18,8 @@ var testNames = newNames([]string{"X-One", "X-Two", "Content-Type"})
 func parseText(in string) (h head, text []byte, v verdict) {
 	size, _ := endOfHead([]byte(in), 0)
 	text = []byte(in[:size])
-	if v = h.parse(text, testNames); v == malformed {
+	v = h.parse(text, testNames)
+	if v == malformed {
 		text, v = h.parseLoose(text, testNames)
 	}
 	return h, text, v
@@ -89,9 +90,11 @@ func TestParseHead(t *testing.T) {
 
 // A length and a coding together are refused whatever else the head is.
 func TestLengthAndCodingInAllForms(t *testing.T) {
-	for _, line := range []string{"GET / HTTP/1.1", "PUT /fast HTTP/1.1", "OPTIONS * HTTP/1.1", "PUT http://n/fast HTTP/1.1", "PUT /fast HTTP/1.0", "PUT /%zz HTTP/1.1", "CONNECT n:1 HTTP/1.1",
+	for _, line := range []string{"GET / HTTP/1.1", "PUT /fast HTTP/1.1", "OPTIONS * HTTP/1.1",
+		"PUT http://n/fast HTTP/1.1", "PUT /fast HTTP/1.0", "PUT /%zz HTTP/1.1", "CONNECT n:1 HTTP/1.1",
 		"PRI * HTTP/2.0", "put /fast HTTP/1.1", "PUT /fast HTTP/1.2"} {
-		for _, extra := range []string{"", "Host: m\n", "Connection: keep-alive\n", "Expect: 100-continue\n", "Expect: soon\n", "X: a\n b\n", "Content-Length: 3\n", "Transfer-Encoding: gzip\n"} {
+		for _, extra := range []string{"", "Host: m\n", "Connection: keep-alive\n", "Expect: 100-continue\n",
+			"Expect: soon\n", "X: a\n b\n", "Content-Length: 3\n", "Transfer-Encoding: gzip\n"} {
 			for _, end := range []string{"\r\n", "\n"} {
 				in := strings.ReplaceAll(line+"\nHost: n\n"+extra+"Content-Length: 3\nTransfer-Encoding: chunked\n\n", "\n", end)
 				if _, _, v := parseText(in); v <= unusual || refusals[v].status != http.StatusBadRequest {
@@ -103,7 +106,19 @@ func TestLengthAndCodingInAllForms(t *testing.T) {
 }
 
 func TestChunkLength(t *testing.T) {
-	for in, want := range map[string]int64{"0": 0, "a": 10, "FF": 255, "0010;x=\"y\"": 16, "": -1, " 1": -1, "1 ": -1, "+1": -1, "0x1": -1, "123456789": -1, ";": -1} {
+	for in, want := range map[string]int64{
+		"0":            0,
+		"a":            10,
+		"FF":           255,
+		"0010;x=\"y\"": 16,
+		"":             -1,
+		" 1":           -1,
+		"1 ":           -1,
+		"+1":           -1,
+		"0x1":          -1,
+		"123456789":    -1,
+		";":            -1,
+	} {
 		n, ok := chunkLength([]byte(in))
 		if !ok {
 			n = -1
@@ -157,11 +172,14 @@ func FuzzHead(f *testing.F) {
 			t.Errorf("%q: method %d, host %v", in, h.method, h.host)
 		}
 		if (req.Header.Get("Expect") != "") != h.expects || req.ProtoAtLeast(1, 1) == h.old {
-			t.Errorf("%q: %+v", in, h)
+			t.Errorf("%q: unexpected head %+v", in, h)
 		}
 		for i, name := range testNames.wanted {
 			got := req.Header[name]
-			if given := h.seen&(1<<i) != 0; given != (len(got) == 1) || given && strings.Join(strings.Fields(got[0]), " ") != strings.Join(strings.Fields(string(text[h.known[i].from:h.known[i].to])), " ") {
+			if given := h.seen&(1<<i) != 0; given != (len(got) == 1) ||
+				given &&
+					strings.Join(strings.Fields(got[0]),
+						" ") != strings.Join(strings.Fields(string(text[h.known[i].from:h.known[i].to])), " ") {
 				t.Errorf("%q: %s is %q", in, name, got)
 			}
 		}

@@ -1,6 +1,7 @@
 package h1
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -136,7 +137,8 @@ func (l *lent) wait() error {
 	if c.r == c.w {
 		c.r, c.w = 0, 0
 		n, err := l.Conn.Read(c.buf)
-		if c.w = n; n == 0 {
+		c.w = n
+		if n == 0 {
 			return err
 		}
 	}
@@ -158,7 +160,7 @@ func (l *lent) SetReadDeadline(t time.Time) error {
 }
 
 func (l *lent) SetDeadline(t time.Time) error {
-	return firstError(l.SetReadDeadline(t), l.SetWriteDeadline(t))
+	return cmp.Or(l.SetReadDeadline(t), l.SetWriteDeadline(t))
 }
 
 // CloseWrite is called by net/http before it lingers. An evicted connection is closed at once instead.
@@ -187,13 +189,6 @@ func (l *lent) Close() (err error) {
 	return err
 }
 
-func firstError(a, b error) error {
-	if a != nil {
-		return a
-	}
-	return b
-}
-
 type lentKey struct{}
 
 // ConnOf is like Exchange.Conn for the context of a request that Config.Other serves. It returns nil for any
@@ -205,30 +200,25 @@ func ConnOf(ctx context.Context) *gate.Conn {
 	return nil
 }
 
-// innerServer adds hooks to o that report when a request is answered and that send "Connection: close" if
+// innerServer sets the hooks of o that report when a request is answered and that send "Connection: close" if
 // the connection will not be reused.
 func innerServer(o *http.Server) *http.Server {
-	h, state, ctx := o.Handler, o.ConnState, o.ConnContext
+	handler := o.Handler
 	o.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l, ok := r.Context().Value(lentKey{}).(*lent); ok {
-			if l.handled = true; l.c.x.head.close {
+			l.handled = true
+			if l.c.x.head.close {
 				w.Header()["Connection"] = []string{"close"}
 			}
 		}
-		h.ServeHTTP(w, r)
+		handler.ServeHTTP(w, r)
 	})
 	o.ConnContext = func(parent context.Context, c net.Conn) context.Context {
-		if ctx != nil {
-			parent = ctx(parent, c)
-		}
 		return context.WithValue(parent, lentKey{}, c)
 	}
 	o.ConnState = func(c net.Conn, s http.ConnState) {
 		if l, ok := c.(*lent); ok && s == http.StateIdle {
 			l.idle.Store(true)
-		}
-		if state != nil {
-			state(c, s)
 		}
 	}
 	return o

@@ -155,7 +155,7 @@ func (c *client) ended() time.Duration {
 	c.t.Helper()
 	began := time.Now()
 	if b, err := io.ReadAll(c.in); err != nil || len(b) > 0 {
-		c.t.Fatalf("%q, %v", b, err)
+		c.t.Fatalf("unexpected result %q, error %v", b, err)
 	}
 	return time.Since(began)
 }
@@ -175,8 +175,11 @@ func TestBothPathsOnOneConnection(t *testing.T) {
 		defer r.close()
 		c := r.dial()
 		for range 3 {
-			c.send("PUT /fast/a?b=c HTTP/1.1\r\nhost: n\r\nx-TWO: \t2 \r\nContent-Length: 5\r\n\r\nhelloPOST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabc" +
-				fastGet + "PUT /fast HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n3;x=1\r\nabc\r\n002\r\nde\r\n0\r\nA: b\r\n\r\nGET /slow HTTP/1.1\r\nHost: n\r\n\r\n")
+			c.send("PUT /fast/a?b=c HTTP/1.1\r\nhost: n\r\nx-TWO: \t2 \r\nContent-Length: " +
+				"5\r\n\r\nhelloPOST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabc" +
+				fastGet +
+				"PUT /fast HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: " +
+				"chunked\r\n\r\n3;x=1\r\nabc\r\n002\r\nde\r\n0\r\nA: b\r\n\r\nGET /slow HTTP/1.1\r\nHost: n\r\n\r\n")
 			c.want(`PUT /fast/a?b=c [] [2] "hello"`)
 			c.want(`other /slow "abc" <nil>`)
 			c.want(fastAnswer)
@@ -195,15 +198,19 @@ func TestOddRequestsKeepTheirConnection(t *testing.T) {
 		"GET /fast HTTP/1.0\r\n" + keep + "\r\n":                         fastAnswer,
 		"PUT /fast HTTP/1.0\r\n" + keep + "Content-Length: 3\r\n\r\nabc": `PUT /fast? [] [] "abc"`,
 		"GET /slow HTTP/1.0\r\n" + keep + "\r\n":                         `other /slow "" <nil>`,
-		"GET /fast HTTP/1.1\r\nHost: n\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAEAAEAA\r\n\r\n":   fastAnswer,
-		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n3;a=b\r\nabc\r\n0002\r\nde\r\n0\r\nA: b\r\n\r\n":        `other /slow "abcde" <nil>`,
-		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n":                                              `other /slow "" <nil>`,
-		"POST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nContent-Length: 3\r\n\r\nabc":                                        `other /slow "abc" <nil>`,
-		"POST /slow HTTP/1.1\nHost: n\nContent-Length: 3\n\nabc":                                                                     `other /slow "abc" <nil>`,
-		"PUT http://n/fast HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabc":                                                      `other http://n/fast "abc" <nil>`,
-		"OPTIONS * HTTP/1.1\r\nHost: n\r\n\r\n":                                                                                      "",
-		"POST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 9000\r\n\r\n" + strings.Repeat("x", 9000):                                 fmt.Sprintf("other /slow %q <nil>", strings.Repeat("x", 9000)),
-		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n2328\r\n" + strings.Repeat("x", 9000) + "\r\n0\r\n\r\n": fmt.Sprintf("other /slow %q <nil>", strings.Repeat("x", 9000)),
+		"GET /fast HTTP/1.1\r\nHost: n\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: " +
+			"AAEAAEAA\r\n\r\n": fastAnswer,
+		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: " +
+			"chunked\r\n\r\n3;a=b\r\nabc\r\n0002\r\nde\r\n0\r\nA: b\r\n\r\n": `other /slow "abcde" <nil>`,
+		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n":       `other /slow "" <nil>`,
+		"POST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nContent-Length: 3\r\n\r\nabc": `other /slow "abc" <nil>`,
+		"POST /slow HTTP/1.1\nHost: n\nContent-Length: 3\n\nabc":                              `other /slow "abc" <nil>`,
+		"PUT http://n/fast HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\n\r\nabc":               `other http://n/fast "abc" <nil>`,
+		"OPTIONS * HTTP/1.1\r\nHost: n\r\n\r\n":                                               "",
+		"POST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 9000\r\n\r\n" +
+			strings.Repeat("x", 9000): fmt.Sprintf("other /slow %q <nil>", strings.Repeat("x", 9000)),
+		"POST /slow HTTP/1.1\r\nHost: n\r\nTransfer-Encoding: chunked\r\n\r\n2328\r\n" + strings.Repeat("x", 9000) +
+			"\r\n0\r\n\r\n": fmt.Sprintf("other /slow %q <nil>", strings.Repeat("x", 9000)),
 	} {
 		bubble(t, func(t *testing.T) {
 			r := newRig(t)
@@ -211,8 +218,9 @@ func TestOddRequestsKeepTheirConnection(t *testing.T) {
 			c := r.dial()
 			for range 2 {
 				c.send(in + fastGet)
-				if res := c.want(want); res.Close || strings.Contains(in, keep) && (res.Proto != "HTTP/1.0" || res.Header.Get("Connection") != "keep-alive") {
-					t.Errorf("%.60q: %v", in, res)
+				if res := c.want(want); res.Close ||
+					strings.Contains(in, keep) && (res.Proto != "HTTP/1.0" || res.Header.Get("Connection") != "keep-alive") {
+					t.Errorf("%.60q: unexpected response %v", in, res)
 				}
 				c.want(fastAnswer)
 			}
@@ -266,7 +274,7 @@ func TestFramingInDoubt(t *testing.T) {
 			c := r.dial()
 			c.send(in + fastGet)
 			if res, _ := c.get(); res.StatusCode != http.StatusBadRequest || !res.Close {
-				t.Errorf("%q: %v", in, res)
+				t.Errorf("%q: unexpected response %v", in, res)
 			}
 			_ = c.Close()
 		})
@@ -280,13 +288,13 @@ func TestExpectContinue(t *testing.T) {
 		c := r.dial()
 		c.send("PUT /fast HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nExpect: 100-Continue\r\n\r\n")
 		if res, err := http.ReadResponse(c.in, nil); err != nil || res.StatusCode != 100 {
-			t.Fatalf("%v %v", res, err)
+			t.Fatalf("unexpected response %v, error %v", res, err)
 		}
 		c.send("abc")
 		c.want(`PUT /fast? [] [] "abc"`)
 		c.send("POST /slow HTTP/1.1\r\nHost: n\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n")
 		if res, err := http.ReadResponse(c.in, nil); err != nil || res.StatusCode != 100 {
-			t.Fatalf("%v %v", res, err)
+			t.Fatalf("unexpected response %v, error %v", res, err)
 		}
 		c.send("abc")
 		c.want(`other /slow "abc" <nil>`)
@@ -306,7 +314,8 @@ func TestUnreadBodies(t *testing.T) {
 			})
 			defer r.close()
 			conn := r.dial()
-			conn.send(fmt.Sprintf("PUT /fast HTTP/1.1\r\nHost: n\r\n%sContent-Length: %d\r\n\r\n%s", c.extra, c.size, strings.Repeat("x", c.size)+fastGet))
+			conn.send(fmt.Sprintf("PUT /fast HTTP/1.1\r\nHost: n\r\n%sContent-Length: %d\r\n\r\n%s",
+				c.extra, c.size, strings.Repeat("x", c.size)+fastGet))
 			if res := conn.want("no"); res.Close != c.close {
 				t.Errorf("%d bytes: close %v", c.size, res.Close)
 			}

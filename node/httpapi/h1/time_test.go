@@ -92,7 +92,7 @@ func TestSlowBody(t *testing.T) {
 			}
 			within(t, "body", time.Since(began), want)
 			if res.StatusCode != 400 || !res.Close {
-				t.Errorf("%v", res)
+				t.Errorf("unexpected response %v", res)
 			}
 			_ = c.Close()
 		})
@@ -181,7 +181,9 @@ func TestShutdown(t *testing.T) {
 			<-release
 			_, _ = io.WriteString(w, "other")
 		}
-		unused, fast, slow := r.dial(), r.dial(), r.dial()
+		unused := r.dial()
+		fast := r.dial()
+		slow := r.dial()
 		fast.send(fastGet)
 		slow.send("GET /slow HTTP/1.1\r\nHost: n\r\n\r\n")
 		synctest.Wait()
@@ -317,7 +319,7 @@ func TestHalfHeadsGiveWay(t *testing.T) {
 				synctest.Wait()
 			}
 			if s := heads.Stats(); s.Used == 0 || s.Used > s.Limit {
-				t.Errorf("%+v", s)
+				t.Errorf("unexpected result %+v", s)
 			}
 			time.Sleep(2 * time.Second)
 			c := r.dial()

@@ -16,5 +16,5 @@
 //  3. A response for one key needs neither JSON nor reflection, and on the fast path no header map.
 //
 // A chain of http.Handlers would be the usual design. The fast path would then need an http.Request for each call,
-// and building one is most of what it saves.
+// and exists to avoid building one.
 package web
