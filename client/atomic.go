@@ -33,7 +33,13 @@ func (b *Bucket) Atomic(ctx context.Context, ops []Operation, opts ...WriteOptio
 	}
 	out := make([]Result, len(ops))
 	for i, r := range results {
-		out[i] = Result{ETag: ETag(r.ETag), Created: r.Status == 201, Receipt: parseReceipt(r.Receipt), Node: k.resp.ServedBy, Attempts: k.attempts}
+		out[i] = Result{
+			ETag:     ETag(r.ETag),
+			Created:  r.Status == 201,
+			Receipt:  parseReceipt(r.Receipt),
+			Node:     k.resp.ServedBy,
+			Attempts: k.attempts,
+		}
 	}
 	return out, nil
 }

@@ -38,8 +38,9 @@ func TestAtomicIsAllOrNothing(t *testing.T) {
 	ctx, b := t.Context(), taggedBucket(t, realClient(t))
 	keys := []string{"{t}a", "b{t}\xff", "{t}c"}
 	first, err := b.Atomic(ctx, []Operation{{Key: keys[0], Data: []byte("1"), IfAbsent: true}, {Key: keys[1], Data: []byte("2")}})
-	if err != nil || !first[0].Created || first[1].Created || first[0].ETag == "" || first[0].ETag != first[1].ETag || first[0].Receipt.Acks < 2 {
-		t.Fatalf("%+v %v", first, err)
+	if err != nil || !first[0].Created || first[1].Created || first[0].ETag == "" || first[0].ETag != first[1].ETag ||
+		first[0].Receipt.Acks < 2 {
+		t.Fatalf("the first batch gave %+v, %v", first, err)
 	}
 	holds(t, b, "1,2,", keys...)
 
@@ -49,12 +50,17 @@ func TestAtomicIsAllOrNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ops := []Operation{{Key: keys[0], Delete: true, IfMatch: old}, {Key: keys[2], Data: []byte("4")}, {Key: keys[1], Check: true, IfMatch: old}}
+	ops := []Operation{
+		{Key: keys[0], Delete: true, IfMatch: old},
+		{Key: keys[2], Data: []byte("4")},
+		{Key: keys[1], Check: true, IfMatch: old},
+	}
 	refused := IdempotencyKey(NewIdempotencyKey())
 	for range 2 { // the second answer comes from the completion record
 		_, err = b.Atomic(ctx, ops, refused)
-		if f := fault(t, err); !errors.Is(err, ErrPreconditionFailed) || f.Operation != 2 || f.ETag != newer.ETag || f.Outcome != NotApplied {
-			t.Fatalf("%+v", f)
+		if f := fault(t, err); !errors.Is(err, ErrPreconditionFailed) || f.Operation != 2 || f.ETag != newer.ETag ||
+			f.Outcome != NotApplied {
+			t.Fatalf("the failed condition is reported as %+v", f)
 		}
 	}
 	holds(t, b, "1,3,", keys...)
@@ -133,7 +139,7 @@ func TestTagsPlaceKeys(t *testing.T) {
 	for _, tags := range []bool{true, false} {
 		b := bucketOf(t, c, BucketConfig{Mode: "strong", Tags: tags})
 		if cfg, err := c.Buckets().Get(ctx, b.name); err != nil || cfg.Tags != tags {
-			t.Fatalf("%+v %v", cfg, err)
+			t.Fatalf("the bucket reads back as %+v, %v", cfg, err)
 		}
 		if err := c.Ready(ctx); err != nil {
 			t.Fatal(err)
@@ -164,7 +170,11 @@ func TestTagsPlaceKeys(t *testing.T) {
 
 func TestAtomicPutsTakeATTL(t *testing.T) {
 	ctx, b := t.Context(), bucketOf(t, realClient(t), BucketConfig{Mode: "strong", Tags: true, TTL: 10 * time.Hour})
-	if _, err := b.Atomic(ctx, []Operation{{Key: "{t}own", TTL: time.Hour}, {Key: "{t}default"}, {Key: "{t}never", TTL: Forever}}); err != nil {
+	if _, err := b.Atomic(ctx, []Operation{
+		{Key: "{t}own", TTL: time.Hour},
+		{Key: "{t}default"},
+		{Key: "{t}never", TTL: Forever},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	values, err := b.GetAtomic(ctx, "{t}own", "{t}default", "{t}never")

@@ -81,8 +81,20 @@ func (b *Bucket) read(ctx context.Context, k *call, opts []GetOption) (*Value, e
 
 // read converts the response to a Value.
 func (p *response) read() *Value {
-	return &Value{Data: p.Value, ContentType: p.ContentType, Size: int64(p.Size), Count: max(int(p.Siblings), 1),
-		Context: Context(p.Context), ETag: p.etag, Receipt: receiptOf(p.Receipt), Node: p.ServedBy, Level: p.levelName(), Stale: p.Strong.Stale, Applied: p.Strong.Applied, TTL: p.Strong.TTL}
+	return &Value{
+		Data:        p.Value,
+		ContentType: p.ContentType,
+		Size:        int64(p.Size),
+		Count:       max(int(p.Siblings), 1),
+		Context:     Context(p.Context),
+		ETag:        p.etag,
+		Receipt:     receiptOf(p.Receipt),
+		Node:        p.ServedBy,
+		Level:       p.levelName(),
+		Stale:       p.Strong.Stale,
+		Applied:     p.Strong.Applied,
+		TTL:         p.Strong.TTL,
+	}
 }
 
 // absent converts the response for a key that has no value.
@@ -124,7 +136,14 @@ func (b *Bucket) write(ctx context.Context, k *call) (*Result, error) {
 	if b.session != nil && p.Context != "" {
 		b.session.saw(b.name, string(k.req.Key), Context(p.Context))
 	}
-	return &Result{Context: Context(p.Context), ETag: p.etag, Receipt: receiptOf(p.Receipt), Node: p.ServedBy, Created: p.Status == 201, Attempts: k.attempts}, nil
+	return &Result{
+		Context:  Context(p.Context),
+		ETag:     p.etag,
+		Receipt:  receiptOf(p.Receipt),
+		Node:     p.ServedBy,
+		Created:  p.Status == 201,
+		Attempts: k.attempts,
+	}, nil
 }
 
 // ensureIdempotencyKey generates a key unless the caller supplied one or opted out.

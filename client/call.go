@@ -66,7 +66,8 @@ func (c *Client) run(ctx context.Context, k *call) *Error {
 		return c.failOver(ctx, k)
 	}
 	var has bool
-	if k.deadline, has = ctx.Deadline(); !has {
+	k.deadline, has = ctx.Deadline()
+	if !has {
 		k.deadline = time.Now().Add(c.timeout())
 		if k.req.Op == protocol.OpChange {
 			k.deadline = time.Now().Add(max(c.timeout(), c.trips.longest().Stretch(adminTimeout, adminTrips)))
@@ -126,7 +127,9 @@ func (c *Client) interrupted(ctx context.Context, k *call) *Error {
 
 // end adds the details of the whole call to f.
 func (c *Client) end(k *call, f *Error) *Error {
-	f.Op, f.Bucket, f.Attempts = k.req.Op.String(), k.req.Bucket, k.attempts
+	f.Op = k.req.Op.String()
+	f.Bucket = k.req.Bucket
+	f.Attempts = k.attempts
 	f.describe = c.cfg.Describe
 	switch {
 	case !k.req.Op.Writes():
@@ -261,10 +264,14 @@ func (c *Client) noResponse(ctx, reqCtx context.Context, k *call, n *node, took 
 	}
 	switch {
 	case c.ctx.Err() != nil:
-		f.Code, f.Err, f.Retryable = codeClosed, ErrClosed, false
+		f.Code = codeClosed
+		f.Err = ErrClosed
+		f.Retryable = false
 		return f
 	case errors.Is(reqCtx.Err(), context.Canceled): // by the caller or by a winning hedge
-		f.Code, f.Err, f.Retryable = codeCanceled, context.Canceled, false
+		f.Code = codeCanceled
+		f.Err = context.Canceled
+		f.Retryable = false
 		return f
 	case !time.Now().Before(k.deadline) || ctx.Err() != nil: // the whole call timed out, not just this attempt
 		f.Code, f.Err = codeTimeout, context.DeadlineExceeded

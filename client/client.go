@@ -229,7 +229,7 @@ func parseEndpoint(e string) (t target, err error) {
 		text = "http://" + e
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" || u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.User != nil {
+	if err != nil || !isOrigin(u) {
 		return t, fmt.Errorf("quorate: the endpoint %q is not http://host:port", e)
 	}
 	t.tls, t.addr = u.Scheme == "https", u.Host
@@ -242,6 +242,13 @@ func parseEndpoint(e string) (t target, err error) {
 	}
 	t.base = u.Scheme + "://" + t.addr
 	return t, nil
+}
+
+// isOrigin reports whether u has an HTTP scheme and a host, and nothing else.
+func isOrigin(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasPath := u.Path != "" && u.Path != "/"
+	return isHTTP && u.Host != "" && !hasPath && u.RawQuery == "" && u.User == nil
 }
 
 // enter registers a goroutine for Close to wait for, which must then call wg.Done. It returns false if the

@@ -16,9 +16,21 @@ const (
 )
 
 // impliedCodes are the codes assumed for their statuses. All of them mean that nothing was applied.
-var impliedCodes = []protocol.Code{protocol.InvalidArgument, protocol.Unauthenticated, protocol.PermissionDenied, protocol.NotFound, protocol.MethodNotAllowed,
-	protocol.PreconditionFailed, protocol.ValueTooLarge, protocol.KeyTooLong, protocol.UnsupportedMedia, protocol.NotOwner, protocol.NotSupported,
-	protocol.RateLimited, protocol.InsufficientStorage}
+var impliedCodes = []protocol.Code{
+	protocol.InvalidArgument,
+	protocol.Unauthenticated,
+	protocol.PermissionDenied,
+	protocol.NotFound,
+	protocol.MethodNotAllowed,
+	protocol.PreconditionFailed,
+	protocol.ValueTooLarge,
+	protocol.KeyTooLong,
+	protocol.UnsupportedMedia,
+	protocol.NotOwner,
+	protocol.NotSupported,
+	protocol.RateLimited,
+	protocol.InsufficientStorage,
+}
 
 // faultOf returns the error for an HTTP status that comes without a problem document, as in a response to
 // HEAD or from a proxy.

@@ -29,7 +29,7 @@ func TestEventualCounter(t *testing.T) {
 	once := IdempotencyKey(fmt.Sprintf("%d-a", time.Now().UnixMilli()))
 	for range 4 {
 		if n, err := b.Increment(ctx, "n", 5, once); err != nil || n.Value != 5 {
-			t.Fatalf("%+v %v", n, err)
+			t.Fatalf("a repeated increment gave %+v, %v; want 5", n, err)
 		}
 	}
 	seen := counterIs(ctx, t, b, "n", 5)
@@ -76,7 +76,7 @@ func TestStripedCounter(t *testing.T) {
 				rows = append(rows, row.Key+"="+string(row.Data))
 			}
 			if fmt.Sprint(rows) != "[n=1112]" {
-				return fmt.Errorf("%q", rows)
+				return fmt.Errorf("the listing has %q, want n=1112", rows)
 			}
 			return nil
 		})

@@ -35,7 +35,8 @@ func (c *Client) openTrust() (err error) {
 	case c.cfg.TLS != nil:
 		return errors.New("quorate: Trust and TLS are mutually exclusive")
 	}
-	if c.cfg.creds.dir, err = trust.Open(c.cfg.Trust); err != nil {
+	c.cfg.creds.dir, err = trust.Open(c.cfg.Trust)
+	if err != nil {
 		return fmt.Errorf("quorate: Trust: %w", err)
 	}
 	c.cfg.TLS = c.cfg.creds.dir.ClientConfig()

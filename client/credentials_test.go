@@ -43,7 +43,8 @@ func startSecured(t *testing.T) *secured {
 	s.Cluster = orFatal(testcluster.Start(2, func(c *quorate.Config) { c.Trust = s.issue(trust.Node, c.Name) }))
 	t.Cleanup(func() { _ = s.Stop() })
 	s.admin = s.client(Config{Trust: s.issue(trust.Admin, "admin")})
-	if err := os.WriteFile(filepath.Join(s.only, trust.CAFile), orFatal(os.ReadFile(filepath.Join(s.ca.Dir("admin"), trust.CAFile))), 0o600); err != nil {
+	err := os.WriteFile(filepath.Join(s.only, trust.CAFile), orFatal(os.ReadFile(filepath.Join(s.ca.Dir("admin"), trust.CAFile))), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -167,9 +168,13 @@ func (s *secured) strangersOnFrames(t *testing.T) {
 	revoked := s.token("gone", `"allow":["admin"]`)
 	s.revoke("gone")
 	for name, c := range map[string][2]string{
-		"plain": {}, "no credentials": {s.only}, "an unknown token": {s.only, protocol.NewSecret([32]byte{})}, "a revoked token": {s.only, revoked},
-		"an expired token":     {s.only, s.expired()},
-		"a node's certificate": {s.ca.Dir("n1")}, "a certificate without a token": {s.issue(trust.Client, "nobody")},
+		"plain":                         {},
+		"no credentials":                {s.only},
+		"an unknown token":              {s.only, protocol.NewSecret([32]byte{})},
+		"a revoked token":               {s.only, revoked},
+		"an expired token":              {s.only, s.expired()},
+		"a node's certificate":          {s.ca.Dir("n1")},
+		"a certificate without a token": {s.issue(trust.Client, "nobody")},
 	} {
 		_, err := s.dial(c[0], c[1])
 		if no, ok := errors.AsType[*protocol.RefusedError](err); !ok || no.Code != protocol.RefusedToken || no.Node != "" {
@@ -185,8 +190,15 @@ func (s *secured) expired() string {
 }
 
 // framesVerbs holds every operation of frames and its verb.
-var framesVerbs = map[protocol.Op]string{protocol.OpGet: "read", protocol.OpHead: "read", protocol.OpPut: "write", protocol.OpDelete: "write",
-	protocol.OpIncrement: "read,write", protocol.OpExpire: "write", protocol.OpRing: ""}
+var framesVerbs = map[protocol.Op]string{
+	protocol.OpGet:       "read",
+	protocol.OpHead:      "read",
+	protocol.OpPut:       "write",
+	protocol.OpDelete:    "write",
+	protocol.OpIncrement: "read,write",
+	protocol.OpExpire:    "write",
+	protocol.OpRing:      "",
+}
 
 func framesStatus(t *testing.T, c *FramesConn, op protocol.Op, bucket, key string) int {
 	q := protocol.Request{Op: op}
@@ -247,7 +259,9 @@ func (s *secured) limitsOnFrames(t *testing.T) {
 	if _, err := s.dial(s.only, secret); err == nil || !strings.Contains(err.Error(), "limit of connections") {
 		t.Errorf("a second connection: %v", err)
 	}
-	if first, second := framesStatus(t, c, protocol.OpGet, "default", "none"), framesStatus(t, c, protocol.OpGet, "default", "none"); first != 404 || second != 429 {
+	first := framesStatus(t, c, protocol.OpGet, "default", "none")
+	second := framesStatus(t, c, protocol.OpGet, "default", "none")
+	if first != 404 || second != 429 {
 		t.Errorf("statuses %d and %d", first, second)
 	}
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -173,7 +174,7 @@ func (e *Error) Is(target error) bool {
 	case ErrBucketNotFound:
 		return e.Code == protocol.BucketNotFound.String()
 	case ErrInvalid:
-		return e.Status == 400 || e.Status == 405 || e.Status >= 413 && e.Status <= 415 || e.Status == 422
+		return slices.Contains([]int{400, 405, 413, 414, 415, 422}, e.Status)
 	case ErrUnauthenticated:
 		return e.Status == 401
 	case ErrPermissionDenied:

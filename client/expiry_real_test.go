@@ -24,7 +24,8 @@ func TestTTLInAStrongBucket(t *testing.T) {
 	hours("k", 5)
 	renewed := must(b.Expire(ctx, "k", 2*time.Hour, IfMatch(first.ETag)))
 	hours("k", 2)
-	if v := must(b.Get(ctx, "k")); string(v.Data) != "v" || v.ContentType != "text/plain" || v.ETag != renewed.ETag || v.ETag == first.ETag {
+	if v := must(b.Get(ctx, "k")); string(v.Data) != "v" || v.ContentType != "text/plain" || v.ETag != renewed.ETag ||
+		v.ETag == first.ETag {
 		t.Errorf("after the renewal: %+v", v)
 	}
 	if _, err := b.Expire(ctx, "k", time.Hour, IfMatch(first.ETag)); !errors.Is(err, ErrPreconditionFailed) {
@@ -47,7 +48,7 @@ func TestTTLInAStrongBucket(t *testing.T) {
 	must(b.Expire(ctx, "k", time.Millisecond))
 	until(t, "the sweep has removed the key", func() error { // a stale read expires nothing
 		if v, err := b.Get(ctx, "k", Consistency(Stale)); !errors.Is(err, ErrNotFound) {
-			return fmt.Errorf("%+v, %v", v, err)
+			return fmt.Errorf("a stale read still finds %+v, %v", v, err)
 		}
 		return nil
 	})

@@ -143,7 +143,9 @@ func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (
 			return nil, ctx.Err()
 		}
 		t.mu.Lock()
-		c, err, bearer := l.conn, l.err, l.bearer
+		c := l.conn
+		err := l.err
+		bearer := l.bearer
 		t.mu.Unlock()
 		if bearer != t.cfg.creds.bearer() {
 			continue // the token was replaced during the dial
@@ -162,7 +164,8 @@ func (t *framesTransport) connect(ctx context.Context, to *target, force bool) (
 func (t *framesTransport) redial(to *target, l *framesLink) {
 	ctx, cancel := context.WithTimeout(t.ctx, openTimeout)
 	dial := t.dial
-	if dial.Bearer = t.cfg.creds.bearer(); to.tls {
+	dial.Bearer = t.cfg.creds.bearer()
+	if to.tls {
 		dial.TLS = tlsConfig(t.cfg.TLS, to.frames)
 		dial.TLS.NextProtos = nil
 	}
@@ -174,7 +177,9 @@ func (t *framesTransport) redial(to *target, l *framesLink) {
 		err = ErrClosed
 	}
 	old := l.conn
-	l.conn, l.err, l.bearer = c, err, dial.Bearer
+	l.conn = c
+	l.err = err
+	l.bearer = dial.Bearer
 	if err == nil {
 		l.backoff = 0
 	} else {

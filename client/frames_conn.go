@@ -300,7 +300,8 @@ func (c *FramesConn) write() {
 			}
 			rest = rest[len(piece):]
 		}
-		if spare = out[:0]; cap(out) > keepBytes {
+		spare = out[:0]
+		if cap(out) > keepBytes {
 			spare = nil
 		}
 		c.mu.Lock()

@@ -22,10 +22,18 @@ func TestOverFrames(t *testing.T) {
 		name string
 		run  func(*testing.T)
 	}{
-		{"RoundTrip", TestRoundTrip}, {"AnyKey", TestAnyKey}, {"Siblings", TestSiblings}, {"Session", TestSession}, {"ManyAtOnce", TestManyAtOnce},
-		{"Strong", TestStrong}, {"StrongRepeats", TestStrongRepeats}, {"StrongRaces", TestStrongRaces},
-		{"SiblingsAreErrors", TestNoReadPassesSiblingsOffAsAValue}, {"Updates", TestConcurrentUpdatesAreAllKept},
-		{"EventualCounter", TestEventualCounter}, {"StripedCounter", TestStripedCounter},
+		{"RoundTrip", TestRoundTrip},
+		{"AnyKey", TestAnyKey},
+		{"Siblings", TestSiblings},
+		{"Session", TestSession},
+		{"ManyAtOnce", TestManyAtOnce},
+		{"Strong", TestStrong},
+		{"StrongRepeats", TestStrongRepeats},
+		{"StrongRaces", TestStrongRaces},
+		{"SiblingsAreErrors", TestNoReadPassesSiblingsOffAsAValue},
+		{"Updates", TestConcurrentUpdatesAreAllKept},
+		{"EventualCounter", TestEventualCounter},
+		{"StripedCounter", TestStripedCounter},
 	} {
 		t.Run(x.name, x.run)
 	}

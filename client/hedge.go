@@ -52,6 +52,11 @@ func (c *Client) hedgeAfter(k *call, share time.Duration) time.Duration {
 // hedgedRead is a read that may go to two nodes. The first usable response wins, and the other request is
 // canceled.
 type hedgedRead struct {
+	call        *call
+	first       *node
+	cancelFirst context.CancelFunc
+	req         protocol.Request // of the second request; a copy, because the first one modifies the call's
+
 	mu     sync.Mutex
 	over   bool               // the first request has returned
 	cancel context.CancelFunc // cancels the second request; nil until it is sent
@@ -60,59 +65,58 @@ type hedgedRead struct {
 	resp   response
 }
 
-// hedged is like send, but asks a second node if the first has not responded after wait. cancel1 cancels
+// hedged is like send, but asks a second node if the first has not responded after wait. cancelFirst cancels
 // reqCtx, the first request's context.
-func (c *Client) hedged(ctx, reqCtx context.Context, cancel1 context.CancelFunc, k *call, n *node, share, wait time.Duration) *Error {
-	d := &hedgedRead{second: make(chan *Error, 1)}
-	q := k.req // copied, because the first request modifies k.req
+func (c *Client) hedged(ctx, reqCtx context.Context, cancelFirst context.CancelFunc, k *call, n *node, share, wait time.Duration) *Error {
+	d := &hedgedRead{call: k, first: n, cancelFirst: cancelFirst, req: k.req, second: make(chan *Error, 1)}
 	timer := time.AfterFunc(wait, func() {
 		if c.enter() {
 			defer c.wg.Done()
-			c.sendHedge(ctx, d, k, n, &q, share-wait, cancel1)
+			c.sendHedge(ctx, d, share-wait)
 		}
 	})
 	f := c.send(ctx, reqCtx, k, n, &k.req, &k.resp, true)
 	timer.Stop()
 	d.mu.Lock()
 	d.over = true
-	cancel2 := d.cancel
+	cancelSecond := d.cancel
 	d.mu.Unlock()
-	if cancel2 == nil {
+	if cancelSecond == nil {
 		return f
 	}
-	if f == nil || !f.Retryable && f.Code != codeCanceled {
-		time.AfterFunc(c.trips.longest().Stretch(hedgeGrace, 4), cancel2)
+	if endsHedgedRead(f) {
+		time.AfterFunc(c.trips.longest().Stretch(hedgeGrace, 4), cancelSecond)
 		c.adjustHedgeFactor(false)
 		return f // the first request wins
 	}
-	defer cancel2()
-	var f2 *Error
+	defer cancelSecond()
+	var second *Error
 	select {
-	case f2 = <-d.second:
+	case second = <-d.second:
 	case <-ctx.Done():
 		return f
 	}
 	k.try(d.node)
-	if f2 == nil {
+	if second == nil {
 		c.stats.hedgeWins.Add(1)
 		c.adjustHedgeFactor(true)
 		k.resp = d.resp
 		return nil
 	}
-	if ctx.Err() == nil && f.Code == codeCanceled || !f2.Retryable {
-		return f2
+	if ctx.Err() == nil && f.Code == codeCanceled || !second.Retryable {
+		return second
 	}
 	return f
 }
 
 // sendHedge sends the second request of a hedged read.
-func (c *Client) sendHedge(ctx context.Context, d *hedgedRead, k *call, first *node, q *protocol.Request, share time.Duration, cancel1 context.CancelFunc) {
+func (c *Client) sendHedge(ctx context.Context, d *hedgedRead, share time.Duration) {
 	d.mu.Lock()
 	if d.over {
 		d.mu.Unlock()
 		return
 	}
-	n := c.spare(k, first)
+	n := c.spare(d.call, d.first)
 	if n == nil || !c.hedges.take() {
 		d.mu.Unlock()
 		return
@@ -122,11 +126,14 @@ func (c *Client) sendHedge(ctx context.Context, d *hedgedRead, k *call, first *n
 	d.node = n
 	d.mu.Unlock()
 	c.stats.hedges.Add(1)
-	q.Timeout = nodeTimeout(share, c.trips.longest())
-	f := c.send(ctx, reqCtx, k, n, q, &d.resp, false)
+	d.req.Timeout = nodeTimeout(share, c.trips.longest())
+	f := c.send(ctx, reqCtx, d.call, n, &d.req, &d.resp, false)
 	d.second <- f
 	cancel()
-	if f == nil || !f.Retryable && f.Code != codeCanceled {
-		cancel1()
+	if endsHedgedRead(f) {
+		d.cancelFirst()
 	}
 }
+
+// endsHedgedRead reports whether the result of one request makes the other needless.
+func endsHedgedRead(f *Error) bool { return f == nil || !f.Retryable && f.Code != codeCanceled }

@@ -29,7 +29,8 @@ func TestOnlyFirstLeaderReadsOfAHotKeyAreSpread(t *testing.T) {
 		"another bucket": {func(k *call) { k.req.Bucket = "c" }, 0, false},
 	} {
 		k := &call{req: read}
-		if c.change(k); h.spreads(k, int64(c.at)) != c.want {
+		c.change(k)
+		if h.spreads(k, int64(c.at)) != c.want {
 			t.Errorf("%s: spread is not %v", name, c.want)
 		}
 	}
@@ -50,7 +51,8 @@ func TestHotKeysAreRelieved(t *testing.T) {
 			if err := c.Ready(ctx); err != nil {
 				t.Fatal(err)
 			}
-			strong, cached := bucketOf(t, c, BucketConfig{Mode: "strong"}), bucketOf(t, c, BucketConfig{Cache: time.Minute})
+			strong := bucketOf(t, c, BucketConfig{Mode: "strong"})
+			cached := bucketOf(t, c, BucketConfig{Cache: time.Minute})
 			must(strong.Put(ctx, "k", []byte("v")))
 			must(cached.Put(ctx, "k", []byte("v"), W(3)))
 			for spread, aged := false, false; !spread || !aged; {
@@ -71,7 +73,8 @@ func TestHotKeysAreRelieved(t *testing.T) {
 					t.Errorf("cache %v: %+v, %v", b.cache, got, err)
 				}
 			}
-			if _, err := c.Buckets().Update(ctx, strong.name, BucketChange{Cache: new(time.Second)}); fault(t, err).Code != "not_supported" {
+			_, err := c.Buckets().Update(ctx, strong.name, BucketChange{Cache: new(time.Second)})
+			if fault(t, err).Code != "not_supported" {
 				t.Errorf("a cache in a strong bucket: %v", err)
 			}
 		})

@@ -76,7 +76,8 @@ func (c *httpConn) readLine(h *answerHead) ([]byte, error) {
 		c.line = append(c.line, line...)
 		line = c.line
 	}
-	if h.left -= len(line); h.left < 0 {
+	h.left -= len(line)
+	if h.left < 0 {
 		return nil, badAnswer("headers exceed %d bytes", headMax)
 	}
 	if err != nil {
@@ -134,7 +135,9 @@ func (c *httpConn) header(h *answerHead, p *response, name, v []byte) error {
 	switch {
 	case is(name, "content-length"):
 		n, ok := parseUint(v)
-		if !ok || n > bodyMax && p.Status != 200 || h.length >= 0 && h.length != int64(n) || n > 1<<40 {
+		tooLong := n > 1<<40 || n > bodyMax && p.Status != 200 // a HEAD may announce a value that no body holds
+		contradicts := h.length >= 0 && h.length != int64(n)
+		if !ok || tooLong || contradicts {
 			return badAnswer("Content-Length is invalid or above %d bytes", bodyMax)
 		}
 		h.length = int64(n)

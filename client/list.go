@@ -54,14 +54,19 @@ const listMax = 128 << 20
 // Every other error ends the iteration.
 func (b *Bucket) List(ctx context.Context, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
-		left, cursor, complete := o.Limit, "", true
+		left := o.Limit
+		cursor := ""
+		complete := true
 		for {
 			page, f := b.page(ctx, &o, left, cursor)
 			if f != nil {
 				yield(Item{}, f)
 				return
 			}
-			complete = complete && !page.Partial && (page.Complete == nil || *page.Complete)
+			endsIncomplete := page.Complete != nil && !*page.Complete
+			if page.Partial || endsIncomplete {
+				complete = false
+			}
 			for i := range page.Keys {
 				item, err := itemOf(&page.Keys[i])
 				if err != nil {
@@ -140,7 +145,14 @@ func (b *Bucket) page(ctx context.Context, o *ListOptions, left int, cursor stri
 }
 
 func itemOf(row *protocol.ListEntry) (Item, error) {
-	item := Item{ETag: ETag(row.ETag), ContentType: row.ContentType, Siblings: max(row.Siblings, 1), Data: row.Value, Context: Context(row.Context), Stripes: int(row.Stripes)}
+	item := Item{
+		ETag:        ETag(row.ETag),
+		ContentType: row.ContentType,
+		Siblings:    max(row.Siblings, 1),
+		Data:        row.Value,
+		Context:     Context(row.Context),
+		Stripes:     int(row.Stripes),
+	}
 	if len(row.Values) > 0 {
 		item.Conflict = newSiblingsError(protocol.OpRead, "", len(row.Values))
 		item.Conflict.Siblings = siblingList(row.Values)

@@ -38,11 +38,11 @@ func (b *Bucket) GetMany(ctx context.Context, keys []string, opts ...GetOption) 
 		return out, nil
 	}
 	query := string(appendQuery(nil, '?', &k.req))
-	b.rounds(ctx, upTo(len(keys)),
-		func(items []int) []*chunk {
-			return b.chunks(protocol.OpGet, items, func(i int) string { return keys[i] }, func(int) int { return 0 })
-		},
-		func(ctx context.Context, c *chunk) ([]int, *Error) { return b.getChunk(ctx, c, query, out) })
+	split := func(items []int) []*chunk {
+		return b.chunks(protocol.OpGet, items, func(i int) (string, int) { return keys[i], 0 })
+	}
+	send := func(ctx context.Context, c *chunk) ([]int, *Error) { return b.getChunk(ctx, c, query, out) }
+	b.rounds(ctx, upTo(len(keys)), split, send)
 	return out, nil
 }
 
@@ -196,22 +196,45 @@ func (b *Bucket) Batch(ctx context.Context, ops []Operation, opts ...WriteOption
 	}
 	out := make([]Done, len(ops))
 	for i := range ops {
-		out[i] = Done{Key: ops[i].Key, Err: b.c.end(k, &Error{Code: codeTimeout, Outcome: NotApplied, Retryable: true, Err: context.DeadlineExceeded})}
+		out[i] = Done{
+			Key: ops[i].Key,
+			Err: b.c.end(k, &Error{Code: codeTimeout, Outcome: NotApplied, Retryable: true, Err: context.DeadlineExceeded}),
+		}
 	}
 	ctx, cancel := b.c.within(ctx)
 	defer cancel()
-	ids := batchIDs(k, ops)
-	query := string(appendQuery(nil, '?', &k.req))
+	run := &batchRun{
+		b:     b,
+		query: string(appendQuery(nil, '?', &k.req)),
+		ops:   ops,
+		ids:   batchIDs(k, ops),
+		out:   out,
+	}
 	for _, items := range splitByKeyOrder(ops) {
-		b.rounds(ctx, items,
-			func(items []int) []*chunk {
-				return b.chunks(protocol.OpPut, items, func(i int) string { return ops[i].Key }, func(i int) int { return len(ops[i].Data) })
-			},
-			func(ctx context.Context, c *chunk) ([]int, *Error) {
-				return b.writeChunk(ctx, c, query, ops, ids, out)
-			})
+		b.rounds(ctx, items, run.split, run.send)
 	}
 	return out, nil
+}
+
+// batchRun is one call of Batch. Its three lists have an element for each operation.
+type batchRun struct {
+	b     *Bucket
+	query string
+	ops   []Operation
+	ids   []string // idempotency keys; nil if retries are not allowed
+	out   []Done
+}
+
+func (r *batchRun) split(items []int) []*chunk {
+	return r.b.chunks(protocol.OpPut, items, func(i int) (string, int) { return r.ops[i].Key, len(r.ops[i].Data) })
+}
+
+// id returns the idempotency key of operation i, or "" if it has none.
+func (r *batchRun) id(i int) string {
+	if r.ids == nil {
+		return ""
+	}
+	return r.ids[i]
 }
 
 // splitByKeyOrder splits ops into sequential parts in which each key occurs once, so that parallel
@@ -220,7 +243,8 @@ func splitByKeyOrder(ops []Operation) (parts [][]int) {
 	times := make(map[string]int, len(ops))
 	for i := range ops {
 		n := times[ops[i].Key]
-		if times[ops[i].Key]++; n == len(parts) {
+		times[ops[i].Key]++
+		if n == len(parts) {
 			parts = append(parts, nil)
 		}
 		parts[n] = append(parts[n], i)
@@ -240,55 +264,62 @@ func batchIDs(k *call, ops []Operation) []string {
 	return ids
 }
 
-func (b *Bucket) writeChunk(ctx context.Context, c *chunk, query string, ops []Operation, ids []string, out []Done) (again []int, why *Error) {
+// send writes one chunk and returns the items to retry.
+func (r *batchRun) send(ctx context.Context, c *chunk) (again []int, why *Error) {
 	var ask protocol.Batch
 	for _, i := range c.items {
-		j := ops[i].document()
-		if ids != nil {
-			j.IdempotencyKey = ids[i]
-		}
-		ask.Operations = append(ask.Operations, j)
+		doc := r.ops[i].document()
+		doc.IdempotencyKey = r.id(i)
+		ask.Operations = append(ask.Operations, doc)
 	}
-	var answer protocol.BatchReply
-	whole := &call{req: protocol.Request{Op: protocol.OpBatch, Bucket: b.name}, prefer: c.to, once: ids == nil}
-	if ids != nil {
+	whole := &call{req: protocol.Request{Op: protocol.OpBatch, Bucket: r.b.name}, prefer: c.to, once: r.ids == nil}
+	if !whole.once {
 		whole.req.IdempotencyKey = NewIdempotencyKey()
 	}
-	f := b.postCall(ctx, whole, ":batch"+query, ask, &answer, len(c.items))
-	if f != nil {
+	var answer protocol.BatchReply
+	if f := r.b.postCall(ctx, whole, ":batch"+r.query, ask, &answer, len(c.items)); f != nil {
 		for _, i := range c.items {
 			mine := *f
-			if ids != nil {
-				mine.IdempotencyKey = ids[i]
-			}
-			out[i].fail(&mine)
+			mine.IdempotencyKey = r.id(i)
+			r.out[i].fail(&mine)
 		}
-		return nil, nil
+		return nil, nil // postCall has already retried
 	}
 	for at, i := range c.items {
-		r := &answer.Results[at]
-		o := protocol.OpPut
-		if ops[i].Delete {
-			o = protocol.OpDelete
+		op := protocol.OpPut
+		if r.ops[i].Delete {
+			op = protocol.OpDelete
 		}
-		if f := resultError(r, o, b.name); f != nil {
-			if ids != nil {
-				f.IdempotencyKey = ids[i]
-			}
-			// The result speaks only of the attempt that was answered, and the request may have had others.
-			out[i].unknown = out[i].unknown || whole.unknown || whole.resp.repeated
-			out[i].fail(f)
-			if decide(o, ids == nil, f).again {
-				again, why = append(again, i), f
-			}
+		f := resultError(&answer.Results[at], op, r.b.name)
+		if f == nil {
+			r.succeed(i, &answer.Results[at])
 			continue
 		}
-		out[i].Result, out[i].Err = &Result{Context: Context(r.Context), ETag: ETag(r.ETag), Created: r.Status == 201, Receipt: parseReceipt(r.Receipt), Attempts: 1}, nil
-		if b.session != nil && r.Context != "" {
-			b.session.saw(b.name, ops[i].Key, Context(r.Context))
+		f.IdempotencyKey = r.id(i)
+		// The result speaks only of the attempt that was answered, and the request may have had others.
+		r.out[i].unknown = r.out[i].unknown || whole.unknown || whole.resp.repeated
+		r.out[i].fail(f)
+		if decide(op, whole.once, f).again {
+			again = append(again, i)
+			why = f
 		}
 	}
 	return again, why
+}
+
+// succeed records the result of operation i.
+func (r *batchRun) succeed(i int, result *protocol.BatchResult) {
+	r.out[i].Err = nil
+	r.out[i].Result = &Result{
+		Context:  Context(result.Context),
+		ETag:     ETag(result.ETag),
+		Created:  result.Status == 201,
+		Receipt:  parseReceipt(result.Receipt),
+		Attempts: 1,
+	}
+	if r.b.session != nil && result.Context != "" {
+		r.b.session.saw(r.b.name, r.ops[i].Key, Context(result.Context))
+	}
 }
 
 // fail records a failed attempt. An unknown outcome stays unknown, unless a precondition fails under the

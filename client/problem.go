@@ -68,7 +68,9 @@ func (p *response) parseSiblings(body []byte) error {
 	if len(s.Siblings) < 2 {
 		return badAnswer("got %d siblings, expected at least two", len(s.Siblings))
 	}
-	p.siblings, p.Siblings, p.ContentType = siblingList(s.Siblings), uint32(len(s.Siblings)), ""
+	p.siblings = siblingList(s.Siblings)
+	p.Siblings = uint32(len(s.Siblings))
+	p.ContentType = ""
 	if s.Context != "" {
 		p.Context = s.Context
 	}

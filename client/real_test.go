@@ -35,24 +35,27 @@ func TestRoundTrip(t *testing.T) {
 		t.Fatalf("a key that never was: %v", err)
 	}
 	put, err := b.Put(ctx, "k", []byte("one"), ContentType("text/plain"), W(2))
-	if err != nil || put.Receipt.Synced < 2 || put.Receipt.Need != 2 || put.Context == "" || put.ETag == "" || put.Attempts != 1 || put.Node == "" {
-		t.Fatalf("%+v %v", put, err)
+	if err != nil || put.Receipt.Synced < 2 || put.Receipt.Need != 2 || put.Context == "" || put.ETag == "" ||
+		put.Attempts != 1 || put.Node == "" {
+		t.Fatalf("Put gave %+v, %v", put, err)
 	}
 	v, err := b.Get(ctx, "k", R(2), Strict())
-	if err != nil || string(v.Data) != "one" || v.ContentType != "text/plain" || v.Count != 1 || v.ETag != put.ETag || v.Size != 3 || v.Receipt.Acks < 2 {
-		t.Fatalf("%+v %v", v, err)
+	if err != nil || string(v.Data) != "one" || v.ContentType != "text/plain" || v.Count != 1 || v.ETag != put.ETag ||
+		v.Size != 3 || v.Receipt.Acks < 2 {
+		t.Fatalf("Get gave %+v, %v", v, err)
 	}
 	if _, err := b.Get(ctx, "k", IfNoneMatch(v.ETag)); !errors.Is(err, ErrNotModified) {
 		t.Errorf("with its ETag: %v", err)
 	}
 	h, err := b.Head(ctx, "k")
 	if err != nil || h.Data != nil || h.Size != 3 || h.ETag != v.ETag || h.Context == "" {
-		t.Errorf("%+v %v", h, err)
+		t.Errorf("Head gave %+v, %v", h, err)
 	}
 	if _, err = b.Put(ctx, "k", nil, With(v.Context)); err != nil {
 		t.Fatal(err)
 	}
-	if v, err = b.Get(ctx, "k"); err != nil || v.Data == nil || len(v.Data) != 0 {
+	v, err = b.Get(ctx, "k")
+	if err != nil || v.Data == nil || len(v.Data) != 0 {
 		t.Errorf("an empty value: %+v %v", v, err)
 	}
 	if _, err := b.Delete(ctx, "k", With(v.Context)); err != nil {
@@ -66,7 +69,8 @@ func TestRoundTrip(t *testing.T) {
 	if _, err := c.Bucket("no-such").Get(ctx, "k"); !errors.Is(err, ErrBucketNotFound) || errors.Is(err, ErrNotFound) {
 		t.Errorf("no bucket: %v", err)
 	}
-	if _, err := b.Put(ctx, "k", make([]byte, 1<<20+1)); !errors.Is(err, ErrInvalid) || fault(t, err).Code != "value_too_large" || fault(t, err).Outcome != NotApplied {
+	if _, err := b.Put(ctx, "k", make([]byte, 1<<20+1)); !errors.Is(err, ErrInvalid) ||
+		fault(t, err).Code != "value_too_large" || fault(t, err).Outcome != NotApplied {
 		t.Errorf("too large: %v", err)
 	}
 	if _, err := b.Put(ctx, "k", nil, W(9)); fault(t, err).Code != "quorum_impossible" {
@@ -91,7 +95,8 @@ func TestAnyKey(t *testing.T) {
 	c := realClient(t)
 	b := bucketOf(t, c, BucketConfig{})
 	ctx := context.Background()
-	keys := []string{".", "..", "/", "a//b", "../x", "a/../b", "%2F", "%", "?r=1", "#", "a b", "a+b", "ü", "\xff\xfe", "\x00", "\r\nX: y", "&k=v",
+	keys := []string{".", "..", "/", "a//b", "../x", "a/../b", "%2F", "%", "?r=1", "#", "a b", "a+b", "ü", "\xff\xfe",
+		"\x00", "\r\nX: y", "&k=v",
 		strings.Repeat("k", 1024), strings.Repeat("\xff", 1024)}
 	for i, key := range keys {
 		if _, err := b.Put(ctx, key, fmt.Append(nil, i), All()); err != nil { // a list reads one replica
@@ -163,7 +168,7 @@ func TestPlacementAgrees(t *testing.T) {
 		}
 	}
 	if s := c.Stats(); s.Retries != 0 || s.NodesDown != 0 || len(s.Nodes) != 3 {
-		t.Errorf("%+v", s)
+		t.Errorf("a healthy cluster left the statistics %+v", s)
 	}
 }
 
@@ -184,12 +189,12 @@ func TestSiblings(t *testing.T) {
 	v, err := b.Get(ctx, "k", All())
 	conflict, ok := errors.AsType[*SiblingsError](err)
 	if v != nil || !ok || conflict.Count != 3 {
-		t.Fatalf("%+v %v", v, err)
+		t.Fatalf("Get gave %+v, %v; want three siblings", v, err)
 	}
 	var seen []string
 	for _, s := range conflict.Siblings {
 		if s.ContentType != "text/"+string(s.Data) || s.ETag == "" || time.Since(s.Time()).Abs() > time.Hour {
-			t.Errorf("%+v", s)
+			t.Errorf("a sibling lacks its content type, ETag or time: %+v", s)
 		}
 		seen = append(seen, string(s.Data))
 	}
@@ -200,8 +205,9 @@ func TestSiblings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v, err = b.Get(ctx, "k", All()); err != nil || string(v.Data) != "a b c d" {
-		t.Errorf("%+v %v", v, err)
+	v, err = b.Get(ctx, "k", All())
+	if err != nil || string(v.Data) != "a b c d" {
+		t.Errorf("after the merge, Get gave %+v, %v", v, err)
 	}
 	stop := errors.New("stop")
 	if _, err := b.Update(ctx, "k", func(*Value) ([]byte, error) { return nil, stop }); !errors.Is(err, stop) {
@@ -222,7 +228,7 @@ func TestFirstWritesByContext(t *testing.T) {
 		t.Helper()
 		f := fault(t, err)
 		if !errors.Is(err, ErrNotFound) || f.Context == "" {
-			t.Fatalf("%+v", f)
+			t.Fatalf("got %+v, want ErrNotFound with a context", f)
 		}
 		return f.Context
 	}
@@ -243,13 +249,14 @@ func TestFirstWritesByContext(t *testing.T) {
 	}
 	for item, err := range b.List(ctx, ListOptions{Values: true}) {
 		if !errors.Is(err, ErrSiblings) || item.Conflict.Context == "" {
-			t.Errorf("%+v %v", item, err)
+			t.Errorf("the listing gave %+v, %v; want siblings with a context", item, err)
 		}
 	}
 	if _, err := b.Put(ctx, "k", []byte("blind")); err != nil {
 		t.Fatal(err)
 	}
-	if v = must(b.Get(ctx, "k", All())); string(v.Data) != "blind" {
+	v = must(b.Get(ctx, "k", All()))
+	if string(v.Data) != "blind" {
 		t.Errorf("a write without a context left %+v", v)
 	}
 	s := c.Session()
@@ -264,7 +271,9 @@ func TestForever(t *testing.T) {
 	b := bucketOf(t, c, BucketConfig{TTL: time.Millisecond})
 	ctx := context.Background()
 	for key, err := range map[string]error{
-		"default": second(b.Put(ctx, "default", nil)), "zero": second(b.Put(ctx, "zero", nil, TTL(0))), "ever": second(b.Put(ctx, "ever", nil, TTL(Forever))),
+		"default":       second(b.Put(ctx, "default", nil)),
+		"zero":          second(b.Put(ctx, "zero", nil, TTL(0))),
+		"ever":          second(b.Put(ctx, "ever", nil, TTL(Forever))),
 		"batch":         must(b.Batch(ctx, []Operation{{Key: "batch", TTL: Forever}}))[0].Err,
 		"batch default": must(b.Batch(ctx, []Operation{{Key: "batch default"}}))[0].Err,
 	} {
@@ -303,7 +312,7 @@ func TestSession(t *testing.T) {
 		}
 	}
 	if got := must(sb.GetMany(ctx, []string{"k", "none"})); got[0].Err != nil || !errors.Is(got[1].Err, ErrNotFound) {
-		t.Errorf("%+v", got)
+		t.Errorf("GetMany in a session gave %+v", got)
 	}
 	if token := s.token(b.name, "k"); token == "" || b.In(s).session != s {
 		t.Error("no token")
@@ -357,7 +366,7 @@ func TestBatch(t *testing.T) {
 	}
 	for i, d := range done {
 		if bad := i == 301; bad != (d.Err != nil) || !bad && d.Result.Receipt.N != 3 || d.Key != ops[i].Key {
-			t.Errorf("%d: %+v %v", i, d.Result, d.Err)
+			t.Errorf("operation %d gave %+v, %v", i, d.Result, d.Err)
 		}
 	}
 	if !errors.Is(done[301].Err, ErrInvalid) || fault(t, done[301].Err).Outcome != NotApplied {
@@ -373,13 +382,13 @@ func TestBatch(t *testing.T) {
 				t.Error(g.Err)
 			}
 		} else if g.Err != nil || string(g.Value.Data) != fmt.Sprint(i) || g.Value.ContentType != "text/plain" {
-			t.Errorf("%+v", g)
+			t.Errorf("GetMany gave %+v", g)
 		}
 	}
 	n := 0
 	for item, err := range b.List(ctx, ListOptions{Prefix: "k", Start: "k010", Limit: 25, PageSize: 10}) {
 		if err != nil || item.Key != fmt.Sprintf("k%03d", 10+n) || item.Siblings != 1 {
-			t.Fatalf("%d: %+v %v", n, item, err)
+			t.Fatalf("item %d of the listing is %+v, %v", n, item, err)
 		}
 		n++
 	}
@@ -387,7 +396,8 @@ func TestBatch(t *testing.T) {
 		t.Errorf("%d keys, want 25", n)
 	}
 	for item, err := range b.List(ctx, ListOptions{Start: "k010", End: "k035", Reverse: true, PageSize: 10}) {
-		if n--; err != nil || item.Key != fmt.Sprintf("k%03d", 10+n) {
+		n--
+		if err != nil || item.Key != fmt.Sprintf("k%03d", 10+n) {
 			t.Fatalf("in reverse, %d: %+v %v", n, item, err)
 		}
 	}
@@ -413,8 +423,9 @@ func TestControl(t *testing.T) {
 	ctx := context.Background()
 	bs := c.Buckets()
 	made, err := bs.Create(ctx, BucketConfig{Name: "control", Conflict: "lww", W: 3, Strict: true, TTL: time.Hour})
-	if err != nil || made.W != 3 || made.Sloppy || !made.Strict || made.N != 3 || made.TTL != time.Hour || made.Conflict != "lww" || made.Mode != "eventual" {
-		t.Fatalf("%+v %v", made, err)
+	if err != nil || made.W != 3 || made.Sloppy || !made.Strict || made.N != 3 || made.TTL != time.Hour ||
+		made.Conflict != "lww" || made.Mode != "eventual" {
+		t.Fatalf("Create gave %+v, %v", made, err)
 	}
 	if _, err := bs.Create(ctx, BucketConfig{Name: "control", Conflict: "lww", W: 3, Strict: true, TTL: time.Hour}); err != nil {
 		t.Errorf("again, with the same: %v", err)
@@ -423,15 +434,16 @@ func TestControl(t *testing.T) {
 		t.Errorf("with others: %v", err)
 	}
 	w, yes := 2, true
-	if got, err := bs.Update(ctx, "control", BucketChange{W: &w, Sloppy: &yes}); err != nil || got.W != 2 || !got.Sloppy || got.TTL != time.Hour {
-		t.Errorf("%+v %v", got, err)
+	got, err := bs.Update(ctx, "control", BucketChange{W: &w, Sloppy: &yes})
+	if err != nil || got.W != 2 || !got.Sloppy || got.TTL != time.Hour {
+		t.Errorf("Update gave %+v, %v", got, err)
 	}
 	if got, err := bs.Get(ctx, "control"); err != nil || got.W != 2 {
-		t.Errorf("%+v %v", got, err)
+		t.Errorf("Get after Update gave %+v, %v", got, err)
 	}
 	all, err := bs.List(ctx)
 	if err != nil || !slices.ContainsFunc(all, func(b BucketConfig) bool { return b.Name == "default" }) {
-		t.Errorf("%+v %v", all, err)
+		t.Errorf("List gave %+v, %v; want the default bucket among them", all, err)
 	}
 	if err := bs.Delete(ctx, "control"); err != nil {
 		t.Error(err)
@@ -440,14 +452,14 @@ func TestControl(t *testing.T) {
 		t.Error(err)
 	}
 	if s, err := c.Cluster(ctx); err != nil || len(s.Nodes) != 3 || s.Partitions.Total != 16 || s.RaftLeader == "" {
-		t.Errorf("%+v %v", s, err)
+		t.Errorf("Cluster gave %+v, %v", s, err)
 	}
 	b := c.Bucket("default")
 	if _, err := b.Put(ctx, "inspected/..", nil, All()); err != nil {
 		t.Fatal(err)
 	}
 	if i, err := b.Inspect(ctx, "inspected/.."); err != nil || len(i.Replicas) != 3 || i.Replicas[0].ETag == "" {
-		t.Errorf("%+v %v", i, err)
+		t.Errorf("Inspect gave %+v, %v", i, err)
 	}
 }
 
@@ -474,6 +486,6 @@ func TestManyAtOnce(t *testing.T) {
 	}
 	wg.Wait()
 	if s := c.Stats(); s.Calls < 1600 || s.HedgeAfter == 0 || s.Hedges > s.Calls/20+hedgeBurst {
-		t.Errorf("%+v", s)
+		t.Errorf("too few calls, no hedge delay or too many hedges: %+v", s)
 	}
 }

@@ -76,7 +76,8 @@ func TestEveryCodeHasItsVerdict(t *testing.T) {
 	}
 	for _, row := range rows {
 		for code := range strings.SplitSeq(regexp.MustCompile(`\([^)]*\)`).ReplaceAllString(row[1], ""), ",") {
-			if code = strings.TrimSpace(code); !known[code] {
+			code = strings.TrimSpace(code)
+			if !known[code] {
 				t.Errorf("the API document has the code %q, this table does not", code)
 			}
 		}
@@ -136,13 +137,14 @@ func TestUnknownIsRepeatedAsTheSameWrite(t *testing.T) {
 			f := newFake(t, 3)
 			c := f.client()
 			f.script(first, first)
-			r, err := c.Bucket("b").Put(context.Background(), "k", []byte("v"), With("AQ-seen"), ContentType("text/x"), TTL(time.Second), W(2), PW(1), Strict())
+			r, err := c.Bucket("b").Put(context.Background(), "k", []byte("v"), With("AQ-seen"), ContentType("text/x"),
+				TTL(time.Second), W(2), PW(1), Strict())
 			if err != nil || r.Attempts != 3 || r.Receipt.Synced != 2 {
-				t.Fatalf("%+v %v", r, err)
+				t.Fatalf("got %+v, %v; want success at the third attempt", r, err)
 			}
 			got := f.requests()
 			if len(got) != 3 || got[0].node == got[1].node || got[1].node == got[2].node || got[0].node == got[2].node {
-				t.Fatalf("%+v", got)
+				t.Fatalf("want three attempts at three nodes, got %+v", got)
 			}
 			key := got[0].header.Get("Idempotency-Key")
 			if !regexp.MustCompile(`^\d{13}-[0-9a-f]{16}$`).MatchString(key) {
@@ -150,8 +152,9 @@ func TestUnknownIsRepeatedAsTheSameWrite(t *testing.T) {
 			}
 			for _, x := range got {
 				if x.header.Get("Idempotency-Key") != key || x.header.Get("Quorate-Context") != "AQ-seen" || x.body != "v" ||
-					x.header.Get("Content-Type") != "text/x" || x.query != "w=2&pw=1&sloppy=false&ttl=1000000000ns" || x.path != "/v1/kv/b/k" {
-					t.Errorf("%+v", x)
+					x.header.Get("Content-Type") != "text/x" || x.query != "w=2&pw=1&sloppy=false&ttl=1000000000ns" ||
+					x.path != "/v1/kv/b/k" {
+					t.Errorf("an attempt differs from the first: %+v", x)
 				}
 			}
 		})
@@ -165,11 +168,13 @@ func TestOnceIsNotRepeated(t *testing.T) {
 	f.script(hangUp)
 	_, err := c.Bucket("b").Put(context.Background(), "k", nil, Once())
 	e := fault(t, err)
-	if !errors.Is(err, ErrOutcomeUnknown) || e.Code != codeUnreachable || len(f.requests()) != 1 || e.IdempotencyKey != f.requests()[0].header.Get("Idempotency-Key") {
-		t.Fatalf("%+v", e)
+	if !errors.Is(err, ErrOutcomeUnknown) || e.Code != codeUnreachable || len(f.requests()) != 1 ||
+		e.IdempotencyKey != f.requests()[0].header.Get("Idempotency-Key") {
+		t.Fatalf("got %+v, want an unknown outcome with the key that was sent", e)
 	}
-	if _, err := c.Bucket("b").Put(context.Background(), "k", nil, IdempotencyKey(e.IdempotencyKey)); err != nil || f.requests()[1].header.Get("Idempotency-Key") != e.IdempotencyKey {
-		t.Errorf("%v %+v", err, f.requests())
+	_, err = c.Bucket("b").Put(context.Background(), "k", nil, IdempotencyKey(e.IdempotencyKey))
+	if err != nil || f.requests()[1].header.Get("Idempotency-Key") != e.IdempotencyKey {
+		t.Errorf("the caller's retry gave %v, and the nodes saw %+v", err, f.requests())
 	}
 }
 
@@ -180,7 +185,7 @@ func TestUnknownStays(t *testing.T) {
 	f.script(hangUp, func(w http.ResponseWriter) { problem(w, 400, "invalid_argument", "not_applied", false, 0) })
 	_, err := c.Bucket("b").Put(context.Background(), "k", nil)
 	if e := fault(t, err); e.Code != "invalid_argument" || e.Outcome != Unknown || e.Attempts != 2 || !errors.Is(err, ErrOutcomeUnknown) {
-		t.Errorf("%+v", e)
+		t.Errorf("got %+v, want the outcome to stay unknown", e)
 	}
 }
 
@@ -193,15 +198,15 @@ func TestRefusedConnections(t *testing.T) {
 	dead.srv.Close()
 	r, err := c.Bucket("b").Put(context.Background(), "k", nil, Once())
 	if err != nil || r.Attempts != 2 || r.Node == dead.name {
-		t.Fatalf("%+v %v", r, err)
+		t.Fatalf("got %+v, %v; want a second attempt at a live node", r, err)
 	}
 	for range 20 {
 		if r, err := c.Bucket("b").Put(context.Background(), "k", nil, Once()); err != nil || r.Attempts != 1 {
-			t.Fatalf("%+v %v", r, err)
+			t.Fatalf("got %+v, %v; want the dead node to be avoided", r, err)
 		}
 	}
 	if s := c.Stats(); s.NodesDown != 1 || s.Retries != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("want one node down and one retry, got %+v", s)
 	}
 	// All of them gone: the error says so, and that nothing was applied.
 	for _, n := range f.nodes {
@@ -210,9 +215,9 @@ func TestRefusedConnections(t *testing.T) {
 	until(t, "no node", func() error {
 		_, err := c.Bucket("b").Put(context.Background(), "k", nil)
 		if e := fault(t, err); e.Code != codeUnreachable || !errors.Is(err, ErrUnavailable) || e.Outcome == Applied {
-			return fmt.Errorf("%+v", e)
+			return fmt.Errorf("got %+v, want unreachable", e)
 		} else if e.Outcome != NotApplied {
-			return fmt.Errorf("%+v", e) // a kept connection that was closed under it
+			return fmt.Errorf("got %+v, want not applied", e) // a kept connection that was closed under it
 		}
 		return nil
 	})
@@ -253,7 +258,7 @@ func TestRetryAfter(t *testing.T) {
 	began = time.Now()
 	_, err := c.Bucket("b").Put(context.Background(), "k", nil)
 	if e := fault(t, err); e.RetryAfter != time.Minute || e.Attempts != 1 || e.Outcome != NotApplied || !errors.Is(err, ErrUnavailable) {
-		t.Errorf("%+v", e)
+		t.Errorf("got %+v, want one attempt and the node's Retry-After", e)
 	}
 	if took := time.Since(began); took > 4*time.Second {
 		t.Errorf("waited %v for what could not come", took)
@@ -261,7 +266,7 @@ func TestRetryAfter(t *testing.T) {
 	// A shed request goes to another node without waiting for the first one.
 	f.script(func(w http.ResponseWriter) { problem(w, 503, "overloaded", "not_applied", true, 60_000) })
 	if r, err := c.Bucket("b").Put(context.Background(), "k", nil); err != nil || r.Attempts != 2 {
-		t.Errorf("%+v %v", r, err)
+		t.Errorf("got %+v, %v; want success at the second attempt", r, err)
 	}
 }
 
@@ -273,7 +278,7 @@ func TestThrottledWritesBackOff(t *testing.T) {
 	f.script(func(w http.ResponseWriter) { problem(w, 429, "hot_key_throttled", "not_applied", true, 40) })
 	began := time.Now()
 	if r, err := c.Bucket("b").Put(context.Background(), "k", nil); err != nil || r.Attempts != 2 {
-		t.Fatalf("%+v %v", r, err)
+		t.Fatalf("got %+v, %v; want success at the second attempt", r, err)
 	}
 	if took := time.Since(began); took < 40*time.Millisecond {
 		t.Errorf("retried after %v", took)
@@ -290,7 +295,7 @@ func TestRetriesAreBounded(t *testing.T) {
 	b := c.Bucket("b")
 	_, err := b.Put(context.Background(), "k", nil)
 	if e := fault(t, err); e.Attempts != 3 || len(f.requests()) != 3 {
-		t.Fatalf("%+v", e)
+		t.Fatalf("got %+v, want three attempts", e)
 	}
 	c.retries.tokens.Store(2 * oneToken)
 	before := len(f.requests())
@@ -303,7 +308,7 @@ func TestRetriesAreBounded(t *testing.T) {
 		t.Errorf("%d requests for 100 calls", n)
 	}
 	if s := c.Stats(); s.NoBudget == 0 || s.Retries > 2+12 {
-		t.Errorf("%+v", s)
+		t.Errorf("the retry budget was not enforced: %+v", s)
 	}
 }
 
@@ -322,12 +327,12 @@ func TestDeadlines(t *testing.T) {
 	})
 	r, err := c.Bucket("b").Put(context.Background(), "k", []byte("v"))
 	if err != nil || r.Attempts != 2 || r.Node == stuck.name {
-		t.Fatalf("%+v %v", r, err)
+		t.Fatalf("got %+v, %v; want a second attempt at another node", r, err)
 	}
 	for i, x := range f.requests() {
 		d, err := time.ParseDuration(x.header.Get("Quorate-Timeout"))
 		if err != nil || d <= 0 || d > time.Second || i == 0 && d < 900*time.Millisecond {
-			t.Errorf("%d: %s", i, x.header.Get("Quorate-Timeout"))
+			t.Errorf("attempt %d was given the timeout %s", i, x.header.Get("Quorate-Timeout"))
 		}
 	}
 	if s := c.Stats(); s.NodesDown != 1 {
@@ -338,7 +343,7 @@ func TestDeadlines(t *testing.T) {
 	defer cancel()
 	_, err = c.Bucket("b").Put(ctx, "k", nil)
 	if !errors.Is(err, ErrTimeout) || !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, ErrOutcomeUnknown) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want a timeout with an unknown outcome", err)
 	}
 	ctx, cancel = context.WithCancel(context.Background())
 	went := len(f.requests())
@@ -381,10 +386,10 @@ func TestBadAnswers(t *testing.T) {
 			c := newClient(t, Config{Endpoints: []string{rawServer(t, text)}, NoOwnerRouting: true, MaxAttempts: 2})
 			v, err := c.Bucket("b").Get(context.Background(), "k")
 			if v != nil || err == nil {
-				t.Fatalf("%+v %v", v, err)
+				t.Fatalf("a bad response was accepted: %+v, %v", v, err)
 			}
 			if e := fault(t, err); e.Code != codeBadAnswer && e.Code != codeUnreachable {
-				t.Errorf("%+v", e)
+				t.Errorf("got %+v, want bad_answer or unreachable", e)
 			}
 			if _, err := c.Bucket("b").Put(context.Background(), "k", nil); !errors.Is(err, ErrOutcomeUnknown) {
 				t.Errorf("a write: %v", err)
@@ -399,7 +404,8 @@ func TestBadAnswers(t *testing.T) {
 		"long":    "HTTP/1.1 200 OK\r\nquorate-context: " + strings.Repeat("x", 20_000) + "\r\nContent-Length: 3\r\n\r\nabc",
 	} {
 		c := newClient(t, Config{Endpoints: []string{rawServer(t, text)}, NoOwnerRouting: true})
-		if v, err := c.Bucket("b").Get(context.Background(), "k"); err != nil || string(v.Data) != "abc" || name == "long" && len(v.Context) != 20_000 {
+		v, err := c.Bucket("b").Get(context.Background(), "k")
+		if err != nil || string(v.Data) != "abc" || name == "long" && len(v.Context) != 20_000 {
 			t.Errorf("%s: %+v %v", name, v, err)
 		}
 	}
@@ -437,9 +443,19 @@ func rawServer(t *testing.T, text string) string {
 }
 
 func TestErrorText(t *testing.T) {
-	e := &Error{Op: "put", Bucket: "carts", Code: "write_quorum_timeout", Status: 504, Outcome: Unknown, Detail: "1 of 2", Attempts: 2, Err: context.DeadlineExceeded}
-	if got, want := e.Error(), "quorate: put in carts: write_quorum_timeout (unknown): 1 of 2: context deadline exceeded [attempt 2]"; got != want {
-		t.Errorf("%s", got)
+	e := &Error{
+		Op:       "put",
+		Bucket:   "carts",
+		Code:     "write_quorum_timeout",
+		Status:   504,
+		Outcome:  Unknown,
+		Detail:   "1 of 2",
+		Attempts: 2,
+		Err:      context.DeadlineExceeded,
+	}
+	if got, want := e.Error(), "quorate: put in carts: write_quorum_timeout (unknown): 1 of 2: "+
+		"context deadline exceeded [attempt 2]"; got != want {
+		t.Errorf("the message is %s", got)
 	}
 	for err, is := range map[*Error][]error{
 		{Code: protocol.KeyNotFound.String(), Status: 404}:                     {ErrNotFound},
@@ -479,7 +495,10 @@ func TestBatchRetriesInOrder(t *testing.T) {
 		for _, o := range ask.Operations {
 			if !refused {
 				refused = true
-				out.Results = append(out.Results, protocol.BatchResult{Status: 503, Problem: &protocol.Problem{Code: "overloaded", Outcome: "not_applied", Retryable: true}})
+				out.Results = append(out.Results, protocol.BatchResult{
+					Status:  503,
+					Problem: &protocol.Problem{Code: "overloaded", Outcome: "not_applied", Retryable: true},
+				})
 				continue
 			}
 			written = append(written, string(must(base64.StdEncoding.DecodeString(*o.Value))))
@@ -487,7 +506,10 @@ func TestBatchRetriesInOrder(t *testing.T) {
 		}
 		_ = json.NewEncoder(w).Encode(&out)
 	})
-	done, err := f.client().Bucket("b").Batch(context.Background(), []Operation{{Key: "k", Data: []byte("first")}, {Key: "k", Data: []byte("second")}})
+	done, err := f.client().Bucket("b").Batch(context.Background(), []Operation{
+		{Key: "k", Data: []byte("first")},
+		{Key: "k", Data: []byte("second")},
+	})
 	if err != nil || done[0].Err != nil || done[1].Err != nil {
 		t.Fatal(err, done)
 	}

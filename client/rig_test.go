@@ -97,7 +97,8 @@ func (n *fakeNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if merr != nil {
 		f.t.Error(merr)
 	}
-	if w.Header().Set("Quorate-Served-By", n.name); version != 0 {
+	w.Header().Set("Quorate-Served-By", n.name)
+	if version != 0 {
 		w.Header().Set("Quorate-Ring", fmt.Sprint(version))
 	}
 	switch {
@@ -133,7 +134,14 @@ func ok(w http.ResponseWriter, r *http.Request) {
 func problem(w http.ResponseWriter, status int, code, outcome string, retryable bool, retryAfterMS int64) {
 	w.Header().Set("Content-Type", "application/problem+json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(protocol.Problem{Status: status, Code: code, Outcome: outcome, Retryable: retryable, RetryAfterMS: retryAfterMS, Detail: "as the test wants it"})
+	_ = json.NewEncoder(w).Encode(protocol.Problem{
+		Status:       status,
+		Code:         code,
+		Outcome:      outcome,
+		Retryable:    retryable,
+		RetryAfterMS: retryAfterMS,
+		Detail:       "as the test wants it",
+	})
 }
 
 func (f *fake) set(answer func(*fakeNode, http.ResponseWriter, *http.Request)) {

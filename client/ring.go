@@ -158,7 +158,8 @@ func (c *Client) fetchRing(ctx context.Context, from *node, want uint64) (err er
 		k.try(from)
 		reported := from.known.Load()
 		var r *Ring
-		if r, err = c.askRing(ctx, from, want); err == nil {
+		r, err = c.askRing(ctx, from, want)
+		if err == nil {
 			c.takeRing(r, from, reported)
 			return nil
 		}
@@ -174,7 +175,13 @@ func (c *Client) fetchRing(ctx context.Context, from *node, want uint64) (err er
 // If its ring is older than that, the cluster was rolled back, and the versions that this client knows are void.
 func (c *Client) takeRing(r *Ring, from *node, reported uint64) {
 	old := c.ring.Load()
-	rolledBack := r != nil && r.Version < reported || r == nil && old != nil && old.version < reported
+	rolledBack := false
+	switch {
+	case r != nil:
+		rolledBack = r.Version < reported
+	case old != nil: // the node has confirmed it
+		rolledBack = old.version < reported
+	}
 	if rolledBack {
 		from.known.Store(0)
 	}
@@ -263,7 +270,14 @@ func (c *Client) ringNode(old *view, x *RingNode) *node {
 			return n
 		}
 	}
-	return &node{target: target{name: x.Name, base: c.scheme + "://" + x.API, tls: c.scheme == "https", addr: x.API, peer: x.Peer, frames: x.Frames}}
+	return &node{target: target{
+		name:   x.Name,
+		base:   c.scheme + "://" + x.API,
+		tls:    c.scheme == "https",
+		addr:   x.API,
+		peer:   x.Peer,
+		frames: x.Frames,
+	}}
 }
 
 // dropOthers closes connections to nodes that left the ring or, for the first ring, to the endpoints. They

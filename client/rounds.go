@@ -31,20 +31,24 @@ type chunk struct {
 	bytes int
 }
 
-// chunks splits keys among their owners. size returns the length of an item's value.
-func (b *Bucket) chunks(o protocol.Op, items []int, key func(int) string, size func(int) int) []*chunk {
+// fits reports whether the chunk has room for one more item, whose value has size bytes.
+func (c *chunk) fits(size int) bool { return len(c.items) < chunkMax && c.bytes+size <= chunkBytes }
+
+// chunks splits items among the owners of their keys. describe returns an item's key and the length of its value.
+func (b *Bucket) chunks(o protocol.Op, items []int, describe func(item int) (key string, size int)) []*chunk {
 	var out []*chunk
 	open := map[*node]*chunk{}
 	for _, i := range items {
-		to := b.c.pick(b.call(o, key(i)))
+		key, size := describe(i)
+		to := b.c.pick(b.call(o, key))
 		c := open[to]
-		if c == nil || len(c.items) == chunkMax || c.bytes+size(i) > chunkBytes && len(c.items) > 0 {
+		if c == nil || !c.fits(size) {
 			c = &chunk{to: to}
 			open[to] = c
 			out = append(out, c)
 		}
 		c.items = append(c.items, i)
-		c.bytes += size(i)
+		c.bytes += size
 	}
 	return out
 }
@@ -77,7 +81,8 @@ func (b *Bucket) rounds(ctx context.Context, items []int, split func([]int) []*c
 			}
 		})
 		items = again
-		if k.attempts++; len(items) == 0 || k.attempts >= b.c.cfg.MaxAttempts || !b.c.retries.take() {
+		k.attempts++
+		if len(items) == 0 || k.attempts >= b.c.cfg.MaxAttempts || !b.c.retries.take() {
 			return
 		}
 		k.nTried = triedMax // any node may have been involved, so honor Retry-After
@@ -131,7 +136,9 @@ func resultError(r *protocol.BatchResult, o protocol.Op, bucket string) *Error {
 	} else {
 		f = faultOf(r.Status)
 	}
-	f.Op, f.Bucket, f.Context = o.String(), bucket, Context(r.Context)
+	f.Op = o.String()
+	f.Bucket = bucket
+	f.Context = Context(r.Context)
 	if !o.Writes() {
 		f.Outcome = OutcomeNone
 	}

@@ -45,7 +45,7 @@ func TestANewerRingIsFetched(t *testing.T) {
 	wg.Wait()
 	until(t, "the newer ring", func() error {
 		if v := c.Stats().RingVersion; v != 11 {
-			return fmt.Errorf("%d", v)
+			return fmt.Errorf("the client has ring %d, want 11", v)
 		}
 		return nil
 	})
@@ -107,7 +107,7 @@ func TestANodeBehindIsTold(t *testing.T) {
 		told = append(told, x.header.Get("Quorate-Ring"))
 	}
 	if strings.Join(told, ",") != "10,," {
-		t.Errorf("%q", told)
+		t.Errorf("the node was told the rings %q, want 10 and only once", told)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestNotOwner(t *testing.T) {
 	})
 	for range 10 {
 		if r, err := c.Bucket("b").Put(context.Background(), "k", nil); err != nil || r.Node != right {
-			t.Fatalf("%+v %v", r, err)
+			t.Fatalf("got %+v, %v; want the new owner to serve", r, err)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func TestNodesComeAndGo(t *testing.T) {
 	}
 	v := c.ring.Load()
 	if len(v.nodes) != 2 || v.byName["n1"] != old.byName["n1"] || !old.byName["n3"].gone.Load() {
-		t.Errorf("%+v", v.nodes)
+		t.Errorf("after n3 has left, the client has the nodes %+v", v.nodes)
 	}
 	for i := range 50 {
 		if _, err := c.Bucket("b").Get(context.Background(), fmt.Sprint(i)); err != nil {
@@ -246,12 +246,12 @@ func TestHedge(t *testing.T) {
 	before := c.Stats()
 	v, err := b.Get(ctx, "k")
 	if err != nil || string(v.Data) != "value" || v.Node == first.Load().name {
-		t.Fatalf("%+v %v", v, err)
+		t.Fatalf("got %+v, %v; want the value from the second node", v, err)
 	}
 	<-cancelled
 	after := c.Stats()
 	if after.Hedges != before.Hedges+1 || after.HedgeWins != before.HedgeWins+1 || after.Retries != before.Retries || after.NodesDown != 0 {
-		t.Errorf("%+v", after)
+		t.Errorf("want one hedge that wins, and no retry; got %+v", after)
 	}
 	// Writes and reads with NoHedge are not hedged.
 	first.Store(nil)
@@ -265,7 +265,7 @@ func TestHedge(t *testing.T) {
 	short, cancel := context.WithTimeout(ctx, 150*time.Millisecond)
 	defer cancel()
 	if _, err := b.Get(short, "k", NoHedge()); !errors.Is(err, ErrTimeout) || c.Stats().Hedges != after.Hedges {
-		t.Errorf("%v, %+v", err, c.Stats())
+		t.Errorf("with NoHedge got %v and %+v; want a timeout and no hedge", err, c.Stats())
 	}
 }
 
@@ -309,7 +309,7 @@ func TestClose(t *testing.T) {
 	go func() { errs <- second(c.Cluster(context.Background())) }()
 	until(t, "all sent", func() error {
 		if n := len(f.requests()); n < 3 {
-			return fmt.Errorf("%d", n)
+			return fmt.Errorf("only %d requests have arrived", n)
 		}
 		return nil
 	})
@@ -336,7 +336,13 @@ func TestNewChecksItsConfig(t *testing.T) {
 			t.Errorf("%q was taken", bad)
 		}
 	}
-	for text, want := range map[string]string{"10.0.0.1:7400": "http://10.0.0.1:7400", "http://x/": "http://x:80", "https://x": "https://x:443", "[::1]:7400": "http://[::1]:7400", "node1:7400": "http://node1:7400"} {
+	for text, want := range map[string]string{
+		"10.0.0.1:7400": "http://10.0.0.1:7400",
+		"http://x/":     "http://x:80",
+		"https://x":     "https://x:443",
+		"[::1]:7400":    "http://[::1]:7400",
+		"node1:7400":    "http://node1:7400",
+	} {
 		if got, err := parseEndpoint(text); err != nil || got.base != want {
 			t.Errorf("%s: %+v %v", text, got, err)
 		}
@@ -371,7 +377,7 @@ func TestAClosedConnectionIsNotUsed(t *testing.T) {
 		return nil
 	})
 	if r, err := c.Bucket("b").Put(context.Background(), "k", nil, Once()); err != nil || r.Attempts != 1 {
-		t.Errorf("%+v %v", r, err)
+		t.Errorf("got %+v, %v; want success at the first attempt", r, err)
 	}
 }
 
@@ -398,7 +404,7 @@ func TestANodeDies(t *testing.T) {
 	}
 	until(t, "half of it", func() error {
 		if n := done.Load(); n < 400 {
-			return fmt.Errorf("%d", n)
+			return fmt.Errorf("only %d calls are done", n)
 		}
 		return nil
 	})
@@ -406,7 +412,7 @@ func TestANodeDies(t *testing.T) {
 	f.nodes[1].srv.CloseClientConnections()
 	wg.Wait()
 	if s := c.Stats(); s.NodesDown == 0 || s.Retries > 200 {
-		t.Errorf("%+v", s)
+		t.Errorf("want a node down and at most 200 retries, got %+v", s)
 	}
 }
 
@@ -426,13 +432,13 @@ func TestTLS(t *testing.T) {
 	}
 	for range 3 {
 		if v, err := c.Bucket("b").Get(context.Background(), "k"); err != nil || string(v.Data) != "value" {
-			t.Fatalf("%+v %v", v, err)
+			t.Fatalf("Get over TLS gave %+v, %v", v, err)
 		}
 	}
 	bad := newClient(t, Config{Endpoints: []string{srv.URL}, MaxAttempts: 1})
 	var unknown *tls.CertificateVerificationError
 	if _, err := bad.Bucket("b").Put(context.Background(), "k", nil); !errors.As(err, &unknown) || fault(t, err).Outcome != NotApplied {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want an unknown authority and not applied", err)
 	}
 }
 
@@ -470,7 +476,8 @@ func TestConnectionsAreBounded(t *testing.T) {
 		t.Errorf("%d at a time, %d open, %d idle", most.Load(), open, idle)
 	}
 	c.link.(*httpTransport).reap(time.Now().Add(2 * idleTimeout))
-	if p.mu.Lock(); len(p.open) != 0 {
+	p.mu.Lock()
+	if len(p.open) != 0 {
 		t.Errorf("%d are kept though nobody has used them for long", len(p.open))
 	}
 	p.mu.Unlock()

@@ -43,10 +43,18 @@ type NodeStats struct {
 
 // Stats returns the current statistics, with nodes sorted by name.
 func (c *Client) Stats() Stats {
-	s := Stats{Calls: c.stats.calls.Load(), Attempts: c.stats.attempts.Load(), Retries: c.stats.retries.Load(),
-		NoBudget: c.stats.noBudget.Load(), Hedges: c.stats.hedges.Load(), HedgeWins: c.stats.hedgeWins.Load(),
-		RingFetches: c.stats.ringFetches.Load(), RingChanges: c.stats.ringChanges.Load(), NodesDown: c.stats.downs.Load(),
-		HedgeAfter: c.slow[protocol.OpGet].get() * time.Duration(c.hedgeFactor.Load()) / 1000}
+	s := Stats{
+		Calls:       c.stats.calls.Load(),
+		Attempts:    c.stats.attempts.Load(),
+		Retries:     c.stats.retries.Load(),
+		NoBudget:    c.stats.noBudget.Load(),
+		Hedges:      c.stats.hedges.Load(),
+		HedgeWins:   c.stats.hedgeWins.Load(),
+		RingFetches: c.stats.ringFetches.Load(),
+		RingChanges: c.stats.ringChanges.Load(),
+		NodesDown:   c.stats.downs.Load(),
+		HedgeAfter:  c.slow[protocol.OpGet].get() * time.Duration(c.hedgeFactor.Load()) / 1000,
+	}
 	v := c.ring.Load()
 	if v == nil {
 		return s
@@ -54,7 +62,13 @@ func (c *Client) Stats() Stats {
 	s.RingVersion = v.version
 	now := c.clock()
 	for _, n := range v.nodes {
-		s.Nodes = append(s.Nodes, NodeStats{Name: n.name, API: n.addr, InFlight: n.inFlight.Load(), Latency: n.load(now), Down: n.probing.Load()})
+		s.Nodes = append(s.Nodes, NodeStats{
+			Name:     n.name,
+			API:      n.addr,
+			InFlight: n.inFlight.Load(),
+			Latency:  n.load(now),
+			Down:     n.probing.Load(),
+		})
 	}
 	slices.SortFunc(s.Nodes, func(a, b NodeStats) int { return cmp.Compare(a.Name, b.Name) })
 	return s

@@ -78,7 +78,9 @@ func Consistency(l ReadLevel) GetOption { return l }
 type matchOption ETag
 
 func (t matchOption) applyPut(c *call) {
-	c.req.IfMatch, c.emptyMatch, c.strong = string(t), t == "", true
+	c.req.IfMatch = string(t)
+	c.emptyMatch = t == ""
+	c.strong = true
 }
 func (t matchOption) applyDelete(c *call) { t.applyPut(c) }
 
@@ -212,7 +214,18 @@ func (b *Bucket) count(ctx context.Context, k *call) (*Counter, error) {
 	if p.Status == 304 {
 		return nil, ErrNotModified
 	}
-	return &Counter{Value: p.Strong.Count, Context: Context(p.Context), ETag: p.etag, Receipt: receiptOf(p.Receipt), Node: p.ServedBy, Attempts: k.attempts, Level: p.levelName(), Stale: p.Strong.Stale, Applied: p.Strong.Applied, TTL: p.Strong.TTL}, nil
+	return &Counter{
+		Value:    p.Strong.Count,
+		Context:  Context(p.Context),
+		ETag:     p.etag,
+		Receipt:  receiptOf(p.Receipt),
+		Node:     p.ServedBy,
+		Attempts: k.attempts,
+		Level:    p.levelName(),
+		Stale:    p.Strong.Stale,
+		Applied:  p.Strong.Applied,
+		TTL:      p.Strong.TTL,
+	}, nil
 }
 
 // bucketInfo caches what responses have revealed about a bucket.
@@ -250,7 +263,8 @@ func (k *call) primaryOnly() bool {
 		return true
 	}
 	level, ok := protocol.ParseLevel(k.req.Consistency)
-	return ok && (level == protocol.LevelDefault || level == protocol.LevelLeader || level == protocol.LevelLease)
+	byPrimary := level == protocol.LevelDefault || level == protocol.LevelLeader || level == protocol.LevelLease
+	return ok && byPrimary
 }
 
 // primaryOf returns the primary for the call, or nil if there is none or none is needed.

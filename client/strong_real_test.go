@@ -22,26 +22,26 @@ func TestStrong(t *testing.T) {
 	defer cancel()
 	first, err := b.PutIf(ctx, "k", []byte("one"), "", ContentType("text/plain"))
 	if err != nil || !first.Created || first.Receipt.Need != 2 || first.Receipt.Synced < 2 {
-		t.Fatalf("%+v %v", first, err)
+		t.Fatalf("the creating write gave %+v, %v", first, err)
 	}
 	if v, ok := first.ETag.Version(); !ok || v.Index == 0 {
 		t.Errorf("ETag %s", first.ETag)
 	}
 	_, err = b.PutIf(ctx, "k", []byte("two"), "")
 	if e := fault(t, err); !errors.Is(err, ErrPreconditionFailed) || e.ETag != first.ETag || e.Outcome != NotApplied {
-		t.Errorf("%+v", e)
+		t.Errorf("got %+v, want a failed precondition with the current ETag", e)
 	}
 	second := must(b.PutIf(ctx, "k", []byte("two"), first.ETag))
 	for _, l := range []ReadLevel{Leader, Quorum, Replica} {
 		v, err := b.Get(ctx, "k", Consistency(l))
 		if err != nil || string(v.Data) != "two" || v.ETag != second.ETag || v.Stale {
-			t.Errorf("%d: %+v %v", l, v, err)
+			t.Errorf("a read at level %d gave %+v, %v", l, v, err)
 		}
 	}
 	until(t, "a stale read shows it", func() error {
 		v, err := b.Get(ctx, "k", Consistency(Stale))
 		if err == nil && (!v.Stale || v.Applied == 0 || string(v.Data) != "two") {
-			err = fmt.Errorf("%+v", v)
+			err = fmt.Errorf("a stale read gave %+v", v)
 		}
 		return err
 	})
@@ -88,12 +88,12 @@ func TestStrongRepeats(t *testing.T) {
 	for range 3 {
 		n, err := b.Increment(ctx, "n", 5, IdempotencyKey(key))
 		if err != nil || n.Value != 5 {
-			t.Fatalf("%+v %v", n, err)
+			t.Fatalf("Increment gave %+v, %v; want 5", n, err)
 		}
 	}
 	n := must(b.Increment(ctx, "n", -7))
 	if got := must(b.Counter(ctx, "n", Consistency(Quorum))); n.Value != -2 || got.Value != -2 || got.ETag != n.ETag {
-		t.Errorf("%+v %+v", n, got)
+		t.Errorf("Increment gave %+v and Counter %+v; want -2 and one ETag", n, got)
 	}
 	if _, err := b.Increment(ctx, "k", 1); !errors.Is(err, ErrConflict) {
 		t.Error(err)
@@ -104,13 +104,17 @@ func TestStrongRepeats(t *testing.T) {
 	if _, err := b.Counter(ctx, "never"); !errors.Is(err, ErrNotFound) {
 		t.Error(err)
 	}
-	done := must(b.Batch(ctx, []Operation{{Key: "x", Data: []byte("1"), IfAbsent: true}, {Key: "x", Data: []byte("2"), IfMatch: `"1.1.1"`}, {Key: "y", Delete: true}}))
+	done := must(b.Batch(ctx, []Operation{
+		{Key: "x", Data: []byte("1"), IfAbsent: true},
+		{Key: "x", Data: []byte("2"), IfMatch: `"1.1.1"`},
+		{Key: "y", Delete: true},
+	}))
 	if done[0].Err != nil || !errors.Is(done[1].Err, ErrPreconditionFailed) || done[2].Err != nil {
-		t.Errorf("%+v", done)
+		t.Errorf("got %+v, want only the second operation to fail its precondition", done)
 	}
 	for _, g := range must(b.GetMany(ctx, []string{"x", "y"})) {
 		if g.Key == "x" && (g.Err != nil || string(g.Value.Data) != "1") || g.Key == "y" && !errors.Is(g.Err, ErrNotFound) {
-			t.Errorf("%+v", g)
+			t.Errorf("GetMany gave %+v", g)
 		}
 	}
 }
@@ -144,10 +148,10 @@ func TestStrongRaces(t *testing.T) {
 		t.Errorf("%d have won", won.Load())
 	}
 	if v := must(b.Get(ctx, "list")); string(v.Data) != strings.Repeat("x", many) {
-		t.Errorf("%q", v.Data)
+		t.Errorf("a swap was lost or repeated: %q", v.Data)
 	}
 	if n := must(b.Counter(ctx, "n")); n.Value != many {
-		t.Errorf("%+v", n)
+		t.Errorf("an increment was lost or repeated: %+v", n)
 	}
 }
 
@@ -168,13 +172,31 @@ func TestTransportsAgreeOnStrongBuckets(t *testing.T) {
 	byFrames := newFramesTransport(&c.cfg)
 	defer byFrames.close()
 	for _, q := range []protocol.Request{
-		{Op: protocol.OpGet, Key: []byte("one")}, {Op: protocol.OpHead, Key: []byte("one")}, {Op: protocol.OpGet, Key: []byte("one"), Consistency: "quorum"}, {Op: protocol.OpGet, Key: []byte("one"), Consistency: "replica"},
-		{Op: protocol.OpGet, Key: []byte("one"), IfNoneMatch: string(one.ETag)}, {Op: protocol.OpGet, Key: []byte("gone")}, {Op: protocol.OpGet, Key: []byte("never")}, {Op: protocol.OpGet, Key: []byte("one"), Consistency: "one"}, {Op: protocol.OpGet, Key: []byte("one"), R: 2},
-		{Op: protocol.OpPut, Key: []byte("one"), IfNoneMatch: "*"}, {Op: protocol.OpPut, Key: []byte("one"), IfMatch: `"1.1.1"`}, {Op: protocol.OpPut, Key: []byte("one"), IfMatch: string(one.ETag), IfNoneMatch: "*"}, {Op: protocol.OpPut, Key: []byte("never"), IfMatch: "*"},
-		{Op: protocol.OpDelete, Key: []byte("one"), IfMatch: `"1.1.1"`}, {Op: protocol.OpPut, Key: []byte("one"), W: 2}, {Op: protocol.OpPut, Key: []byte("one"), TTL: time.Microsecond},
-		{Op: protocol.OpExpire, Key: []byte("never"), TTL: time.Hour}, {Op: protocol.OpExpire, Key: []byte("one"), TTL: time.Hour, IfMatch: `"1.1.1"`}, {Op: protocol.OpExpire, Key: []byte("one")},
-		{Op: protocol.OpPut, Key: []byte("named"), Value: []byte("v"), IdempotencyKey: named}, {Op: protocol.OpPut, Key: []byte("named"), Value: []byte("w"), IdempotencyKey: named}, {Op: protocol.OpPut, Key: []byte("one"), IdempotencyKey: "1-old"},
-		{Op: protocol.OpIncrement, Key: []byte("n"), Delta: 3, IdempotencyKey: key}, {Op: protocol.OpIncrement, Key: []byte("one"), Delta: 1}, {Op: protocol.OpGet, Key: []byte("n")},
+		{Op: protocol.OpGet, Key: []byte("one")},
+		{Op: protocol.OpHead, Key: []byte("one")},
+		{Op: protocol.OpGet, Key: []byte("one"), Consistency: "quorum"},
+		{Op: protocol.OpGet, Key: []byte("one"), Consistency: "replica"},
+		{Op: protocol.OpGet, Key: []byte("one"), IfNoneMatch: string(one.ETag)},
+		{Op: protocol.OpGet, Key: []byte("gone")},
+		{Op: protocol.OpGet, Key: []byte("never")},
+		{Op: protocol.OpGet, Key: []byte("one"), Consistency: "one"},
+		{Op: protocol.OpGet, Key: []byte("one"), R: 2},
+		{Op: protocol.OpPut, Key: []byte("one"), IfNoneMatch: "*"},
+		{Op: protocol.OpPut, Key: []byte("one"), IfMatch: `"1.1.1"`},
+		{Op: protocol.OpPut, Key: []byte("one"), IfMatch: string(one.ETag), IfNoneMatch: "*"},
+		{Op: protocol.OpPut, Key: []byte("never"), IfMatch: "*"},
+		{Op: protocol.OpDelete, Key: []byte("one"), IfMatch: `"1.1.1"`},
+		{Op: protocol.OpPut, Key: []byte("one"), W: 2},
+		{Op: protocol.OpPut, Key: []byte("one"), TTL: time.Microsecond},
+		{Op: protocol.OpExpire, Key: []byte("never"), TTL: time.Hour},
+		{Op: protocol.OpExpire, Key: []byte("one"), TTL: time.Hour, IfMatch: `"1.1.1"`},
+		{Op: protocol.OpExpire, Key: []byte("one")},
+		{Op: protocol.OpPut, Key: []byte("named"), Value: []byte("v"), IdempotencyKey: named},
+		{Op: protocol.OpPut, Key: []byte("named"), Value: []byte("w"), IdempotencyKey: named},
+		{Op: protocol.OpPut, Key: []byte("one"), IdempotencyKey: "1-old"},
+		{Op: protocol.OpIncrement, Key: []byte("n"), Delta: 3, IdempotencyKey: key},
+		{Op: protocol.OpIncrement, Key: []byte("one"), Delta: 1},
+		{Op: protocol.OpGet, Key: []byte("n")},
 	} {
 		q.Bucket, q.Timeout = b.Name(), 10*time.Second
 		var h, f response
@@ -193,7 +215,9 @@ func TestTransportsAgreeOnStrongBuckets(t *testing.T) {
 				p.requestID, p.fault.RequestID = "", ""
 			}
 			// The receipt depends on timing, and a retry may report a different one.
-			p.Receipt.Acks, p.Receipt.Owners, p.Receipt.Synced = 0, 0, 0
+			p.Receipt.Acks = 0
+			p.Receipt.Owners = 0
+			p.Receipt.Synced = 0
 			if p.fault != nil && p.fault.Quorum != nil {
 				p.fault.Quorum.Acks, p.fault.Quorum.Owners = 0, 0
 			}

@@ -82,7 +82,8 @@ func TestThePrimaryIsAsked(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, k := range keys {
-		for _, err := range []error{second(b.Put(ctx, k, nil)), second(b.Get(ctx, k)), second(b.Delete(ctx, k)), second(b.Increment(ctx, k, 1))} {
+		for _, err := range []error{second(b.Put(ctx, k, nil)), second(b.Get(ctx, k)), second(b.Delete(ctx, k)),
+			second(b.Increment(ctx, k, 1))} {
 			if err != nil || f.last().node != f.primaryOf(c, "b", k) {
 				t.Errorf("%v, at %s", err, f.last().node)
 			}
@@ -107,7 +108,7 @@ func TestOtherReadsAreSpread(t *testing.T) {
 				t.Fatal(err)
 			}
 			if v.Stale != (l == Stale) || l == Stale && v.Applied != 70 {
-				t.Errorf("%d: %+v", l, v)
+				t.Errorf("a read at level %d gave %+v", l, v)
 			}
 			nodes[f.last().node]++
 			if q := f.last().query; q != "consistency="+readLevels[l].String() {
@@ -146,11 +147,11 @@ func TestThePrimaryChanges(t *testing.T) {
 			})
 			r, err := b.PutIf(context.Background(), "k", []byte("v"), "")
 			if err != nil || r.Attempts != 2 {
-				t.Fatalf("%+v %v", r, err)
+				t.Fatalf("got %+v, %v; want success at the second attempt", r, err)
 			}
 			got := f.requests()
 			if len(got) != 2 || got[0].node != old || got[1].node != f.primaryOf(c, "b", "k") || got[1].node == old {
-				t.Fatalf("%+v", got)
+				t.Fatalf("want an attempt at the old primary and one at the new, got %+v", got)
 			}
 			if id := got[0].header.Get("Idempotency-Key"); id == "" || id != got[1].header.Get("Idempotency-Key") {
 				t.Errorf("%q, then %q", id, got[1].header.Get("Idempotency-Key"))
@@ -178,7 +179,7 @@ func TestADeadPrimary(t *testing.T) {
 	}
 	r, err := b.PutIf(context.Background(), "k", nil, `"1.2.3"`)
 	if err != nil || r.Node == old || r.Attempts != 2 {
-		t.Fatalf("%+v %v", r, err)
+		t.Fatalf("got %+v, %v; want a second attempt at the new primary", r, err)
 	}
 }
 
@@ -194,18 +195,21 @@ func TestARefusalSpeaksForEveryCopy(t *testing.T) {
 	f.script(hangUp, refuse)
 	_, err := b.PutIf(context.Background(), "k", nil, `"1.2.3"`)
 	e := fault(t, err)
-	if !errors.Is(err, ErrPreconditionFailed) || !errors.Is(err, ErrConflict) || e.Outcome != NotApplied || e.ETag != `"1.5.90"` || e.Attempts != 2 {
-		t.Errorf("%+v", e)
+	if !errors.Is(err, ErrPreconditionFailed) || !errors.Is(err, ErrConflict) || e.Outcome != NotApplied ||
+		e.ETag != `"1.5.90"` || e.Attempts != 2 {
+		t.Errorf("got %+v, want the failed precondition to settle the first attempt", e)
 	}
 	f.script(hangUp)
 	_, err = b.PutIf(context.Background(), "k", nil, `"1.2.3"`, NoIdempotencyKey())
-	if e = fault(t, err); e.Outcome != Unknown || e.Attempts != 1 || e.IdempotencyKey != "" || f.last().header.Get("Idempotency-Key") != "" {
-		t.Errorf("%+v", e)
+	e = fault(t, err)
+	if e.Outcome != Unknown || e.Attempts != 1 || e.IdempotencyKey != "" || f.last().header.Get("Idempotency-Key") != "" {
+		t.Errorf("got %+v, want one attempt without a key and an unknown outcome", e)
 	}
 	f.script(hangUp, func(w http.ResponseWriter) { problem(w, 409, "idempotency_expired", "unknown", false, 0) })
 	_, err = b.PutIf(context.Background(), "k", nil, `"1.2.3"`)
-	if e = fault(t, err); !errors.Is(err, ErrIdempotencyExpired) || e.Outcome != Unknown || e.IdempotencyKey == "" {
-		t.Errorf("%+v", e)
+	e = fault(t, err)
+	if !errors.Is(err, ErrIdempotencyExpired) || e.Outcome != Unknown || e.IdempotencyKey == "" {
+		t.Errorf("got %+v, want an expired key and an unknown outcome", e)
 	}
 }
 
@@ -231,13 +235,13 @@ func TestConditionsAsTheyAreSent(t *testing.T) {
 		err := x.do()
 		if x.problem != "" {
 			if e := fault(t, err); e.Code != x.problem || len(f.requests()) != before {
-				t.Errorf("%+v", e)
+				t.Errorf("got %+v, want a refusal before anything is sent", e)
 			}
 			continue
 		}
 		got := f.last()
 		if err != nil || got.method != x.method || got.header.Get("If-Match") != x.match || got.header.Get("If-None-Match") != x.absent {
-			t.Errorf("%v %+v", err, got)
+			t.Errorf("the call gave %v, and the node saw %+v", err, got)
 		}
 	}
 	f.set(func(_ *fakeNode, w http.ResponseWriter, _ *http.Request) {
@@ -245,7 +249,7 @@ func TestConditionsAsTheyAreSent(t *testing.T) {
 		w.WriteHeader(201)
 	})
 	if r, err := b.Put(ctx, "k", nil, IfAbsent()); err != nil || !r.Created || r.ETag != `"1.5.78"` {
-		t.Errorf("%+v %v", r, err)
+		t.Errorf("a put with IfAbsent gave %+v, %v", r, err)
 	}
 }
 
@@ -262,21 +266,23 @@ func TestCounters(t *testing.T) {
 	})
 	n, err := b.Increment(ctx, "a/b", -7)
 	if err != nil || n.Value != 42 || n.ETag != `"1.5.77"` || n.Attempts != 2 || n.Receipt.Synced != 2 {
-		t.Fatalf("%+v %v", n, err)
+		t.Fatalf("Increment gave %+v, %v; want 42 at the second attempt", n, err)
 	}
 	got := f.requests()
 	for _, x := range got {
-		if x.method != "POST" || x.path != "/v1/counter/b/a%2Fb" || x.body != `{"delta":-7}` || x.header.Get("Content-Type") != "application/json" ||
+		if x.method != "POST" || x.path != "/v1/counter/b/a%2Fb" || x.body != `{"delta":-7}` ||
+			x.header.Get("Content-Type") != "application/json" ||
 			x.header.Get("Idempotency-Key") == "" || x.header.Get("Idempotency-Key") != got[0].header.Get("Idempotency-Key") {
-			t.Errorf("%+v", x)
+			t.Errorf("an attempt of the increment was sent as %+v", x)
 		}
 	}
-	if n, err := b.Counter(ctx, "a/b", Consistency(Quorum)); err != nil || n.Value != 42 || f.last().query != "consistency=quorum" || f.last().method != "GET" {
-		t.Errorf("%+v %v", n, err)
+	n, err = b.Counter(ctx, "a/b", Consistency(Quorum))
+	if err != nil || n.Value != 42 || f.last().query != "consistency=quorum" || f.last().method != "GET" {
+		t.Errorf("Counter gave %+v, %v; want 42 from a quorum read", n, err)
 	}
 	f.script(func(w http.ResponseWriter) { problem(w, 409, "conflict", "not_applied", false, 0) })
 	if _, err := b.Increment(ctx, "k", 1); !errors.Is(err, ErrConflict) || fault(t, err).Outcome != NotApplied {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want a conflict that was not applied", err)
 	}
 	for _, body := range []string{"", "[]", `{"value":"1"}`, `{"value":1.5}`, `{"other":1}`, `{"value":99999999999999999999}`} {
 		f.set(func(_ *fakeNode, w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) })
@@ -299,7 +305,8 @@ func TestSwap(t *testing.T) {
 			_, _ = io.WriteString(w, value)
 			return
 		}
-		if lose--; lose >= 0 {
+		lose--
+		if lose >= 0 {
 			version, value = version+1, value+"o" // by somebody else
 		}
 		if r.Header.Get("If-Match") != fmt.Sprintf(`"1.5.%d"`, version) {
@@ -313,8 +320,9 @@ func TestSwap(t *testing.T) {
 		saw = append(saw, string(v.Data))
 		return append(v.Data, '!'), nil
 	})
-	if err != nil || strings.Join(saw, " ") != "x xo xoo" || f.last().body != "xoo!" || f.last().header.Get("Content-Type") != "text/plain" {
-		t.Fatalf("%+v %v %v", r, err, saw)
+	if err != nil || strings.Join(saw, " ") != "x xo xoo" || f.last().body != "xoo!" ||
+		f.last().header.Get("Content-Type") != "text/plain" {
+		t.Fatalf("the swap gave %+v, %v, and its function saw %v", r, err, saw)
 	}
 	stop := errors.New("stop")
 	if _, err := b.Swap(context.Background(), "k", func(*Value) ([]byte, error) { return nil, stop }); err != stop {
@@ -329,7 +337,7 @@ func TestSwap(t *testing.T) {
 	})
 	r, err = b.Swap(context.Background(), "k", func(v *Value) ([]byte, error) { return []byte(v.ETag + "new"), nil })
 	if err != nil || !r.Created || f.last().header.Get("If-None-Match") != "*" || f.last().body != "new" {
-		t.Errorf("%+v %v", r, err)
+		t.Errorf("the swap of a missing key gave %+v, %v", r, err)
 	}
 }
 
@@ -339,7 +347,8 @@ func TestVersions(t *testing.T) {
 			t.Errorf("%s: %v %v", text, v, ok)
 		}
 	}
-	for _, text := range []string{"", `"`, `""`, `1.2.3`, `"1.2"`, `"1.2.3.4"`, `"1.-2.3"`, `W/"1.2.3"`, `"0123456789abcdef"`, `"1.2.99999999999999999999"`} {
+	for _, text := range []string{"", `"`, `""`, `1.2.3`, `"1.2"`, `"1.2.3.4"`, `"1.-2.3"`, `W/"1.2.3"`,
+		`"0123456789abcdef"`, `"1.2.99999999999999999999"`} {
 		if v, ok := ETag(text).Version(); ok || v != (Version{}) {
 			t.Errorf("%s: %v", text, v)
 		}
@@ -388,9 +397,16 @@ func TestBatchOfAStrongBucket(t *testing.T) {
 			ids = append(ids, o.IdempotencyKey)
 			switch {
 			case o.IfMatch != nil && *o.IfMatch == `"1.1.1"`:
-				out.Results = append(out.Results, protocol.BatchResult{Status: 412, ETag: `"1.5.9"`, Problem: &protocol.Problem{Code: "precondition_failed", Outcome: "not_applied", ETag: `"1.5.9"`}})
+				out.Results = append(out.Results, protocol.BatchResult{
+					Status:  412,
+					ETag:    `"1.5.9"`,
+					Problem: &protocol.Problem{Code: "precondition_failed", Outcome: "not_applied", ETag: `"1.5.9"`},
+				})
 			case o.IfNoneMatch != nil && *o.IfNoneMatch == "*" && len(ids) <= 2:
-				out.Results = append(out.Results, protocol.BatchResult{Status: 503, Problem: &protocol.Problem{Code: "primary_changed", Outcome: "unknown", Retryable: true}})
+				out.Results = append(out.Results, protocol.BatchResult{
+					Status:  503,
+					Problem: &protocol.Problem{Code: "primary_changed", Outcome: "unknown", Retryable: true},
+				})
 			default:
 				out.Results = append(out.Results, protocol.BatchResult{Status: 201, ETag: `"1.5.10"`})
 			}
@@ -402,13 +418,13 @@ func TestBatchOfAStrongBucket(t *testing.T) {
 		t.Fatal(err)
 	}
 	if e := fault(t, done[0].Err); !errors.Is(e, ErrPreconditionFailed) || e.ETag != `"1.5.9"` || e.Outcome != NotApplied {
-		t.Errorf("%+v", e)
+		t.Errorf("the first operation gave %+v, want a failed precondition", e)
 	}
 	if done[1].Err != nil || !done[1].Result.Created || done[1].Result.ETag != `"1.5.10"` {
-		t.Errorf("%+v", done[1])
+		t.Errorf("the second operation gave %+v, want it created", done[1])
 	}
 	if len(ids) != 3 || ids[0] == "" || ids[0] == ids[1] || ids[1] != ids[2] {
-		t.Errorf("%q", ids)
+		t.Errorf("got the idempotency keys %q; want one for each operation, kept in its retry", ids)
 	}
 	if _, err := b.Batch(context.Background(), nil, IfMatch(`"1.1.1"`)); !errors.Is(err, ErrInvalid) {
 		t.Error(err)

@@ -80,7 +80,8 @@ func TestSessionIsBounded(t *testing.T) {
 		s.saw("b", fmt.Sprint(i), "x")
 		s.token("b", "0")
 	}
-	if len(s.keys) != SessionKeys || s.used.Len() != SessionKeys || s.token("b", "0") == "" || s.token("b", "1") != "" || s.token("b", fmt.Sprint(SessionKeys)) == "" {
+	if len(s.keys) != SessionKeys || s.used.Len() != SessionKeys || s.token("b", "0") == "" ||
+		s.token("b", "1") != "" || s.token("b", fmt.Sprint(SessionKeys)) == "" {
 		t.Errorf("%d keys", len(s.keys))
 	}
 }
@@ -99,7 +100,7 @@ func TestTheCheaperOfTwo(t *testing.T) {
 		got[slices.IndexFunc(h.list[:3], func(x *node) bool { return x == n })]++
 	}
 	if got[2] != 0 || got[0] < 1800 || got[1] < 800 || cmp.Compare(got[0], got[1]) <= 0 {
-		t.Errorf("%v", got)
+		t.Errorf("the nodes were picked %v times; want the cheapest most often and the dearest never", got)
 	}
 	h.list[0].inFlight.Store(9)
 	if n := h.best(0); n == h.list[0] && h.list[0].cost(0) < h.list[1].cost(0) {

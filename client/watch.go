@@ -149,7 +149,8 @@ func (w *watch) connectAndFollow(ctx context.Context) (f *Error, again bool) {
 	w.connected = true
 	w.refusers = nil
 	w.left = nil
-	if f = w.follow(ctx, s); f == nil {
+	f = w.follow(ctx, s)
+	if f == nil {
 		return nil, true
 	}
 	w.left = s.node
@@ -251,7 +252,8 @@ func (w *watch) event(raw rawEvent) (Event, *Error) {
 	case EventSynced, EventProgress:
 		var v protocol.WatchProgress
 		err = json.Unmarshal(data, &v)
-		if e.Unavailable = v.Unavailable; w.synced {
+		e.Unavailable = v.Unavailable
+		if w.synced {
 			e.Kind = EventProgress
 		}
 		w.synced = w.synced || e.Kind == EventSynced

@@ -52,7 +52,8 @@ func TestWatchContinuesAtItsCursor(t *testing.T) {
 	for e, failed := range c.Bucket("b").Watch(t.Context(), WatchOptions{}) {
 		got, err = append(got, string(e.Kind)+string(e.ETag)), failed
 	}
-	want := []string{"synced", "put5", "put6", "put7", "progress", "put7", "put8", "progress", "reset", "progress", "put2", "synced", "progress", "progress", "progress", ""}
+	want := []string{"synced", "put5", "put6", "put7", "progress", "put7", "put8", "progress", "reset", "progress",
+		"put2", "synced", "progress", "progress", "progress", ""}
 	if !slices.Equal(got, want) || !errors.Is(err, ErrUnauthenticated) {
 		t.Errorf("%v and %v, want %v", got, err, want)
 	}
@@ -68,7 +69,13 @@ func watchServer(t *testing.T, serve func(n int, w http.ResponseWriter, r *http.
 	}))
 	t.Cleanup(server.Close)
 	trusting := server.Client().Transport.(*http.Transport).TLSClientConfig
-	c, err := New(Config{Endpoints: []string{server.URL}, TLS: trusting, NoOwnerRouting: true, MaxAttempts: 1, Timeout: protocol.MaxDeadline})
+	c, err := New(Config{
+		Endpoints:      []string{server.URL},
+		TLS:            trusting,
+		NoOwnerRouting: true,
+		MaxAttempts:    1,
+		Timeout:        protocol.MaxDeadline,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,7 +42,10 @@ func newWeb(cfg *Config) *web {
 }
 
 func clientOn(t *http.Transport) *http.Client {
-	return &http.Client{Transport: httpsent.Transport{Transport: t}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return &http.Client{
+		Transport:     httpsent.Transport{Transport: t},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
 }
 
 func (w *web) close() { w.trip.CloseIdleConnections() }

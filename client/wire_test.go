@@ -64,12 +64,15 @@ func (c *canned) SetReadDeadline(time.Time) error { return nil }
 
 const (
 	cannedGet = "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nEtag: \"0123456789abcdef\"\r\nContent-Length: 80\r\n" +
-		"Quorate-Context: AQEAAAAAAAAAB7nJAQAAAAAAAAAAAAEBAAAAAA\r\nQuorate-Receipt: n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0\r\n" +
-		"Quorate-Ring: 10\r\nQuorate-Epoch: 1\r\nQuorate-Partition: 5\r\nQuorate-Served-By: n1\r\nQuorate-Request-Id: 000102030405060708090a0b0c0d0e0f\r\n" +
+		"Quorate-Context: AQEAAAAAAAAAB7nJAQAAAAAAAAAAAAEBAAAAAA\r\nQuorate-Receipt: " +
+		"n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0\r\n" +
+		"Quorate-Ring: 10\r\nQuorate-Epoch: 1\r\nQuorate-Partition: 5\r\nQuorate-Served-By: n1\r\nQuorate-Request-Id: " +
+		"000102030405060708090a0b0c0d0e0f\r\n" +
 		"X-Content-Type-Options: nosniff\r\nDate: Sun, 22 Nov 2026 13:00:00 GMT\r\n\r\n" +
 		"01234567890123456789012345678901234567890123456789012345678901234567890123456789"
 	cannedPut = "HTTP/1.1 204 No Content\r\nEtag: \"0123456789abcdef\"\r\nQuorate-Context: AQEAAAAAAAAAB7nJAQAAAAAAAAAAAAEBAAAAAA\r\n" +
-		"Quorate-Receipt: n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2\r\nQuorate-Ring: 10\r\nQuorate-Epoch: 1\r\nQuorate-Partition: 5\r\n" +
+		"Quorate-Receipt: n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2\r\nQuorate-Ring: 10\r\nQuorate-Epoch: " +
+		"1\r\nQuorate-Partition: 5\r\n" +
 		"Quorate-Served-By: n1\r\nQuorate-Request-Id: 000102030405060708090a0b0c0d0e0f\r\nDate: Sun, 22 Nov 2026 13:00:00 GMT\r\n\r\n"
 )
 
@@ -95,8 +98,21 @@ func cannedClient(t testing.TB, text string) (*Client, *lastSent) {
 // TestAllocations limits the allocations of one request. Encoding makes none.
 func TestAllocations(t *testing.T) {
 	to := &target{addr: "10.0.0.1:7400"}
-	q := &protocol.Request{Op: protocol.OpPut, Bucket: "carts", Key: []byte("user:1234/ü"), ContentType: "text/plain", ContextToken: "AQEAAAAAAAAAB7nJ", W: 2, PW: 1, Sloppy: protocol.No, TTL: time.Second,
-		IdempotencyKey: NewIdempotencyKey(), Timeout: time.Second, RingVersion: 17, Value: make([]byte, 80)}
+	q := &protocol.Request{
+		Op:             protocol.OpPut,
+		Bucket:         "carts",
+		Key:            []byte("user:1234/ü"),
+		ContentType:    "text/plain",
+		ContextToken:   "AQEAAAAAAAAAB7nJ",
+		W:              2,
+		PW:             1,
+		Sloppy:         protocol.No,
+		TTL:            time.Second,
+		IdempotencyKey: NewIdempotencyKey(),
+		Timeout:        time.Second,
+		RingVersion:    17,
+		Value:          make([]byte, 80),
+	}
 	buf := make([]byte, 0, 1024)
 	if n := testing.AllocsPerRun(100, func() { buf = appendRequest(buf[:0], to, q) }); n != 0 {
 		t.Errorf("encoding a request: %v allocations", n)
@@ -163,13 +179,24 @@ func TestRequestsAsAServerReadsThem(t *testing.T) {
 		query  string
 		header map[string]string
 	}{
-		"plain get": {func() error { return second(cg.Bucket("b").Get(ctx, "k")) }, conng, "GET", "/v1/kv/b/k", "", map[string]string{"Idempotency-Key": "", "Content-Type": ""}},
+		"plain get": {func() error {
+			return second(cg.Bucket("b").Get(ctx, "k"))
+		}, conng, "GET", "/v1/kv/b/k", "", map[string]string{"Idempotency-Key": "", "Content-Type": ""}},
 		"get": {func() error {
 			return second(cg.Bucket("b").Get(ctx, "a/b?c", R(2), Strict(), Newest(), ReadAfter("tok"), IfNoneMatch(`"x"`)))
-		}, conng, "GET", "/v1/kv/b/a%2Fb%3Fc", "r=2&sloppy=false&resolve=newest", map[string]string{"Quorate-Read-After": "tok", "If-None-Match": `"x"`}},
-		"level":  {func() error { return second(cg.Bucket("b").Get(ctx, "..", All(), Sloppy())) }, conng, "GET", "/v1/kv/b", "key64=Li4&consistency=all&sloppy=true", nil},
-		"put":    {func() error { return second(c.Bucket("b").Put(ctx, "k", []byte("v"), Majority(), PW(1))) }, conn, "PUT", "/v1/kv/b/k", "pw=1&consistency=quorum", map[string]string{"Content-Length": "1"}},
-		"delete": {func() error { return second(c.Bucket("B\r\n").Delete(ctx, "k", With("seen"), W(3))) }, conn, "DELETE", "/v1/kv/B%0D%0A/k", "w=3", map[string]string{"Quorate-Context": "seen"}},
+		}, conng, "GET", "/v1/kv/b/a%2Fb%3Fc", "r=2&sloppy=false&resolve=newest", map[string]string{
+			"Quorate-Read-After": "tok",
+			"If-None-Match":      `"x"`,
+		}},
+		"level": {func() error {
+			return second(cg.Bucket("b").Get(ctx, "..", All(), Sloppy()))
+		}, conng, "GET", "/v1/kv/b", "key64=Li4&consistency=all&sloppy=true", nil},
+		"put": {func() error {
+			return second(c.Bucket("b").Put(ctx, "k", []byte("v"), Majority(), PW(1)))
+		}, conn, "PUT", "/v1/kv/b/k", "pw=1&consistency=quorum", map[string]string{"Content-Length": "1"}},
+		"delete": {func() error {
+			return second(c.Bucket("B\r\n").Delete(ctx, "k", With("seen"), W(3)))
+		}, conn, "DELETE", "/v1/kv/B%0D%0A/k", "w=3", map[string]string{"Quorate-Context": "seen"}},
 	} {
 		if err := x.do(); err != nil {
 			t.Fatalf("%s: %v", name, err)
@@ -209,7 +236,7 @@ func TestEscaping(t *testing.T) {
 	text := string(appendEscaped(nil, string(all)))
 	back, err := url.PathUnescape(text)
 	if err != nil || back != string(all) {
-		t.Errorf("%q %v", back, err)
+		t.Errorf("the escaped key decodes as %q, %v", back, err)
 	}
 	for _, c := range text {
 		if !strings.ContainsRune("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~%", c) {
@@ -221,18 +248,21 @@ func TestEscaping(t *testing.T) {
 func TestReceipt(t *testing.T) {
 	want := Receipt{3, 2, 2, 1, 1, 2, 0}
 	if got := parseReceipt(want.String()); got != want {
-		t.Errorf("%+v", got)
+		t.Errorf("the receipt came back as %+v", got)
 	}
 	if got := parseReceipt("n=3,new=7, acks=x, , =, synced=99999999999999999999999,owners=2"); got != (Receipt{N: 3, Owners: 2}) {
-		t.Errorf("%+v", got)
+		t.Errorf("a damaged receipt parses as %+v", got)
 	}
 }
 
 // No response makes the client panic, hang or exceed its limits. If net/http accepts a response too, both
 // see the same status and body.
 func FuzzReceive(f *testing.F) {
-	for _, seed := range []string{cannedGet, cannedPut, "HTTP/1.1 409 X\r\nQuorate-Siblings: 2\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 300 X\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 503 X\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n",
-		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n", "HTTP/1.0 200 OK\r\n\r\nx", "HTTP/1.1 100 C\r\n\r\nHTTP/1.1 204 N\r\n\r\n"} {
+	for _, seed := range []string{cannedGet, cannedPut,
+		"HTTP/1.1 409 X\r\nQuorate-Siblings: 2\r\nContent-Length: 2\r\n\r\n{}",
+		"HTTP/1.1 300 X\r\nContent-Length: 2\r\n\r\n{}", "HTTP/1.1 503 X\r\nRetry-After: 1\r\nContent-Length: 0\r\n\r\n",
+		"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n", "HTTP/1.0 200 OK\r\n\r\nx",
+		"HTTP/1.1 100 C\r\n\r\nHTTP/1.1 204 N\r\n\r\n"} {
 		f.Add([]byte(seed), uint8(protocol.OpGet))
 	}
 	f.Fuzz(func(t *testing.T, text []byte, o uint8) {
@@ -248,10 +278,16 @@ func FuzzReceive(f *testing.F) {
 			return
 		}
 		several := p.Status == 409 && p.fault == nil && p.Siblings > 1 && !q.Op.Writes()
-		if p.Status >= 400 && p.fault == nil && !several || p.Status < 400 && p.fault != nil || several && q.Op != protocol.OpHead && len(p.siblings) < 2 {
-			t.Fatalf("%+v", p)
+		if p.Status >= 400 && p.fault == nil && !several || p.Status < 400 && p.fault != nil ||
+			several && q.Op != protocol.OpHead && len(p.siblings) < 2 {
+			t.Fatalf("the status does not fit the fault or the siblings: %+v", p)
 		}
-		method := map[protocol.Op]string{protocol.OpGet: "GET", protocol.OpHead: "HEAD", protocol.OpPut: "PUT", protocol.OpDelete: "DELETE"}[q.Op]
+		method := map[protocol.Op]string{
+			protocol.OpGet:    "GET",
+			protocol.OpHead:   "HEAD",
+			protocol.OpPut:    "PUT",
+			protocol.OpDelete: "DELETE",
+		}[q.Op]
 		if !bytes.HasPrefix(text, []byte("HTTP/1.1 ")) || text[9] == '1' {
 			return // prefaces, and codings that HTTP/1.0 does not have
 		}
@@ -268,11 +304,12 @@ func FuzzReceive(f *testing.F) {
 
 // FuzzProblem: any body of an error gives an error.
 func FuzzProblem(f *testing.F) {
-	f.Add(503, []byte(`{"code":"overloaded","outcome":"not_applied","retryable":true,"retry_after_ms":5,"quorum":{"n":3,"failed":[{"node":"n1","reason":"timeout"}]}}`))
+	f.Add(503, []byte(`{"code":"overloaded","outcome":"not_applied","retryable":true,"retry_after_ms":5,`+
+		`"quorum":{"n":3,"failed":[{"node":"n1","reason":"timeout"}]}}`))
 	f.Add(404, []byte(`<html>`))
 	f.Fuzz(func(t *testing.T, status int, body []byte) {
 		if e := parseProblem(status, body); e == nil || e.Code == "" || e.RetryAfter < 0 || len(e.Detail) > detailMax {
-			t.Fatalf("%+v", e)
+			t.Fatalf("the error lacks a code or exceeds a limit: %+v", e)
 		}
 		var p response
 		if err := p.parseSiblings(body); err == nil && len(p.siblings) < 2 {
@@ -283,10 +320,14 @@ func FuzzProblem(f *testing.F) {
 
 func TestSiblingsNewestFirst(t *testing.T) {
 	var p response
-	err := p.parseSiblings([]byte(`{"siblings":[{"etag":"\"a-1\"","content_type":"a","value":"YQ==","hlc":"65536"},{"etag":"\"b-1\"","content_type":"b","value":"","hlc":"131072"}],"context":"tok"}`))
-	want := []Sibling{{Data: []byte{}, ContentType: "b", ETag: `"b-1"`, Stamp: 131072}, {Data: []byte("a"), ContentType: "a", ETag: `"a-1"`, Stamp: 65536}}
+	err := p.parseSiblings([]byte(`{"siblings":[{"etag":"\"a-1\"","content_type":"a","value":"YQ==","hlc":"65536"},` +
+		`{"etag":"\"b-1\"","content_type":"b","value":"","hlc":"131072"}],"context":"tok"}`))
+	want := []Sibling{
+		{Data: []byte{}, ContentType: "b", ETag: `"b-1"`, Stamp: 131072},
+		{Data: []byte("a"), ContentType: "a", ETag: `"a-1"`, Stamp: 65536},
+	}
 	if err != nil || !reflect.DeepEqual(p.siblings, want) || p.Context != "tok" || p.siblings[0].Time().UnixMilli() != 2 {
-		t.Errorf("%+v %v", p.siblings, err)
+		t.Errorf("got the siblings %+v, %v; want the newest first", p.siblings, err)
 	}
 }
 
@@ -303,7 +344,9 @@ func BenchmarkGet(b *testing.B) {
 
 func BenchmarkPut(b *testing.B) {
 	c, _ := cannedClient(b, cannedPut)
-	bucket, ctx, value := c.Bucket("carts"), context.Background(), make([]byte, 80)
+	bucket := c.Bucket("carts")
+	ctx := context.Background()
+	value := make([]byte, 80)
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := bucket.Put(ctx, "user:1234", value); err != nil {

@@ -18,7 +18,14 @@ func TestDocumentedExample(t *testing.T) {
 	}
 	doc := strings.ReplaceAll(string(text), "\r\n", "\n")
 	h := protocol.Hello{MinVersion: 3, MaxVersion: 3, Name: "example"}
-	q := protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("cart:17"), Value: []byte("milk"), ContentType: "text/plain", W: 2}
+	q := protocol.Request{
+		Op:          protocol.OpPut,
+		Bucket:      "default",
+		Key:         []byte("cart:17"),
+		Value:       []byte("milk"),
+		ContentType: "text/plain",
+		W:           2,
+	}
 	r := protocol.Reply{Status: 204, Outcome: protocol.Applied, HasETag: true, ETag: 0x9c1f5a3b7d2e4f60, Context: "AQzK", ServedBy: "n1",
 		Receipt: protocol.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2}, RingVersion: 12, HasPlace: true, Epoch: 1, Partition: 41}
 	for i := range r.RequestID {

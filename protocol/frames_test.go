@@ -19,9 +19,35 @@ import (
 func goldenRequests() []Request {
 	return []Request{
 		{Op: OpGet, Bucket: "default", Key: []byte("key")},
-		{Op: OpHead, Bucket: "b", Key: []byte("k"), R: 2, AfterToken: "after", IfNoneMatch: `"00"`, Sloppy: No, Newest: true, RingVersion: 300},
-		{Op: OpPut, Bucket: "default", Key: []byte("key"), Value: []byte("value"), ContentType: "text/plain", ContextToken: "token", Consistency: "all",
-			W: 2, PW: 1, Sloppy: Yes, TTL: time.Hour, Timeout: 250 * time.Millisecond, OwnerOnly: true, IfMatch: "*", IdempotencyKey: "1-a", RingVersion: 1},
+		{
+			Op:          OpHead,
+			Bucket:      "b",
+			Key:         []byte("k"),
+			R:           2,
+			AfterToken:  "after",
+			IfNoneMatch: `"00"`,
+			Sloppy:      No,
+			Newest:      true,
+			RingVersion: 300,
+		},
+		{
+			Op:             OpPut,
+			Bucket:         "default",
+			Key:            []byte("key"),
+			Value:          []byte("value"),
+			ContentType:    "text/plain",
+			ContextToken:   "token",
+			Consistency:    "all",
+			W:              2,
+			PW:             1,
+			Sloppy:         Yes,
+			TTL:            time.Hour,
+			Timeout:        250 * time.Millisecond,
+			OwnerOnly:      true,
+			IfMatch:        "*",
+			IdempotencyKey: "1-a",
+			RingVersion:    1,
+		},
 		{Op: OpDelete, Bucket: "default", Key: []byte{0, 255}, ContextToken: "token"},
 		{Op: OpRing, IfNoneMatch: `"7"`},
 		{Op: OpIncrement, Bucket: "counters", Key: []byte("k"), Delta: -3, RingVersion: 1, IdempotencyKey: "1-a"},
@@ -33,12 +59,50 @@ func goldenReplies() []Reply {
 	return []Reply{
 		{Status: 204, Outcome: Applied, HasETag: true, ETag: 0xdeadbeef, Context: "token", Receipt: Receipt{3, 2, 2, 2, 0, 2, 0},
 			RingVersion: 300, HasPlace: true, Epoch: 4, Partition: 129, ServedBy: "n1", RequestID: [16]byte{7}},
-		{Status: 200, HasETag: true, Context: "token", Receipt: Receipt{N: 3}, RingVersion: 1, ServedBy: "n1", Siblings: 2, ContentType: "text/plain", Size: 5, Value: []byte("value")},
-		{Status: 300, HasETag: true, ETag: 1, Siblings: 2, Values: []Sibling{{1, 2, 3, "text/plain", []byte("a")}, {Actor: 4, Counter: 500, HLC: 6}}},
-		{Status: 503, Outcome: NotApplied, Retryable: true, Code: "quorum_unavailable", Detail: "need 2, got 1", RetryAfter: time.Second, Quorum: true,
-			Receipt: Receipt{N: 3, Need: 2, Acks: 1}, Failed: []Failure{{"n2", "unreachable"}, {"n3", "timeout"}}, Owners: []string{"n1", "n2"}, ServedBy: "n1"},
+		{
+			Status:      200,
+			HasETag:     true,
+			Context:     "token",
+			Receipt:     Receipt{N: 3},
+			RingVersion: 1,
+			ServedBy:    "n1",
+			Siblings:    2,
+			ContentType: "text/plain",
+			Size:        5,
+			Value:       []byte("value"),
+		},
+		{
+			Status:   300,
+			HasETag:  true,
+			ETag:     1,
+			Siblings: 2,
+			Values:   []Sibling{{1, 2, 3, "text/plain", []byte("a")}, {Actor: 4, Counter: 500, HLC: 6}},
+		},
+		{
+			Status:     503,
+			Outcome:    NotApplied,
+			Retryable:  true,
+			Code:       "quorum_unavailable",
+			Detail:     "need 2, got 1",
+			RetryAfter: time.Second,
+			Quorum:     true,
+			Receipt:    Receipt{N: 3, Need: 2, Acks: 1},
+			Failed:     []Failure{{"n2", "unreachable"}, {"n3", "timeout"}},
+			Owners:     []string{"n1", "n2"},
+			ServedBy:   "n1",
+		},
 		{Status: 500, Outcome: Unknown, Code: "internal"},
-		{Status: 200, Strong: StrongReply{Version: Version{Incarnation: 1, Epoch: 300, Index: 70_000}, Level: LevelStale, Stale: true, Applied: 70_001}, Size: 1, Value: []byte("v")},
+		{
+			Status: 200,
+			Strong: StrongReply{
+				Version: Version{Incarnation: 1, Epoch: 300, Index: 70_000},
+				Level:   LevelStale,
+				Stale:   true,
+				Applied: 70_001,
+			},
+			Size:  1,
+			Value: []byte("v"),
+		},
 		{Status: 200, Outcome: Applied, Strong: StrongReply{Again: true, Counted: true, Count: -3}},
 		{Status: 404, Code: "key_not_found", Strong: StrongReply{Level: LevelQuorum}},
 		{Status: 200, Strong: StrongReply{Level: LevelLeader, Hot: true}},
@@ -87,7 +151,8 @@ func TestGoldenClientBytes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want = bytes.ReplaceAll(want, []byte("\r\n"), []byte("\n")); !bytes.Equal(out.Bytes(), want) {
+	want = bytes.ReplaceAll(want, []byte("\r\n"), []byte("\n"))
+	if !bytes.Equal(out.Bytes(), want) {
 		t.Errorf("the format has changed; now:\n%s\nbefore:\n%s", out.Bytes(), want)
 	}
 }
@@ -106,7 +171,13 @@ func TestClientRequestBounds(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	most := Request{Op: OpPut, Bucket: strings.Repeat("b", 255), Key: make([]byte, maxEncodedKey), Value: make([]byte, MaxValue), W: 1<<31 - 1}
+	most := Request{
+		Op:     OpPut,
+		Bucket: strings.Repeat("b", 255),
+		Key:    make([]byte, maxEncodedKey),
+		Value:  make([]byte, MaxValue),
+		W:      1<<31 - 1,
+	}
 	for _, text := range most.texts() {
 		*text = strings.Repeat("t", maxEncodedText)
 	}
@@ -157,9 +228,29 @@ func FuzzDecodeClientReply(f *testing.F) {
 
 // What a PUT and a GET cost in allocations on either side.
 func TestClientAllocations(t *testing.T) {
-	put := Request{Op: OpPut, Bucket: "default", Key: []byte("user:0000012345"), Value: make([]byte, 80), ContentType: "application/octet-stream", Timeout: time.Second}
-	get := Reply{Status: 200, HasETag: true, ETag: 5, Context: strings.Repeat("c", 80), Receipt: Receipt{N: 3, Need: 2, Acks: 2, Owners: 2},
-		RingVersion: 9, HasPlace: true, Epoch: 3, Partition: 4, ServedBy: "n1", ContentType: "application/octet-stream", Size: 80, Value: make([]byte, 80)}
+	put := Request{
+		Op:          OpPut,
+		Bucket:      "default",
+		Key:         []byte("user:0000012345"),
+		Value:       make([]byte, 80),
+		ContentType: "application/octet-stream",
+		Timeout:     time.Second,
+	}
+	get := Reply{
+		Status:      200,
+		HasETag:     true,
+		ETag:        5,
+		Context:     strings.Repeat("c", 80),
+		Receipt:     Receipt{N: 3, Need: 2, Acks: 2, Owners: 2},
+		RingVersion: 9,
+		HasPlace:    true,
+		Epoch:       3,
+		Partition:   4,
+		ServedBy:    "n1",
+		ContentType: "application/octet-stream",
+		Size:        80,
+		Value:       make([]byte, 80),
+	}
 	request, reply := AppendRequest(nil, &put), AppendReply(nil, &get)
 	var cache TextCache
 	var q Request

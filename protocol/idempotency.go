@@ -42,7 +42,8 @@ func isUUID(v string) bool {
 		return false
 	}
 	for i := range len(v) {
-		if dash := i == 8 || i == 13 || i == 18 || i == 23; dash != (v[i] == '-') || !dash && !isHex(v[i]) {
+		wantDash := i == 8 || i == 13 || i == 18 || i == 23
+		if wantDash && v[i] != '-' || !wantDash && !isHex(v[i]) {
 			return false
 		}
 	}
@@ -59,5 +60,5 @@ func uuidTime(v string) (ms int64, ok bool) {
 }
 
 func isHex(c byte) bool {
-	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
+	return strings.IndexByte("0123456789abcdefABCDEF", c) >= 0
 }

@@ -116,7 +116,8 @@ func TestTags(t *testing.T) {
 		if got := Tag([]byte(key)); string(got) != want || (got == nil) != (want == "") {
 			t.Errorf("the tag of %q is %q, want %q", key, got, want)
 		}
-		if Placement("b", true, []byte(key)) != Hash("b", []byte(cmp.Or(want, key))) || Placement("b", false, []byte(key)) != Hash("b", []byte(key)) {
+		if Placement("b", true, []byte(key)) != Hash("b", []byte(cmp.Or(want, key))) ||
+			Placement("b", false, []byte(key)) != Hash("b", []byte(key)) {
 			t.Errorf("%q is misplaced", key)
 		}
 	}

@@ -190,7 +190,11 @@ func ValidBucketName(name string) bool {
 	return true
 }
 
-func lowerOrDigit(c byte) bool { return c >= 'a' && c <= 'z' || c >= '0' && c <= '9' }
+func lowerOrDigit(c byte) bool {
+	lower := 'a' <= c && c <= 'z'
+	digit := '0' <= c && c <= '9'
+	return lower || digit
+}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

@@ -75,7 +75,8 @@ func TestLargeMessagesAreBounded(t *testing.T) {
 	if _, err := in.Add(&Frame{Kind: KindFirst, ID: MaxPartial, Payload: []byte{0, 0, 0, 9, 1}}); err == nil {
 		t.Error("there is no bound")
 	}
-	if in.Close(); budget.Stats().Used != 0 {
+	in.Close()
+	if budget.Stats().Used != 0 {
 		t.Errorf("%+v", budget.Stats())
 	}
 }

@@ -88,7 +88,8 @@ func (f Format) Parse(b []byte) (frame Frame, size int, err error) {
 	if kind == 0 || kind > f.MaxKind || n > MaxPayload {
 		return frame, 0, fmt.Errorf("%w: type %d of %d bytes", ErrBroken, kind, n)
 	}
-	if size = header + n; len(b) < size {
+	size = header + n
+	if len(b) < size {
 		return frame, size, nil
 	}
 	if got, want := crc32.Checksum(b[4:size], castagnoli), binary.BigEndian.Uint32(b); got != want {

@@ -59,7 +59,8 @@ func (m *Message) Add(chunk []byte) (err error) {
 	}
 	for len(chunk) > 0 {
 		if len(m.Buf) == cap(m.Buf) {
-			if m.Buf, err = m.Account.Extend(m.Buf, m.Total); err != nil {
+			m.Buf, err = m.Account.Extend(m.Buf, m.Total)
+			if err != nil {
 				m.Drop()
 				return err
 			}
@@ -78,5 +79,7 @@ func (m *Message) Drop() {
 	if m.Account != nil {
 		m.Account.Close()
 	}
-	m.Account, m.Buf, m.Dropped = nil, nil, true
+	m.Account = nil
+	m.Buf = nil
+	m.Dropped = true
 }

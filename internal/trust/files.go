@@ -52,7 +52,8 @@ func load(dir string) (*Files, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.Authorities, err = ParseCertificates(bundle); err != nil {
+	f.Authorities, err = ParseCertificates(bundle)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, CAFile), err)
 	}
 	for _, c := range f.Authorities {
@@ -68,7 +69,8 @@ func load(dir string) (*Files, error) {
 		if err != nil {
 			return nil, err
 		}
-		if f.Gossip, err = ParseKeyring(keys); err != nil {
+		f.Gossip, err = ParseKeyring(keys)
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", filepath.Join(dir, GossipFile), err)
 		}
 	}

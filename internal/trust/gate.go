@@ -32,7 +32,8 @@ var (
 	// ErrPlain refuses a caller without TLS. Its text is sent to the caller.
 	ErrPlain = errors.New("this cluster requires TLS: start the node with --trust (see docs/SECURITY.md)")
 	// ErrNoTLS means that a dialled node hung up on the TLS handshake. An overloaded or stopping node does that too.
-	ErrNoTLS = errors.New("the node hung up on the TLS handshake; if it does not speak TLS, start it with --trust, or join its cluster with --trust-mode accept")
+	ErrNoTLS = errors.New("the node hung up on the TLS handshake; if it does not speak TLS, start it with --trust, " +
+		"or join its cluster with --trust-mode accept")
 )
 
 // Accept secures an inbound connection, under the deadline that the caller has set on it. It returns a
@@ -79,7 +80,8 @@ func (g Gate) Dial(ctx context.Context, dial func() (net.Conn, error)) (net.Conn
 // hungUp reports whether a handshake failed because the other end closed the connection without an alert.
 func hungUp(err error) bool {
 	var op *net.OpError
-	return errors.Is(err, io.EOF) || errors.As(err, &op) && (op.Op == "read" || op.Op == "write") && !op.Timeout()
+	duringIO := errors.As(err, &op) && (op.Op == "read" || op.Op == "write")
+	return errors.Is(err, io.EOF) || duringIO && !op.Timeout()
 }
 
 func betweenNodes(c *tls.Config) *tls.Config {
@@ -98,8 +100,15 @@ func (g Gate) handshake(ctx context.Context, secure *tls.Conn) (net.Conn, error)
 	}
 	state := secure.ConnectionState()
 	id, _ := Holder(state) // both configurations require a node's certificate
-	c := &Conn{Conn: secure, Node: id.Name, dir: g.Dir, files: files, expires: state.PeerCertificates[0].NotAfter,
-		renew: time.Now().Add(life*3/4 + rand.N(life/6)), end: time.Now().Add(life)}
+	c := &Conn{
+		Conn:    secure,
+		Node:    id.Name,
+		dir:     g.Dir,
+		files:   files,
+		expires: state.PeerCertificates[0].NotAfter,
+		renew:   time.Now().Add(life*3/4 + rand.N(life/6)),
+		end:     time.Now().Add(life),
+	}
 	c.verified.Store(files)
 	return c, nil
 }
@@ -166,7 +175,8 @@ func (g Gate) Seal(packet []byte) []byte {
 
 // Open returns the content of a gossip packet, or ErrNotSealed if it must be dropped.
 func (g Gate) Open(packet []byte) ([]byte, error) {
-	if g.Dir == nil || g.AcceptsPlain() && (len(packet) == 0 || packet[0] != sealedMark) {
+	plain := len(packet) == 0 || packet[0] != sealedMark
+	if g.Dir == nil || plain && g.AcceptsPlain() {
 		return packet, nil
 	}
 	return g.Dir.Files().Gossip.Open(packet)

@@ -44,7 +44,8 @@ func (id Identity) Check() error {
 		return fmt.Errorf("%.64q is not a role: want node, admin or client", id.Role)
 	}
 	if !validName.MatchString(id.Name) {
-		return fmt.Errorf("%.80q is not a name: want 1 to 64 letters, digits, dots, dashes or underscores, starting and ending with a letter or digit", id.Name)
+		return fmt.Errorf("%.80q is not a name: want 1 to 64 letters, digits, dots, dashes or underscores, "+
+			"starting and ending with a letter or digit", id.Name)
 	}
 	return nil
 }

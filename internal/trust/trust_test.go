@@ -65,7 +65,9 @@ func TestABadCertificateIsNoReasonToDialPlain(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
-	if _, err := gate.Dial(context.Background(), func() (net.Conn, error) { return net.Dial("tcp", l.Addr().String()) }); !errors.As(err, new(x509.UnknownAuthorityError)) {
+	if _, err := gate.Dial(context.Background(), func() (net.Conn, error) {
+		return net.Dial("tcp", l.Addr().String())
+	}); !errors.As(err, new(x509.UnknownAuthorityError)) {
 		t.Fatal(err)
 	}
 }

@@ -83,13 +83,16 @@ func Create(root string) (*Authority, error) {
 // Open reads root/ca.
 func Open(root string) (a *Authority, err error) {
 	a = &Authority{root: root}
-	if a.signer, err = parseFile(a.path(caKeyFile), parseSigner); err != nil {
+	a.signer, err = parseFile(a.path(caKeyFile), parseSigner)
+	if err != nil {
 		return nil, err
 	}
-	if a.bundle, err = parseFile(a.path(trust.CAFile), trust.ParseCertificates); err != nil {
+	a.bundle, err = parseFile(a.path(trust.CAFile), trust.ParseCertificates)
+	if err != nil {
 		return nil, err
 	}
-	if a.gossip, err = parseFile(a.path(trust.GossipFile), trust.ParseKeyring); err != nil {
+	a.gossip, err = parseFile(a.path(trust.GossipFile), trust.ParseKeyring)
+	if err != nil {
 		return nil, err
 	}
 	return a, nil
@@ -101,7 +104,8 @@ func (a *Authority) path(name string) string { return filepath.Join(a.root, auth
 func (a *Authority) Dir(name string) string { return filepath.Join(a.root, name) }
 
 func (a *Authority) save() error {
-	return writeFiles(a.path(""), file{trust.CAFile, certificatesPEM(a.bundle...)}, file{caKeyFile, signerPEM(a.signer)}, file{trust.GossipFile, a.gossip.Text()})
+	return writeFiles(a.path(""), file{trust.CAFile, certificatesPEM(a.bundle...)},
+		file{caKeyFile, signerPEM(a.signer)}, file{trust.GossipFile, a.gossip.Text()})
 }
 
 // Issue writes the directory root/NAME with a new key, and returns its path. It replaces an earlier
@@ -122,7 +126,8 @@ func (a *Authority) Issue(s Subject, valid time.Duration) (string, error) {
 		return "", err
 	}
 	stem := s.Role.Stem()
-	return dir, writeFiles(dir, append(a.shared(s.Role), file{stem + ".key", keyPEM(pair.PrivateKey)}, file{stem + ".crt", certificatesPEM(pair.Leaf)})...)
+	own := []file{{stem + ".key", keyPEM(pair.PrivateKey)}, {stem + ".crt", certificatesPEM(pair.Leaf)}}
+	return dir, writeFiles(dir, append(a.shared(s.Role), own...)...)
 }
 
 // shared returns the files that all holders of a role have in common.
@@ -170,8 +175,13 @@ func subjectIn(dir string) (s Subject, err error) {
 }
 
 func (s Subject) template() *x509.Certificate {
-	t := &x509.Certificate{Subject: pkix.Name{CommonName: s.Name, OrganizationalUnit: []string{string(s.Role)}}, URIs: []*url.URL{s.URI()},
-		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
+	t := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: s.Name, OrganizationalUnit: []string{string(s.Role)}},
+		URIs:                  []*url.URL{s.URI()},
+		BasicConstraintsValid: true,
+		KeyUsage:              x509.KeyUsageDigitalSignature,
+		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}
 	if s.Role != trust.Node {
 		return t
 	}
@@ -190,8 +200,13 @@ func (s Subject) template() *x509.Certificate {
 
 // newSigner makes a certificate authority. Its name is unique, so that no verifier confuses two in a bundle.
 func newSigner() (tls.Certificate, error) {
-	return sign(&x509.Certificate{Subject: pkix.Name{CommonName: "quorate CA " + rand.Text()[:8]},
-		BasicConstraintsValid: true, IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign}, authorityValid, nil)
+	return sign(&x509.Certificate{
+		Subject:               pkix.Name{CommonName: "quorate CA " + rand.Text()[:8]},
+		BasicConstraintsValid: true,
+		IsCA:                  true,
+		MaxPathLenZero:        true,
+		KeyUsage:              x509.KeyUsageCertSign,
+	}, authorityValid, nil)
 }
 
 // sign makes a key and a certificate for it, which is self-signed if by is nil.
@@ -236,7 +251,8 @@ func parseFile[T any](path string, parse func([]byte) (T, error)) (v T, err erro
 	if err != nil {
 		return v, err
 	}
-	if v, err = parse(text); err != nil {
+	v, err = parse(text)
+	if err != nil {
 		return v, fmt.Errorf("%s: %w", path, err)
 	}
 	return v, nil

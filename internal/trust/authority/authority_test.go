@@ -52,7 +52,9 @@ func presenting(a *Authority, t *x509.Certificate, valid time.Duration) *tls.Con
 func TestWhoGetsIn(t *testing.T) {
 	a, other := ok(Create(t.TempDir())), ok(Create(t.TempDir()))
 	n1, n2 := issue(a, trust.Node, "n1"), Subject{Identity: trust.Identity{Role: trust.Node, Name: "n2"}}
-	clientUsage, twoNames, noName := n2.template(), n2.template(), n2.template()
+	clientUsage := n2.template()
+	twoNames := n2.template()
+	noName := n2.template()
 	clientUsage.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
 	twoNames.URIs = append(twoNames.URIs, trust.Identity{Role: trust.Admin, Name: "root"}.URI())
 	noName.URIs = nil
@@ -80,7 +82,10 @@ func TestWhoGetsIn(t *testing.T) {
 			t.Errorf("%s at a port for clients: %v, %v", name, id, err)
 		}
 	}
-	for name, server := range map[string]*trust.Dir{"a client": issue(a, trust.Client, "app"), "another cluster's node": issue(other, trust.Node, "n1")} {
+	for name, server := range map[string]*trust.Dir{
+		"a client":               issue(a, trust.Client, "app"),
+		"another cluster's node": issue(other, trust.Node, "n1"),
+	} {
 		config := server.ServerConfig()
 		config.VerifyConnection = nil
 		if _, err := shake(t, config, n1.ClientConfig()); err == nil {
@@ -102,7 +107,8 @@ func TestReloadKeepsTheOldFilesUntilTheNewOnesAreWhole(t *testing.T) {
 		return ok(os.ReadFile(filepath.Join(a.Dir(d.Files().Identity.Name), name)))
 	}
 	bundle, second := content(d, trust.CAFile), certificatesPEM(other.signer.Leaf)
-	n2, expired := issue(a, trust.Node, "n2"), ok(sign(Subject{Identity: d.Files().Identity}.template(), -time.Minute, &a.signer))
+	n2 := issue(a, trust.Node, "n2")
+	expired := ok(sign(Subject{Identity: d.Files().Identity}.template(), -time.Minute, &a.signer))
 	for name, files := range map[string][]file{
 		"half a bundle":           {{trust.CAFile, append(bytes.Clone(bundle), second[:len(second)/2]...)}},
 		"empty bundle":            {{trust.CAFile, nil}},
@@ -170,7 +176,12 @@ func TestAuthorityOverwritesNothingAndKeepsFilesPrivate(t *testing.T) {
 	if _, err := Create(root); !errors.Is(err, os.ErrExist) {
 		t.Errorf("a second authority: %v", err)
 	}
-	for _, s := range []Subject{{Identity: trust.Identity{Role: trust.Client, Name: "n1"}}, {Identity: trust.Identity{Role: trust.Node, Name: "ca"}}, {Identity: trust.Identity{Role: trust.Node, Name: "../x"}}, {trust.Identity{Role: trust.Node, Name: "n2"}, []string{"h:7400"}}} {
+	for _, s := range []Subject{
+		{Identity: trust.Identity{Role: trust.Client, Name: "n1"}},
+		{Identity: trust.Identity{Role: trust.Node, Name: "ca"}},
+		{Identity: trust.Identity{Role: trust.Node, Name: "../x"}},
+		{trust.Identity{Role: trust.Node, Name: "n2"}, []string{"h:7400"}},
+	} {
 		if _, err := a.Issue(s, day); err == nil {
 			t.Errorf("issued %v", s)
 		}

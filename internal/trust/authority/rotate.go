@@ -65,7 +65,8 @@ func (a *Authority) RotateGossip(step Step) error {
 			return err
 		}
 		others := slices.DeleteFunc(a.gossip, func(key [trust.KeyBytes]byte) bool { return key == next[0] })
-		if a.gossip = slices.Concat(others, next); step == Use {
+		a.gossip = slices.Concat(others, next)
+		if step == Use {
 			a.gossip = slices.Concat(next, others)
 		}
 		if len(a.gossip) > trust.MaxKeys {
