@@ -13,6 +13,9 @@ func Request(req *step.Request) *render.Fault {
 	if req.Op == protocol.OpHead || req.Op == protocol.OpCount {
 		req.Op = protocol.OpGet
 	}
+	if req.Op != protocol.OpPut {
+		req.ContentType = "" // it describes no value, and nothing checks its length before a forward
+	}
 	if fault := setID(req); fault != nil {
 		return fault
 	}

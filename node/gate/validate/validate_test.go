@@ -154,3 +154,14 @@ func TestBatchKeys(t *testing.T) {
 		}
 	}
 }
+
+// Only a put has a content type. An unchecked one must not travel on, because a peer cannot decode a long one.
+func TestOnlyAPutKeepsItsContentType(t *testing.T) {
+	for _, op := range []protocol.Op{protocol.OpGet, protocol.OpDelete, protocol.OpIncrement} {
+		req := &step.Request{Op: op, ContentType: strings.Repeat("t", protocol.MaxContentType+1)}
+		fault := validated(req, hashring.Strong)
+		if fault != nil || req.ContentType != "" {
+			t.Errorf("%s keeps a content type of %d bytes, or is refused: %v", op, len(req.ContentType), fault)
+		}
+	}
+}
