@@ -9,19 +9,22 @@ import (
 	"strings"
 )
 
-// ordered is the one package in which an unordered walk over a map is a fault by
+// ordered is the tree of packages in which an unordered walk over a map is a fault by
 // itself: the simulator replays it bit for bit from a seed.
 const ordered = "node/core"
 
-// checkMaps finds walks over maps in node/core whose order nobody vouches for.
+// checkMaps finds walks over maps in and below node/core whose order nobody vouches for.
 func checkMaps(files []*source) (out []finding) {
 	pkgs := newPackages(files)
-	info := pkgs.check(ordered)
+	infos := map[string]*types.Info{}
 	for _, f := range files {
-		if f.dir != ordered || f.isTest {
+		if f.isTest || !strings.HasPrefix(f.dir+"/", ordered+"/") {
 			continue
 		}
-		out = append(out, f.mapRanges(info)...)
+		if infos[f.dir] == nil {
+			infos[f.dir] = pkgs.check(f.dir)
+		}
+		out = append(out, f.mapRanges(infos[f.dir])...)
 		out = append(out, f.mapIterators()...)
 	}
 	return out
@@ -123,6 +126,8 @@ func (p *packages) check(dir string) *types.Info {
 	}
 	config := types.Config{Importer: p, Error: func(error) {}, FakeImportC: true}
 	pkg, _ := config.Check(module+"/"+dir, p.files[dir][0].fset, asts, info) // holes are expected
-	p.done[dir] = pkg
+	if p.done[dir] == nil {                                                  // all importers must see the same types
+		p.done[dir] = pkg
+	}
 	return info
 }

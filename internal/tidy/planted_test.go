@@ -23,7 +23,9 @@ func (p planted) source() string {
 
 var plants = []planted{
 	// The table of levels.
-	{"import upwards", "quorum/x.go", `import _ "` + module + `/node/core" // !`, "level 20 imports node/core of level 30"},
+	{"import upwards", "quorum/x.go", `import _ "` + module + `/node/step" // !`, "level 20 imports node/step of level 25"},
+	{"a component imports another", "node/core/internal/watch/x.go", `import _ "` + module + `/node/core/internal/eventual" // !`, "its own level"},
+	{"a port imports the core", "node/resp/x.go", `import _ "` + module + `/node/core" // !`, "belongs to node and sim"},
 	{"import downwards", "node/core/x.go", `import _ "` + module + `/quorum"`, ""},
 	{"import of a neighbour", "node/store/x.go", `import _ "` + module + `/node/peer" // !`, "its own level 5"},
 	{"import of a neighbour by gossip", "gossip/x.go", `import _ "` + module + `/hashring/ringraft" // !`, "its own level 5"},
@@ -83,6 +85,7 @@ var plants = []planted{
 		"func f(m map[int]int) (n int) {\n\tfor _, v := range m { // order-free: a sum\n\t\tn += v\n\t}\n\treturn n\n}", ""},
 	{"an excuse without a reason", "node/core/x.go",
 		"func f(m map[int]int) {\n\tfor range m { /* ! */ // order-free:\n\t}\n}", "range over a map"},
+	{"range over a map in a component", "node/core/internal/watch/x.go", "func f(m map[int]int) {\n\tfor range m { // !\n\t}\n}", "range over a map"},
 	{"range over a slice", "node/core/x.go", "func f(m []int) {\n\tfor range m {\n\t}\n}", ""},
 	{"range over a map elsewhere", "hashring/x.go", "func f(m map[int]int) {\n\tfor range m {\n\t}\n}", ""},
 	{"keys in any order", "node/core/x.go",

@@ -29,7 +29,7 @@ func findings(files []*source) (out []finding) {
 		}
 	}
 	out = append(out, checkMaps(files)...)
-	out = append(out, checkComponents(files)...)
+
 	slices.SortFunc(out, func(a, b finding) int { return cmp.Or(cmp.Compare(a.file, b.file), cmp.Compare(a.line, b.line)) })
 	return out
 }

@@ -57,18 +57,20 @@ func TestContextsAreExactForManyWriters(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	replies := make([]*step.Reply, protocol.MaxSiblings)
 	for i := range replies {
-		if replies[i] = w.put("a", "strict", "k", fmt.Sprintf("old%02d", i), emptyHanded); replies[i].Code != protocol.OK {
+		replies[i] = w.put("a", "strict", "k", fmt.Sprintf("old%02d", i), emptyHanded)
+		if replies[i].Code != protocol.OK {
 			t.Fatalf("writer %d: %s", i, w.show(replies[i]))
 		}
 	}
 	for i := len(replies) - 1; i >= 0; i-- { // the later dots first: their contexts must not cover the earlier
 		w.put("abc"[i%3:][:1], "strict", "k", fmt.Sprintf("new%02d", i), having(replies[i]))
 		live := values(w.get("b", "strict", "k", rOf(protocol.All)).Object, w.wall())
-		if n := protocol.MaxSiblings - i; len(live) != protocol.MaxSiblings || live[0] != fmt.Sprintf("new%02d", i) || live[n-1] != fmt.Sprintf("new%02d", protocol.MaxSiblings-1) {
+		if n := protocol.MaxSiblings - i; len(live) != protocol.MaxSiblings || live[0] != fmt.Sprintf("new%02d", i) ||
+			live[n-1] != fmt.Sprintf("new%02d", protocol.MaxSiblings-1) {
 			t.Fatalf("after writer %d: %v", i, live)
 		}
 	}
-	if n := len(w.node("a").core.part(0).actors); n > protocol.MaxSiblings {
+	if n := len(w.node("a").core.kernel.Partition(0).Minted()); n > protocol.MaxSiblings {
 		t.Errorf("%d actors", n)
 	}
 }
@@ -221,7 +223,7 @@ func TestARefusedWriteDoesNotEatTheBound(t *testing.T) {
 // delete above what it read, whatever the coordinator's clock says.
 func TestStampsAreAboveWhatTheyReplace(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.node("a").skewMS, w.node("b").skewMS = 50_000, -50_000
+	w.node("a").skewMS, w.node("b").skewMS = 200, -200 // together less than step.MaxSkew
 	old := w.put("a", "lww", "k", "v1", wOf(3))
 	w.expect("behind", w.show(w.put("b", "lww", "k", "v2", having(old))), "applied")
 	w.expect("v2 wins", w.settle("lww", "k"), "v2")
@@ -267,7 +269,7 @@ func TestLWWKeepsOne(t *testing.T) {
 // write would come up where the newer one had beaten it.
 func TestADeleteThatReadIsNotOlderThanWhatItRead(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
-	w.node("d").skewMS, w.node("c").skewMS = -100_000, -50_000
+	w.node("d").skewMS, w.node("c").skewMS = -400, -200 // less than step.MaxSkew
 	w.view("d", "de")
 	w.view("e", "de")
 	w.view("c", "c")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -53,8 +54,9 @@ func (b *bare) step(e step.Event) *step.Ready {
 
 // expireTimers drops old timers after every 100th request. That includes a tick, which allocates.
 func (b *bare) expireTimers() {
-	if b.requests++; b.requests%100 == 0 {
-		b.now.Mono += finishFor
+	b.requests++
+	if b.requests%100 == 0 {
+		b.now.Mono += kernel.FinishFor
 		b.step(step.Event{})
 	}
 }
@@ -87,20 +89,45 @@ func (b *bare) get(need protocol.Count) {
 		return
 	}
 	id := r.Now[0].Message.ID
-	b.step(step.Event{Message: &step.Message{Kind: step.MsgReadReply, From: sidOf("b"), ID: id, RingVersion: 10, Epoch: 5, Object: b.disk.records[rowKey{bucket: 3, key: string(b.key)}]}})
+	b.step(step.Event{Message: &step.Message{
+		Kind:        step.MsgReadReply,
+		From:        sidOf("b"),
+		ID:          id,
+		RingVersion: 10,
+		Epoch:       5,
+		Object:      b.disk.records[rowKey{bucket: 3, key: string(b.key)}],
+	}})
 	b.expireTimers()
 }
 
 // merge is a write that another node coordinates, from its message to its ack.
 func (b *bare) merge() {
-	b.step(step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("b"), ID: 1, RingVersion: 10, Epoch: 5, Bucket: 3, Key: b.other, Hash: 7, Object: b.theirs}})
+	b.step(step.Event{Message: &step.Message{
+		Kind:        step.MsgWrite,
+		From:        sidOf("b"),
+		ID:          1,
+		RingVersion: 10,
+		Epoch:       5,
+		Bucket:      3,
+		Key:         b.other,
+		Hash:        7,
+		Object:      b.theirs,
+	}})
 	b.count++
 	b.theirs = version.Write(b.theirs, b.theirs.Context, version.Sibling{Dot: version.Dot{Actor: 9, Counter: b.count}, Value: b.key})
-	b.step(step.Event{Synced: b.core.lastSeq})
+	b.step(step.Event{Synced: b.core.kernel.LastSeq()})
 }
 
 func (b *bare) read() {
-	b.step(step.Event{Message: &step.Message{Kind: step.MsgRead, From: sidOf("b"), ID: 1, RingVersion: 10, Epoch: 5, Bucket: 3, Key: b.key}})
+	b.step(step.Event{Message: &step.Message{
+		Kind:        step.MsgRead,
+		From:        sidOf("b"),
+		ID:          1,
+		RingVersion: 10,
+		Epoch:       5,
+		Bucket:      3,
+		Key:         b.key,
+	}})
 }
 
 func TestAllocations(t *testing.T) {

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -77,7 +79,10 @@ func TestWhatABatchLoadsIsLimited(t *testing.T) {
 	steps := onKeys(5, step.Request{Op: protocol.OpGet})
 	w.atomic(step.Request{Op: protocol.OpPut, Key: steps[3].Key})
 	steps[4].Op = protocol.OpDelete
-	first := step.Request{Bucket: "s", StrongID: strong.RequestID{StampMS: w.node("c").core.now.Cluster.BestMS(), Nonce: [16]byte{1}}}
+	first := step.Request{
+		Bucket:   "s",
+		StrongID: strong.RequestID{StampMS: w.node("c").core.kernel.Now().Cluster.BestMS(), Nonce: [16]byte{1}},
+	}
 	first.Atomic(steps)
 	w.expect("small values", fmt.Sprint(w.do(w.node("c"), new(first)).Strong.Values[3].Live()), "true")
 	for _, put := range onKeys(3, step.Request{Op: protocol.OpPut, Value: make([]byte, strong.MaxAtomicBytes)}) {
@@ -98,7 +103,7 @@ func TestUntouchedKeysOfABatchExpire(t *testing.T) {
 	steps[0].TTL = 0
 	w.run(time.Second) // the first sweep finds nothing
 	w.atomic(steps...)
-	w.run(2*maxDeferTime + time.Second)
+	w.run(2*strongdriver.MaxDeferTime + time.Second)
 	w.expect("the first key, at three stores", fmt.Sprint(w.liveOnDisk()), "3")
 }
 
@@ -110,10 +115,10 @@ func TestTombstonesOfABatchAreDropped(t *testing.T) {
 	for range 600 { // until the log is cut
 		w.askKey(step.Request{Op: protocol.OpPut})
 	}
-	w.run(maxDeferTime + time.Second)
+	w.run(strongdriver.MaxDeferTime + time.Second)
 	for _, n := range w.nodes {
-		part := n.disk.strong[0]
-		w.expect("rows", fmt.Sprint(len(part.gen(part.hard.Generation).values)), "2")
+		partition := n.disk.strong[0]
+		w.expect("rows", fmt.Sprint(len(partition.gen(partition.hard.Generation).values)), "2")
 	}
 }
 
@@ -140,18 +145,22 @@ func TestSliceKeepsBatchesWhole(t *testing.T) {
 func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 	w := newTaggedWorld(t, 8)
 	c := w.node("a").core
-	tagged, _ := c.ring.Bucket("s")
-	plain, _ := c.ring.Bucket("t")
+	tagged, _ := c.kernel.Ring().Bucket("s")
+	plain, _ := c.kernel.Ring().Bucket("t")
 	for _, req := range onKeys(8, step.Request{Op: protocol.OpPut, Bucket: "s"}) {
 		for p := range uint32(8) {
-			if got, want := c.placesAlike(&step.Message{Request: &req, Partition: p}, tagged), p == w.partition("s", "t"); got != want {
+			if got, want := c.meansSameBucket(&step.Message{
+				RingVersion: w.ring.Version,
+				Request:     &req,
+				Partition:   p,
+			}, tagged), p == w.partition("s", "t"); got != want {
 				t.Errorf("%s in partition %d: %v", req.Key, p, got)
 			}
 		}
 	}
 	r := &step.Request{Bucket: "t"}
 	r.Atomic(onKeys(2, step.Request{Op: protocol.OpPut}))
-	if c.placesAlike(&step.Message{Request: r, Partition: w.partition("t", "{t}0")}, plain) {
+	if c.meansSameBucket(&step.Message{RingVersion: w.ring.Version, Request: r, Partition: w.partition("t", "{t}0")}, plain) {
 		t.Error("a batch is accepted in a bucket without tags")
 	}
 }
@@ -160,16 +169,18 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 func TestRequestAtAnotherShard(t *testing.T) {
 	w := newTaggedWorld(t, 8)
 	n := w.node("a")
-	n.core.cfg.Shards, n.core.cfg.Shard = 2, int(w.partition("sloppy", "{t}0")+1)%2
+	n.core.kernel.Config().Shards, n.core.kernel.Config().Shard = 2, int(w.partition("sloppy", "{t}0")+1)%2
 	r := w.do(n, &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("{t}0")})
 	w.expect("the write", fmt.Sprint(r.Code, r.Outcome), "quorum_unavailable not_applied")
 }
 
 func TestEveryKeyOfABatchCanBeHot(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	h := &w.node("c").core.hot
+
 	w.atomic(append(onKeys(2, step.Request{Op: protocol.OpPut}), step.Request{Op: protocol.OpGet, Key: []byte("{t}read")})...)
-	w.expect("keys written and read", fmt.Sprint(len(h.writes.Summary().Items), len(h.reads.Summary().Items)), "2 1")
+	w.run(kernel.TickEvery)
+	hot := w.node("c").core.Stats().Hot
+	w.expect("keys written and read", fmt.Sprint(len(hot.Writes.Items), len(hot.Reads.Items)), "2 1")
 }
 
 // A batch holds what it has read until it is answered, whatever its other steps are.
@@ -190,7 +201,7 @@ func TestBatchesThatReadTakeTurns(t *testing.T) {
 		for range asked {
 			calls = append(calls, ask())
 		}
-		if n := w.node("a").core.strong.running; n > 2*maxReading/value {
+		if n := w.node("a").core.Stats().Strong.InFlight; n > 2*kernel.MaxReading/value {
 			t.Errorf("op %d: %d batches hold a value at once", other, n)
 		}
 		for _, c := range calls {

@@ -49,9 +49,7 @@ func (w *world) wantListed(at, bucket string, want []string) {
 }
 
 func newListWorld(t *testing.T) *world {
-	s := ringState("abc", 2, 3)
-	s.Feature = hashring.FeatureExpiry
-	return newRepairWorld(t, "abc", s, nil)
+	return newRepairWorld(t, "abc", ringState("abc", 2, 3), nil)
 }
 
 // noRepair keeps replicas from catching up, and from being told that they must.
@@ -176,7 +174,7 @@ func TestAReplicaCatchesUpWithEveryOwnerInContact(t *testing.T) {
 func TestAReturnedStrongReplicaIsNotListedOrInSync(t *testing.T) {
 	for name, absence := range absences {
 		t.Run(name, func(t *testing.T) {
-			w := newStrongWorldAt(t, "abc", 3, hashring.FeatureExpiry, 0)
+			w := newStrongWorld(t, "abc", 3)
 			w.active()
 			w.putOld("s", 20)
 			c, old := w.node("c"), w.ring
@@ -198,7 +196,9 @@ func TestAReturnedStrongReplicaIsNotListedOrInSync(t *testing.T) {
 			}
 			w.wantListed("c", "s", keys)
 
-			w.fate, w.deafTo, w.frozen = nil, nil, false
+			w.fate = nil
+			w.deafTo = nil
+			w.frozen = false
 			w.push()
 			w.until("c is in sync", func() bool { return w.inSyncByItsWord("c") })
 			if got := c.core.Stats().Keys; got != 20 {

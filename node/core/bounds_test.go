@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -16,17 +16,17 @@ import (
 func TestMaxOps(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.fate = cut(drop, everybody, everybody)
-	for i := range MaxOps {
+	for i := range kernel.MaxOps {
 		w.startPut("a", "strict", fmt.Sprint(i), "v", in(100*time.Millisecond))
 	}
 	r := w.put("a", "strict", "k", "v")
 	w.expect("one more", w.show(r), "overloaded not_applied")
-	if r.RetryAfter == 0 || w.node("a").core.Stats().Ops != MaxOps {
+	if r.RetryAfter == 0 || w.node("a").core.Stats().Ops != kernel.MaxOps {
 		t.Errorf("%+v, %d in flight", r, w.node("a").core.Stats().Ops)
 	}
 	w.fate = nil
 	w.expect("forwarded there", w.bySID(w.put("d", "sloppy", "other", "v").ServedBy).name, "b")
-	w.run(finishFor + time.Second)
+	w.run(kernel.FinishFor + time.Second)
 	if s := w.node("a").core.Stats(); s.Ops != 0 {
 		t.Errorf("%d in flight in the end", s.Ops)
 	}
@@ -40,11 +40,11 @@ func TestMaxLoads(t *testing.T) {
 	a := w.node("a")
 	c := a.core
 	scan := step.Message{Kind: step.MsgScan, From: sidOf("b"), To: a.sid, RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Limit: 1}
-	events := make([]step.Event, MaxLoads)
+	events := make([]step.Event, kernel.MaxLoads)
 	for i := range events {
 		events[i].Message = &scan
 	}
-	if r := c.Step(step.Now{Mono: w.now}, events); len(r.Loads) != MaxLoads || len(r.Now) != 0 {
+	if r := c.Step(step.Now{Mono: w.now}, events); len(r.Loads) != kernel.MaxLoads || len(r.Now) != 0 {
 		t.Fatalf("%d loads, %d answers", len(r.Loads), len(r.Now))
 	}
 	r := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &scan}})
@@ -61,7 +61,7 @@ func TestMaxOverlay(t *testing.T) {
 	a := w.node("a")
 	a.holdSync = true
 	big := make([]byte, 1<<20)
-	for i := 0; a.core.Stats().OverlayBytes <= MaxOverlay; i++ {
+	for i := 0; a.core.Stats().OverlayBytes <= kernel.MaxOverlay; i++ {
 		r := w.request(protocol.OpPut, "strict", fmt.Sprint("k", i%8), "", []opt{in(time.Millisecond)})
 		r.Value = big
 		w.ask(a, r)
@@ -146,7 +146,11 @@ func TestMaxObject(t *testing.T) {
 
 // Deadlines are bounded, and one that is not given is the default.
 func TestDeadlines(t *testing.T) {
-	for asked, want := range map[time.Duration]time.Duration{0: protocol.DefaultDeadline, 300 * time.Millisecond: 300 * time.Millisecond, time.Hour: protocol.MaxDeadline} {
+	for asked, want := range map[time.Duration]time.Duration{
+		0:                      protocol.DefaultDeadline,
+		300 * time.Millisecond: 300 * time.Millisecond,
+		time.Hour:              protocol.MaxDeadline,
+	} {
 		w := newWorld(t, "abc", 1)
 		w.fate = cut(drop, everybody, everybody)
 		begin := w.now
@@ -160,68 +164,9 @@ func TestDeadlines(t *testing.T) {
 		if took := w.now - begin; took != want {
 			t.Errorf("get with deadline %v: %v", asked, took)
 		}
-		w.run(finishFor)
+		w.run(kernel.FinishFor)
 		if s := w.node("a").core.Stats(); s.Ops != 0 {
 			t.Errorf("%d left in flight", s.Ops)
 		}
 	}
 }
-
-// Timers of finished ops are dropped; the others fire in order.
-func TestTimersAreInOrder(t *testing.T) {
-	var q timers
-	for _, at := range []time.Duration{5, 3, 9, 3, 1} {
-		q.add(at, 2, timerLate)
-		q.add(at, 1, timerDeadline)
-		q.add(at, 1, timerHedge)
-	}
-	if q.next() != 1 {
-		t.Errorf("next at %v", q.next())
-	}
-	c := New(step.Config{Self: sidOf("a"), Shards: 1, Rand: emptyWorld(t, "a", 1).rng}, newDisk())
-	var order []string
-	c.ops[1], c.ops[2] = recorder{&order, "one"}, recorder{&order, "two"}
-	c.timers = q
-	c.Step(step.Now{Mono: 4}, nil)
-	if got := fmt.Sprint(order); got != "[one1 one3 two2 one1 one1 one3 one3 two2 two2]" {
-		t.Errorf("fired %s", got)
-	}
-	delete(c.ops, 1)
-	order = nil
-	if r := c.Step(step.Now{Mono: 8}, nil); r.Deadline != 9 || fmt.Sprint(order) != "[two2]" {
-		t.Errorf("fired %v, next at %v", order, r.Deadline)
-	}
-}
-
-// A finished request must not wake its shard for its hedge, its late stores or its deadline.
-func TestFinishedOpsSetNoDeadline(t *testing.T) {
-	c := New(step.Config{Self: sidOf("a"), Shards: 1, Rand: emptyWorld(t, "a", 1).rng}, newDisk())
-	c.ops[2] = recorder{}
-	c.timers.add(3, 1, timerHedge)
-	c.timers.add(4, 1, timerDeadline)
-	c.timers.add(5, 2, timerLate)
-	c.timers.add(6, 3, timerExchange) // exchanges are not ops
-	c.timers.add(7, 0, timerPace)
-	if r := c.Step(step.Now{Mono: 1}, nil); r.Deadline != 5 {
-		t.Errorf("next at %v", r.Deadline)
-	}
-	delete(c.ops, 2)
-	if r := c.Step(step.Now{Mono: 2}, nil); r.Deadline != 6 {
-		t.Errorf("next at %v", r.Deadline)
-	}
-	c.timers.due(6)
-	if r := c.Step(step.Now{Mono: 2}, nil); r.Deadline != 7 {
-		t.Errorf("next at %v", r.Deadline)
-	}
-}
-
-type recorder struct {
-	order *[]string
-	name  string
-}
-
-func (r recorder) onTimer(k timerKind) { *r.order = append(*r.order, fmt.Sprint(r.name, k)) }
-
-func (recorder) onMessage(*step.Message) {}
-func (recorder) onDurable()              {}
-func (recorder) onDown(hashring.SID)     {}

@@ -40,10 +40,10 @@ func TestAFormerBucketEndsBeforeTheAnswer(t *testing.T) {
 	owners := []*wnode{w.node("a"), w.node("b"), w.node("c")}
 	put := w.startPut("d", "s", key, "v")
 	w.until("it is minted", func() bool {
-		return slices.ContainsFunc(owners, func(n *wnode) bool { return len(n.core.ops) > 0 })
+		return slices.ContainsFunc(owners, func(n *wnode) bool { return n.core.kernel.Ops.Len() > 0 })
 	})
 	for _, n := range owners {
-		n.holdSync = len(n.core.ops) == 0
+		n.holdSync = n.core.kernel.Ops.Len() == 0
 	}
 	w.run(50 * time.Millisecond)
 	w.deafTo = nil

@@ -6,17 +6,17 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/eventual"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // counterWorld has the owners a, b and c, the fallback x, and a bucket "ttl".
-func counterWorld(t *testing.T, feature uint16) *world {
+func counterWorld(t *testing.T) *world {
 	w, state := emptyWorld(t, "abcx", 1), ringState("abcx", 1, 3)
-	state.Feature = feature
+	w.beginConverging()
 	state.Buckets["ttl"] = hashring.Bucket{ID: 5, Name: "ttl", Mode: hashring.Eventual, Conflict: hashring.Siblings, N: 3, TTL: time.Hour}
 	w.ring = hashring.NewRing(state)
 	for _, n := range w.nodes {
@@ -49,7 +49,7 @@ func isolate(name string) func(from, to *wnode, m *step.Message) fate {
 
 // E14
 func TestACounterIsNotAValue(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
+	w := counterWorld(t)
 	w.put("a", "strict", "n", "v", wOf(3))
 	w.expect("on a value", w.add("b", "strict", 1), "conflict not_applied")
 	w.expect("with an id", w.add("b", "strict", 1, stamped(w.wall(), 1)), "conflict not_applied")
@@ -67,7 +67,7 @@ func TestACounterIsNotAValue(t *testing.T) {
 
 func TestAConcurrentPutAndIncrementBothSurvive(t *testing.T) {
 	for _, bucket := range []string{"strict", "lww"} {
-		w := counterWorld(t, hashring.FeatureHot)
+		w := counterWorld(t)
 		w.fate = isolate("a")
 		w.add("a", bucket, 3, wOf(1))
 		w.put("b", bucket, "n", "v", wOf(1))
@@ -85,7 +85,7 @@ func TestAConcurrentPutAndIncrementBothSurvive(t *testing.T) {
 }
 
 func TestACounterDoesNotWrap(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
+	w := counterWorld(t)
 	w.fate = isolate("a")
 	w.add("a", "strict", math.MaxInt64, wOf(1))
 	w.expect("overflow", w.add("a", "strict", 1, wOf(1)), "conflict not_applied")
@@ -96,14 +96,14 @@ func TestACounterDoesNotWrap(t *testing.T) {
 }
 
 func TestSharesAreLimited(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
-	a := w.node("a").core.part(0)
-	for range MaxShares {
-		a.forgetActors()
+	w := counterWorld(t)
+	a := w.node("a").core.kernel.Partition(0)
+	for range eventual.MaxShares {
+		a.ForgetActors()
 		w.add("a", "strict", 1)
 	}
 	w.expect("an actor with a share", w.add("a", "strict", 1), "513")
-	a.forgetActors()
+	a.ForgetActors()
 	w.expect("a new actor", w.add("a", "strict", 1), "sibling_limit not_applied")
 	seen := w.get("b", "strict", "n")
 	if _, err := version.ParseContext(seen.Context.Token()); err != nil || w.del("b", "strict", "n", having(seen)).Code != protocol.OK {
@@ -113,21 +113,12 @@ func TestSharesAreLimited(t *testing.T) {
 
 // E14b
 func TestIDsOfIncrements(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
+	w := counterWorld(t)
 	now := w.wall()
 	w.expect("first", w.add("b", "strict", 1, stamped(now, 1)), "1")
 	w.expect("another delta", w.add("c", "strict", 2, stamped(now, 1)), "idempotency_mismatch not_applied")
 	w.expect("a slow clock", w.add("x", "strict", 1, stamped(now-30_000, 2)), "2")
 	w.expect("a fast clock", w.add("x", "strict", 1, stamped(now+60_000, 3)), "invalid_argument not_applied")
-
-	m, pl := &w.node("a").core.requests.claims, plan{bucket: &hashring.Bucket{}}
-	for i := range int64(maxIDs) {
-		m.remember(&pl, &step.Request{Op: protocol.OpIncrement, StrongID: strong.RequestID{StampMS: now + 1 + i}}, version.Dot{})
-	}
-	w.expect("forgotten", w.add("a", "strict", 1, stamped(now, 1)), "idempotency_expired unknown")
-	if len(m.ids) != maxIDs {
-		t.Errorf("%d ids are remembered", len(m.ids))
-	}
 
 	w.fate = isolate("a")
 	w.expect("in a minority", w.add("a", "sloppy", 1, wOf(1), stamped(w.wall(), 4)), "quorum_unavailable not_applied")
@@ -136,7 +127,7 @@ func TestIDsOfIncrements(t *testing.T) {
 
 // E14b: a claim holds only after its read.
 func TestTwoOwnersClaimOneID(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
+	w := counterWorld(t)
 	w.fate = func(from, to *wnode, _ *step.Message) fate {
 		if names := from.name + to.name; names == "ab" || names == "ba" {
 			return drop
@@ -155,51 +146,25 @@ func TestTwoOwnersClaimOneID(t *testing.T) {
 }
 
 func TestABusyCounterRarelyClaims(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
+	w := counterWorld(t)
 	var calls []*call
 	for i := range 200 {
-		calls = append(calls, w.ask(w.node("a"), w.request(protocol.OpIncrement, "strict", "n", "", []opt{stamped(w.wall(), byte(i)), by(1)})))
+		calls = append(calls, w.ask(w.node("a"),
+			w.request(protocol.OpIncrement, "strict", "n", "", []opt{stamped(w.wall(), byte(i)), by(1)})))
 		w.run(time.Millisecond)
 	}
 	for _, c := range calls {
 		w.wait(c)
 	}
-	if claims := w.node("a").core.stats.Reads; claims > 6 {
+	if claims := w.node("a").core.Stats().Reads; claims > 6 {
 		t.Errorf("%d claims in 200 ms", claims)
 	}
 	w.expect("sum", w.show(w.get("b", "strict", "n")), "200")
 }
 
-func TestCountersWaitForTheFeatureLevel(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureLog)
-	w.expect("increment", w.add("a", "strict", 1), "not_supported not_applied")
-	dot := version.Dot{Actor: 1, Counter: 1}
-	o := version.WriteCounter(nil, nil, version.Sibling{Dot: dot, Counter: new(version.Counter).Add(dot, 1, 0)})
-	if why := w.late("a", "strict", "n", o); why == quorum.ReasonNone {
-		t.Error("a store of the older format took a counter")
-	}
-}
-
-// An older owner cannot decode a counter's context, and would drop the connection.
-func TestACountersContextIsNotForwardedBeforeTheFeatureLevel(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureLog)
-	seen, dot := *w.put("a", "strict", "n", "v"), version.Dot{Actor: 1, Counter: 1}
-	seen.Context.Counter = new(version.Counter).Add(dot, 1, 0)
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgForward {
-			t.Error("it was forwarded")
-		}
-		return deliver
-	}
-	for _, at := range []string{"a", "x"} {
-		w.expect("put", w.put(at, "strict", "n", "v", having(&seen)).Code.String(), "context_invalid")
-		w.expect("delete", w.del(at, "strict", "n", having(&seen)).Code.String(), "context_invalid")
-	}
-}
-
 // Anybody can make a context token, and a delete stores the counter in it.
 func TestAForgedContextCannotRuinACounter(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
+	w := counterWorld(t)
 	w.add("a", "strict", 1)
 	seen := *w.get("a", "strict", "n")
 	remove := func(forged *version.Counter) string {
@@ -207,7 +172,7 @@ func TestAForgedContextCannotRuinACounter(t *testing.T) {
 		return w.del("a", "strict", "n", having(&seen)).Code.String()
 	}
 	shares := func(first version.Actor) (c *version.Counter) {
-		for i := range version.Actor(MaxShares) {
+		for i := range version.Actor(eventual.MaxShares) {
 			c = c.Add(version.Dot{Actor: first + i, Counter: 1}, 1, 0)
 		}
 		return c
@@ -220,7 +185,7 @@ func TestAForgedContextCannotRuinACounter(t *testing.T) {
 
 // The head admits a striped counter. Its stripes come into being later, perhaps after the bucket got a ttl.
 func TestAStripeMayBeNewInABucketWithATTL(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
+	w := counterWorld(t)
 	r := w.do(w.node("a"), w.request(protocol.OpIncrement, "ttl", step.StripePrefix+"\x00n", "", []opt{by(1)}))
 	w.expect("increment", r.Code.String(), "ok")
 }

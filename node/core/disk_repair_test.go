@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -22,9 +23,13 @@ func (d *disk) loadRepair(l step.Load) step.Loaded {
 	case step.LoadObjects:
 		return d.loadObjects(l)
 	case step.LoadScrubLeaves:
-		l.Leaves, l.LeafUpto, l.MaxRows, l.MaxBytes = nil, antientropy.End, 100, 1<<20
+		l.Leaves = nil
+		l.LeafUpto = antientropy.End
+		l.MaxRows = 100
+		l.MaxBytes = 1 << 20
 		out := d.loadLeafRows(l)
-		out.Walked, out.Rows = uint64(len(out.Rows)), slices.DeleteFunc(out.Rows, func(r step.Row) bool { return !d.wrong(l.Partition, r) })
+		out.Walked = uint64(len(out.Rows))
+		out.Rows = slices.DeleteFunc(out.Rows, func(r step.Row) bool { return !d.wrong(l.Partition, r) })
 		return out
 	}
 	return d.loadWalk(l)
@@ -49,7 +54,12 @@ func (d *disk) loadLeafRows(l step.Load) (out step.Loaded) {
 		}
 		size += 23 + len(at.Key)
 		out.Last = at
-		out.Rows = append(out.Rows, step.Row{Bucket: at.Bucket, Key: at.Key, Leaf: at.Leaf, Version: d.leaves[rowKey{partition: l.Partition, bucket: at.Bucket, key: string(at.Key)}].version})
+		out.Rows = append(out.Rows, step.Row{
+			Bucket:  at.Bucket,
+			Key:     at.Key,
+			Leaf:    at.Leaf,
+			Version: d.leaves[rowKey{partition: l.Partition, bucket: at.Bucket, key: string(at.Key)}].version,
+		})
 	}
 	return out
 }
@@ -106,7 +116,11 @@ func (d *disk) loadWalk(l step.Load) (out step.Loaded) {
 			r.Object, r.Damaged = nil, wrong
 		} else {
 			gone := antientropy.Expire(r.Object, l.AtMS)
-			wrong = !d.corrupt[rowKey{partition: l.Partition, bucket: r.Bucket, key: string(r.Key)}] && (gone != r.Object || onlyTombstones(gone))
+			wrong = !d.corrupt[rowKey{
+				partition: l.Partition,
+				bucket:    r.Bucket,
+				key:       string(r.Key),
+			}] && (gone != r.Object || kernel.OnlyTombstones(gone))
 		}
 		if wrong {
 			out.Rows = append(out.Rows, r)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -38,7 +39,14 @@ type storedHint struct {
 }
 
 func newDisk() *disk {
-	return &disk{records: map[rowKey]*version.Object{}, leaves: map[rowKey]leafRow{}, hints: map[rowKey]storedHint{}, counters: map[uint32]step.Counters{}, corrupt: map[rowKey]bool{}, strong: map[uint32]*strongDisk{}}
+	return &disk{
+		records:  map[rowKey]*version.Object{},
+		leaves:   map[rowKey]leafRow{},
+		hints:    map[rowKey]storedHint{},
+		counters: map[uint32]step.Counters{},
+		corrupt:  map[rowKey]bool{},
+		strong:   map[uint32]*strongDisk{},
+	}
 }
 
 // largeRecord is the size from which the disk has summaries.
@@ -90,14 +98,16 @@ func (d *disk) apply(batches []*step.Batch) {
 				d.records[k], d.leaves[k] = r.Object, leafRow{r.Leaf, r.LeafVersion()}
 				continue
 			}
-			if delete(d.records, k); d.leaves[k].leaf == r.Leaf { // the leaf is part of the row's key
+			delete(d.records, k)
+			if d.leaves[k].leaf == r.Leaf { // the leaf is part of the row's key
 				delete(d.leaves, k)
 			}
 		}
 		for _, h := range b.Hints {
 			k := rowKey{h.Partition, h.Bucket, h.Target, string(h.Key)}
 			delete(d.corrupt, k)
-			if d.hints[k] = (storedHint{h.Object, h.Gen}); h.Object == nil {
+			d.hints[k] = (storedHint{h.Object, h.Gen})
+			if h.Object == nil {
 				delete(d.hints, k)
 			}
 		}
@@ -142,7 +152,9 @@ func (d *disk) load(l step.Load) step.Loaded {
 			if k.partition == l.Partition && k.target == l.Target && bytes.Compare(cursor, l.After) > 0 {
 				r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: h.object, Target: k.target, Gen: h.gen, Cursor: cursor}
 				if d.corrupt[k] {
-					r.Object, r.Gen, r.Damaged = nil, 0, true
+					r.Object = nil
+					r.Gen = 0
+					r.Damaged = true
 				}
 				rows = append(rows, r)
 			}
@@ -166,7 +178,8 @@ func (d *disk) purgeable(l step.Load) step.Loaded {
 	var all []step.Row
 	for k, o := range d.records {
 		r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o}
-		if k.partition == l.Partition && cmp.Or(cmp.Compare(k.bucket, l.LeafAfter.Bucket), strings.Compare(k.key, string(l.LeafAfter.Key))) > 0 && !d.corrupt[k] {
+		if k.partition == l.Partition &&
+			cmp.Or(cmp.Compare(k.bucket, l.LeafAfter.Bucket), strings.Compare(k.key, string(l.LeafAfter.Key))) > 0 && !d.corrupt[k] {
 			all = append(all, r)
 		}
 	}
@@ -178,7 +191,7 @@ func (d *disk) purgeable(l step.Load) step.Loaded {
 			break
 		}
 		out.Last = antientropy.Pos{Bucket: r.Bucket, Key: r.Key}
-		if onlyTombstones(r.Object) || antientropy.Expire(r.Object, l.AtMS) != r.Object {
+		if kernel.OnlyTombstones(r.Object) || antientropy.Expire(r.Object, l.AtMS) != r.Object {
 			out.Rows = append(out.Rows, r)
 		}
 	}
@@ -194,7 +207,7 @@ func (d *disk) count() map[uint32]step.Counters {
 		if slices.ContainsFunc(o.Siblings, func(s version.Sibling) bool { return !s.Tombstone && s.ExpiryMS != 0 }) {
 			c.Expiring++
 		}
-		if onlyTombstones(o) {
+		if kernel.OnlyTombstones(o) {
 			c.Tombstones++
 		} else {
 			c.Keys++
@@ -226,12 +239,14 @@ func (d *disk) checkCounters(t testing.TB, name string) {
 		for _, l := range got.Hints {
 			if l.Hints > 0 {
 				if d.oldest(p, l.Target) < l.OldestMS {
-					t.Errorf("%s: partition %d: the oldest hint for %s is from %d, it counts from %d", name, p, l.Target.Short(), d.oldest(p, l.Target), l.OldestMS)
+					t.Errorf("%s: partition %d: the oldest hint for %s is from %d, it counts from %d",
+						name, p, l.Target.Short(), d.oldest(p, l.Target), l.OldestMS)
 				}
 				gotHints = append(gotHints, antientropy.HintLine{Target: l.Target, Hints: l.Hints, Bytes: l.Bytes})
 			}
 		}
-		if got.Expiring != w.Expiring || got.Keys != w.Keys || got.Tombstones != w.Tombstones || got.Bytes != w.Bytes || !slices.Equal(gotHints, w.Hints) {
+		if got.Expiring != w.Expiring || got.Keys != w.Keys || got.Tombstones != w.Tombstones ||
+			got.Bytes != w.Bytes || !slices.Equal(gotHints, w.Hints) {
 			t.Errorf("%s: partition %d counts %+v, there are %+v", name, p, got, w)
 		}
 		delete(want, p)

@@ -3,7 +3,18 @@
 //
 //	Step(now, events) -> Ready{ Batch, Now, AfterSync, Loads, Proposals, Reports, Deadline }
 //
-// Everything here relies on four invariants:
+// The types that enter and leave a step are in node/step. This package only wires the components together, routes
+// requests and messages to them, and fixes the order in which they hear of an event.
+//
+// # A step
+//
+//  1. Each event goes to the components that it concerns (core.go, route.go).
+//  2. The timers that are due fire, and the reads that waited for memory start.
+//  3. The strong replicas that got input produce their output. That may end shared reads or wake watches, and
+//     background work may give the replicas more input, so this repeats until nothing is due.
+//  4. The batch is closed, and the Ready says when to step again.
+//
+// # Invariants
 //
 //  1. All durable effects of a step are in one Batch (D1).
 //  2. A message that reveals state that is not durable yet goes into AfterSync and waits for its
@@ -11,38 +22,35 @@
 //  3. Steps continue while batches sync, so reads check the overlay of staged rows first.
 //  4. Time, randomness, disk and network are arguments. Nothing here waits.
 //
+// # The design that lost
+//
 // A goroutine per request, with locks around the store, could be neither replayed nor batched.
+//
+// # The components, in internal
+//
+//	eventual      requests to eventual buckets, as coordinator and as replica; their side of watches and backups
+//	strongdriver  the replicas of strong partitions and the requests to them; their side of watches and backups
+//	converge      hand-off, exchanges, scrubs, purge rounds, fills: what makes eventual replicas equal
+//	listing       merges the partitions of a bucket into ordered pages
+//	watch         follows the partitions of a bucket for one client
+//	sharing       lets the reads of a hot key share one read
+//	reclaim       deletes the rows of deleted buckets
+//	kernel        what they all share: time, ring, rows, ops, timers, replies and budgets
+//
+// The components import the kernel and not each other. One that needs another declares an interface or takes a
+// function, and New connects the two.
 //
 // # Where a PUT is acknowledged
 //
-// In an eventual bucket, Core.route leads to requests.coordinateWrite (put.go), which mints the write,
-// stages it and sends it to the other owners. They ack after their sync (onWrite, replica.go).
-// putOp.settle (put.go) answers the client once W stores have synced the write.
+// In an eventual bucket, Core.route leads to coordinateWrite (eventual/put.go), which mints the write,
+// stages it and sends it to the other owners. They ack after their sync (OnWrite, eventual/replica.go).
+// putOp.settle answers the client once W stores have synced the write.
 //
-// In a strong bucket, strongOp.submit (strong_op.go) gives the write to the primary's strong.Replica.
-// That replies once a majority has synced it, and strongOp.end (strong_answer.go) answers the client.
+// In a strong bucket, clientOp.submit (strongdriver/op.go) gives the write to the primary's strong.Replica.
+// That replies once a majority has synced it, and clientOp.end (strongdriver/answer.go) answers the client.
 //
-// # Map
+// # Tests
 //
-//	Core          core.go (Step, wiring), route.go (requests and messages), status.go,
-//	              reclaim*.go (deleted buckets of both modes)
-//	requests      coordinator: client, plan, replan, put, mint, skew, get, hedge, forward, late, list,
-//	              inspect; other side: replica, hints, changes
-//	convergence   repair*, exchange*, and the components that use them: handoff*, purge*, fill, leave, behind
-//	strongDriver  strong*
-//	watchers      watch*
-//	kernel        kernel (ops), batch, overlay, part, timers, load, reply, ring, suspect, merge, guard,
-//	              quarantine, pace, turns, hot, fifo, feed, journal;
-//	              exported types: config, ready, request, message, engine, stats
-//
-// Each component is a struct that owns its state and embeds the kernel. Requests, convergence, watchers and the
-// strong driver do not refer to each other or to Core, and the kernel refers to none of them. Where one
-// must trigger another, New passes it a function. internal/tidy checks this file by file.
-//
-// # Why this is one package
-//
-// Separate packages would add no rule that internal/tidy does not check, and were counted in December
-// 2026 to cost this: 217 unexported names of the kernel and 119 of the components would become exported,
-// many of them mutable fields. Message, Request and the other shared types would have to move below the
-// components, and 12 packages name this one about 2,500 times. 44 of 63 test files use unexported names.
+// The tests in this package drive a few whole shards through Step, on a simulated network and disks (world_test.go).
+// What can be tested in one component alone is tested there.
 package core

@@ -3,11 +3,13 @@ package core
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/converge"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -32,9 +34,10 @@ func newFillWorld(t testing.TB, names string, partitions, n int) *fillWorld {
 	w := &fillWorld{world: emptyWorld(t, names+"z", 1), apart: map[string]bool{}}
 	w.purgeEvery = 2 * time.Second
 	s := ringState(names, partitions, n)
-	s.Feature, s.Cluster = hashring.FeatureBuilding, sidOf("cluster")
+	s.Cluster = sidOf("cluster")
+	w.beginConverging()
 	for i := range s.Stores {
-		s.Stores[i].FeatureMax = hashring.FeatureBuilding
+		s.Stores[i].FeatureMax = hashring.FeatureMax
 	}
 	w.ring = hashring.NewRing(s)
 	w.propose = w.onPropose
@@ -63,15 +66,22 @@ func (w *fillWorld) onPropose(n *wnode, p step.Proposal) {
 		switch {
 		case v == lost:
 		case p.Place != nil:
-			applied = w.command(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{*p.Place}}}) == nil
+			applied = w.command(hashring.Command{
+				Kind:   hashring.KindPlaces,
+				Places: &hashring.Places{Changes: []hashring.PlaceChange{*p.Place}},
+			}) == nil
 			if applied {
 				w.steps = append(w.steps, fmt.Sprintf("%s %s", n.name, p.Place.Kind))
 			}
 		case p.Purge != nil:
-			applied = w.command(hashring.Command{Kind: hashring.KindPurge, Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{*p.Purge}}}) == nil
+			applied = w.command(hashring.Command{
+				Kind:  hashring.KindPurge,
+				Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{*p.Purge}},
+			}) == nil
 		default:
 			err := w.command(hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.Filled{Places: []hashring.Place{*p.Filled}}})
-			if applied = err == nil; applied {
+			applied = err == nil
+			if applied {
 				w.filled = append(w.filled, string(p.Filled.SID[:1])+"<"+n.name)
 				if w.onFilled != nil {
 					w.onFilled(p.Filled)
@@ -108,8 +118,20 @@ func (w *fillWorld) replace(name string) {
 	w.t.Helper()
 	w.crash(w.node(name), false)
 	st, _ := w.ring.Store(sidOf(name))
-	err := w.command(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: st.SID, Boot: st.Boot,
-		Store: hashring.Store{SID: sidOf("z"), Node: st.Node, Boot: 1, State: hashring.StoreUp, FeatureMax: w.ring.Feature, API: "z:1", Gossip: "z:2", Peer: "z:3"}}})
+	err := w.command(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{
+		Old:  st.SID,
+		Boot: st.Boot,
+		Store: hashring.Store{
+			SID:        sidOf("z"),
+			Node:       st.Node,
+			Boot:       1,
+			State:      hashring.StoreUp,
+			FeatureMax: w.ring.Feature,
+			API:        "z:1",
+			Gossip:     "z:2",
+			Peer:       "z:3",
+		},
+	}})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -134,9 +156,9 @@ func (w *fillWorld) lacking(at, bucket string, keys []string) (n int) {
 }
 
 // E13: a store that lost its disk is refilled automatically with every acked write, even with more than
-// maxFills partitions and a survivor that missed some writes.
+// converge.MaxFills partitions and a survivor that missed some writes.
 func TestAReplacedStoreIsFilled(t *testing.T) {
-	w := newFillWorld(t, "abc", 3*maxFills, 3)
+	w := newFillWorld(t, "abc", 3*converge.MaxFills, 3)
 	var keys []string
 	for i := range 200 {
 		keys = append(keys, fmt.Sprint("key", i))
@@ -157,7 +179,7 @@ func TestAReplacedStoreIsFilled(t *testing.T) {
 	}
 	w.run(time.Second)
 	for _, n := range w.nodes {
-		if n.core != nil && (len(n.core.fill.running) > 0 || n.core.fill.ticking) {
+		if n.core != nil && (n.core.converge.Backlog().Fills > 0 || n.core.converge.Backlog().Filling) {
 			t.Errorf("%s goes on filling", n.name)
 		}
 	}
@@ -191,7 +213,7 @@ func TestAReadQuorumsAgreementIsEnough(t *testing.T) {
 	w.apart["ad"] = true
 	began := w.now
 	w.until("full", w.settled)
-	if took := w.now - began; took < fillAgreeTimeout {
+	if took := w.now - began; took < converge.FillAgreeTimeout {
 		t.Errorf("did not wait for d: %v", took)
 	}
 	w.expect("z has it", w.has("z", "strict", "k"), "v")
@@ -202,7 +224,10 @@ func TestTwoReplacedAtOnce(t *testing.T) {
 	w := newFillWorld(t, "abcde", 1, 5)
 	w.replace("e")
 	w.crash(w.node("d"), false)
-	if err := w.command(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: sidOf("d"), State: hashring.StoreSuspect}}); err != nil {
+	if err := w.command(hashring.Command{
+		Kind:          hashring.KindSetStoreState,
+		SetStoreState: &hashring.SetStoreState{SID: sidOf("d"), State: hashring.StoreSuspect},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	w.apart["ac"] = true
@@ -220,11 +245,11 @@ func TestAStageBeginsTheFillAnew(t *testing.T) {
 	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.replace("e")
 	epoch := w.ring.Partitions[0].Epoch
-	w.until("a pass of z has begun", func() bool {
-		r := w.node("a").core.fill.running[0]
-		return r != nil && r.agreed && len(r.pass.tickets) > 0
-	})
-	if err := w.command(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: sidOf("b"), State: hashring.StoreSuspect}}); err != nil {
+	w.until("a pass of z has begun", w.node("a").fillsNewStore)
+	if err := w.command(hashring.Command{
+		Kind:          hashring.KindSetStoreState,
+		SetStoreState: &hashring.SetStoreState{SID: sidOf("b"), State: hashring.StoreSuspect},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	w.passes = nil
@@ -244,7 +269,8 @@ func TestProposalsAreMadeAgain(t *testing.T) {
 		w := newFillWorld(t, "abc", 1, 3)
 		tries := 0
 		w.decide = func(step.Proposal) verdict {
-			if tries++; tries <= 3 {
+			tries++
+			if tries <= 3 {
 				return v
 			}
 			return asItIs
@@ -278,7 +304,7 @@ func TestWhenNothingIsFilled(t *testing.T) {
 	w.view("", "ab")
 	w.replace("c")
 	w.run(time.Minute)
-	if w.settled() || len(w.node("a").core.fill.running) > 0 {
+	if w.settled() || w.node("a").core.converge.Backlog().Fills > 0 {
 		t.Fatal("filled a store that is away")
 	}
 	w.crash(w.node("a"), true)
@@ -307,9 +333,10 @@ func TestTheSourceOwnsWhatItFills(t *testing.T) {
 	for _, n := range w.nodes {
 		w.step(n, step.Event{Ring: w.ring})
 	}
-	if err := w.command(hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: sidOf("d"), State: hashring.StoreDraining}}); err != nil {
-		t.Fatal(err)
-	}
+	w.edit(func(s *hashring.State) {
+		s.Stores = slices.Clone(s.Stores)
+		s.Stores[3].State = hashring.StoreDraining // d
+	})
 	w.put("a", "strict", "two", "v", wOf(2))
 	w.put("a", "sloppy", "four", "v", wOf(4))
 	w.crash(w.node("a"), true) // the only other owner of "two"
@@ -324,4 +351,10 @@ func TestTheSourceOwnsWhatItFills(t *testing.T) {
 	w.until("full", w.settled)
 	w.expect("z", w.has("z", "strict", "two")+w.has("z", "sloppy", "four"), "vv")
 	w.expect("who filled", fmt.Sprint(w.filled), "[z<a]")
+}
+
+// fillsNewStore reports whether the node has agreed with the other owners, and has asked for an exchange with the
+// store that it fills.
+func (n *wnode) fillsNewStore() bool {
+	return strings.Contains(n.core.Pending(), "waits for the new store")
 }

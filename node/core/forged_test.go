@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/quoratedb/quorate/node/core/internal/eventual"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -37,15 +38,16 @@ func TestForgedActorsAreFew(t *testing.T) {
 	for i := range uint64(8) {
 		forged := reply.Context
 		forged.Seen = nil
-		for j := range uint64(maxSeenActors / 4) {
+		for j := range uint64(eventual.MaxSeenActors / 4) {
 			forged.Seen = append(forged.Seen, version.Dot{Actor: version.Actor(i<<32 + j + 1), Counter: 1})
 		}
-		if r := w.put("b", "strict", "k", "1", having(&step.Reply{Context: forged})); r.Code != protocol.OK && r.Code != protocol.ContextInvalid {
+		if r := w.put("b", "strict", "k", "1",
+			having(&step.Reply{Context: forged})); r.Code != protocol.OK && r.Code != protocol.ContextInvalid {
 			t.Fatal(w.show(r))
 		}
 	}
 	got := w.get("c", "strict", "k")
-	if n := len(got.Context.Seen); n < 100 || n > maxSeenActors+8 {
+	if n := len(got.Context.Seen); n < 100 || n > eventual.MaxSeenActors+8 {
 		t.Errorf("the key's context has %d actors", n)
 	}
 	w.expect("a write with it", w.show(w.put("c", "strict", "k", "2", having(got))), "applied")

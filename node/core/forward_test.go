@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/eventual"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -22,7 +23,7 @@ func TestForwardGoesOnWhenTheOwnerIsDown(t *testing.T) {
 	if by := w.bySID(c.reply.ServedBy).name; by != "b" {
 		t.Errorf("coordinated by %s", by)
 	}
-	if took := w.now - time.Second; took < forwardOver || took > forwardOver+30*time.Millisecond {
+	if took := w.now - time.Second; took < eventual.ForwardOver || took > eventual.ForwardOver+30*time.Millisecond {
 		t.Errorf("took %v: the copy that was on its way must be too old by then, and no older", took)
 	}
 	w.letGo() // now the first owner gets it too
@@ -80,7 +81,7 @@ func TestAForwardProvesItsAge(t *testing.T) {
 			t.Errorf("after put %d: %d forwards were sent, not %d", i, sent, want)
 		}
 		if i == 1 {
-			w.run(forwardFor)
+			w.run(eventual.ForwardFor)
 		}
 	}
 }
@@ -108,7 +109,7 @@ func TestAnAnswerWaitsForTheOtherCopies(t *testing.T) {
 	w.heard("d")
 	w.fate = all(cut(hold, "a", "d"), cut(drop, "d", "bc"))
 	c := w.startPut("d", "strict", "k", "v", in(5*time.Second))
-	w.run(forwardAfter + 10*time.Millisecond)
+	w.run(eventual.ForwardAfter + 10*time.Millisecond)
 	w.letGo()
 	w.run(10 * time.Millisecond)
 	if c.reply != nil {
@@ -116,7 +117,8 @@ func TestAnAnswerWaitsForTheOtherCopies(t *testing.T) {
 	}
 	w.expect("put", w.show(w.wait(c)), "applied")
 	w.expect("served by", w.bySID(c.reply.ServedBy).name, "a")
-	if took := w.now - time.Second; took < forwardAfter+forwardOver || took > forwardAfter+forwardOver+5*time.Millisecond {
+	if took := w.now - time.Second; took < eventual.ForwardAfter+eventual.ForwardOver ||
+		took > eventual.ForwardAfter+eventual.ForwardOver+5*time.Millisecond {
 		t.Errorf("took %v", took)
 	}
 }
@@ -128,7 +130,7 @@ func TestMintedTwicePresentedOnce(t *testing.T) {
 	w.fate = all(cut(drop, "a", "d"), cut(drop, "ab", "abc", step.MsgWrite))
 	c := w.startPut("d", "strict", "k", "v", wOf(1))
 	w.expect("put", w.show(w.wait(c)), "applied")
-	if took := w.now - time.Second; took < forwardAfter || took > forwardAfter+100*time.Millisecond {
+	if took := w.now - time.Second; took < eventual.ForwardAfter || took > eventual.ForwardAfter+100*time.Millisecond {
 		t.Errorf("the silent owner was given up after %v", took)
 	}
 	w.fate = nil
@@ -150,7 +152,8 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 		silence(w)
 		w.step(w.node("b"), step.Event{Drain: true})
 		w.step(w.node("c"), step.Event{Drain: true})
-		w.expect("put", w.show(w.put("d", "strict", "k", "v", in(5*time.Second))), "write_quorum_timeout unknown") // a might still have said so
+		// a might still have said so
+		w.expect("put", w.show(w.put("d", "strict", "k", "v", in(5*time.Second))), "write_quorum_timeout unknown")
 	})
 	t.Run("another owner refuses", func(t *testing.T) {
 		w := newWorld(t, "abcde", 1)
@@ -323,10 +326,19 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 	forward := func(timeout time.Duration, e step.Echo) string {
 		id++
 		r := step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte{id}, Value: []byte("v"), ID: [16]byte{id}}
-		m := step.Message{Kind: step.MsgForward, From: sidOf("d"), ID: uint64(id), RingVersion: w.ring.Version, Epoch: 5, Request: &r, Timeout: timeout, Echo: e}
+		m := step.Message{
+			Kind:        step.MsgForward,
+			From:        sidOf("d"),
+			ID:          uint64(id),
+			RingVersion: w.ring.Version,
+			Epoch:       5,
+			Request:     &r,
+			Timeout:     timeout,
+			Echo:        e,
+		}
 		for _, out := range c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}}).Now {
 			if out.Message.Kind == step.MsgForwarded && out.Message.ID == uint64(id) && out.Message.Reply == nil {
-				if out.Message.Echo != (step.Echo{c.cfg.Boot, w.now}) {
+				if out.Message.Echo != (step.Echo{c.kernel.Config().Boot, w.now}) {
 					t.Errorf("echoes %v", out.Message.Echo)
 				}
 				return out.Message.Reason.String()
@@ -334,14 +346,14 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 		}
 		return "taken"
 	}
-	heard := func(ago time.Duration) step.Echo { return step.Echo{c.cfg.Boot, w.now - ago} }
+	heard := func(ago time.Duration) step.Echo { return step.Echo{c.kernel.Config().Boot, w.now - ago} }
 	w.expect("just heard", forward(2*time.Second, heard(0)), "taken")
-	w.expect("at the bound", forward(2*time.Second, heard(forwardFor)), "taken")
-	w.expect("over it", forward(2*time.Second, heard(forwardFor+1)), "late")
+	w.expect("at the bound", forward(2*time.Second, heard(eventual.ForwardFor)), "taken")
+	w.expect("over it", forward(2*time.Second, heard(eventual.ForwardFor+1)), "late")
 	w.expect("two thirds of the deadline", forward(60*time.Millisecond, heard(40*time.Millisecond)), "taken")
 	w.expect("more of the deadline", forward(60*time.Millisecond, heard(40*time.Millisecond+1)), "late")
 	w.expect("no time left", forward(0, heard(1)), "late")
-	w.expect("of the process before", forward(2*time.Second, step.Echo{c.cfg.Boot + 1, w.now}), "late")
+	w.expect("of the process before", forward(2*time.Second, step.Echo{c.kernel.Config().Boot + 1, w.now}), "late")
 	w.expect("of the future", forward(2*time.Second, heard(-1)), "late")
 	w.expect("never heard", forward(2*time.Second, step.Echo{}), "late")
 }
@@ -349,10 +361,9 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 // heard gives a node a current echo from every other node.
 func (w *world) heard(name string) {
 	at := w.node(name)
+	at.echoes = map[hashring.SID]step.Echo{}
 	for _, n := range w.nodes {
-		if n != at {
-			at.core.requests.echoes[n.sid] = step.Echo{n.core.cfg.Boot, w.now}
-		}
+		at.echoes[n.sid] = w.echoOf(n)
 	}
 }
 
@@ -362,7 +373,8 @@ func TestALateOwnerIsAskedTwice(t *testing.T) {
 	sent := map[string]int{}
 	w.fate = func(_, to *wnode, m *step.Message) fate {
 		if m.Kind == step.MsgForward {
-			if sent[to.name]++; to.name == "a" {
+			sent[to.name]++
+			if to.name == "a" {
 				m.Echo = step.Echo{}
 			}
 		}
@@ -380,8 +392,16 @@ func TestAForwardedDeleteHasAContext(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.put("a", "strict", "k", "v", wOf(3))
 	c := w.node("a").core
-	m := step.Message{Kind: step.MsgForward, From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5, Timeout: time.Second, Echo: step.Echo{c.cfg.Boot, w.now},
-		Request: &step.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("k"), ID: [16]byte{1}}}
+	m := step.Message{
+		Kind:        step.MsgForward,
+		From:        sidOf("d"),
+		ID:          1,
+		RingVersion: w.ring.Version,
+		Epoch:       5,
+		Timeout:     time.Second,
+		Echo:        step.Echo{c.kernel.Config().Boot, w.now},
+		Request:     &step.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("k"), ID: [16]byte{1}},
+	}
 	out := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}})
 	if len(out.Now) != 1 || out.Now[0].Message.Reply != nil || out.Batch != nil {
 		t.Errorf("it was taken: %+v", out)
@@ -391,11 +411,29 @@ func TestAForwardedDeleteHasAContext(t *testing.T) {
 // A newer ring forgets the clocks of all stores, those that have left included.
 func TestEchoesAreBoundByTheRing(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
-	w.heard("d")
+	var echo step.Echo
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
+		if m.Kind == step.MsgForward {
+			echo = m.Echo
+		}
+		return deliver
+	}
+	w.put("d", "strict", "k", "v")
+	w.startPut("d", "strict", "k", "v")
+	if echo == (step.Echo{}) {
+		t.Fatal("the owner's clock was not remembered in the first place")
+	}
+
 	next := *w.ring.State
 	next.Version++
 	w.step(w.node("d"), step.Event{Ring: hashring.NewRing(&next)})
-	if n := len(w.node("d").core.requests.echoes); n != 0 {
-		t.Errorf("%d clocks are remembered", n)
+	w.startPut("d", "strict", "k", "v")
+	if echo != (step.Echo{}) {
+		t.Errorf("the owner's clock is still remembered: %+v", echo)
 	}
+}
+
+// echoOf returns a node's clock as it would send it now.
+func (w *world) echoOf(n *wnode) step.Echo {
+	return step.Echo{Boot: n.core.kernel.Config().Boot, At: w.now}
 }

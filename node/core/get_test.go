@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/eventual"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -178,7 +179,7 @@ func TestHedgeAndSuspicion(t *testing.T) {
 	w.fate = cut(drop, "b", "a", step.MsgReadReply)
 	begin := w.now
 	w.expect("hedged", w.show(w.get("a", "strict", "k")), "v")
-	if took := w.now - begin; took < hedgeMin || took > 10*time.Millisecond {
+	if took := w.now - begin; took < eventual.HedgeMin || took > 10*time.Millisecond {
 		t.Errorf("took %v", took)
 	}
 	w.fate = cut(drop, "bc", "a", step.MsgReadReply)
@@ -295,6 +296,9 @@ func TestALateHintResurrectsNothing(t *testing.T) {
 		w.run(5 * time.Second)
 		w.expect("d handed off", w.keeps("d"), "")
 		w.expect("c", w.has("c", "sloppy", "k"), map[protocol.Op]string{protocol.OpDelete: "x", protocol.OpPut: "new"}[op])
-		w.expect("in the end", w.settle("sloppy", "k"), map[protocol.Op]string{protocol.OpDelete: "key_not_found", protocol.OpPut: "new"}[op])
+		w.expect("in the end", w.settle("sloppy", "k"), map[protocol.Op]string{
+			protocol.OpDelete: "key_not_found",
+			protocol.OpPut:    "new",
+		}[op])
 	}
 }

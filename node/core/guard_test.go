@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -24,7 +25,7 @@ func (w *world) purge() {
 	}
 	s := *w.ring.State
 	s.Version++
-	s.Feature = hashring.FeatureBuilding
+	w.beginConverging()
 	s.Partitions = slices.Clone(s.Partitions)
 	for p := range s.Partitions {
 		k := hashring.Clock{}
@@ -39,9 +40,9 @@ func (w *world) purge() {
 	}
 	for _, n := range w.nodes {
 		for k, o := range n.disk.records { // order-free: each by itself
-			if onlyTombstones(o) {
-				p := n.core.part(k.partition)
-				n.core.stageRecord(p, k.bucket, []byte(k.key), 0, o, nil)
+			if kernel.OnlyTombstones(o) {
+				p := n.core.kernel.Partition(k.partition)
+				n.core.kernel.Records.Stage(p, k.bucket, []byte(k.key), 0, o, nil)
 			}
 		}
 		w.step(n)
@@ -66,8 +67,18 @@ func (w *world) late(to, bucket, key string, o *version.Object) quorum.Reason {
 	if to == "a" {
 		from = sidOf("b")
 	}
-	w.step(w.node(to), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: from, To: sidOf(to), ID: 77, RingVersion: w.ring.Version,
-		Epoch: w.ring.Partitions[0].Epoch, Bucket: b.ID, Key: []byte(key), Hash: hash, Object: o}})
+	w.step(w.node(to), step.Event{Message: &step.Message{
+		Kind:        step.MsgWrite,
+		From:        from,
+		To:          sidOf(to),
+		ID:          77,
+		RingVersion: w.ring.Version,
+		Epoch:       w.ring.Partitions[0].Epoch,
+		Bucket:      b.ID,
+		Key:         []byte(key),
+		Hash:        hash,
+		Object:      o,
+	}})
 	w.until("an ack", func() bool { return got != nil })
 	w.fate = was
 	return got.Reason
@@ -117,8 +128,17 @@ func TestALateHintStaysDead(t *testing.T) {
 	old := w.stored("a", "sloppy", "k")
 	w.del("a", "sloppy", "k", wOf(3), rOf(3))
 	w.purge()
-	w.step(w.node("d"), step.Event{Message: &step.Message{Kind: step.MsgHint, From: sidOf("a"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"),
-		Hash: protocol.Hash("sloppy", []byte("k")), Target: sidOf("b"), Object: old}})
+	w.step(w.node("d"), step.Event{Message: &step.Message{
+		Kind:        step.MsgHint,
+		From:        sidOf("a"),
+		RingVersion: w.ring.Version,
+		Epoch:       5,
+		Bucket:      2,
+		Key:         []byte("k"),
+		Hash:        protocol.Hash("sloppy", []byte("k")),
+		Target:      sidOf("b"),
+		Object:      old,
+	}})
 	w.run(100 * time.Millisecond)
 	w.expect("d keeps it", w.keeps("d"), "b=v")
 	w.view("", "d")
@@ -212,7 +232,8 @@ func TestABuildingStoreDoesNotStrip(t *testing.T) {
 	w.expect("what is wholly new is taken", w.show(w.put("b", "sloppy", "fresh", "v", wOf(2)))+w.has("e", "sloppy", "fresh"), "appliedv")
 	b, _ := w.ring.Bucket("sloppy")
 	raw := func(key string) {
-		w.node("e").core.mergeRaw(0, b, []byte(key), protocol.Hash("sloppy", []byte(key)), w.stored("a", "sloppy", key))
+		w.node("e").core.kernel.Records.MergeUnguarded(0, b, []byte(key), protocol.Hash("sloppy", []byte(key)),
+			w.stored("a", "sloppy", key))
 	}
 	raw("k") // the stream from its source is not guarded
 	raw("fresh")
@@ -233,18 +254,18 @@ func TestABuildingStoreDoesNotStrip(t *testing.T) {
 func TestThePurgeClockIsConvertedOnce(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	c := w.node("a").core
-	if c.purgeClock(0) != nil {
+	if c.kernel.Records.PurgeClock(0) != nil {
 		t.Error("a clock before the first round")
 	}
 	w.put("a", "sloppy", "k", "v", wOf(3))
 	w.del("a", "sloppy", "k", wOf(3), rOf(3))
 	w.purge()
-	first := c.purgeClock(0)
+	first := c.kernel.Records.PurgeClock(0)
 	if len(first) == 0 || !first.Valid() {
 		t.Fatalf("clock %v", first)
 	}
 	w.reshape(func(*hashring.State) {})
-	if again := c.purgeClock(0); &again[0] != &first[0] {
+	if again := c.kernel.Records.PurgeClock(0); &again[0] != &first[0] {
 		t.Error("converted again for an unchanged purge")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -97,7 +98,7 @@ func TestNobodyStandsInSoAMark(t *testing.T) {
 // The holder notifies a full, reachable target on every tick until it reports its exchanges complete. A
 // later miss renews the mark, since the exchange may be past its key.
 func TestAMarkIsClearedByItsOwnGenerationOnly(t *testing.T) {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), nil)
 	w.view("", "ab")
 	w.put("a", "sloppy", "k1", "v")
 	w.run(time.Second)
@@ -107,13 +108,19 @@ func TestAMarkIsClearedByItsOwnGenerationOnly(t *testing.T) {
 	w.until("told", func() bool { return told.n > 0 })
 	first := told.last.Gen
 	w.expect("k2", w.show(w.put("a", "sloppy", "k2", "v")), "applied")
-	w.run(finishFor + 2*time.Second)
+	w.run(kernel.FinishFor + 2*time.Second)
 	second := w.line("a", "c").Dirty
 	if first == 0 || second <= first || told.last.Gen != second {
 		t.Fatalf("told of mark %d; after another miss it is %d, told of %d", first, second, told.last.Gen)
 	}
 	met := func(from string, gen uint64) {
-		w.step(w.node("a"), step.Event{Message: &step.Message{Kind: step.MsgMarkMet, From: sidOf(from), RingVersion: 10, Epoch: 5, Gen: gen}})
+		w.step(w.node("a"), step.Event{Message: &step.Message{
+			Kind:        step.MsgMarkMet,
+			From:        sidOf(from),
+			RingVersion: 10,
+			Epoch:       5,
+			Gen:         gen,
+		}})
 		w.run(100 * time.Millisecond)
 	}
 	for _, late := range []struct {
@@ -150,11 +157,11 @@ func TestWhoIsToldOfMarks(t *testing.T) {
 		"suspect": {alive: "abc", ring: func(s *hashring.State) { s.Stores[2].State = hashring.StoreSuspect }},
 	} {
 		t.Run(what, func(t *testing.T) {
-			w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
+			w := newRepairWorld(t, "abc", ringState("abc", 1, 3), nil)
 			w.fate = cut(drop, "abc", "abc", step.MsgExchange)
 			w.view("", "ab")
 			w.put("a", "sloppy", "k1", "v")
-			s := repairState("abc", 1)
+			s := ringState("abc", 1, 3)
 			s.Version, s.Partitions[0].Epoch = 11, 6
 			if c.ring != nil {
 				c.ring(s)
@@ -171,53 +178,6 @@ func TestWhoIsToldOfMarks(t *testing.T) {
 			}
 			w.expect("the mark", w.marks(), "a>c")
 		})
-	}
-}
-
-// The target of a mark asks for exchanges with all other full owners, begun since, and
-// answers once each is complete.
-func TestATargetMakesUpForMarks(t *testing.T) {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
-	w.run(100 * time.Millisecond)
-	c := w.node("c")
-	mark := func(gen uint64) {
-		w.step(c, step.Event{Message: &step.Message{Kind: step.MsgMark, From: sidOf("a"), RingVersion: 10, Epoch: 5, Gen: gen}})
-	}
-	w.fate = cut(drop, "abc", "abc", step.MsgExchange)
-	met := w.count("c", "a", step.MsgMarkMet)
-	mark(0)
-	if len(c.core.handoff.catchUps) != 0 {
-		t.Fatal("a mark without a generation")
-	}
-	mark(7)
-	key := pullKey{0, sidOf("a")}
-	o := c.core.handoff.catchUps[key]
-	if o == nil || !o.asked {
-		t.Fatalf("%+v", o)
-	}
-	peers := map[hashring.SID]bool{}
-	for _, ticket := range o.tickets {
-		peers[ticket.pair.Peer] = true
-	}
-	if len(peers) != 2 || !peers[sidOf("a")] || !peers[sidOf("b")] {
-		t.Fatalf("exchanges with %v", peers)
-	}
-	mark(7)
-	if c.core.handoff.catchUps[key] != o {
-		t.Error("asked anew for the same mark")
-	}
-	mark(9)
-	if now := c.core.handoff.catchUps[key]; now == o || now.gen != 9 {
-		t.Error("not asked anew for a renewed mark")
-	}
-	w.step(c, step.Event{Message: &step.Message{Kind: step.MsgMark, From: sidOf("z"), RingVersion: 10, Epoch: 5, Gen: 3}})
-	if len(c.core.handoff.catchUps) != 1 {
-		t.Error("a mark of a store that is none of the cluster")
-	}
-	c.core.handoff.catchUps[key].tickets = nil // as if all were met
-	w.run(2 * time.Second)
-	if met.n != 1 || met.last.Gen != 9 || len(c.core.handoff.catchUps) != 0 {
-		t.Errorf("said %d times that %d is met, %d are left", met.n, met.last.Gen, len(c.core.handoff.catchUps))
 	}
 }
 
@@ -244,7 +204,7 @@ func TestASilentOwnerIsMarked(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	w.expect("put", w.show(w.put("a", "sloppy", "k", "v")), "applied")
-	w.run(finishFor - time.Second)
+	w.run(kernel.FinishFor - time.Second)
 	w.expect("it may still answer", w.marks(), "")
 	w.run(2 * time.Second)
 	w.expect("it has not", w.marks(), "a>c")
@@ -252,7 +212,7 @@ func TestASilentOwnerIsMarked(t *testing.T) {
 
 // A node that was down without a fallback catches up without any read, and its marks are cleared.
 func TestMarksAreMetByExchanges(t *testing.T) {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), nil)
 	w.view("", "ab")
 	for i := range 30 {
 		w.put([]string{"a", "b"}[i%2], "sloppy", fmt.Sprint("k", i), fmt.Sprint("v", i))

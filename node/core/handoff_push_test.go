@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/converge"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -94,7 +95,7 @@ func TestASweepThatFailsIsMadeAgain(t *testing.T) {
 	w.run(20 * time.Second)
 	w.expect("d keeps", w.keys("d"), "k0 k1 k2 k3")
 	w.fate = nil
-	w.run(hintWalkRetry)
+	w.run(converge.HintWalkRetry)
 	w.expect("later", w.keys("d"), "k1 k2 k3")
 }
 
@@ -120,11 +121,11 @@ func TestOldHintsGoUnderAMark(t *testing.T) {
 func replaced(names string, successor bool) *hashring.Ring {
 	s := ringState(names, 1, 3)
 	s.Version = 11
-	part := &s.Partitions[0]
-	part.Epoch, part.Replicas = 6, []hashring.SID{sidOf("a"), sidOf("b"), sidOf("e")}
+	partition := &s.Partitions[0]
+	partition.Epoch, partition.Replicas = 6, []hashring.SID{sidOf("a"), sidOf("b"), sidOf("e")}
 	if successor {
 		s.Stores[2].State, s.Stores[2].Successor = hashring.StoreRetired, sidOf("e")
-		part.Building, part.Session = []hashring.SID{sidOf("e")}, 11
+		partition.Building, partition.Session = []hashring.SID{sidOf("e")}, 11
 	} else {
 		s.Stores[2].State = hashring.StoreRetired
 	}
@@ -148,7 +149,7 @@ func TestASuccessorPullsTheHintsOfTheStoreBefore(t *testing.T) {
 		w.put("a", "sloppy", fmt.Sprint("k", i), "v", wOf(3))
 	}
 	d := w.node("d")
-	d.core.markMissed(d.core.part(0), sidOf("c"))
+	d.core.kernel.Hints.MarkMissed(d.core.kernel.Partition(0), sidOf("c"))
 	w.node("e").holdSync = true
 	w.turn(replaced("abcde", true))
 	w.put("a", "sloppy", "k0", "w", wOf(1))
@@ -200,14 +201,14 @@ func orphans(t testing.TB) {
 	w.expect("v1", w.show(w.put("d", "sloppy", "k", "v1", wOf(1))), "applied") // hints are all there is of it
 	w.fate = cut(drop, "d", "ab", step.MsgHintNotice)
 	d := w.node("d")
-	d.core.markMissed(d.core.part(0), sidOf("c"))
+	d.core.kernel.Hints.MarkMissed(d.core.kernel.Partition(0), sidOf("c"))
 	w.node("e").holdSync = true
 	w.turn(replaced("abcde", false))
 	w.view("", "abde")
 	w.run(3 * time.Second)
 	w.expect("while e's disk hangs", w.keeps("d"), "a=v1 c=v1")
 	w.release(w.node("e"))
-	w.run(hintWalkRetry + 10*time.Second)
+	w.run(converge.HintWalkRetry + 10*time.Second)
 	w.expect("orphans are gone", w.keeps("d"), "a=v1")
 	w.expect("they are at all owners", w.has("a", "sloppy", "k")+w.has("b", "sloppy", "k")+w.has("e", "sloppy", "k"), "v1v1v1")
 	w.expect("the mark is theirs", w.marks(), "d>a d>b d>e")

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/eventual"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -16,10 +16,7 @@ func TestHedgeFollowsTheStoreThatIsAsked(t *testing.T) {
 	for range 3000 {
 		w.get("a", "strict", "k")
 	}
-	c := w.node("a").core
-	if p := c.requests.hedger.of(sidOf("b")); p < 9*time.Millisecond || p > 14*time.Millisecond {
-		t.Fatalf("b's answers took 10 ms, the estimate is %v", p)
-	}
+
 	w.run(time.Second)
 	w.fate = cut(drop, "b", "a", step.MsgReadReply)
 	began := w.now
@@ -36,14 +33,20 @@ func TestLateAnswersAreLearnt(t *testing.T) {
 	for range 1000 {
 		w.get("a", "strict", "k")
 	}
-	c := w.node("a").core
-	before := c.requests.hedger.of(sidOf("b"))
 	w.fate = cut(drop, "b", "a", step.MsgReadReply)
-	for range hedgeBurst {
+	var waited []time.Duration // for b, before asking another
+	for len(waited) < eventual.HedgeBurst/2 {
+		began := w.now
 		w.expect("hedged", w.show(w.get("a", "strict", "k")), "v")
+		if wait := w.now - began - 2*w.delay(); wait > 0 { // otherwise b was not asked
+			waited = append(waited, wait)
+		}
+		if w.now > 10*time.Minute {
+			t.Fatal("b is never asked again")
+		}
 	}
-	if after := c.requests.hedger.of(sidOf("b")); after < before+before/20 {
-		t.Errorf("the estimate was %v and is %v", before, after)
+	if first, last := waited[0], waited[len(waited)-1]; last < first+first/20 {
+		t.Errorf("the wait for a store that no longer answers must grow, but went from %v to %v", first, last)
 	}
 }
 
@@ -57,7 +60,7 @@ func TestHedgesAreBudgeted(t *testing.T) {
 	for range reads {
 		w.get("a", "strict", "k")
 	}
-	if s := w.node("a").core.Stats(); s.Hedges < hedgeBurst || s.Hedges > hedgeBurst+reads/hedgeShare {
+	if s := w.node("a").core.Stats(); s.Hedges < eventual.HedgeBurst || s.Hedges > eventual.HedgeBurst+reads/eventual.HedgeShare {
 		t.Errorf("%d spare reads for %d reads", s.Hedges, reads)
 	}
 }
@@ -70,8 +73,10 @@ func TestSlowStoreIsAskedLast(t *testing.T) {
 	asked, lag := map[*wnode]int{}, time.Duration(0)
 	next := time.Duration(0)
 	w.fate = func(_, to *wnode, m *step.Message) fate {
-		if next = time.Millisecond; m.Kind == step.MsgRead {
-			if asked[to]++; to == b {
+		next = time.Millisecond
+		if m.Kind == step.MsgRead {
+			asked[to]++
+			if to == b {
 				next += lag
 			}
 		}
@@ -87,7 +92,7 @@ func TestSlowStoreIsAskedLast(t *testing.T) {
 	lag = 30 * time.Millisecond
 	reads(4000)
 	reads(320)
-	if asked[b] > 320/probeEvery*2 || asked[c] < 300 {
+	if asked[b] > 320/eventual.ProbeEvery*2 || asked[c] < 300 {
 		t.Errorf("of 320 reads the slow store got %d, the other %d", asked[b], asked[c])
 	}
 	lag = 0
@@ -95,17 +100,5 @@ func TestSlowStoreIsAskedLast(t *testing.T) {
 	reads(320)
 	if asked[b] < 300 {
 		t.Errorf("the store that is well again got %d of 320 reads, the other %d", asked[b], asked[c])
-	}
-}
-
-func TestPaceIsBoundedByTheRing(t *testing.T) {
-	p := newHedger()
-	ring := hashring.NewRing(ringState("abc", 1, 3))
-	for i := range 1000 {
-		p.observe(hashring.SID{byte(i), byte(i >> 8), 1}, time.Second)
-	}
-	p.observe(sidOf("b"), time.Second)
-	if p.forget(ring); len(p.p95) != 1 || p.of(sidOf("b")) == 0 {
-		t.Errorf("%d stores are remembered", len(p.p95))
 	}
 }

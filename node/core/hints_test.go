@@ -9,6 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/converge"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -108,10 +109,22 @@ func TestNobodyElseDropsAHint(t *testing.T) {
 		gen = h.gen
 	}
 	row := step.Row{Bucket: 2, Key: []byte("k"), Target: sidOf("c"), Gen: gen}
-	w.step(d, step.Event{Message: &step.Message{Kind: step.MsgHintDone, From: sidOf("b"), RingVersion: 10, Epoch: 5, Rows: []step.Row{row}}})
+	w.step(d, step.Event{Message: &step.Message{
+		Kind:        step.MsgHintDone,
+		From:        sidOf("b"),
+		RingVersion: 10,
+		Epoch:       5,
+		Rows:        []step.Row{row},
+	}})
 	w.run(100 * time.Millisecond)
 	w.expect("d keeps", w.keeps("d"), "c=v")
-	w.step(d, step.Event{Message: &step.Message{Kind: step.MsgHintDone, From: sidOf("c"), RingVersion: 10, Epoch: 5, Rows: []step.Row{row, row}}})
+	w.step(d, step.Event{Message: &step.Message{
+		Kind:        step.MsgHintDone,
+		From:        sidOf("c"),
+		RingVersion: 10,
+		Epoch:       5,
+		Rows:        []step.Row{row, row},
+	}})
 	w.run(100 * time.Millisecond)
 	w.expect("until c says so", w.keeps("d"), "")
 	d.disk.checkCounters(t, "d")
@@ -135,13 +148,13 @@ func TestHintsOutliveACrashOfTheirHolder(t *testing.T) {
 	w.run(10 * time.Second)
 	w.expect("d", w.keeps("d"), "")
 	w.expect("c", w.has("c", "sloppy", "k000")+w.has("c", "sloppy", "k299"), "vv")
-	if s := d.core.Stats(); s.Hints != 0 || s.HintBytes != 0 || d.core.hintIndex.Bytes() != 0 {
-		t.Errorf("handed off: %+v, %d bytes held", s, d.core.hintIndex.Bytes())
+	if s := d.core.Stats(); s.Hints != 0 || s.HintBytes != 0 || d.core.kernel.Hints.Index().Bytes() != 0 {
+		t.Errorf("handed off: %+v, %d bytes held", s, d.core.kernel.Hints.Index().Bytes())
 	}
 }
 
 // A pull whose slice is lost ends by itself, and begins again; one whose holder goes
-// down ends at once. At most maxPulls are under way.
+// down ends at once. At most converge.MaxPulls are under way.
 func TestPullsEndAndAreBounded(t *testing.T) {
 	const partitions = 12
 	w := newWorld(t, "abcd", partitions)
@@ -152,22 +165,24 @@ func TestPullsEndAndAreBounded(t *testing.T) {
 	w.fate = cut(drop, "abd", "c", step.MsgHintPage)
 	w.view("", "abcd")
 	c := w.node("c")
-	w.until("pulls", func() bool { return c.core.handoff.pulls == maxPulls })
+	w.until("pulls", func() bool { return c.core.converge.Backlog().Pulls == converge.MaxPulls })
 	for range 200 {
 		w.one(w.now + time.Second)
-		if c.core.handoff.pulls > maxPulls {
-			t.Fatalf("%d pulls", c.core.handoff.pulls)
+		if c.core.converge.Backlog().Pulls > converge.MaxPulls {
+			t.Fatalf("%d pulls", c.core.converge.Backlog().Pulls)
 		}
 	}
-	first := sortedKeys(c.core.ops)
+	first := c.core.kernel.Ops.IDs()
 	w.until("the lost ones end and others begin", func() bool {
-		return c.core.handoff.pulls == maxPulls && !slices.ContainsFunc(first, func(id uint64) bool { return c.core.ops[id] != nil })
+		return c.core.converge.Backlog().Pulls == converge.MaxPulls && !slices.ContainsFunc(first, func(id uint64) bool {
+			return c.core.kernel.Ops.Has(id)
+		})
 	})
 	for _, h := range "abd" {
 		w.step(c, step.Event{Down: sidOf(string(h))})
 	}
-	if c.core.handoff.pulls != 0 || c.core.Stats().Ops != 0 || len(c.core.handoff.noticed) != 0 {
-		t.Errorf("%d pulls from holders that are gone", c.core.handoff.pulls)
+	if c.core.converge.Backlog().Pulls != 0 || c.core.Stats().Ops != 0 || c.core.converge.Backlog().QueuedPulls != 0 {
+		t.Errorf("%d pulls from holders that are gone", c.core.converge.Backlog().Pulls)
 	}
 	w.fate = nil
 	w.run(20 * time.Second)
@@ -294,7 +309,14 @@ func TestRolesAreChecked(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	object := w.put("a", "sloppy", "k", "v").Object
 	ask := func(to string, m step.Message) quorum.Reason {
-		m.From, m.To, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key, m.Object = sidOf("b"), sidOf(to), 1, 10, 5, 2, []byte("q"), object
+		m.From = sidOf("b")
+		m.To = sidOf(to)
+		m.ID = 1
+		m.RingVersion = 10
+		m.Epoch = 5
+		m.Bucket = 2
+		m.Key = []byte("q")
+		m.Object = object
 		var got quorum.Reason = 255
 		w.fate = func(_, _ *wnode, r *step.Message) fate { got = r.Reason; return drop }
 		w.step(w.node(to), step.Event{Message: &m})
@@ -345,7 +367,7 @@ func TestAHintOfABucketNotKnownYetIsKept(t *testing.T) {
 
 // D4: a hint that cannot be read is dropped under a mark. Those behind it are handed off.
 func TestADamagedHintGoesUnderAMark(t *testing.T) {
-	w := newRepairWorld(t, "abcd", repairState("abcd", 1), nil)
+	w := newRepairWorld(t, "abcd", ringState("abcd", 1, 3), nil)
 	w.view("", "abd")
 	for i := range 5 {
 		w.put("a", "sloppy", fmt.Sprint("k", i), "v", wOf(3))
@@ -362,8 +384,8 @@ func TestADamagedHintGoesUnderAMark(t *testing.T) {
 	w.expect("d keeps", w.keeps("d"), "")
 	w.expect("c has", w.has("c", "sloppy", "k0")+w.has("c", "sloppy", "k3")+w.has("c", "sloppy", "k4"), "-vv")
 	w.expect("marks", w.marks(), "d>c")
-	if s := d.core.Stats(); s.HintBytes != 0 || d.core.hintIndex.Bytes() != 0 {
-		t.Errorf("%+v, %d bytes", s, d.core.hintIndex.Bytes())
+	if s := d.core.Stats(); s.HintBytes != 0 || d.core.kernel.Hints.Index().Bytes() != 0 {
+		t.Errorf("%+v, %d bytes", s, d.core.kernel.Hints.Index().Bytes())
 	}
 	w.fate = nil
 	w.until("exchanges have made up for them", func() bool { return w.marks() == "" })
@@ -381,7 +403,8 @@ func TestBothEndsPayForAHandOff(t *testing.T) {
 	w.until("handed off", func() bool { return w.keeps("d") == "" })
 	w.run(time.Second)
 	for _, n := range []*wnode{w.node("c"), w.node("d")} {
-		if got := n.core.Stats().Repair.Granted[antientropy.ClassHandOff]; got < 20*step.RowCost || got > 20*step.RowCost+2*pullCost {
+		if got := n.core.Stats().Repair.Granted[antientropy.ClassHandOff]; got < 20*step.RowCost ||
+			got > 20*step.RowCost+2*converge.PullCost {
 			t.Errorf("%s paid for %d bytes", n.name, got)
 		}
 	}
@@ -417,8 +440,8 @@ func TestAHintWhoseTargetHasAnotherPlace(t *testing.T) {
 	w.view("", "abcdz")
 	w.run(2 * time.Minute)
 	for _, n := range w.nodes {
-		if n.core != nil && n.core.part(0).counters.Hints != nil {
-			for _, l := range n.core.hintIndex.Lines(0) {
+		if n.core != nil && n.core.kernel.Partition(0).Counters().Hints != nil {
+			for _, l := range n.core.kernel.Hints.Index().Lines(0) {
 				if l.Hints > 0 {
 					t.Errorf("%s still keeps %d hints for %s", n.name, l.Hints, l.Target.Short())
 				}

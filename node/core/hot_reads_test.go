@@ -1,22 +1,26 @@
 package core
 
 import (
+	"fmt"
 	"maps"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/core/internal/sharing"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // heat makes keys hot at a node for half a minute.
 func (w *world) heat(at, bucket string, keys ...string) {
-	w.node(at).core.cfg.HotRate = 1e-9
+	w.node(at).core.kernel.Config().HotRate = 1e-9
 	for _, key := range keys {
 		w.get(at, bucket, key, rOf(protocol.All))
 	}
-	w.run(tickEvery)
+	w.run(kernel.TickEvery)
 }
 
 // changeBuckets commits a new ring version and tells every node at once.
@@ -63,17 +67,17 @@ func (w *world) startGets(n int, at, bucket string, opts ...opt) (calls []*call)
 func TestReadsOfAHotKeyShareRounds(t *testing.T) {
 	for mode, want := range map[step.HotMode]int{step.HotRelieve: 4, step.HotWatch: 200} {
 		w := newWorld(t, "abc", 1)
-		w.node("a").core.cfg.Hot = mode
+		w.node("a").core.kernel.Config().Hot = mode
 		w.put("a", "strict", "k", "v", wOf(protocol.All))
 		w.heat("a", "strict", "k")
 		sent, seen := w.countSent(step.MsgRead, deliver), map[*step.Reply]bool{}
-		before := w.node("a").core.stats.Reads
+		before := w.node("a").core.Stats().Reads
 		for _, c := range w.startGets(100, "a", "strict", rOf(protocol.All)) {
 			w.expect("get", w.show(w.wait(c)), "v")
 			seen[c.reply] = true
 		}
 		st := w.node("a").core.Stats()
-		if *sent != want || len(seen) != 100 || st.Reads-before != 100 || st.Ops != 0 || len(w.node("a").core.sharer.newest) != 0 {
+		if *sent != want || len(seen) != 100 || st.Reads-before != 100 || st.Ops != 0 || w.node("a").core.sharing.Pending() != nil {
 			t.Errorf("mode %d: %d messages for %d replies, %d reads counted, %d ops left", mode, *sent, len(seen), st.Reads-before, st.Ops)
 		}
 	}
@@ -86,11 +90,11 @@ func TestOnlyReadsOfOneKindShare(t *testing.T) {
 	for _, r := range []protocol.Count{1, 2, 3} {
 		w.startGets(2, "d", "sloppy", rOf(r))
 	}
-	two, three, owner := w.startGet("d", "sloppy", "k", rOf(2)), w.startGet("d", "sloppy", "k", rOf(3)), w.startGet("d", "sloppy", "k", rOf(3), ownerOnly)
+	two := w.startGet("d", "sloppy", "k", rOf(2))
+	three := w.startGet("d", "sloppy", "k", rOf(3))
+	owner := w.startGet("d", "sloppy", "k", rOf(3), ownerOnly)
 	w.startGet("d", "sloppy", "k", rOf(2), strictly)
-	if kinds := len(w.node("d").core.sharer.newest); kinds != 4 {
-		t.Errorf("%d kinds of read are in progress, want 4", kinds)
-	}
+	w.expect("in progress", fmt.Sprint(w.node("d").core.sharing.Pending()), "[4 kinds of shared read]")
 	if w.wait(two).Receipt.Acks != 2 || w.wait(three).Receipt.Acks != 3 || w.wait(owner).Code != protocol.NotOwner {
 		t.Errorf("r=2: %v; r=3: %v; owner only: %v", two.reply.Receipt, three.reply.Receipt, owner.reply.Code)
 	}
@@ -104,7 +108,8 @@ func TestAStuckRoundDoesNotHoldUpLaterReaders(t *testing.T) {
 	w.startGet("a", "strict", "k", rOf(protocol.All))
 	w.fate = nil
 	c := w.startGet("a", "strict", "k", rOf(protocol.All))
-	if w.expect("get", w.show(w.wait(c)), "v"); c.ended-c.began > gatherFor+2*w.delay() {
+	w.expect("get", w.show(w.wait(c)), "v")
+	if c.ended-c.began > sharing.GatherFor+2*w.delay() {
 		t.Errorf("it took %v", c.ended-c.began)
 	}
 }
@@ -132,9 +137,9 @@ func TestEachReaderKeepsItsDeadline(t *testing.T) {
 func TestSharedReadersCountAgainstMaxOps(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.heat("a", "strict", "k")
-	calls := w.startGets(MaxOps+1, "a", "strict")
-	if r := calls[MaxOps].reply; r == nil || r.Code != protocol.Overloaded {
-		t.Errorf("read %d: %+v", MaxOps+1, r)
+	calls := w.startGets(kernel.MaxOps+1, "a", "strict")
+	if r := calls[kernel.MaxOps].reply; r == nil || r.Code != protocol.Overloaded {
+		t.Errorf("read %d: %+v", kernel.MaxOps+1, r)
 	}
 }
 
@@ -143,14 +148,16 @@ func TestARoundTakesOneTurn(t *testing.T) {
 	w.heat("a", "strict", "k")
 	w.countSent(step.MsgRead, hold)
 	w.startGets(100, "a", "strict")
-	w.run(2 * gatherFor)
-	turns := &w.node("a").core.turns
-	if turns.keys() != 2 {
-		t.Errorf("two rounds hold %d turns", turns.keys())
+	w.run(2 * sharing.GatherFor)
+	turns := &w.node("a").core.kernel.Turns
+	if turns.Held() != 2 {
+		t.Errorf("two rounds hold %d turns", turns.Held())
 	}
 	w.letGo()
-	if w.run(10 * time.Millisecond); turns.running != [2]int{} {
-		t.Errorf("turns were not released: %v", turns.running)
+	w.run(10 * time.Millisecond)
+	w.step(w.node("a")) // the values of an answer count until the next step
+	if turns.Held() != 0 {
+		t.Errorf("%d turns were not released", turns.Held())
 	}
 }
 
@@ -174,16 +181,18 @@ func TestSharedReadersThatWaitForAPrimaryAreShed(t *testing.T) {
 	w := newStrongWorld(t, "abcd", 1)
 	w.active()
 	d := w.node("d")
-	d.core.cfg.HotRate, d.core.cfg.WaitCount = 1e-9, 10
+	d.core.kernel.Config().HotRate, d.core.kernel.Config().WaitCount = 1e-9, 10
 	w.get("d", "s", "k")
-	w.run(tickEvery)
+	w.run(kernel.TickEvery)
 	sent := w.countSent(step.MsgForward, drop)
 	calls := w.startGets(50, "d", "s", in(time.Minute))
-	if w.run(2 * gatherFor); *sent != 2 {
+	w.run(2 * sharing.GatherFor)
+	if *sent != 2 {
 		t.Errorf("%d forwards for two rounds", *sent)
 	}
-	if w.run(4 * time.Second); calls[49].reply == nil || d.core.strong.queue.count != 0 {
-		t.Errorf("%d requests still wait", d.core.strong.queue.count)
+	w.run(4 * time.Second)
+	if calls[49].reply == nil || strings.Contains(d.core.Pending(), "clients of strong buckets") {
+		t.Errorf("requests still wait: %s", d.core.Pending())
 	}
 }
 
@@ -211,8 +220,8 @@ func TestWhatTheCacheAnswers(t *testing.T) {
 			return nil
 		}, false},
 		{"cold and hot again", func(w *world, _ *step.Reply) []opt {
-			w.node("d").core.cfg.HotRate = 1e9
-			w.run(tickEvery)
+			w.node("d").core.kernel.Config().HotRate = 1e9
+			w.run(kernel.TickEvery)
 			w.heat("d", "sloppy", "k")
 			return nil
 		}, false},
@@ -261,11 +270,12 @@ func TestTheCacheIsBounded(t *testing.T) {
 	}
 	w.heat("a", "sloppy", keys...)
 	for _, key := range keys {
-		if w.get("a", "sloppy", key, rOf(1)); w.get("a", "sloppy", key, rOf(1)).Receipt.AgeMS != 0 {
+		w.get("a", "sloppy", key, rOf(1))
+		if w.get("a", "sloppy", key, rOf(1)).Receipt.AgeMS != 0 {
 			cached++
 		}
 	}
-	if cached != maxCached/(3<<20) {
+	if cached != sharing.MaxCached/(3<<20) {
 		t.Errorf("%d values of 3 MiB are cached", cached)
 	}
 }

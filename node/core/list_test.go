@@ -9,7 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/core/internal/listing"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -139,7 +140,7 @@ func TestListsWithOwnersDown(t *testing.T) {
 	if !slices.Equal(got, keys) {
 		t.Errorf("%d of %d keys", len(got), len(keys))
 	}
-	if took := w.now - begin; took > 2*scanTimeout {
+	if took := w.now - begin; took > 2*listing.ScanTimeout {
 		t.Errorf("took %v", took)
 	}
 	w.fate = nil
@@ -177,7 +178,12 @@ func TestListsGoOnWhenAnOwnerGoesDown(t *testing.T) {
 func TestListsEndAtTheirDeadline(t *testing.T) {
 	w := newWorld(t, "abcde", 5)
 	w.fate = cut(drop, everybody, everybody)
-	c := w.ask(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 10}, Timeout: 600 * time.Millisecond})
+	c := w.ask(w.node("e"), &step.Request{
+		Op:      protocol.OpList,
+		Bucket:  "strict",
+		List:    step.ListRequest{Limit: 10},
+		Timeout: 600 * time.Millisecond,
+	})
 	r := w.wait(c)
 	w.expect("list", w.show(r), "read_quorum_timeout")
 	w.run(5 * time.Second)
@@ -250,7 +256,7 @@ func TestInspect(t *testing.T) {
 	if got := look("e", "k"); !strings.HasPrefix(got, "a:unreachable b:suspect c:unreachable") {
 		t.Errorf("a is silent: %s", got)
 	}
-	if took := w.now - begin; took != inspectTimeout {
+	if took := w.now - begin; took != kernel.InspectTimeout {
 		t.Errorf("took %v", took)
 	}
 	c := w.ask(w.node("e"), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")})
@@ -261,7 +267,11 @@ func TestInspect(t *testing.T) {
 	}
 	w.fate = nil
 	w.view("", "abcde")
-	if r := w.do(w.node("a"), &step.Request{Op: protocol.OpInspect, Bucket: "lww", Key: []byte("k")}); len(r.Inspect) != 3 || !r.Inspect[0].InSync {
+	if r := w.do(w.node("a"), &step.Request{
+		Op:     protocol.OpInspect,
+		Bucket: "lww",
+		Key:    []byte("k"),
+	}); len(r.Inspect) != 3 || !r.Inspect[0].InSync {
 		t.Errorf("lww: %+v", r.Inspect)
 	}
 }
@@ -286,7 +296,6 @@ func TestListsJumpOverStripes(t *testing.T) {
 	if got, _ := w.pages("x", step.ListRequest{Limit: 3}, "strict"); !slices.Equal(got, keys) || scans != 2 {
 		t.Errorf("%q in %d scans", got, scans)
 	}
-	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry })
 	scans = 0
 	slices.Reverse(keys)
 	if got, _ := w.pages("x", step.ListRequest{Limit: 3, Reverse: true}, "strict"); !slices.Equal(got, keys) || scans != 2 {
@@ -299,7 +308,6 @@ func TestListsAgainstAModel(t *testing.T) {
 	eventual, strong := newWorld(t, "abcde", 3), newStrongWorld(t, "abcde", 3)
 	strong.active()
 	for bucket, w := range map[string]*world{"strict": eventual, "s": strong.world} {
-		w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry })
 		var keys []string
 		for i := range 125 { // all strings of one to three of these bytes
 			key := ""
@@ -345,27 +353,17 @@ func TestListsAgainstAModel(t *testing.T) {
 	}
 }
 
-func TestListRangesNeedTheirFeatureLevel(t *testing.T) {
-	w := newWorld(t, "abc", 1)
-	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry - 1 })
-	for _, l := range []step.ListRequest{{Limit: 1, End: []byte("k")}, {Limit: 1, Reverse: true}} {
-		if r := w.do(w.node("a"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: l}); r.Code != protocol.NotSupported {
-			t.Errorf("%+v: %v", l, r.Code)
-		}
-	}
-}
-
 // A slice that arrives again, while the next one is awaited, is not merged again.
 func TestListsIgnoreRepeatedSlices(t *testing.T) {
 	w := newWorld(t, "abcx", 1)
-	w.changeBuckets(func(s *hashring.State) { s.Feature = hashring.FeatureExpiry })
 	keys := w.manyKeys("strict")
 	for _, reverse := range []bool{false, true} {
 		var first *step.Message
 		scans := 0
 		w.fate = func(_, _ *wnode, m *step.Message) fate {
 			if m.Kind == step.MsgScanReply {
-				if scans++; scans == 1 { // make it a short slice, so that another is needed
+				scans++
+				if scans == 1 { // make it a short slice, so that another is needed
 					m.Rows, m.Cursor, m.More = m.Rows[:2], m.Rows[1].Key, true
 					first = new(*m)
 				} else {

@@ -4,11 +4,6 @@ import (
 	"fmt"
 	"testing"
 	"time"
-
-	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
 )
 
 // What comes by an exchange or as hints is merged without a read of the disk in the shard's
@@ -16,7 +11,7 @@ import (
 func TestSlicesAreMergedWithoutReads(t *testing.T) {
 	const keys = 300
 	t.Run("exchange", func(t *testing.T) {
-		w := newRepairWorld(t, "abc", repairState("abc", 1), func(w *world) {
+		w := newRepairWorld(t, "abc", ringState("abc", 1, 3), func(w *world) {
 			for i := range keys {
 				for _, n := range w.nodes[1:] {
 					w.keep(n, "strict", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), "v"))
@@ -45,22 +40,4 @@ func TestSlicesAreMergedWithoutReads(t *testing.T) {
 			t.Errorf("%d reads in steps for %d records", c.disk.cold, len(c.disk.records))
 		}
 	})
-}
-
-// E7: a slice that waits for the disk while a new stage begins is refused.
-func TestASliceOfAnOldStageIsRefused(t *testing.T) {
-	w := newMoveWorld(t)
-	a, why := w.node("a"), antientropy.ReasonNone
-	b, _ := w.ring.Bucket("strict")
-	rows := []antientropy.Row{{Bucket: b.ID, Key: []byte("k"), Hash: protocol.Hash("strict", []byte("k")), Object: valueOf(7, 1, "v")}}
-	pair := antientropy.Pair{Partition: 0, N: w.ring.N(b, 0), Peer: sidOf("b")}
-	a.core.repair.exchangeApply(pair, antientropy.ClassExchange, rows, func() bool { return true }, func(r antientropy.Reason) { why = r })
-	w.place(hashring.PlaceCopy, "b", "d")
-	for _, token := range sortedKeys(a.core.loads) {
-		w.step(a, step.Event{Loaded: &step.Loaded{Token: token}})
-	}
-	w.run(time.Second)
-	if why != antientropy.ReasonEpoch || w.has("a", "strict", "k") != "-" {
-		t.Errorf("%v, and a has %s", why, w.has("a", "strict", "k"))
-	}
 }

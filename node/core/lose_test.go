@@ -11,6 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -59,7 +60,8 @@ func TestHintsAndMarksLoseNothing(t *testing.T) {
 		met.marked += l.marked
 		met.looked += l.looked
 	}
-	t.Logf("%d lives: %d acked, %d hints dropped, %d refused, %d times a mark stood for a write, %d looks", runs, met.acked, met.dropped, met.refused, met.marked, met.looked)
+	t.Logf("%d lives: %d acked, %d hints dropped, %d refused, %d times a mark stood for a write, %d looks",
+		runs, met.acked, met.dropped, met.refused, met.marked, met.looked)
 	if runs >= 100 && (met.acked < 1000 || met.dropped < 50 || met.refused < 50 || met.marked < 50) {
 		t.Error("the lives did not come to what is to be shown")
 	}
@@ -91,7 +93,8 @@ func newLosing(seed uint64, logs bool) *losing {
 	if logs {
 		w.log = []string{}
 	}
-	w.ring = hashring.NewRing(repairState(names, 1))
+	w.beginConverging()
+	w.ring = hashring.NewRing(ringState(names, 1, 3))
 	w.fate = func(_, _ *wnode, _ *step.Message) fate {
 		if l.lossy > 0 && w.rng.Float64() < l.lossy {
 			return drop
@@ -99,7 +102,8 @@ func newLosing(seed uint64, logs bool) *losing {
 		return deliver
 	}
 	for _, n := range w.nodes {
-		n.hintBytes, n.hintAge = int64(400+w.rng.IntN(2500)), []time.Duration{0, 3 * time.Second, 20 * time.Second}[w.rng.IntN(3)]
+		n.hintBytes = int64(400 + w.rng.IntN(2500))
+		n.hintAge = []time.Duration{0, 3 * time.Second, 20 * time.Second}[w.rng.IntN(3)]
 		w.start(n, true)
 	}
 	return l
@@ -123,7 +127,7 @@ func (l *losing) play() (err error) {
 				w.tellDown(n)
 			}
 		}
-		w.run(2*finishFor + time.Second)
+		w.run(2*kernel.FinishFor + time.Second)
 		if err := l.look(); err != nil {
 			return err
 		}
@@ -160,7 +164,14 @@ func (l *losing) write(n *wnode) {
 	w, r := l.w, l.w.rng
 	id := version.RequestID{}
 	binary.BigEndian.PutUint64(id[:], uint64(len(l.writes)+1))
-	req := &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: fmt.Append(nil, "k", r.IntN(9)), Value: make([]byte, r.IntN(200)), ID: id, Timeout: 2 * time.Second}
+	req := &step.Request{
+		Op:      protocol.OpPut,
+		Bucket:  "sloppy",
+		Key:     fmt.Append(nil, "k", r.IntN(9)),
+		Value:   make([]byte, r.IntN(200)),
+		ID:      id,
+		Timeout: 2 * time.Second,
+	}
 	if r.IntN(3) == 0 {
 		req.W = 1
 	}
@@ -179,7 +190,8 @@ func (l *losing) write(n *wnode) {
 		a.by = w.bySID(rep.ServedBy)
 		a.owner, a.boot = w.ring.Owns(0, 3, rep.ServedBy), a.by.boot
 	}
-	if a.call.then = got; a.call.reply != nil {
+	a.call.then = got
+	if a.call.reply != nil {
 		got()
 	}
 }
@@ -209,7 +221,9 @@ func (l *losing) has(n *wnode, a *losingWrite) bool {
 
 func (l *losing) owed(target hashring.SID) bool {
 	return slices.ContainsFunc(l.w.nodes, func(n *wnode) bool {
-		return slices.ContainsFunc(n.disk.counters[0].Hints, func(x antientropy.HintLine) bool { return x.Target == target && x.Dirty != 0 })
+		return slices.ContainsFunc(n.disk.counters[0].Hints, func(x antientropy.HintLine) bool {
+			return x.Target == target && x.Dirty != 0
+		})
 	})
 }
 

@@ -58,7 +58,8 @@ func TestMiniFills(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	t.Logf("%d runs: %d stores replaced, %d places filled, %d writes acked, %d reads", runs, replaced.Load(), filled.Load(), acked.Load(), reads.Load())
+	t.Logf("%d runs: %d stores replaced, %d places filled, %d writes acked, %d reads",
+		runs, replaced.Load(), filled.Load(), acked.Load(), reads.Load())
 	if !t.Failed() && runs >= 100 && (replaced.Load() < runs/2 || filled.Load() < runs || acked.Load() < runs) {
 		t.Error("too little has happened")
 	}
@@ -121,10 +122,8 @@ func playFills(seed uint64, logs, moving bool) (m *mini, w *miniFills, err error
 func (w *miniFills) begin(names string, n int, m *mini) {
 	m.bucket = "strict"
 	s := ringState(names, len(w.ring.Partitions), n)
-	s.Version, s.Feature, s.Cluster = 20, hashring.FeatureBuilding, sidOf("cluster")
-	if w.moving {
-		s.Feature = hashring.FeatureMoves
-	}
+	s.Version, s.Cluster = 20, sidOf("cluster")
+	w.beginConverging()
 	for i := range s.Stores {
 		s.Stores[i].FeatureMax = s.Feature
 	}
@@ -164,8 +163,20 @@ func (w *miniFills) wipe(m *mini) {
 	}
 	was := n.sid
 	n.sid = sidOf(fmt.Sprint(n.name, w.replaced))
-	err := w.command(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: was, Boot: st.Boot,
-		Store: hashring.Store{SID: n.sid, Node: st.Node, Boot: 1, State: hashring.StoreUp, FeatureMax: w.ring.Feature, API: "z:1", Gossip: "z:2", Peer: "z:3"}}})
+	err := w.command(hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{
+		Old:  was,
+		Boot: st.Boot,
+		Store: hashring.Store{
+			SID:        n.sid,
+			Node:       st.Node,
+			Boot:       1,
+			State:      hashring.StoreUp,
+			FeatureMax: w.ring.Feature,
+			API:        "z:1",
+			Gossip:     "z:2",
+			Peer:       "z:3",
+		},
+	}})
 	if err != nil {
 		n.sid = was
 		return

@@ -63,7 +63,8 @@ func TestMiniMoves(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	t.Logf("%d runs: %d moves begun, %d ended, %d lists shorter, %d times data was dropped, %d writes acked, %d reads", runs, begun.Load(), gone.Load(), shorter.Load(), dropped.Load(), acked.Load(), reads.Load())
+	t.Logf("%d runs: %d moves begun, %d ended, %d lists shorter, %d times data was dropped, %d writes acked, %d reads",
+		runs, begun.Load(), gone.Load(), shorter.Load(), dropped.Load(), acked.Load(), reads.Load())
 	if !t.Failed() && runs >= 100 && (gone.Load() < runs/3 || shorter.Load() < runs/50 || dropped.Load() < runs || acked.Load() < runs) {
 		t.Error("too little has happened")
 	}
@@ -77,15 +78,17 @@ func (w *miniFills) stir(m *mini) {
 		return
 	}
 	p := r.IntN(len(w.ring.Partitions))
-	part := &w.ring.Partitions[p]
-	c := hashring.PlaceChange{Partition: uint32(p), Epoch: part.PlanEpoch()}
-	if at := part.Moving; at != nil {
+	partition := &w.ring.Partitions[p]
+	c := hashring.PlaceChange{Partition: uint32(p), Epoch: partition.PlanEpoch()}
+	if at := partition.Moving; at != nil {
 		if r.IntN(3) > 0 {
 			return
 		}
-		c.Kind, c.From, c.To = hashring.PlaceAbort, at.From, at.To
+		c.Kind = hashring.PlaceAbort
+		c.From = at.From
+		c.To = at.To
 	} else {
-		c.Kind, c.From, c.To = hashring.PlaceCopy, part.Replicas[r.IntN(len(part.Replicas))], m.anyNode().sid
+		c.Kind, c.From, c.To = hashring.PlaceCopy, partition.Replicas[r.IntN(len(partition.Replicas))], m.anyNode().sid
 	}
 	if w.command(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{c}}}) == nil {
 		w.note("partition %d: %s from %s to %s", p, c.Kind, c.From.Short(), c.To.Short())
@@ -103,7 +106,10 @@ func (w *miniFills) resize(replicas int) {
 	}
 	plan := planner.Balance(w.ring.State, planner.Aims{})
 	for _, c := range plan.Changes {
-		if c.Kind == hashring.PlaceLeave && w.command(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{c}}}) == nil {
+		if c.Kind == hashring.PlaceLeave && w.command(hashring.Command{
+			Kind:   hashring.KindPlaces,
+			Places: &hashring.Places{Changes: []hashring.PlaceChange{c}},
+		}) == nil {
 			w.note("partition %d gives up %s", c.Partition, c.From.Short())
 		}
 	}

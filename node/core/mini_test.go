@@ -100,9 +100,20 @@ func (r *reached) add(o reached) {
 }
 
 func (r *reached) check(t *testing.T) {
-	for what, n := range map[string]int{"acked": r.Acked, "unknown": r.Unknown, "not applied": r.NotApplied, "reads": r.Reads, "siblings": r.Siblings,
-		"minted twice": r.Twice, "hints delivered": r.Hints, "read repairs": r.Repairs, "crashes": r.Crashes, "forwards": r.Forwards, "clients cut off": r.Gone,
-		"fallback coordinators": r.Fallback} {
+	for what, n := range map[string]int{
+		"acked":                 r.Acked,
+		"unknown":               r.Unknown,
+		"not applied":           r.NotApplied,
+		"reads":                 r.Reads,
+		"siblings":              r.Siblings,
+		"minted twice":          r.Twice,
+		"hints delivered":       r.Hints,
+		"read repairs":          r.Repairs,
+		"crashes":               r.Crashes,
+		"forwards":              r.Forwards,
+		"clients cut off":       r.Gone,
+		"fallback coordinators": r.Fallback,
+	} {
 		if n < 20 {
 			t.Errorf("only %d times: %s", n, what)
 		}
@@ -250,7 +261,8 @@ func (m *mini) act() {
 	case k < 96:
 		clear(m.blocked)
 	case k < 98:
-		if n.holdSync = !n.holdSync; !n.holdSync {
+		n.holdSync = !n.holdSync
+		if !n.holdSync {
 			w.sync(n)
 		}
 	default: // what was held arrives late, in any order
@@ -297,7 +309,9 @@ func (m *mini) client(n *wnode) {
 	}
 	var with *token
 	if t := m.tokens[holder]; t != nil && r.IntN(4) > 0 {
-		with, req.HasContext, req.Context = t, true, t.context
+		with = t
+		req.HasContext = true
+		req.Context = t.context
 	}
 	m.write(n, req, key, holder, with)
 }

@@ -34,7 +34,9 @@ func TestAMoveGoesOnWhereItWasCutOff(t *testing.T) {
 				n.disk.counters = n.disk.count()
 				w.again(n.name)
 			}
-			sent, most, all := map[string]int{}, 0, 0
+			sent := map[string]int{}
+			most := 0
+			all := 0
 			w.deaf = func(_, to *wnode, m *step.Message) bool {
 				if to.name == "d" && m.Exchange.Kind == antientropy.MsgPush {
 					most = max(most, len(m.Exchange.Rows))

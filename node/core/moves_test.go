@@ -24,9 +24,11 @@ var moveScenarios = []struct {
 	{"a place moves under writes", underWrites, nil},
 	{"moves are given up in each stage", givenUp, nil},
 	{"the buckets' n changes while a place moves", underAnotherN, nil},
-	{"what was acked behind the first pass comes with the second (V2)", latecomer, []plant.Bug{plant.MoveSkipsJoint, plant.MoveUnproven, plant.LeaverDropsEarly}},
+	{"what was acked behind the first pass comes with the second (V2)", latecomer,
+		[]plant.Bug{plant.MoveSkipsJoint, plant.MoveUnproven, plant.LeaverDropsEarly}},
 	{"a hint for a shared place stays until the place is one store's (V8)", sharedHint, []plant.Bug{plant.JointPullsHints}},
-	{"who is getting a place takes no hints before it counts: the move may be given up (V8)", newcomersHint, []plant.Bug{plant.JointPullsHints}},
+	{"who is getting a place takes no hints before it counts: the move may be given up (V8)", newcomersHint,
+		[]plant.Bug{plant.JointPullsHints}},
 	{"a page of hints that comes when the place is shared is not taken (V8)", pageMeanwhile, nil},
 	{"a read that was under way when its coordinator lost its place repairs nothing there (V10)", repairsMeanwhile, nil},
 	{"a start that nobody has confirmed does not say that it has dropped its data (D6, V9)", leavesUnconfirmed, nil},
@@ -34,15 +36,18 @@ var moveScenarios = []struct {
 	{"a delete that was reading when its coordinator lost its place leaves nothing there", readsMeanwhile, nil},
 	{"a write whose coordinator left and came back does not count the copy that it dropped", leftAndBack, nil},
 	{"who has lost its place mints with other actors (E1)", mintsAnew, []plant.Bug{plant.LeaverKeepsActor}},
-	{"a store that was silent for long hands over what only it has (V13)", comesBack, []plant.Bug{plant.AbsentForgotten, plant.AbsentUnlisted, plant.PurgeWhileAbsent}},
+	{"a store that was silent for long hands over what only it has (V13)", comesBack,
+		[]plant.Bug{plant.AbsentForgotten, plant.AbsentUnlisted, plant.PurgeWhileAbsent}},
 	{"the only copy of a key comes back though a purge has been since it was written (V14)", onlyCopy, nil},
 	{"a key that only an absent store may hold is not \"not found\" (V14)", onlyAway, nil},
 	{"the only owner is lost while its place moves: who was getting it hands over what it has (V7)", onlyCopyMoves, nil},
 	{"a list gets shorter by a store that is lost (V12)", withoutTheLost, []plant.Bug{plant.LeavingUnproven}},
-	{"a bucket goes from one owner to three and back under writes (V15)", resizeUnderWrites, []plant.Bug{plant.ResizeKeepsTrees, plant.ResizeKeepsRecords}},
+	{"a bucket goes from one owner to three and back under writes (V15)", resizeUnderWrites,
+		[]plant.Bug{plant.ResizeKeepsTrees, plant.ResizeKeepsRecords}},
 	{"a store that is getting a bucket counts for the other buckets only (V15)", fillingDoesNotCount, nil},
 	{"values older than the purge clock reach a bucket's new owner (V15)", resizeAfterPurge, []plant.Bug{plant.ResizeStrips}},
-	{"what only a bucket's leaving owner has goes to the others (V15)", resizeKeepsLoneWrites, []plant.Bug{plant.ResizeLeaverSuffices, plant.LeavingUnproven}},
+	{"what only a bucket's leaving owner has goes to the others (V15)", resizeKeepsLoneWrites,
+		[]plant.Bug{plant.ResizeLeaverSuffices, plant.LeavingUnproven}},
 	{"a store that has left a bucket mints with other actors (E1)", resizeMintsAnew, []plant.Bug{plant.LeaverKeepsActor}},
 	{"tombstones that a fill brought after a purge are dropped (V15)", fillBringsTombstones, nil},
 	{"old hints are not swept to a store that may drop them (V8)", sweepWaitsForLeaver, nil},
@@ -61,10 +66,6 @@ func TestMoveStories(t *testing.T) {
 func newMoveWorld(t testing.TB) *fillWorld {
 	w := newFillWorld(t, "abcde", 1, 3)
 	w.edit(func(s *hashring.State) {
-		s.Feature = hashring.FeatureLog
-		for i := range s.Stores {
-			s.Stores[i].FeatureMax = s.Feature
-		}
 		s.Buckets = maps.Clone(s.Buckets)
 		s.Buckets["single"] = hashring.Bucket{ID: 5, Name: "single", Mode: hashring.Eventual, Conflict: hashring.Siblings, N: 1}
 	})
@@ -87,7 +88,10 @@ func (w *fillWorld) edit(change func(s *hashring.State)) {
 func (w *fillWorld) place(kind hashring.PlaceKind, from, to string) {
 	w.t.Helper()
 	c := hashring.PlaceChange{Epoch: w.ring.Partitions[0].PlanEpoch(), Kind: kind, From: sidOf(from), To: sidOf(to)}
-	if err := w.command(hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{c}}}); err != nil {
+	if err := w.command(hashring.Command{
+		Kind:   hashring.KindPlaces,
+		Places: &hashring.Places{Changes: []hashring.PlaceChange{c}},
+	}); err != nil {
 		w.t.Fatal(err)
 	}
 }
@@ -136,7 +140,7 @@ func underWrites(w *fillWorld) {
 func underAnotherN(w *fillWorld) {
 	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	w.place(hashring.PlaceCopy, "a", "d")
-	w.until("a pass is asked for", func() bool { r := w.node("a").core.fill.running[0]; return r != nil && len(r.pass.tickets) > 0 })
+	w.until("a pass is asked for", w.node("a").fillsNewStore)
 	w.edit(func(s *hashring.State) {
 		s.Buckets = maps.Clone(s.Buckets)
 		for name, b := range s.Buckets {
@@ -192,7 +196,10 @@ func sharedHint(w *fillWorld) {
 	w.expect("put", w.show(w.put("b", "sloppy", "k", "v")), "applied")
 	w.run(100 * time.Millisecond)
 	w.expect("a, and a hint for it", w.has("a", "sloppy", "k")+" "+w.keeps("e"), "- a=v")
-	w.apart["ad"], w.apart["ab"], w.apart["ac"] = true, true, true // else a is repaired
+	// else a is repaired
+	w.apart["ad"] = true
+	w.apart["ab"] = true
+	w.apart["ac"] = true
 	w.view("", "abcde")
 	w.run(20 * time.Second)
 	w.expect("e keeps", w.keeps("e"), "a=v")
@@ -303,7 +310,8 @@ func leftAndBack(w *fillWorld) {
 	moved := func() bool { return slices.Contains(w.ring.Partitions[0].Replicas, sidOf("d")) }
 	hears := 0
 	w.lag = func() time.Duration {
-		if hears++; moved() && hears%len(w.nodes) == 1 { // a is the first
+		hears++
+		if moved() && hears%len(w.nodes) == 1 { // a is the first
 			return time.Second
 		}
 		return 0
@@ -326,7 +334,9 @@ func leftAndBack(w *fillWorld) {
 // mintsAnew: a lives on while its place is rebuilt elsewhere, and stands in for the owners.
 func mintsAnew(w *fillWorld) {
 	w.expect("put", w.show(w.put("a", "sloppy", "k", "v1", wOf(3))), "applied")
-	w.apart["ab"], w.apart["ac"], w.apart["ad"] = true, true, true
+	w.apart["ab"] = true
+	w.apart["ac"] = true
+	w.apart["ad"] = true
 	w.place(hashring.PlaceRebuild, "a", "d")
 	w.fate = all(cut(drop, "a", "bcde"), cut(drop, "bcde", "a"))
 	w.view("a", "a")
@@ -340,7 +350,10 @@ func mintsAnew(w *fillWorld) {
 
 func comesBack(w *fillWorld) {
 	w.purges = true
-	w.apart["ab"], w.apart["ac"], w.apart["ad"], w.apart["ae"] = true, true, true, true
+	w.apart["ab"] = true
+	w.apart["ac"] = true
+	w.apart["ad"] = true
+	w.apart["ae"] = true
 	w.expect("put", w.show(w.put("a", "single", "one", "v")), "applied")
 	w.fate = cut(drop, "a", "bcde")
 	w.expect("put", w.show(w.put("a", "sloppy", "mine", "v", wOf(1))), "applied") // nobody else has it
@@ -421,13 +434,17 @@ func onlyAway(w *fillWorld) {
 	w.place(hashring.PlaceRebuild, "a", "d")
 	w.until("d is full", func() bool { return len(w.ring.Partitions[0].Building) == 0 })
 	missing("absent")
-	if rows := w.do(w.node("b"), w.request(protocol.OpInspect, strict, "old", "", nil)).Inspect; len(rows) != 2 || rows[0].State != step.Absent || rows[1].State != step.Unreachable || rows[1].Fallback {
+	if rows := w.do(w.node("b"), w.request(protocol.OpInspect, strict, "old", "", nil)).Inspect; len(rows) != 2 ||
+		rows[0].State != step.Absent || rows[1].State != step.Unreachable || rows[1].Fallback {
 		w.t.Errorf("inspected: %+v", rows)
 	}
 	if r := w.get("b", strict, "old"); !strings.Contains(r.Detail, "node a ") {
 		w.t.Errorf("who is missing is not said: %s", r.Detail)
 	}
-	if err := w.command(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "later", Mode: hashring.Eventual, Conflict: hashring.Siblings, N: 1}}); err != nil {
+	if err := w.command(hashring.Command{
+		Kind:         hashring.KindCreateBucket,
+		CreateBucket: &hashring.Bucket{Name: "later", Mode: hashring.Eventual, Conflict: hashring.Siblings, N: 1},
+	}); err != nil {
 		w.t.Fatal(err)
 	}
 	w.expect("of a bucket made since", w.show(w.get("b", "later", "k")), "key_not_found")
@@ -458,13 +475,25 @@ func onlyCopyMoves(w *fillWorld) {
 	fresh.SID, fresh.Boot = sidOf("z"), 1
 	for _, c := range []func() hashring.Command{
 		func() hashring.Command {
-			return hashring.Command{Kind: hashring.KindSetStoreState, SetStoreState: &hashring.SetStoreState{SID: st.SID, State: hashring.StoreSuspect}}
+			return hashring.Command{
+				Kind:          hashring.KindSetStoreState,
+				SetStoreState: &hashring.SetStoreState{SID: st.SID, State: hashring.StoreSuspect},
+			}
 		},
 		func() hashring.Command {
-			return hashring.Command{Kind: hashring.KindForce, Force: &hashring.Force{Places: []hashring.ForcePlace{{Epoch: w.ring.Partitions[0].PlanEpoch(), GiveUp: []hashring.SID{st.SID}}}}}
+			return hashring.Command{
+				Kind: hashring.KindForce,
+				Force: &hashring.Force{Places: []hashring.ForcePlace{{
+					Epoch:  w.ring.Partitions[0].PlanEpoch(),
+					GiveUp: []hashring.SID{st.SID},
+				}}},
+			}
 		},
 		func() hashring.Command {
-			return hashring.Command{Kind: hashring.KindReplaceStore, ReplaceStore: &hashring.ReplaceStore{Old: st.SID, Boot: st.Boot, Store: fresh}}
+			return hashring.Command{
+				Kind:         hashring.KindReplaceStore,
+				ReplaceStore: &hashring.ReplaceStore{Old: st.SID, Boot: st.Boot, Store: fresh},
+			}
 		},
 	} {
 		w.run(time.Minute)

@@ -66,7 +66,8 @@ func TestMiniPurge(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	t.Logf("%d runs: %d rounds amid the faults, %d after them, %d aborted; %d dropped, %d converted, %d guarded", runs, amid.Load(), late.Load(), aborted.Load(), dropped.Load(), converted.Load(), guarded.Load())
+	t.Logf("%d runs: %d rounds amid the faults, %d after them, %d aborted; %d dropped, %d converted, %d guarded",
+		runs, amid.Load(), late.Load(), aborted.Load(), dropped.Load(), converted.Load(), guarded.Load())
 	if amid.Load() < runs || aborted.Load() < runs/4 || dropped.Load() < runs || converted.Load() == 0 {
 		t.Error("the rounds came across too little")
 	}
@@ -105,7 +106,11 @@ func playPurge(seed uint64, logs bool) (w *purgeWorld, before int, err error) {
 		return m.fateOf(from, to, msg)
 	}
 	m.truth.settled = func(key string) version.Vector {
-		return vectorOf(w.ring.PurgeClock(w.ring.PartitionOf(protocol.Hash(m.bucket, []byte(key)))))
+		var settled version.Vector
+		for _, d := range w.ring.PurgeClock(w.ring.PartitionOf(protocol.Hash(m.bucket, []byte(key)))) {
+			settled = append(settled, version.Dot{Actor: version.Actor(d.Actor), Counter: d.Counter})
+		}
+		return settled
 	}
 	for range 5 + r.IntN(5) {
 		w.storm(m)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/converge"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -102,8 +103,8 @@ func TestPurgeOvertakesAReadUnheard(t *testing.T) {
 	}
 	w.step(w.node("a"), step.Event{Ring: w.ring})
 	w.expect("the read", w.show(w.wait(read)), "key_not_found")
-	if c := w.node("a").core; len(c.requests.stalled) != 0 {
-		t.Errorf("%d wait", len(c.requests.stalled))
+	if pending := w.node("a").core.eventual.Pending(); pending != nil {
+		t.Errorf("after the answer: %v", pending)
 	}
 }
 
@@ -173,7 +174,9 @@ var purgeBlocks = map[string]struct {
 	}, "gather: no report d"},
 	"another boot is registered": {func(w *purgeWorld) { w.register(w.node("c"), 7) }, "none: members changed c"},
 	"an exchange does not end":   {func(w *purgeWorld) { w.stall = "b" }, "pull: exchange unfinished b"},
-	"Raft takes nothing":         {func(w *purgeWorld) { w.decide = func(step.Proposal) verdict { return lost } }, "none: commit refused \x00"},
+	"Raft takes nothing": {func(w *purgeWorld) {
+		w.decide = func(step.Proposal) verdict { return lost }
+	}, "none: commit refused \x00"},
 	"the clock has no room": {func(w *purgeWorld) {
 		w.change(func(s *hashring.State) {
 			var k hashring.Clock
@@ -224,7 +227,8 @@ func TestPurgeLeavesWhatCameSince(t *testing.T) {
 	}
 	w.until("the first round", func() bool { return w.rounds == 1 })
 	w.run(300 * time.Millisecond)
-	w.expect("after it", w.everywhere("sloppy", "gone")+w.everywhere("sloppy", "written")+w.everywhere("sloppy", "deleted"), "----"+"newnewnew-"+"xxx-")
+	w.expect("after it",
+		w.everywhere("sloppy", "gone")+w.everywhere("sloppy", "written")+w.everywhere("sloppy", "deleted"), "----"+"newnewnew-"+"xxx-")
 	w.purged("the second one")
 	w.expect("after that", w.everywhere("sloppy", "written")+w.everywhere("sloppy", "deleted"), "newnewnew-"+"----")
 }
@@ -239,10 +243,13 @@ func TestPurgeWalkSkipsLaterTombstones(t *testing.T) {
 	w.until("the commit", func() bool { return w.rounds == 1 })
 	w.run(time.Second)
 	w.register(c, c.boot+1)
-	w.keep(c, "sloppy", "later", &version.Object{Context: version.Vector{{Actor: 9, Counter: 1}}, Siblings: []version.Sibling{{Dot: version.Dot{Actor: 9, Counter: 1}, Tombstone: true}}})
+	w.keep(c, "sloppy", "later", &version.Object{
+		Context:  version.Vector{{Actor: 9, Counter: 1}},
+		Siblings: []version.Sibling{{Dot: version.Dot{Actor: 9, Counter: 1}, Tombstone: true}},
+	})
 	w.start(c, true)
 	c.disk.warm = map[rowKey]bool{}
-	w.until("the walk", func() bool { return c.core.Stats().Purge.Dropped == 1 && c.core.purge.walks == 0 })
+	w.until("the walk", func() bool { return c.core.Stats().Purge.Dropped == 1 && c.core.PurgeStatus().Walks == 0 })
 	if len(c.disk.warm) != 1 {
 		t.Errorf("it looked up %v", c.disk.warm)
 	}
@@ -277,7 +284,7 @@ func TestPurgeWalkAfterARestart(t *testing.T) {
 		}
 		c := w.node("c")
 		if during {
-			w.until("a walk at c", func() bool { return c.core.purge.walks > 0 })
+			w.until("a walk at c", func() bool { return c.core.PurgeStatus().Walks > 0 })
 			w.run(2 * time.Millisecond)
 		} else {
 			w.decide = func(step.Proposal) verdict { w.at(w.now, func() { w.crash(c, false) }); w.decide = nil; return asItIs }
@@ -317,7 +324,9 @@ func TestPurgeOfUnknownOutcome(t *testing.T) {
 // meanwhile, nor taken for nothing, and nobody copies it back.
 func TestPurgeOfWhatExpired(t *testing.T) {
 	w := newPurgeWorld(t, "abcd", 1)
-	w.node("a").skewMS, w.node("b").skewMS, w.node("c").skewMS = 400, -300, 0
+	w.node("a").skewMS = 400
+	w.node("b").skewMS = -300
+	w.node("c").skewMS = 0
 	w.put("d", "sloppy", "k", "v", ttl(8*time.Second))
 	w.put("d", "sloppy", "other", "v")
 	w.del("d", "sloppy", "other")
@@ -386,7 +395,16 @@ func TestPurgeConvertsASibling(t *testing.T) {
 	}
 	w.expect("read", w.show(w.get("a", "sloppy", "k")), "long")
 	late := version.Join(before, version.Write(before, nil, version.Sibling{Dot: version.Dot{Actor: 1, Counter: 1}, Value: []byte("late")}))
-	w.step(w.node("b"), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("c"), RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Key: []byte("k"), Hash: protocol.Hash("sloppy", []byte("k")), Object: late}})
+	w.step(w.node("b"), step.Event{Message: &step.Message{
+		Kind:        step.MsgWrite,
+		From:        sidOf("c"),
+		RingVersion: w.ring.Version,
+		Epoch:       5,
+		Bucket:      2,
+		Key:         []byte("k"),
+		Hash:        protocol.Hash("sloppy", []byte("k")),
+		Object:      late,
+	}})
 	w.run(time.Second)
 	if n := w.node("b").core.Stats().Expiring; n != 0 {
 		t.Errorf("a late copy has brought back what had expired: %v", w.node("b").disk.records[rowKey{partition: 0, bucket: 2, key: "k"}])
@@ -433,7 +451,13 @@ func TestAnswersWaitForTheNewestRing(t *testing.T) {
 	w.step(b, step.Event{Message: &step.Message{Kind: step.MsgWriteAck, From: sidOf("d"), RingVersion: 11, Epoch: 5}})
 	var words []*step.Message
 	w.fate = func(from, _ *wnode, m *step.Message) fate { words = append(words, m); return drop }
-	w.step(b, step.Event{Message: &step.Message{Kind: step.MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: &step.RoundMessage{Report: &antientropy.Report{Ask: 1}}}})
+	w.step(b, step.Event{Message: &step.Message{
+		Kind:        step.MsgRoundAsk,
+		From:        sidOf("a"),
+		RingVersion: 10,
+		Epoch:       5,
+		Round:       &step.RoundMessage{Report: &antientropy.Report{Ask: 1}},
+	}})
 	if len(words) != 0 {
 		t.Fatal("it answered under the old one")
 	}
@@ -457,7 +481,13 @@ func TestPurgeWithANewStore(t *testing.T) {
 		w.decide = nil
 		w.ringDelay = func() time.Duration { return 20 * time.Millisecond } // it is there before anybody knows
 		w.change(func(s *hashring.State) {
-			s.Stores = append(s.Stores, hashring.Store{SID: sidOf("e"), Node: "e", State: hashring.StoreUp, Boot: 1, FeatureMax: hashring.FeatureBuilding})
+			s.Stores = append(s.Stores, hashring.Store{
+				SID:        sidOf("e"),
+				Node:       "e",
+				State:      hashring.StoreUp,
+				Boot:       1,
+				FeatureMax: hashring.FeatureMax,
+			})
 		})
 		return asItIs
 	}
@@ -473,7 +503,7 @@ func TestPurgeWithANewStore(t *testing.T) {
 
 // A shard leads a bounded number of rounds at a time, and all partitions have theirs.
 func TestPurgeRoundsAreBounded(t *testing.T) {
-	w := newPurgeWorld(t, "abc", 3*maxRounds*2)
+	w := newPurgeWorld(t, "abc", 3*converge.MaxRounds*2)
 	for i := range 300 {
 		key := string(rune('a'+i%26)) + string(rune('a'+i/26))
 		w.put("a", "sloppy", key, "v")
@@ -483,30 +513,17 @@ func TestPurgeRoundsAreBounded(t *testing.T) {
 	w.until("all are purged", func() bool {
 		left := uint64(0)
 		for _, n := range w.nodes {
-			most = max(most, len(n.core.purge.rounds))
-			left += n.core.Stats().Tombstones + uint64(n.core.purge.walks)
+			most = max(most, n.core.Stats().Purge.Running)
+			left += n.core.Stats().Tombstones + uint64(n.core.PurgeStatus().Walks)
 		}
 		return left == 0
 	})
-	if most != maxRounds {
+	if most != converge.MaxRounds {
 		t.Errorf("%d rounds at a time", most)
 	}
 	for _, n := range w.nodes {
-		if n.core.purge.surveys != 0 || n.core.purge.walks != 0 {
-			t.Errorf("%s: %d surveys, %d walks", n.name, n.core.purge.surveys, n.core.purge.walks)
+		if n.core.converge.Backlog().Surveys != 0 || n.core.PurgeStatus().Walks != 0 {
+			t.Errorf("%s: %d surveys, %d walks", n.name, n.core.converge.Backlog().Surveys, n.core.PurgeStatus().Walks)
 		}
-	}
-}
-
-// Below the feature level of purge rounds nobody begins one.
-func TestNoPurgeBelowItsLevel(t *testing.T) {
-	w := newPurgeWorld(t, "abcd", 1)
-	w.change(func(s *hashring.State) { s.Feature = hashring.FeatureBuilding - 1 })
-	w.put("a", "sloppy", "k", "v")
-	w.del("a", "sloppy", "k")
-	w.run(time.Minute)
-	w.expect("the tombstone stays", w.everywhere("sloppy", "k"), "xxx-")
-	if s := w.node("a").core.Stats().Purge; s.Begun != 0 {
-		t.Errorf("%+v", s)
 	}
 }

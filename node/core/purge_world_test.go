@@ -44,9 +44,10 @@ func emptyPurgeWorld(t testing.TB, names string, partitions int, seed uint64) *p
 	w.ringDelay = func() time.Duration { return time.Millisecond }
 	w.purgeEvery = 2 * time.Second
 	s := ringState(names, partitions, 3)
-	s.Feature, s.Cluster = hashring.FeatureBuilding, sidOf("cluster")
+	s.Cluster = sidOf("cluster")
+	w.beginConverging()
 	for i := range s.Stores {
-		s.Stores[i].FeatureMax = hashring.FeatureBuilding
+		s.Stores[i].FeatureMax = hashring.FeatureMax
 	}
 	w.ring = hashring.NewRing(s)
 	w.propose = w.onPropose
@@ -85,8 +86,12 @@ func (w *purgeWorld) onPropose(n *wnode, p step.Proposal) {
 			v = w.decide(p)
 		}
 		if v != lost {
-			s, err := w.ring.Apply(w.ring.Version+1, hashring.Command{Kind: hashring.KindPurge, Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{*p.Purge}}})
-			if applied = err == nil; applied {
+			s, err := w.ring.Apply(w.ring.Version+1, hashring.Command{
+				Kind:  hashring.KindPurge,
+				Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{*p.Purge}},
+			})
+			applied = err == nil
+			if applied {
 				w.rounds++
 				w.note("purge of %d, generation %d, %v", p.Purge.Partition, p.Purge.Generation, p.Purge.Clock)
 				w.publish(s)
@@ -146,9 +151,10 @@ func (w *purgeWorld) purged(what string) {
 			switch {
 			case n.core == nil:
 				return n.name + " is down"
-			case n.core.ring != w.ring:
-				return fmt.Sprintf("%s has ring %d of %d", n.name, n.core.ring.Version, w.ring.Version)
-			case w.allExpire && n.core.Stats().Expiring > 0, n.core.Stats().Tombstones > 0 || len(n.core.purge.rounds) > 0 || n.core.purge.walks > 0:
+			case n.core.kernel.Ring() != w.ring:
+				return fmt.Sprintf("%s has ring %d of %d", n.name, n.core.kernel.Ring().Version, w.ring.Version)
+			case w.allExpire && n.core.Stats().Expiring > 0,
+				n.core.Stats().Tombstones > 0 || n.core.Stats().Purge.Running > 0 || n.core.PurgeStatus().Walks > 0:
 				return fmt.Sprintf("%s: %+v, %+v", n.name, n.core.PurgeStatus(), n.core.Stats().Purge)
 			}
 		}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/eventual"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -25,10 +27,10 @@ func (w *world) writeBurst(at string, op protocol.Op, bucket string, n int, opts
 // checkNoQueues fails if a node still counts writes after all have ended.
 func (w *world) checkNoQueues() {
 	w.t.Helper()
-	w.run(finishFor + time.Second)
+	w.run(kernel.FinishFor + time.Second)
 	for _, n := range w.nodes {
-		if c := n.core; len(c.keyQueues)+len(c.requests.held) > 0 {
-			w.t.Errorf("%s keeps %+v and holds %d messages", n.name, c.keyQueues, len(c.requests.held))
+		if c := n.core; c.kernel.KeyQueues.Len() > 0 || c.eventual.Pending() != nil {
+			w.t.Errorf("%s is not at rest: %s", n.name, c.Pending())
 		}
 	}
 }
@@ -45,7 +47,7 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 		{"a", "lww", []opt{emptyHanded}, 1},
 		{"d", "sloppy", nil, 1}, // forwarded
 	} {
-		w := newStrongWorldAt(t, "abcd", 1, hashring.FeatureHot, 0)
+		w := newStrongWorld(t, "abcd", 1)
 		w.put(c.at, c.bucket, "other", "v")
 		messages := 0
 		w.fate = func(_, _ *wnode, m *step.Message) fate {
@@ -72,10 +74,10 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 			}
 			dots[own] = true
 		}
-		if want := 2 * shareFrom; messages != want || busy != writes-1 {
+		if want := 2 * eventual.ShareFrom; messages != want || busy != writes-1 {
 			t.Errorf("%s at %s: %d messages, want %d; %d busy records", c.bucket, c.at, messages, want, busy)
 		}
-		if got, want := w.node(c.at).core.hot.stats.Relieved[step.ReliefSharedWrites], writes-shareFrom+1; int(got) != want {
+		if got, want := w.node(c.at).core.Stats().Hot.Relieved[step.ReliefSharedWrites], writes-eventual.ShareFrom+1; int(got) != want {
 			t.Errorf("%s at %s: %d writes counted as shared, want %d", c.bucket, c.at, got, want)
 		}
 		got := values(w.get("b", c.bucket, "k", rOf(1)).Object, w.wall())
@@ -90,11 +92,11 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 func TestSharedWritesEndSeparately(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.fate = cut(drop, "a", "c", step.MsgWrite)
-	first := w.writeBurst("a", protocol.OpPut, "strict", shareFrom)
+	first := w.writeBurst("a", protocol.OpPut, "strict", eventual.ShareFrom)
 	all := w.startPut("a", "strict", "k", "all", wOf(protocol.All), in(50*time.Millisecond))
 	last := w.startPut("a", "strict", "k", "last")
 	w.expect("w=2", w.show(w.wait(last)), "applied")
-	if !last.reply.Shared || !w.wait(first[shareFrom-1]).Shared || all.reply != nil {
+	if !last.reply.Shared || !w.wait(first[eventual.ShareFrom-1]).Shared || all.reply != nil {
 		t.Fatalf("%+v, %+v", last.reply, all.reply)
 	}
 	w.expect("w=all", w.show(w.wait(all)), "write_quorum_timeout unknown")
@@ -103,7 +105,7 @@ func TestSharedWritesEndSeparately(t *testing.T) {
 
 func TestHeldMessagesLeave(t *testing.T) {
 	for name, then := range map[string]func(w *world){
-		"when earlier writes hang": func(w *world) { w.run(shareFor) },
+		"when earlier writes hang": func(w *world) { w.run(eventual.ShareFor) },
 		"before the ring changes": func(w *world) {
 			s := *w.ring.State
 			s.Version++
@@ -113,7 +115,7 @@ func TestHeldMessagesLeave(t *testing.T) {
 		w := newWorld(t, "abc", 1)
 		w.put("a", "strict", "other", "v")
 		w.fate = cut(hold, "a", "bc", step.MsgWrite)
-		w.writeBurst("a", protocol.OpPut, "strict", shareFrom+3)
+		w.writeBurst("a", protocol.OpPut, "strict", eventual.ShareFrom+3)
 		before := len(w.held)
 		then(w)
 		if len(w.held) != before+2 || w.held[before].m.RingVersion != w.ring.Version {
@@ -124,19 +126,9 @@ func TestHeldMessagesLeave(t *testing.T) {
 
 func TestWritesAreNotSharedWithoutRelief(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.node("a").core.cfg.Hot = step.HotWatch
-	w.node("a").core.cfg.KeyWrites = 2
+	w.node("a").core.kernel.Config().Hot = step.HotWatch
+	w.node("a").core.kernel.Config().KeyWrites = 2
 	for _, c := range w.writeBurst("a", protocol.OpPut, "strict", 10) {
-		if r := w.wait(c); r.Code != protocol.OK || r.Shared {
-			t.Fatalf("%+v", r)
-		}
-	}
-}
-
-// An older forwarder could not decode the flag.
-func TestSharingIsReportedOnlyAtItsFeatureLevel(t *testing.T) {
-	w := newStrongWorldAt(t, "abcd", 1, hashring.FeatureHot-1, 0)
-	for _, c := range w.writeBurst("d", protocol.OpPut, "strict", 10) {
 		if r := w.wait(c); r.Code != protocol.OK || r.Shared {
 			t.Fatalf("%+v", r)
 		}
@@ -191,7 +183,7 @@ func TestOneKeyIsThrottledAlone(t *testing.T) {
 				if r.RetryAfter < 150*time.Millisecond || r.RetryAfter > 160*time.Millisecond {
 					t.Errorf("retry after %v, when the queue has stood for 150 ms", r.RetryAfter)
 				}
-				if n := w.node(at).core.hot.stats.Relieved[step.ReliefThrottle]; n != 1 {
+				if n := w.node(at).core.Stats().Hot.Relieved[step.ReliefThrottle]; n != 1 {
 					t.Errorf("%d writes counted as throttled", n)
 				}
 				calls = append(calls, w.startPut(at, bucket, "other", "v"))
@@ -221,7 +213,7 @@ func TestAKeyIsThrottledByItsBytes(t *testing.T) {
 func TestAKeyIsThrottledByItsUnfinishedWrites(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.fate = cut(drop, "a", "c", step.MsgWrite)
-	for range maxKeyOps / step.MaxKeyWrites {
+	for range kernel.MaxKeyOps / step.MaxKeyWrites {
 		w.expect("burst", w.show(w.wait(w.writeBurst("a", protocol.OpPut, "strict", step.MaxKeyWrites)[step.MaxKeyWrites-1])), "applied")
 	}
 	w.expect("this key", w.show(w.put("a", "strict", "k", "v")), "hot_key_throttled not_applied")
@@ -235,7 +227,7 @@ func TestRetryAfterFollowsThePace(t *testing.T) {
 		w.put("a", "strict", "other", "v")
 		w.run(10 * time.Millisecond)
 		a := w.node("a")
-		a.core.cfg.KeyWrites, a.syncFor = 2, sync
+		a.core.kernel.Config().KeyWrites, a.syncFor = 2, sync
 		first := w.startPut("a", "strict", "k", "v", wOf(protocol.All))
 		w.startPut("a", "strict", "k", "v", wOf(protocol.All))
 		w.wait(first)

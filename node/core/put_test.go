@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -31,7 +32,12 @@ func TestPutAndGetThroughAnyNode(t *testing.T) {
 				for _, need := range []protocol.Count{0, 1, 2, protocol.All} {
 					g := w.get(m.name, bucket, "k", rOf(need))
 					w.expect("get", w.show(g), value)
-					if want := map[protocol.Count]int{0: 2, 1: 1, 2: 2, protocol.All: 3}[need]; g.Receipt.Need != want || g.Receipt.Owners < want {
+					if want := map[protocol.Count]int{
+						0:            2,
+						1:            1,
+						2:            2,
+						protocol.All: 3,
+					}[need]; g.Receipt.Need != want || g.Receipt.Owners < want {
 						t.Errorf("r=%d: %v", need, g.Receipt)
 					}
 				}
@@ -153,7 +159,7 @@ func TestALateOwnerGetsAStandIn(t *testing.T) {
 	w.fate = cut(hold, "a", "c", step.MsgWrite)
 	r := w.put("a", "sloppy", "k", "v", wOf(protocol.All))
 	w.expect("receipt", r.Receipt.String(), "n=3, need=3, acks=3, owners=2, fallbacks=1, synced=3")
-	if w.now < time.Second+lateAfter {
+	if w.now < time.Second+kernel.LateAfter {
 		t.Errorf("a stand-in was taken after %v", w.now-time.Second)
 	}
 	w.expect("in the end", w.settle("sloppy", "k"), "v")
@@ -166,7 +172,7 @@ func TestAnAnsweredWriteStillFindsAStandIn(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	w.fate = cut(drop, "a", "c", step.MsgWrite)
 	w.expect("put", w.show(w.put("a", "sloppy", "k", "v")), "applied")
-	w.run(lateAfter + 100*time.Millisecond)
+	w.run(kernel.LateAfter + 100*time.Millisecond)
 	w.expect("d keeps", w.keeps("d"), "c=v")
 }
 
@@ -268,7 +274,8 @@ func TestForeverInABucketThatExpires(t *testing.T) {
 	for _, at := range []string{"a", "d"} {
 		w.expect("by default", w.show(w.get(at, "sloppy", "k"+at)), "key_not_found")
 		r := w.get(at, "sloppy", "f"+at)
-		if w.expect("for ever", w.show(r), "v"); r.Object.Siblings[0].ExpiryMS != 0 {
+		w.expect("for ever", w.show(r), "v")
+		if r.Object.Siblings[0].ExpiryMS != 0 {
 			t.Errorf("it expires at %d", r.Object.Siblings[0].ExpiryMS)
 		}
 	}

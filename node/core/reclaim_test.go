@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/converge"
+	"github.com/quoratedb/quorate/node/core/internal/reclaim"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-const doomedKeys = 3 * reclaimRows
+const doomedKeys = 3 * reclaim.SliceRows
 
 // rowsOf counts the rows of all kinds that the disks have of a bucket.
 func (w *world) rowsOf(b hashring.BucketID) int {
@@ -62,7 +64,7 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.node("b").disk.corrupt[rowKey{bucket: id, key: "k7"}] = true
 			w.deleteBucket("lww")
 		},
-		"an older build left the records uncounted": func(w *fillWorld) {
+		"the counters omit the records": func(w *fillWorld) {
 			var n step.Counters
 			for k, o := range w.node("b").disk.records {
 				if k.bucket != id {
@@ -74,7 +76,7 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.again("b")
 		},
 		"a store leaves the partition first": func(w *fillWorld) {
-			w.node("a").core.reclaim.busy = true
+			w.failsLoad = func(n *wnode, l *step.Load) bool { return n.name == "a" && l.MaxRows == reclaim.SliceRows }
 			w.deleteBucket("lww")
 			w.place(hashring.PlaceCopy, "a", "d")
 			w.until("a has left", w.settled)
@@ -84,8 +86,8 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.run(5 * time.Second)
 			w.view("", "abde")
 			a, d := w.node("a").core, w.node("d").core
-			a.stageRecord(a.part(0), id, []byte("late"), 77, nil, valueOf(7, 1, "v"))
-			d.stageHint(d.part(0), step.HintWrite{0, id, []byte("late"), sidOf("c"), d.generation(), valueOf(7, 1, "v")}, nil)
+			a.kernel.Records.Stage(a.kernel.Partition(0), id, []byte("late"), 77, nil, valueOf(7, 1, "v"))
+			d.kernel.Hints.Merge(0, &hashring.Bucket{ID: id}, []byte("late"), sidOf("c"), valueOf(7, 1, "v"), nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -97,7 +99,7 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.put("a", "strict", "k1", "v", wOf(3))
 			w.put("a", "single", "k1", "v")
 			w.onStep = func(n *wnode, r *step.Ready) {
-				if r.Batch != nil && len(r.Batch.Records) > leaveRows {
+				if r.Batch != nil && len(r.Batch.Records) > converge.LeaveRows {
 					t.Errorf("%s drops %d records at once", n.name, len(r.Batch.Records))
 				}
 			}
@@ -105,8 +107,13 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.run(10 * time.Second)
 			w.expect("rows", fmt.Sprint(w.rowsOf(id), w.rowsOf(3), w.rowsOf(5)), "0 6 2")
 			for _, n := range w.nodes {
-				if n.disk.checkCounters(t, n.name); n.core.part(0).treeKeys() != uint64(len(n.disk.records)) {
-					t.Errorf("%s: the trees have %d keys", n.name, n.core.part(0).treeKeys())
+				n.disk.checkCounters(t, n.name)
+				inTrees := 0
+				for _, tree := range n.core.kernel.Partition(0).Trees() {
+					inTrees += int(tree.Root().Keys)
+				}
+				if inTrees != len(n.disk.records) {
+					t.Errorf("%s: the trees have %d keys, the disk has %d", n.name, inTrees, len(n.disk.records))
 				}
 			}
 		})
@@ -122,9 +129,10 @@ func TestHintsOfADeletedBucketDoNotWaitForTheirTarget(t *testing.T) {
 			w.put("a", "lww", fmt.Sprint("k", i), "gone", wOf(3))
 			w.put("a", "sloppy", fmt.Sprint("k", i), "v", wOf(3))
 		}
-		if w.deleteBucket("lww"); restart {
+		w.deleteBucket("lww")
+		if restart {
 			w.again("d")
-			w.run(reclaimFirst)
+			w.run(reclaim.FirstSearch)
 		}
 		w.run(5 * time.Second)
 		w.expect("rows", fmt.Sprint(w.rowsOf(4), len(w.node("d").disk.hints)), fmt.Sprint(0, doomedKeys))
@@ -141,14 +149,17 @@ func TestUnknownBucketsKeepTheirRows(t *testing.T) {
 		s := *w.ring.State
 		w.mustApply(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &hashring.Bucket{Name: "new"}})
 		id := w.ring.Buckets["new"].ID
-		if w.put("a", "new", "k", "v", wOf(3)); recovered {
-			s.RecoveredFrom, s.Version, s.Group = s.Version, 1000, 1000
+		w.put("a", "new", "k", "v", wOf(3))
+		if recovered {
+			s.RecoveredFrom = s.Version
+			s.Version = 1000
+			s.Group = 1000
 		}
 		w.ring = hashring.NewRing(&s)
 		for _, n := range w.nodes {
 			w.again(n.name)
 		}
-		w.run(2 * reclaimFirst)
+		w.run(2 * reclaim.FirstSearch)
 		w.expect("rows", fmt.Sprint(w.rowsOf(4), w.rowsOf(id)), "0 6")
 	}
 }
@@ -160,8 +171,8 @@ func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
 		"the primary is killed half-way": func(w *strongWorld) {
 			a := w.node("a")
 			w.remake("t", hashring.Strong)
-			from := a.core.strong.partitions[0].r.Commit()
-			w.until("a has begun", func() bool { return a.core.strong.partitions[0].r.Commit() > from+1 })
+			from := a.commits()[0]
+			w.until("a has begun", func() bool { return a.commits()[0] > from+1 })
 			w.crash(a, false)
 			w.run(10 * time.Second)
 			w.start(a, true)
@@ -172,7 +183,7 @@ func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
 				w.crash(n, false)
 				w.start(n, true)
 			}
-			w.run(reclaimFirst)
+			w.run(reclaim.FirstSearch)
 		},
 		"a write is applied behind the walk": func(w *strongWorld) {
 			w.frozen, w.fate = true, cut(hold, "a", "bc", step.MsgStrong)
@@ -189,13 +200,13 @@ func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newStrongWorldAt(t, "abc", 1, hashring.FeatureMoves, 0)
+			w := newStrongWorld(t, "abc", 1)
 			w.active()
 			for i := range doomedKeys {
 				w.put("a", "s", fmt.Sprint("k", i), "v")
 				w.put("a", "t", fmt.Sprint("k", i), "v")
 			}
-			w.run(2 * reclaimFirst) // past the search after a start
+			w.run(2 * reclaim.FirstSearch) // past the search after a start
 			tell(w)
 			w.run(30 * time.Second)
 			w.expect("rows", fmt.Sprint(w.rowsOf(6), w.rowsOf(5)), fmt.Sprint(0, 3*doomedKeys))
@@ -205,7 +216,7 @@ func TestDeletedStrongBucketsLoseTheirRows(t *testing.T) {
 				for _, row := range d.gen(d.hard.Generation).values {
 					sum += strong.SumOf(row.Bucket, row.Key, row.Value)
 				}
-				if s := n.core.strong.partitions[0].r.Status(); sum != d.hard.Sum || s.Conflicts > 0 {
+				if s := n.core.Stats().Strong; sum != d.hard.Sum || s.Conflicts > 0 {
 					t.Errorf("%s: sum %x, its values add up to %x; %+v", n.name, d.hard.Sum, sum, s)
 				}
 			}
@@ -219,9 +230,11 @@ func TestALeftStrongPartitionLosesItsRows(t *testing.T) {
 	w.put("a", "s", "k", "v")
 	w.run(5 * time.Second)
 	w.expect("a value and an entry each", fmt.Sprint(w.rowsOf(5)), "6")
-	w.change(0, func(part *hashring.Partition, conf *hashring.StrongConfig) {
-		part.Epoch++
-		conf.Epoch, conf.Activated, conf.Sets = part.Epoch, false, [][]hashring.SID{conf.Sets[0][:2]}
+	w.change(0, func(partition *hashring.Partition, conf *hashring.StrongConfig) {
+		partition.Epoch++
+		conf.Epoch = partition.Epoch
+		conf.Activated = false
+		conf.Sets = [][]hashring.SID{conf.Sets[0][:2]}
 	})
 	w.run(5 * time.Second)
 	w.expect("without c", fmt.Sprint(w.rowsOf(5)), "4")

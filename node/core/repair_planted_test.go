@@ -30,7 +30,7 @@ func TestPlantedRepairBugs(t *testing.T) {
 
 // missedDelete: an owner misses a delete, and no hint is kept.
 func missedDelete(t *testing.T) bool {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), nil)
 	w.put("a", "strict", "k", "v", wOf(3))
 	w.run(time.Second)
 	w.fate = cut(drop, "ab", "c", step.MsgWrite, step.MsgHint)
@@ -44,31 +44,31 @@ func missedDelete(t *testing.T) bool {
 // comparedAndLost: a replica merges what it lacks, dies before it is durable, and has
 // been taken for equal.
 func comparedAndLost(t *testing.T) bool {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), nil)
 	w.run(time.Second)
 	a, c := w.node("a"), w.node("c")
 	c.holdSync = true
 	w.put("a", "strict", "k", "v", wOf(2))
 	w.run(100 * time.Millisecond)
-	tickets := a.core.repair.wantExchange(0, c.sid)
+	a.core.CompareNow(0)
 	w.step(a)
 	w.run(5 * time.Second)
-	met := a.core.repair.exchangesMet(tickets)
+	met := a.hasCompared(0, c)
 	w.crash(c, false)
 	return met
 }
 
 // cutOffCounts: the other end dies while it is compared.
 func cutOffCounts(t *testing.T) bool {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), nil)
 	w.run(time.Second)
 	a, c := w.node("a"), w.node("c")
 	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from == c || to == c }
-	tickets := a.core.repair.wantExchange(0, c.sid)
+	a.core.CompareNow(0)
 	w.step(a)
 	w.run(500 * time.Millisecond)
 	w.step(a, step.Event{Down: c.sid})
-	return a.core.repair.exchangesMet(tickets)
+	return a.hasCompared(0, c)
 }
 
 // mendedFromOne: the only one that answers lacks what the damaged one had acked.
@@ -97,7 +97,7 @@ func servesWhatIsWrong(t *testing.T) bool {
 
 // comparedAcrossPurges: the other end has purged, the lead has not heard of it.
 func comparedAcrossPurges(t *testing.T) bool {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), nil)
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), nil)
 	w.run(time.Second)
 	a, c := w.node("a"), w.node("c")
 	s := *w.ring.State
@@ -106,8 +106,8 @@ func comparedAcrossPurges(t *testing.T) bool {
 	s.Partitions = slices.Clone(s.Partitions)
 	s.Partitions[0].Purge = &hashring.Purge{Generation: 1, TimeMS: 1}
 	w.step(c, step.Event{Ring: hashring.NewRing(&s)})
-	tickets := a.core.repair.wantExchange(0, c.sid)
+	a.core.CompareNow(0)
 	w.step(a)
 	w.run(5 * time.Second)
-	return a.core.repair.exchangesMet(tickets)
+	return a.hasCompared(0, c)
 }

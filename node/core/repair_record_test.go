@@ -15,7 +15,8 @@ import (
 // damagedWorld has keys at three owners, those of a on a disk that damage spoils.
 func damagedWorld(t *testing.T, every time.Duration, damage func(d *disk, k rowKey)) *world {
 	w := emptyWorld(t, "abc", 1)
-	w.ring = hashring.NewRing(repairState("abc", 1))
+	w.beginConverging()
+	w.ring = hashring.NewRing(ringState("abc", 1, 3))
 	w.scrubEvery = every
 	for i := range 20 {
 		for _, n := range w.nodes {
@@ -129,7 +130,8 @@ func TestMendRecounts(t *testing.T) {
 // damaged record's leaf row does not tell what was counted: it is counted again.
 func TestMendRecountsWhatExpired(t *testing.T) {
 	w := emptyWorld(t, "abc", 1)
-	w.ring = hashring.NewRing(repairState("abc", 1))
+	w.beginConverging()
+	w.ring = hashring.NewRing(ringState("abc", 1, 3))
 	w.scrubEvery = time.Hour
 	a, k := w.node("a"), rowKey{bucket: 3, key: "key"}
 	fresh := valueOf(7, 1, "v")
@@ -158,11 +160,12 @@ func TestMendRecountsWhatExpired(t *testing.T) {
 // wrong is all there is, and gets its leaf row back.
 func TestMendAlone(t *testing.T) {
 	for name, mended := range map[string]bool{"damaged": false, "no leaf row": true} {
-		s := repairState("a", 1)
+		s := ringState("a", 1, 3)
 		b := s.Buckets["strict"]
 		b.N = 1
 		s.Buckets["strict"] = b
 		w := emptyWorld(t, "a", 1)
+		w.beginConverging()
 		w.ring, w.scrubEvery = hashring.NewRing(s), 5*time.Second
 		a, k := w.node("a"), rowKey{bucket: 3, key: "key"}
 		w.keep(a, "strict", "key", valueOf(7, 1, "v"))
@@ -176,7 +179,8 @@ func TestMendAlone(t *testing.T) {
 		w.run(time.Minute)
 		r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key")})
 		st := a.core.Stats().Repair
-		if (r.Code == protocol.OK) != mended || (a.disk.leaves[k].version != 0 && len(a.disk.corrupt) == 0) != mended || (st.Unrepairable == 0) != mended {
+		if (r.Code == protocol.OK) != mended ||
+			(a.disk.leaves[k].version != 0 && len(a.disk.corrupt) == 0) != mended || (st.Unrepairable == 0) != mended {
 			t.Errorf("%s: %+v, %+v", name, r, st)
 		}
 	}
@@ -185,11 +189,12 @@ func TestMendAlone(t *testing.T) {
 // A store that has left the partition meanwhile repairs nothing there: what it has is being dropped.
 func TestMendEndsWithThePlace(t *testing.T) {
 	for name, mended := range map[string]uint64{"stays": 1, "leaves": 0} {
-		s := repairState("ab", 1)
+		s := ringState("ab", 1, 3)
 		b := s.Buckets["strict"]
 		b.N = 1
 		s.Buckets["strict"] = b
 		w := emptyWorld(t, "ab", 1)
+		w.beginConverging()
 		w.ring, w.scrubEvery = hashring.NewRing(s), 5*time.Second
 		a := w.node("a")
 		w.keep(a, "strict", "key", valueOf(7, 1, "v"))
@@ -218,10 +223,12 @@ func TestTreeDrift(t *testing.T) {
 	w := damagedWorld(t, 10*time.Second, func(*disk, rowKey) {})
 	a := w.node("a")
 	w.run(2 * time.Second)
-	tree := a.core.part(0).treeOf(3)
+	tree := a.core.kernel.Partition(0).TreeOf(3)
 	tree.Put(3, 4711, 0, 99, 0)
 	w.until("it is found", func() bool { return a.core.Stats().Repair.Drift > 0 })
-	w.until("it is read anew", func() bool { return a.core.part(0).treeOf(3) != tree && a.core.Stats().Repair.UnknownTrees == 0 })
+	w.until("it is read anew", func() bool {
+		return a.core.kernel.Partition(0).TreeOf(3) != tree && a.core.Stats().Repair.UnknownTrees == 0
+	})
 	w.run(30 * time.Second)
 	if s := a.core.Stats().Repair; s.Drift != 1 || s.TreeChecks < 2 || s.Damaged != 0 {
 		t.Errorf("%+v", s)
@@ -233,12 +240,18 @@ func TestTreeDrift(t *testing.T) {
 func TestScrubUnderWrites(t *testing.T) {
 	w := damagedWorld(t, 500*time.Millisecond, func(*disk, rowKey) {})
 	for i := range 1000 {
-		w.ask(w.nodes[i%3], &step.Request{Op: []protocol.Op{protocol.OpPut, protocol.OpPut, protocol.OpDelete}[i%3], Bucket: "strict", Key: fmt.Append(nil, "key-", i%40), Value: []byte("v")})
+		w.ask(w.nodes[i%3], &step.Request{
+			Op:     []protocol.Op{protocol.OpPut, protocol.OpPut, protocol.OpDelete}[i%3],
+			Bucket: "strict",
+			Key:    fmt.Append(nil, "key-", i%40),
+			Value:  []byte("v"),
+		})
 		w.run(7 * time.Millisecond)
 	}
 	w.converge(30 * time.Second)
 	for _, n := range w.nodes {
-		if s := n.core.Stats().Repair; s.Scrubs < 5 || s.Drift != 0 || s.Damaged != 0 || s.Mismatched != 0 || s.Recounted != 0 || s.ReadErrors != 0 {
+		if s := n.core.Stats().Repair; s.Scrubs < 5 || s.Drift != 0 || s.Damaged != 0 || s.Mismatched != 0 ||
+			s.Recounted != 0 || s.ReadErrors != 0 {
 			t.Errorf("%s: %+v", n.name, s)
 		}
 	}
@@ -250,7 +263,9 @@ func TestScrubUnderWrites(t *testing.T) {
 func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	w := damagedWorld(t, time.Hour, (*disk).spoil)
 	k := rowKey{bucket: 3, key: "key-5"}
-	a, b, c := w.node("a"), w.node("b"), w.node("c")
+	a := w.node("a")
+	b := w.node("b")
+	c := w.node("c")
 	b.disk.spoil(k)
 	ask := func() *step.Reply {
 		for _, n := range w.nodes {

@@ -13,16 +13,10 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// repairState is ringState at FeatureBuilding.
-func repairState(names string, partitions int) *hashring.State {
-	s := ringState(names, partitions, 3)
-	s.Feature = hashring.FeatureBuilding
-	return s
-}
-
 // newRepairWorld starts the named nodes on disks that fill has prepared.
 func newRepairWorld(t testing.TB, names string, s *hashring.State, fill func(w *world)) *world {
 	w := emptyWorld(t, names, 1)
+	w.beginConverging()
 	w.ring = hashring.NewRing(s)
 	if fill != nil {
 		fill(w)
@@ -94,22 +88,22 @@ func (w *world) converge(limit time.Duration) time.Duration {
 // checkTrees compares each complete tree with the disk. No batch may be in flight.
 func (n *wnode) checkTrees(t testing.TB) {
 	t.Helper()
-	if n.core.durable != n.core.lastSeq {
+	if n.core.kernel.Durable() != n.core.kernel.LastSeq() {
 		return
 	}
-	for _, p := range n.core.repair.own {
-		for _, at := range p.trees {
-			if !at.tree.Known() {
+	for _, p := range n.core.kernel.Partitions() {
+		for _, at := range p.Trees() {
+			if !at.Tree.Known() {
 				continue
 			}
 			want := antientropy.EmptyTree()
 			for k, o := range n.disk.records {
-				if bucket, ok := n.core.ring.BucketByID(k.bucket); ok && k.partition == p.id && bucket.N == at.n {
+				if bucket, ok := n.core.kernel.Ring().BucketByID(k.bucket); ok && k.partition == p.ID() && bucket.N == at.N {
 					want.Put(k.bucket, protocol.Hash(bucket.Name, []byte(k.key)), 0, o.Hash(), 0)
 				}
 			}
-			if want.Root() != at.tree.Root() {
-				t.Errorf("%s, partition %d, n %d: the tree is %v, the disk %v", n.name, p.id, at.n, at.tree, want)
+			if want.Root() != at.Tree.Root() {
+				t.Errorf("%s, partition %d, n %d: the tree is %v, the disk %v", n.name, p.ID(), at.N, at.Tree, want)
 			}
 		}
 	}
@@ -143,10 +137,14 @@ func noExchange(_, _ *wnode, m *step.Message) fate {
 
 // Three stores that differ in all ways converge without a read.
 func TestExchangeConverges(t *testing.T) {
-	w := newRepairWorld(t, "abc", repairState("abc", 4), func(w *world) {
+	w := newRepairWorld(t, "abc", ringState("abc", 4, 3), func(w *world) {
 		for i := range 400 {
 			key, o := fmt.Sprint("key-", i), valueOf(7, uint64(i+1), "old")
-			newer := version.Write(o, o.Context, version.Sibling{Dot: version.Dot{Actor: 8, Counter: uint64(i + 1)}, Value: []byte("new"), Tombstone: i%3 == 0})
+			newer := version.Write(o, o.Context, version.Sibling{
+				Dot:       version.Dot{Actor: 8, Counter: uint64(i + 1)},
+				Value:     []byte("new"),
+				Tombstone: i%3 == 0,
+			})
 			beside := version.Write(o, nil, version.Sibling{Dot: version.Dot{Actor: 9, Counter: uint64(i + 1)}, Value: []byte("beside")})
 			for at, n := range w.nodes {
 				switch bucket := []string{"sloppy", "strict", "lww"}[i/3%3]; (i*7 + at) % 6 {
@@ -175,7 +173,7 @@ func TestExchangeConverges(t *testing.T) {
 // A store that has lost everything costs little more than what it lacks.
 func TestExchangeFillsEmpty(t *testing.T) {
 	const keys = 8000
-	w := newRepairWorld(t, "abc", repairState("abc", 1), func(w *world) {
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), func(w *world) {
 		for i := range keys {
 			for _, n := range w.nodes[1:] {
 				w.keep(n, "strict", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), string(make([]byte, 80))))
@@ -198,7 +196,7 @@ func TestExchangeFillsEmpty(t *testing.T) {
 // 256 idle partitions need about as many exchanges as 64, and each is still compared.
 func TestIdlePartitionsAreComparedLessOften(t *testing.T) {
 	opens := func(partitions int) int {
-		w := newRepairWorld(t, "abc", repairState("abc", partitions), func(*world) {})
+		w := newRepairWorld(t, "abc", ringState("abc", partitions, 3), func(*world) {})
 		w.run(30 * time.Second)
 		seen := w.countExchange()
 		w.run(88 * time.Second)
@@ -216,7 +214,7 @@ func TestIdlePartitionsAreComparedLessOften(t *testing.T) {
 
 // Stores that are in sync say so in one message and its answer, and read nothing.
 func TestExchangeOfEquals(t *testing.T) {
-	w := newRepairWorld(t, "abc", repairState("abc", 4), func(w *world) {
+	w := newRepairWorld(t, "abc", ringState("abc", 4, 3), func(w *world) {
 		for i := range 100 {
 			for _, n := range w.nodes {
 				w.keep(n, "strict", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), "v"))
@@ -237,7 +235,7 @@ func TestExchangeOfEquals(t *testing.T) {
 
 // Writes go on while stores are compared; nothing is lost and all converge.
 func TestExchangeUnderWrites(t *testing.T) {
-	w := newRepairWorld(t, "abcd", repairState("abcd", 4), func(w *world) {
+	w := newRepairWorld(t, "abcd", ringState("abcd", 4, 3), func(w *world) {
 		for i := range 300 {
 			for at, n := range w.nodes {
 				if (i+at)%3 != 0 && w.ring.Owns(w.ring.PartitionOf(protocol.Hash("strict", fmt.Append(nil, "key-", i))), 3, n.sid) {
@@ -249,7 +247,12 @@ func TestExchangeUnderWrites(t *testing.T) {
 	acked := map[string]string{}
 	for i := range 600 {
 		key, value := fmt.Sprint("key-", i%350), fmt.Sprint("value ", i)
-		if r := w.do(w.nodes[i%4], &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte(key), Value: []byte(value)}); r.Code == protocol.OK {
+		if r := w.do(w.nodes[i%4], &step.Request{
+			Op:     protocol.OpPut,
+			Bucket: "strict",
+			Key:    []byte(key),
+			Value:  []byte(value),
+		}); r.Code == protocol.OK {
 			acked[key] = value
 		}
 		w.run(10 * time.Millisecond)
@@ -266,7 +269,7 @@ func TestExchangeUnderWrites(t *testing.T) {
 // A crash on either side loses nothing, and the exchange restarts.
 func TestExchangeCrash(t *testing.T) {
 	for _, victim := range []string{"a", "c"} {
-		w := newRepairWorld(t, "abc", repairState("abc", 1), func(w *world) {
+		w := newRepairWorld(t, "abc", ringState("abc", 1, 3), func(w *world) {
 			for i := range 1500 {
 				w.keep(w.nodes[i%3], "strict", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), string(make([]byte, 500))))
 			}
@@ -282,52 +285,63 @@ func TestExchangeCrash(t *testing.T) {
 	}
 }
 
-// Tickets are met by a complete, thorough exchange that began after the wish.
+// hasCompared reports whether the exchange that the node was asked to have with peer is complete.
+func (n *wnode) hasCompared(p uint32, peer *wnode) bool {
+	return slices.ContainsFunc(n.core.RepairStatus().Rows, func(r step.RepairRow) bool {
+		return r.Partition == p && r.Peer == peer.sid && !r.Dirty
+	})
+}
+
+// A request is met by a complete, thorough exchange that began after it.
 func TestWantExchange(t *testing.T) {
-	w := newRepairWorld(t, "abc", repairState("abc", 2), nil)
-	a := w.node("a").core
+	w := newRepairWorld(t, "abc", ringState("abc", 2, 3), nil)
+	a := w.node("a")
+	b := w.node("b")
+	c := w.node("c")
 	w.run(2 * time.Second)
-	tickets := a.repair.wantExchange(0, sidOf("b"))
-	if len(tickets) != 1 || a.repair.exchangesMet(tickets) {
-		t.Fatalf("%+v", tickets)
+	if pairs := a.core.CompareNow(0); pairs != 2 {
+		t.Fatalf("%d exchanges were requested, want one with each other owner", pairs)
+	}
+	if a.hasCompared(0, b) {
+		t.Fatal("an earlier exchange has met the request")
 	}
 	seen := w.countExchange()
-	w.until("they are met", func() bool { return a.repair.exchangesMet(tickets) })
+	w.until("they are met", func() bool { return a.hasCompared(0, b) })
 	if seen[antientropy.MsgOpen] == 0 {
 		t.Error("met without an exchange")
 	}
-	if strange := a.repair.wantExchange(0, sidOf("z")); len(strange) != 0 {
-		t.Errorf("with a store that owns nothing: %+v", strange)
-	}
-	w.crash(w.node("c"), false)
+
+	w.crash(c, false)
 	w.view("", "ab")
-	dead := a.repair.wantExchange(0, sidOf("c"))
+	a.core.CompareNow(0)
 	w.run(30 * time.Second)
-	if a.repair.exchangesMet(dead) {
+	if a.hasCompared(0, c) {
 		t.Error("met by a store that is dead")
 	}
-	w.start(w.node("c"), true)
+	w.start(c, true)
 	w.view("", "abc")
-	w.until("the dead one is back", func() bool { return a.repair.exchangesMet(dead) })
+	w.until("the dead one is back", func() bool { return a.hasCompared(0, c) })
 }
 
-// Below the feature level there are no trees, and no messages that peers do not know.
-func TestRepairNeedsFeature(t *testing.T) {
+// With RepairOff there are no trees and no exchanges. Trees that begin later cover the records that exist.
+func TestRepairOff(t *testing.T) {
 	w := newWorld(t, "abc", 2)
 	seen := w.countExchange()
 	w.do(w.nodes[0], &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), Value: []byte("v")})
 	w.run(30 * time.Second)
-	if a := w.nodes[0].core; len(seen) != 0 || len(a.repair.own) != 0 || a.repair.exchangesMet(a.repair.wantExchange(0, sidOf("b"))) {
-		t.Errorf("%v", seen)
+	if a := w.nodes[0].core; len(seen) != 0 || len(a.kernel.Partition(0).Trees())+len(a.kernel.Partition(1).Trees()) != 0 {
+		t.Errorf("there are trees or exchanges: %v", seen)
 	}
-	s := repairState("abc", 2)
+	w.beginConverging()
+	s := ringState("abc", 2, 3)
 	s.Version++
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
 		w.step(n, step.Event{Ring: w.ring})
 	}
 	w.run(30 * time.Second)
-	if w.converge(time.Second); seen[antientropy.MsgOpen] == 0 {
+	w.converge(time.Second)
+	if seen[antientropy.MsgOpen] == 0 {
 		t.Error("nothing is compared")
 	}
 }
@@ -335,13 +349,13 @@ func TestRepairNeedsFeature(t *testing.T) {
 // The rows of a bucket that was dropped leave the trees; stores that still have them
 // and stores that do not are in sync.
 func TestExchangeDroppedBucket(t *testing.T) {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), func(w *world) {
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), func(w *world) {
 		for i := range 50 {
 			w.keep(w.nodes[0], "sloppy", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), "v"))
 			w.keep(w.nodes[i%3], "strict", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), "v"))
 		}
 	})
-	s := repairState("abc", 1)
+	s := ringState("abc", 1, 3)
 	s.Version++
 	delete(s.Buckets, "sloppy")
 	w.ring = hashring.NewRing(s)
@@ -363,7 +377,7 @@ func TestExchangeDroppedBucket(t *testing.T) {
 // A peer that answers no exchange, though all else reaches it, delays those with the
 // others by seconds: a difference between two is repaired while the third is silent.
 func TestASilentPeerDelaysLittle(t *testing.T) {
-	w := newRepairWorld(t, "abc", repairState("abc", 1), func(w *world) {
+	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), func(w *world) {
 		w.keep(w.node("b"), "strict", "key", valueOf(7, 1, "v"))
 	})
 	silent := w.node("c")
@@ -379,7 +393,7 @@ func TestASilentPeerDelaysLittle(t *testing.T) {
 	}
 	w.run(time.Second)
 	w.until("all pairs but the silent one's are compared", func() bool {
-		for _, d := range w.node("a").core.repair.sched.Pairs(w.now) {
+		for _, d := range w.node("a").core.RepairStatus().Rows {
 			if d.Peer == w.node("b").sid && d.Behind > w.now-worst {
 				return false
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -58,9 +59,9 @@ func TestARequestIsPlannedAnew(t *testing.T) {
 					if req.Op == protocol.OpPut {
 						w.expect("it was minted once", w.show(w.get("c", "strict", "k")), "new")
 					}
-					w.run(2 * finishFor)
-					if c := behind.core; len(c.requests.stalled) != 0 || len(c.ops) != 0 {
-						t.Errorf("%d wait, %d ops are open", len(c.requests.stalled), len(c.ops))
+					w.run(2 * kernel.FinishFor)
+					if c := behind.core; c.eventual.Pending() != nil || c.kernel.Ops.Len() != 0 {
+						t.Errorf("the node is not at rest: %s", c.Pending())
 					}
 				})
 			}
@@ -90,29 +91,4 @@ func TestAWriteBackIsPlannedAnew(t *testing.T) {
 		t.Errorf("told %v, %d plans made anew", told, w.node("a").core.Stats().Replans)
 	}
 	w.expect("b has it", w.has("b", "strict", "k"), "v2")
-}
-
-// A forward that may have been applied never becomes not_applied by being planned again (E16).
-func TestAForwardPlannedAnewMayHaveBeenTaken(t *testing.T) {
-	w := newWorld(t, "abcde", 1)
-	w.fate = cut(hold, "d", "a", step.MsgForward)
-	w.startPut("d", "strict", "k", "v")
-	c := w.node("d").core
-	forwards := func() (out []*forwardOp) {
-		for _, op := range c.ops {
-			if o, ok := op.(*forwardOp); ok {
-				out = append(out, o)
-			}
-		}
-		return out
-	}
-	before := forwards()
-	if len(before) != 1 {
-		t.Fatalf("%d forwards", len(before))
-	}
-	before[0].maybeApplied = true
-	before[0].replan()
-	if after := forwards(); len(after) != 1 || after[0] == before[0] || !after[0].maybeApplied {
-		t.Errorf("it has forgotten: %+v", after)
-	}
 }

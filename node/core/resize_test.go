@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/converge"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -162,7 +164,7 @@ func lastCopyIsRead(w *fillWorld) {
 func fillBringsTombstones(w *fillWorld) {
 	w.purges = true
 	a := w.node("a")
-	a.core.purge.partition(0).retry = w.now + time.Hour // as after a walk that failed
+	w.failsLoad = func(n *wnode, l *step.Load) bool { return n == a && l.Kind == step.LoadPurgeable && l.Warm } // its walk
 	w.del("a", "single", "k", having(w.put("a", "single", "k", "v")))
 	w.until("a round is committed", func() bool { return w.ring.Purge(0).Generation > 0 })
 	w.purges = false
@@ -171,8 +173,8 @@ func fillBringsTombstones(w *fillWorld) {
 	w.until("b has the tombstone", func() bool { return w.atOwners("single", "k") == "xx-" })
 	w.decide = nil
 	w.until("b is full", w.settled)
-	a.core.purge.partition(0).retry = 0
-	w.run(5 * time.Second)
+	w.failsLoad = nil
+	w.run(converge.WalkRetry + 5*time.Second)
 	w.expect("in the end", w.atOwners("single", "k"), "---")
 }
 
@@ -180,7 +182,7 @@ func fillBringsTombstones(w *fillWorld) {
 func sweepWaitsForLeaver(w *fillWorld) {
 	w.node("d").hintAge = 10 * time.Second
 	w.again("d")
-	w.run(2 * suspectFor)
+	w.run(2 * kernel.SuspectFor)
 	w.view("", "acd")
 	w.expect("put", w.show(w.put("a", "sloppy", "k", "v", wOf(3))), "applied")
 	w.twoReplicas()

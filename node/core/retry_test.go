@@ -137,7 +137,7 @@ func TestARetriedDeleteAtAnOwnerThatIsBehind(t *testing.T) {
 
 // The retry of a counter's delete leaves later increments alone, and so does a delete with the context of its reply.
 func TestARetriedDeleteOfACounter(t *testing.T) {
-	w := counterWorld(t, hashring.FeatureHot)
+	w := counterWorld(t)
 	w.add("a", "strict", 5, wOf(3))
 	w.del("a", "strict", "n", withKey(1), wOf(3))
 	w.add("a", "strict", 2, wOf(3))

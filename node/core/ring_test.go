@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
@@ -35,7 +36,7 @@ func TestStaleEpochIsRefused(t *testing.T) {
 	began := w.now
 	r := w.put("a", "strict", "k", "v2", in(10*time.Second)) // it waits for that ring, which nobody gives it
 	w.expect("put with the old ring", w.show(r), "replica_failure unknown")
-	if took := w.now - began; took < parkedFor || took > parkedFor+time.Second {
+	if took := w.now - began; took < kernel.MinParkedFor || took > kernel.MinParkedFor+time.Second {
 		t.Errorf("it took %v", took)
 	}
 	if len(r.Failed) == 0 || r.Failed[0].Reason != quorum.ReasonStaleEpoch {
@@ -69,7 +70,12 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 		{Kind: step.MsgScan, To: sidOf("b"), Limit: 10},
 		{Kind: step.MsgForward, To: sidOf("b"), Request: &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k")}},
 	} {
-		m.From, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key = sidOf("a"), 9, 10, 5, 2, []byte("k")
+		m.From = sidOf("a")
+		m.ID = 9
+		m.RingVersion = 10
+		m.Epoch = 5
+		m.Bucket = 2
+		m.Key = []byte("k")
 		var got []*step.Message
 		w.fate = func(_, _ *wnode, r *step.Message) fate { got = append(got, r); return drop }
 		w.step(w.bySID(m.To), step.Event{Message: &m})
@@ -119,7 +125,13 @@ func TestOnlyWhatChangedWaits(t *testing.T) {
 	held := w.ring
 	w.ring = nil // nobody can fetch
 	ask := func(at, bucket string) *call {
-		return w.ask(w.node(at), &step.Request{Op: protocol.OpPut, Bucket: bucket, Key: []byte("k"), Value: []byte("v"), Timeout: time.Second})
+		return w.ask(w.node(at), &step.Request{
+			Op:      protocol.OpPut,
+			Bucket:  bucket,
+			Key:     []byte("k"),
+			Value:   []byte("v"),
+			Timeout: time.Second,
+		})
 	}
 	if r := w.wait(ask("a", "strict")); r.Code != protocol.OK {
 		t.Errorf("same epoch: %v", r.Code)
@@ -143,14 +155,22 @@ func TestParkedMessagesAreBounded(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.ring = nil // the newer one cannot be had
 	c := w.node("c")
-	for i := range MaxParked + 10 {
-		w.step(c, step.Event{Message: &step.Message{Kind: step.MsgRead, From: sidOf("a"), ID: uint64(i), RingVersion: 11, Epoch: 6, Bucket: 2, Key: []byte("k")}})
+	for i := range kernel.MaxParked + 10 {
+		w.step(c, step.Event{Message: &step.Message{
+			Kind:        step.MsgRead,
+			From:        sidOf("a"),
+			ID:          uint64(i),
+			RingVersion: 11,
+			Epoch:       6,
+			Bucket:      2,
+			Key:         []byte("k"),
+		}})
 	}
-	if s := c.core.Stats(); s.Parked != MaxParked || s.ParkedDropped != 10 {
+	if s := c.core.Stats(); s.Parked != kernel.MaxParked || s.ParkedDropped != 10 {
 		t.Errorf("%+v", s)
 	}
-	w.run(parkedFor + tickEvery)
-	if s := c.core.Stats(); s.Parked != 0 || s.ParkedDropped != MaxParked+10 {
+	w.run(kernel.MinParkedFor + kernel.TickEvery)
+	if s := c.core.Stats(); s.Parked != 0 || s.ParkedDropped != kernel.MaxParked+10 {
 		t.Errorf("later: %+v", s)
 	}
 }
@@ -161,7 +181,7 @@ func TestAnOlderRingIsIgnored(t *testing.T) {
 	old := w.ring
 	w.step(w.node("a"), step.Event{Ring: w.nextRing(true)})
 	w.step(w.node("a"), step.Event{Ring: old})
-	if v := w.node("a").core.ring.Version; v != 11 {
+	if v := w.node("a").core.kernel.Ring().Version; v != 11 {
 		t.Errorf("ring %d", v)
 	}
 }
@@ -256,7 +276,8 @@ func TestLowSpace(t *testing.T) {
 	if len(r.Failed) == 0 || r.Failed[0] != (quorum.Failure{Store: sidOf("a"), Reason: quorum.ReasonNoSpace}) {
 		t.Errorf("failed %v", r.Failed)
 	}
-	w.expect("a stand-in takes it", w.put("b", "sloppy", "k", "v", wOf(3)).Receipt.String(), "n=3, need=3, acks=3, owners=2, fallbacks=1, synced=3")
+	w.expect("a stand-in takes it", w.put("b", "sloppy", "k", "v", wOf(3)).Receipt.String(),
+		"n=3, need=3, acks=3, owners=2, fallbacks=1, synced=3")
 	w.expect("delete with a context", w.show(w.del("a", "strict", "k", having(old))), "applied")
 	w.expect("reads", w.show(w.get("a", "strict", "k", rOf(1))), "key_not_found")
 	w.step(w.node("d"), step.Event{Space: protocol.No})

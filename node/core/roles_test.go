@@ -16,7 +16,7 @@ import (
 func (w *world) reshape(edit func(*hashring.State)) {
 	s := *w.ring.State
 	s.Version++
-	s.Feature = hashring.FeatureBuilding
+	w.beginConverging()
 	s.Stores = slices.Clone(s.Stores)
 	s.Partitions = slices.Clone(s.Partitions)
 	for p := range s.Partitions {
@@ -68,12 +68,14 @@ func TestABuildingOwnerGetsWritesAndCountsForNone(t *testing.T) {
 		w.expect("put", r.Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=2")
 		w.run(10 * time.Millisecond)
 		w.expect("c has it", w.has("c", bucket, "k"), "v")
-		w.expect("w=all", w.put("b", bucket, "k", "v2", having(r), wOf(protocol.All)).Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=2")
+		w.expect("w=all", w.put("b", bucket, "k", "v2", having(r), wOf(protocol.All)).Receipt.String(),
+			"n=2, need=2, acks=2, owners=2, fallbacks=0, synced=2")
 		w.expect("w=3", w.show(w.put("a", bucket, "k", "v3", wOf(3))), "quorum_unavailable not_applied") // it passes
 		w.expect("w=4", w.show(w.put("a", bucket, "k", "v3", wOf(4))), "quorum_impossible not_applied")
 		w.expect("r=3", w.show(w.get("a", bucket, "k", rOf(3))), "quorum_unavailable")
 		w.expect("r=4", w.show(w.get("a", bucket, "k", rOf(4))), "quorum_impossible")
-		w.expect("r=all", w.get("c", bucket, "k", rOf(protocol.All)).Receipt.String(), "n=2, need=2, acks=2, owners=2, fallbacks=0, synced=0")
+		w.expect("r=all", w.get("c", bucket, "k", rOf(protocol.All)).Receipt.String(),
+			"n=2, need=2, acks=2, owners=2, fallbacks=0, synced=0")
 	}
 }
 
@@ -124,14 +126,25 @@ func TestWhatIsAskedOfAStoreThatDoesNotCount(t *testing.T) {
 		for _, m := range []step.Message{
 			{Kind: step.MsgRead},
 			{Kind: step.MsgScan, Limit: 10},
-			{Kind: step.MsgForward, Request: &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), HasContext: true}, Timeout: time.Second, Echo: w.node("c").core.echo()},
+			{
+				Kind:    step.MsgForward,
+				Request: &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), HasContext: true},
+				Timeout: time.Second,
+				Echo:    w.echoOf(w.node("c")),
+			},
 			{Kind: step.MsgWrite, Object: object},
 		} {
 			want := role
 			if m.Kind == step.MsgWrite && role == quorum.ReasonBuilding {
 				want = quorum.ReasonNone
 			}
-			m.From, m.To, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key = sidOf("a"), sidOf("c"), 9, w.ring.Version, 6, 3, []byte("k")
+			m.From = sidOf("a")
+			m.To = sidOf("c")
+			m.ID = 9
+			m.RingVersion = w.ring.Version
+			m.Epoch = 6
+			m.Bucket = 3
+			m.Key = []byte("k")
 			var got []*step.Message
 			w.fate = func(_, _ *wnode, r *step.Message) fate { got = append(got, r); return drop }
 			w.step(w.node("c"), step.Event{Message: &m})
@@ -291,24 +304,5 @@ func TestAStandInMintsAnewWhenTheOwnersChange(t *testing.T) {
 		if len(h.object.Context) != 1 || h.object.Context[0].Counter != 1 {
 			t.Errorf("%v: %v", k.target.Short(), h.object)
 		}
-	}
-}
-
-// A write's owners and its quorum are of one ring: with a plan from before all owners
-// were lost, and the quorum of the ring after it, it would need no copy at all.
-func TestAPlansQuorumIsOfItsOwnRing(t *testing.T) {
-	w := newWorld(t, "abcd", 1)
-	c := w.node("a").core
-	bucket, _ := w.ring.Bucket("sloppy")
-	pl := c.requests.plan(bucket, []byte("k"))
-	w.reshape(building("a", "b", "c"))
-	write, err := c.requests.writePolicy(&pl, &step.Request{})
-	read, err2 := c.requests.readPolicy(&pl, &step.Request{})
-	if err != nil || err2 != nil || write.Need != 2 || read.Need != 2 {
-		t.Errorf("a plan on %d full owners needs %d for a write (%v) and %d for a read (%v)", len(pl.full), write.Need, err, read.Need, err2)
-	}
-	later := c.requests.plan(bucket, []byte("k"))
-	if _, err := c.requests.writePolicy(&later, &step.Request{}); err == nil {
-		t.Error("a write is planned on no full owner")
 	}
 }

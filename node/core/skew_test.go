@@ -5,24 +5,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// skewWorld has the level from which clocks are checked.
-func skewWorld(t *testing.T, names string) *world {
-	w := newWorld(t, names, 1)
-	w.reshape(func(*hashring.State) {})
-	return w
-}
-
 // E9: a write that would be stamped far ahead of the coordinator's clock is refused,
 // whether what it replaces or what its client has seen is to blame. Buckets that keep
 // siblings take it.
 func TestAStampFarAheadIsRefusedByItsCoordinator(t *testing.T) {
-	w := skewWorld(t, "abcd")
+	w := newWorld(t, "abcd", 1)
 	w.node("a").skewMS = 3_600_000
 	far := w.put("a", "lww", "k", "far", wOf(1)) // its own clock says that this is now
 	w.expect("put at a clock of its own", w.show(far), "applied")
@@ -30,10 +22,15 @@ func TestAStampFarAheadIsRefusedByItsCoordinator(t *testing.T) {
 	for _, c := range []struct {
 		what, at, key string
 		opts          []opt
-	}{{"the object is ahead", "a", "k", nil}, {"the context is ahead", "b", "k", []opt{having(far)}}, {"forwarded", "d", "k", []opt{having(far)}}} {
+	}{
+		{"the object is ahead", "a", "k", nil},
+		{"the context is ahead", "b", "k", []opt{having(far)}},
+		{"forwarded", "d", "k", []opt{having(far)}},
+	} {
 		for _, op := range []protocol.Op{protocol.OpPut, protocol.OpDelete} {
 			r := w.do(w.node(c.at), w.request(op, "lww", c.key, "v", c.opts))
-			if w.expect(c.what, w.show(r), "clock_skew not_applied"); r.RetryAfter == 0 || r.Detail == "" {
+			w.expect(c.what, w.show(r), "clock_skew not_applied")
+			if r.RetryAfter == 0 || r.Detail == "" {
 				t.Errorf("%s: %+v", c.what, r)
 			}
 		}
@@ -52,7 +49,7 @@ func TestAStampFarAheadIsRefusedByItsCoordinator(t *testing.T) {
 // E9: a small skew is accepted, and a refused write advances no clock.
 func TestHowFarAheadAStampMayBe(t *testing.T) {
 	for ms, want := range map[int64]string{0: "applied", 400: "applied", 700: "clock_skew not_applied"} {
-		w := skewWorld(t, "a")
+		w := newWorld(t, "a", 1)
 		w.node("a").skewMS = ms
 		first := w.put("a", "lww", "k", "v")
 		w.node("a").skewMS = 0
@@ -67,7 +64,7 @@ func TestHowFarAheadAStampMayBe(t *testing.T) {
 // E9: a coordinator whose clock is ahead of the others' does not get its fresh write
 // past them. What it has kept spreads by hints, repairs and reads all the same.
 func TestAStampFarAheadIsRefusedByReplicas(t *testing.T) {
-	w := skewWorld(t, "abcd")
+	w := newWorld(t, "abcd", 1)
 	w.node("a").skewMS = 10_000
 	r := w.put("a", "lww", "k", "far", strictly)
 	w.expect("put", w.show(r), "replica_failure unknown")
@@ -89,7 +86,7 @@ func TestAStampFarAheadIsRefusedByReplicas(t *testing.T) {
 
 // A read repair is not fresh, and carries what is far ahead.
 func TestRepairIsNotRefusedForItsStamp(t *testing.T) {
-	w := skewWorld(t, "abc")
+	w := newWorld(t, "abc", 1)
 	w.node("a").skewMS = 10_000
 	w.put("a", "lww", "k", "far", strictly, wOf(1))
 	w.run(100 * time.Millisecond)
@@ -99,21 +96,12 @@ func TestRepairIsNotRefusedForItsStamp(t *testing.T) {
 	w.expect("repaired", w.has("b", "lww", "k")+w.has("c", "lww", "k"), "farfar")
 }
 
-// Below the feature level, no store sends refusals that older builds do not understand.
-func TestClocksAreNotCheckedBelowTheLevel(t *testing.T) {
-	w := newWorld(t, "abc", 1)
-	w.node("a").skewMS = 10_000
-	far := w.put("a", "lww", "k", "far", wOf(3))
-	w.expect("put", w.show(far), "applied")
-	w.expect("put at another", w.show(w.put("b", "lww", "k", "v", having(far))), "applied")
-}
-
 // E9: a stamp from a clock that is far ahead, or from a token that a client has made up, is
 // exceeded by what replaces its value, and moves no store's clock: else every store that such a
 // value comes to would have its last-write-wins writes refused by the others.
 func TestAStampFarAheadMovesNoClock(t *testing.T) {
 	for _, far := range []version.HLC{0, math.MaxUint64} { // 0: of a node whose clock is an hour ahead
-		w := skewWorld(t, "abcd")
+		w := newWorld(t, "abcd", 1)
 		w.node("a").skewMS = 3_600_000
 		first := w.put("a", "sloppy", "k", "far")
 		if far != 0 {

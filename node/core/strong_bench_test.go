@@ -35,7 +35,10 @@ func newStrongTrio(tb testing.TB) *strongTrio {
 	t := &strongTrio{now: step.Now{Mono: time.Second, WallMS: epochMS}}
 	for i := range t.nodes {
 		d := newDisk()
-		n := &trioNode{core: New(step.Config{Self: sidOf(string(rune('a' + i))), Shards: 1, Starts: 1, Rand: rand.New(rand.NewPCG(1, 2))}, d), disk: d}
+		n := &trioNode{
+			core: New(step.Config{Self: sidOf(string(rune('a' + i))), Shards: 1, Starts: 1, Rand: rand.New(rand.NewPCG(1, 2))}, d),
+			disk: d,
+		}
 		t.nodes[i] = n
 		n.inbox = append(n.inbox, step.Event{Ring: w.ring}, step.Event{Confirmed: true})
 	}
@@ -85,9 +88,9 @@ func (t *strongTrio) emit(from int, o *step.Out) {
 		}
 		return
 	}
-	o.Message.From = t.nodes[from].core.cfg.Self
+	o.Message.From = t.nodes[from].core.kernel.Self()
 	for _, n := range t.nodes {
-		if n.core.cfg.Self == o.Message.To {
+		if n.core.kernel.Self() == o.Message.To {
 			n.inbox = append(n.inbox, step.Event{Message: o.Message})
 		}
 	}
@@ -98,7 +101,12 @@ func (t *strongTrio) put(tb testing.TB, n int, value []byte) {
 	t.replies = 0
 	for range n {
 		t.n++
-		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{Op: protocol.OpPut, Bucket: "s", Key: t.keys[t.n%len(t.keys)], Value: value}})
+		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{
+			Op:     protocol.OpPut,
+			Bucket: "s",
+			Key:    t.keys[t.n%len(t.keys)],
+			Value:  value,
+		}})
 	}
 	t.run()
 	if t.replies != n {
@@ -110,7 +118,12 @@ func (t *strongTrio) get(tb testing.TB, n int, level protocol.Level) {
 	t.replies = 0
 	for range n {
 		t.n++
-		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{Op: protocol.OpGet, Bucket: "s", Key: t.keys[t.n%len(t.keys)], Level: level}})
+		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{
+			Op:     protocol.OpGet,
+			Bucket: "s",
+			Key:    t.keys[t.n%len(t.keys)],
+			Level:  level,
+		}})
 	}
 	t.run()
 	if t.replies != n {
@@ -149,9 +162,14 @@ func TestStrongStepTouchesFew(t *testing.T) {
 	for range 5 { // between two beats
 		w.run(3 * time.Millisecond)
 		peek := &strong.Message{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}
-		before := len(a.core.strong.stepping)
-		r := a.core.Step(step.Now{Mono: w.now, WallMS: w.wall()}, []step.Event{{Message: &step.Message{Kind: step.MsgStrong, From: sidOf("b"), Partition: 7, Strong: []*strong.Message{peek}}}})
-		if before != 0 || cap(a.core.strong.stepping) == 0 || len(r.Now) > 5 {
+
+		r := a.core.Step(step.Now{Mono: w.now, WallMS: w.wall()}, []step.Event{{Message: &step.Message{
+			Kind:      step.MsgStrong,
+			From:      sidOf("b"),
+			Partition: 7,
+			Strong:    []*strong.Message{peek},
+		}}})
+		if a.core.strong.Stepping() || len(r.Now) > 5 {
 			t.Fatalf("%d messages left for one question", len(r.Now))
 		}
 	}

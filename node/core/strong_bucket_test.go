@@ -49,7 +49,8 @@ func TestStrongBucketMadeAgain(t *testing.T) {
 			w.run(100 * time.Millisecond)
 			w.expect("get", strongShow(w.get(other.name, "s", "k", in(500*time.Millisecond))), "primary_unavailable")
 			w.expect("put", strongShow(w.put(other.name, "s", "k", "lost", in(500*time.Millisecond))), "primary_unavailable not_applied")
-			w.expect("conditional put", strongShow(w.put(other.name, "s", "k", "lost too", in(500*time.Millisecond), ifAbsent)), "primary_unavailable not_applied")
+			w.expect("conditional put", strongShow(w.put(other.name, "s", "k", "lost too", in(500*time.Millisecond), ifAbsent)),
+				"primary_unavailable not_applied")
 			if what != "while the primary is deaf" {
 				w.deafTo = nil
 				w.at(w.now+time.Millisecond, w.push)
@@ -94,7 +95,8 @@ func TestStrongBucketOfAnotherMode(t *testing.T) {
 		}
 		w.deafTo = nil
 		w.push()
-		if w.wait(late); former == hashring.Strong {
+		w.wait(late)
+		if former == hashring.Strong {
 			w.expect("for a strong bucket that is no more", strongShow(late.reply), "bucket_not_found not_applied")
 		}
 		want := "present"

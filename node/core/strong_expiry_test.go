@@ -6,14 +6,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 func newExpiryWorld(t *testing.T, partitions int) *strongWorld {
-	w := newStrongWorldAt(t, "abc", partitions, hashring.FeatureExpiry, 0)
+	w := newStrongWorld(t, "abc", partitions)
 	w.active()
 	return w
 }
@@ -40,7 +40,11 @@ func TestWhichWritesChangeTheExpiry(t *testing.T) {
 		want string
 	}{
 		{step.Request{Op: protocol.OpExpire, TTL: time.Minute}, "key_not_found not_applied key_not_found"},
-		{step.Request{Op: protocol.OpExpire, TTL: time.Minute, If: strong.Condition{IfPresent: true}}, "precondition_failed not_applied key_not_found"},
+		{step.Request{
+			Op:  protocol.OpExpire,
+			TTL: time.Minute,
+			If:  strong.Condition{IfPresent: true},
+		}, "precondition_failed not_applied key_not_found"},
 		{step.Request{Op: protocol.OpPut, TTL: step.KeepTTL}, "ok applied 0s"},
 		{step.Request{Op: protocol.OpPut, TTL: time.Minute}, "ok applied 1m0s"},
 		{step.Request{Op: protocol.OpPut, TTL: step.KeepTTL}, "ok applied 1m0s"},
@@ -62,18 +66,10 @@ func TestWhichWritesChangeTheExpiry(t *testing.T) {
 	}
 }
 
-func TestATTLWaitsForItsFeatureLevel(t *testing.T) {
-	w := newStrongWorldAt(t, "abc", 1, hashring.FeatureExpiry-1, 0)
-	w.active()
-	for _, r := range []step.Request{{Op: protocol.OpPut, TTL: time.Minute}, {Op: protocol.OpPut, TTL: step.KeepTTL}, {Op: protocol.OpExpire, TTL: step.Forever}} {
-		w.expect("an older cluster", w.askKey(r).Code.String(), "not_supported")
-	}
-	w.expect("no expiry", w.askKey(step.Request{Op: protocol.OpPut, TTL: step.Forever}).Code.String(), "ok")
-}
-
 // Each read comes after the expiry and before the next sweep, which a key that expired earlier has delayed.
 func TestNoLinearizableReadReturnsAnOverdueValue(t *testing.T) {
-	for _, level := range []protocol.Level{protocol.LevelLeader, protocol.LevelLease, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelStale} {
+	for _, level := range []protocol.Level{protocol.LevelLeader, protocol.LevelLease, protocol.LevelQuorum,
+		protocol.LevelReplica, protocol.LevelStale} {
 		w := newExpiryWorld(t, 1)
 		w.do(w.node("a"), &step.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("first"), TTL: time.Second})
 		w.askKey(step.Request{Op: protocol.OpPut, TTL: 1100 * time.Millisecond})
@@ -91,8 +87,8 @@ func TestNoLinearizableReadReturnsAnOverdueValue(t *testing.T) {
 // liveOnDisk counts the values in all stores.
 func (w *strongWorld) liveOnDisk() (n int) {
 	for _, node := range w.nodes {
-		for _, part := range node.disk.strong {
-			for _, row := range part.gen(part.hard.Generation).values {
+		for _, partition := range node.disk.strong {
+			for _, row := range partition.gen(partition.hard.Generation).values {
 				if row.Value.Live() {
 					n++
 				}
@@ -118,7 +114,7 @@ func TestUntouchedKeysExpireAfterARestartOfAllStores(t *testing.T) {
 	for _, n := range w.nodes {
 		w.start(n, true)
 	}
-	w.run(maxDeferTime + time.Second)
+	w.run(strongdriver.MaxDeferTime + time.Second)
 	w.expect("after", fmt.Sprint(w.liveOnDisk()), "3")
 }
 
@@ -159,16 +155,13 @@ func TestKeysThatExpireTogetherLeaveRoomForClients(t *testing.T) {
 	for _, n := range w.nodes {
 		n.hearsFor = 10 * time.Millisecond
 	}
-	before := map[uint32]uint64{}
-	for p, sp := range w.node("a").core.strong.partitions {
-		before[p] = sp.r.Commit()
-	}
+	before := w.node("a").commits()
 	uncommitted, dropped := 0, 0
 	w.onStep = func(n *wnode, r *step.Ready) {
-		open, drops := 0, 0
-		for p, sp := range n.core.strong.partitions {
-			if sp.r.Leads() {
-				open += int(before[p] + sp.r.Expired() - sp.r.Commit())
+		open, drops := int(n.core.Stats().Strong.Expired), 0
+		for p, commit := range n.commits() {
+			if w.primary(p) == n {
+				open -= int(commit - before[p])
 			}
 		}
 		for i := 0; r.Batch != nil && i < len(r.Batch.Strong); i++ {
@@ -179,13 +172,13 @@ func TestKeysThatExpireTogetherLeaveRoomForClients(t *testing.T) {
 		uncommitted, dropped = max(uncommitted, open), max(dropped, drops)
 	}
 	w.run(8 * time.Second)
-	if uncommitted > 256 || dropped > maxDropped+keys {
+	if uncommitted > 256 || dropped > strongdriver.MaxDropped+keys {
 		t.Errorf("a shard had %d expiries uncommitted, and dropped %d tombstones in one step", uncommitted, dropped)
 	}
 	w.expect("values left", fmt.Sprint(w.liveOnDisk()), "0")
 	for _, n := range w.nodes {
-		for p, part := range n.disk.strong {
-			if left := len(part.gen(part.hard.Generation).values); left >= 256 {
+		for p, partition := range n.disk.strong {
+			if left := len(partition.gen(partition.hard.Generation).values); left >= 256 {
 				t.Errorf("%s keeps %d tombstones in partition %d", n.name, left, p)
 			}
 		}
@@ -194,14 +187,15 @@ func TestKeysThatExpireTogetherLeaveRoomForClients(t *testing.T) {
 
 func TestPartitionsThatCannotCommitDoNotStopOtherSweeps(t *testing.T) {
 	const keys = 200 // several slices
-	w := newTaggedWorld(t, 3*(maxSweeps+2))
+	w := newTaggedWorld(t, 3*(strongdriver.MaxSweeps+2))
 	w.expireTogether(keys)
 	w.fate = func(_, _ *wnode, m *step.Message) fate { // only partition 0 gets entries through
 		m.Strong = slices.DeleteFunc(slices.Clone(m.Strong), func(s *strong.Message) bool { return s.Partition != 0 && len(s.Entries) > 0 })
 		return deliver
 	}
-	w.run(3 * sweepTurn)
-	w.expect("expired", fmt.Sprint(w.node("a").core.strong.partitions[0].r.Expired()), fmt.Sprint(keys))
+	before := w.node("a").commits()[0]
+	w.run(3 * strongdriver.SweepTurn)
+	w.expect("expiries committed", fmt.Sprint(w.node("a").commits()[0]-before), fmt.Sprint(keys))
 }
 
 // A primary without other members sends no heartbeats, so nothing else would step it again.
@@ -216,8 +210,8 @@ func TestALonePrimaryMakesUpForAPostponedCut(t *testing.T) {
 		}
 	}
 	w.run(5 * time.Second)
-	for p, part := range a.disk.strong {
-		if left := len(part.gen(part.hard.Generation).values); left >= 256 {
+	for p, partition := range a.disk.strong {
+		if left := len(partition.gen(partition.hard.Generation).values); left >= 256 {
 			t.Errorf("partition %d keeps %d tombstones", p, left)
 		}
 	}

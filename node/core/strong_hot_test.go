@@ -9,19 +9,17 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// The primary counts forwarded requests too, and offers each member in turn. It reports only if all nodes
-// understand the report and relief is on.
+// The primary counts forwarded requests too, and offers each member in turn. It reports only if relief is on.
 func TestAPrimaryReportsItsHotPartition(t *testing.T) {
 	for _, c := range []struct {
-		level uint16
-		mode  step.HotMode
-		want  int
-	}{{hashring.FeatureHot, step.HotRelieve, 2}, {hashring.FeatureHot - 1, step.HotRelieve, 0}, {hashring.FeatureHot, step.HotWatch, 0}} {
-		w := newStrongWorldAt(t, "abc", 3, c.level, 0)
+		mode step.HotMode
+		want int
+	}{{step.HotRelieve, 2}, {step.HotWatch, 0}} {
+		w := newStrongWorld(t, "abc", 3)
 		w.active()
 		p := w.partition("s", "k")
 		for _, n := range w.nodes {
-			n.core.cfg.Hot, n.core.cfg.HotRate = c.mode, 5
+			n.core.kernel.Config().Hot, n.core.kernel.Config().HotRate = c.mode, 5
 		}
 		for end := w.now + 7*time.Second; w.now < end; w.run(150 * time.Millisecond) {
 			for _, at := range "abc" { // each node's clients alone are below the hot rate
@@ -39,7 +37,8 @@ func TestAPrimaryReportsItsHotPartition(t *testing.T) {
 			}
 			offered[s.Prefer] = true
 		}
-		if delete(offered, hashring.SID{}); len(offered) != c.want {
+		delete(offered, hashring.SID{})
+		if len(offered) != c.want {
 			t.Errorf("%+v: offered %v", c, offered)
 		}
 	}

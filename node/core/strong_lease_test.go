@@ -4,28 +4,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // A lease read is answered by the lease, through any node; the answer says so. Where
-// there is none, or below the feature level, it is a leader read, and nothing that an
-// older node could not read leaves.
+// there is none, it is a leader read.
 func TestStrongLease(t *testing.T) {
 	for _, c := range []struct {
 		about string
-		level uint16
+
 		lease time.Duration
 		want  protocol.Level
 	}{
-		{"with a lease", hashring.FeatureLease, time.Second, protocol.LevelLease},
-		{"without", hashring.FeatureLease, 0, protocol.LevelLeader},
-		{"below the level", hashring.FeatureLease - 1, time.Second, protocol.LevelLeader},
+		{"with a lease", time.Second, protocol.LevelLease},
+		{"without", 0, protocol.LevelLeader},
 	} {
 		t.Run(c.about, func(t *testing.T) {
-			w := newStrongWorldAt(t, "abcde", 4, c.level, c.lease)
+			w := newLeaseWorld(t, "abcde", 4, c.lease)
 			var seen []*step.Message
 			w.onStep = func(_ *wnode, r *step.Ready) {
 				for i := range r.Now {
@@ -38,7 +35,10 @@ func TestStrongLease(t *testing.T) {
 			for _, n := range w.nodes {
 				got := w.get(n.name, "s", "k", at(protocol.LevelLease))
 				w.expect("get", strongShow(got), "v")
-				if need := map[protocol.Level]int{protocol.LevelLease: 1, protocol.LevelLeader: 2}[c.want]; got.Strong.Level != c.want || got.Receipt.Need != need {
+				if need := map[protocol.Level]int{
+					protocol.LevelLease:  1,
+					protocol.LevelLeader: 2,
+				}[c.want]; got.Strong.Level != c.want || got.Receipt.Need != need {
 					t.Errorf("at %s: %+v, %v", n.name, got.Strong, got.Receipt)
 				}
 			}
@@ -46,9 +46,7 @@ func TestStrongLease(t *testing.T) {
 				if m == nil || c.want == protocol.LevelLease {
 					continue
 				}
-				if m.Request != nil && m.Request.Level == protocol.LevelLease && c.level < hashring.FeatureLease {
-					t.Error("a lease read was forwarded below its level")
-				}
+
 				for _, s := range m.Strong {
 					if s.Asked != 0 || s.Lease != 0 || s.Kind == strong.MsgRelease {
 						t.Fatalf("%v asks for a lease", s)

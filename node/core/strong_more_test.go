@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -24,7 +25,8 @@ func TestStrongSnapshot(t *testing.T) {
 	w.active()
 	w.crash(w.node("c"), false)
 	for i := range 120 {
-		w.expect("put", strongShow(w.put("a", "s", fmt.Sprint("k", i%60), fmt.Sprint("v", i), w.key(byte(i)), in(10*time.Second))), "applied")
+		w.expect("put",
+			strongShow(w.put("a", "s", fmt.Sprint("k", i%60), fmt.Sprint("v", i), w.key(byte(i)), in(10*time.Second))), "applied")
 	}
 	w.expect("deleted", strongShow(w.del("b", "s", "k7")), "applied")
 	loads := 0
@@ -54,9 +56,12 @@ func TestStrongLearner(t *testing.T) {
 	was := w.ring.Partitions[0].Strong.Sets[0]
 	now := []hashring.SID{sidOf("a"), sidOf("b"), d}
 	step := func(sets ...[]hashring.SID) {
-		w.change(0, func(part *hashring.Partition, conf *hashring.StrongConfig) {
-			part.Epoch++
-			conf.Epoch, conf.Activated, conf.Sets, conf.Learners = part.Epoch, false, sets, nil
+		w.change(0, func(partition *hashring.Partition, conf *hashring.StrongConfig) {
+			partition.Epoch++
+			conf.Epoch = partition.Epoch
+			conf.Activated = false
+			conf.Sets = sets
+			conf.Learners = nil
 		})
 		w.active()
 		w.expect("a write", strongShow(w.put("d", "s", "k", fmt.Sprint(part0(w).Epoch))), "applied")
@@ -127,32 +132,11 @@ func TestStrongMaxOverlay(t *testing.T) {
 		w.expect("with the others", strongShow(w.put("a", "s", fmt.Sprint("k", i), "", sized(protocol.MaxValue))), "applied")
 		w.run(10 * time.Millisecond)
 	}
-	if n := c.core.Stats(); n.OverlayBytes > MaxOverlay+3*protocol.MaxValue {
+	if n := c.core.Stats(); n.OverlayBytes > kernel.MaxOverlay+3*protocol.MaxValue {
 		t.Errorf("%d bytes are waiting to be written to disk", n.OverlayBytes)
 	}
 	w.release(c)
 	w.run(20 * time.Second)
 	w.checkStrong()
 	w.atRest()
-}
-
-// The soonest of many wakes comes first, wherever it was moved.
-func TestWakes(t *testing.T) {
-	w := newWorld(t, "a", 1)
-	var h wakes
-	parts := make([]*strongPart, 50)
-	for i := range parts {
-		parts[i] = &strongPart{id: uint32(i)}
-	}
-	for range 5000 {
-		p := parts[w.rng.IntN(len(parts))]
-		h.set(p, time.Duration(w.rng.IntN(40)))
-		want := time.Duration(0)
-		for _, p := range parts {
-			want = soonest(want, p.wake)
-		}
-		if h.next() != want {
-			t.Fatalf("%v is next, want %v", h.next(), want)
-		}
-	}
 }

@@ -41,11 +41,14 @@ func countsTwice(t *testing.T) bool {
 func deniesACopy(t *testing.T) bool {
 	w := newStrongWorld(t, "abcd", 1)
 	w.active()
-	w.fate = cut(hold, "d", "a", step.MsgForward)
-	c := w.startPut("d", "s", "k", "v", w.key(1))
-	o := w.node("d").core.strong.partitions[0].ops[0]
-	o.maybeApplied = true
-	w.step(w.node("d"), step.Event{Message: &step.Message{Kind: step.MsgForwarded, From: sidOf("a"), RingVersion: w.ring.Version, ID: o.copies[0].id, Reply: &step.Reply{Code: protocol.Overloaded, Outcome: protocol.NotApplied}}})
+	c, id := w.holdForward(true)
+	w.step(w.node("d"), step.Event{Message: &step.Message{
+		Kind:        step.MsgForwarded,
+		From:        sidOf("a"),
+		RingVersion: w.ring.Version,
+		ID:          id,
+		Reply:       &step.Reply{Code: protocol.Overloaded, Outcome: protocol.NotApplied},
+	}})
 	said := c.reply.Outcome
 	w.letGo()
 	w.run(time.Second)
@@ -64,8 +67,17 @@ func takesEventual(t *testing.T) bool {
 		}
 		return deliver
 	}
-	w.step(w.node("a"), step.Event{Message: &step.Message{Kind: step.MsgWrite, From: sidOf("b"), ID: 9, RingVersion: w.ring.Version, Epoch: w.ring.Partitions[0].PlanEpoch(),
-		Bucket: 5, Key: []byte("k"), Hash: protocol.Hash("s", []byte("k")), Object: object}})
+	w.step(w.node("a"), step.Event{Message: &step.Message{
+		Kind:        step.MsgWrite,
+		From:        sidOf("b"),
+		ID:          9,
+		RingVersion: w.ring.Version,
+		Epoch:       w.ring.Partitions[0].PlanEpoch(),
+		Bucket:      5,
+		Key:         []byte("k"),
+		Hash:        protocol.Hash("s", []byte("k")),
+		Object:      object,
+	}})
 	w.run(time.Second)
 	return why != quorum.ReasonNotOwner
 }

@@ -14,11 +14,16 @@ import (
 // A primary that does not know of a restore would give its writes versions that the old cluster has used (R5).
 func TestARestoringWriteWaitsForItsIncarnation(t *testing.T) {
 	const incarnation = 1000
-	w := newStrongWorldAt(t, "abc", 3, hashring.FeatureTrust, 0)
+	w := newStrongWorld(t, "abc", 3)
 	w.active()
 	restore := func() *step.Reply {
 		values := &version.Object{Siblings: []version.Sibling{{}}} // an empty value, whose checksum is 0
-		return w.do(w.primary(w.partition("s", "k")), &step.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("k"), Restore: &step.Restore{Incarnation: incarnation, Values: values}})
+		return w.do(w.primary(w.partition("s", "k")), &step.Request{
+			Op:      protocol.OpPut,
+			Bucket:  "s",
+			Key:     []byte("k"),
+			Restore: &step.Restore{Incarnation: incarnation, Values: values},
+		})
 	}
 	w.expect("before the ring has the restore", w.show(restore()), "starting not_applied")
 

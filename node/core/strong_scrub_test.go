@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -16,11 +17,11 @@ func TestStrongScrub(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newStrongWorld(t, "abc", 2)
 			for _, n := range w.nodes {
-				n.core.cfg.ScrubEvery = time.Second
+				n.core.kernel.Config().ScrubEvery = time.Second
 			}
 			w.active()
 			w.expect("put", strongShow(w.put("a", "s", "k", "right")), "applied")
-			w.run(maxDeferTime + time.Second)
+			w.run(strongdriver.MaxDeferTime + time.Second)
 
 			p := w.partition("s", "k")
 			victim := w.bySID(w.ring.Partitions[p].Primary)
@@ -40,18 +41,19 @@ func TestStrongScrub(t *testing.T) {
 			values[strongKey(hashring.BucketID(5), row.Key)] = row
 
 			for range 60 {
-				if w.run(time.Second); value() == "right" {
+				w.run(time.Second)
+				if value() == "right" {
 					break
 				}
 			}
 			w.expect("the disk holds", value(), "right")
-			if victim.core.strong.partitions[p].r.Status().Rebuilds == 0 {
+			if victim.core.Stats().Strong.Rebuilds == 0 {
 				t.Error("nothing was pulled anew")
 			}
 			w.expect("leader", strongShow(w.get(victim.name, "s", "k")), "right")
 			w.expect("stale", strongShow(w.get(victim.name, "s", "k", at(protocol.LevelStale))), "right")
 			for _, n := range w.nodes {
-				if s := n.core.strong.partitions[p].r.Status(); n != victim && s.Rebuilds != 0 || s.Diverged {
+				if s := n.core.Stats().Strong; n != victim && s.Rebuilds != 0 || s.Diverged != 0 {
 					t.Errorf("%s: %+v", n.name, s)
 				}
 			}

@@ -13,7 +13,9 @@ import (
 func TestStrongSpread(t *testing.T) {
 	w := newStrongWorld(t, "abc", 6)
 	w.active()
-	a, b, c := w.nodes[0], w.nodes[1], w.nodes[2]
+	a := w.nodes[0]
+	b := w.nodes[1]
+	c := w.nodes[2]
 	lead := func(to ...*wnode) {
 		for p := range w.ring.Partitions {
 			if n := to[p%len(to)]; w.ring.Partitions[p].Primary != n.sid {
@@ -29,7 +31,8 @@ func TestStrongSpread(t *testing.T) {
 		named := map[hashring.SID]int{}
 		for _, s := range w.said {
 			if s.Kind == strong.Spare {
-				if part := &w.ring.Partitions[s.Partition]; s.From != part.Primary || s.Epoch != part.Strong.Epoch || !part.Strong.IsMember(s.Prefer) {
+				if partition := &w.ring.Partitions[s.Partition]; s.From != partition.Primary ||
+					s.Epoch != partition.Strong.Epoch || !partition.Strong.IsMember(s.Prefer) {
 					t.Errorf("%+v", s)
 				}
 				named[s.Prefer]++

@@ -59,10 +59,12 @@ func TestStrongAnyNode(t *testing.T) {
 			value := n.name + key
 			put := w.put(n.name, "s", key, value)
 			w.expect("put", strongShow(put), "applied")
-			if put.Receipt.N != 3 || put.Receipt.Need != 2 || put.Receipt.Acks < 2 || put.Strong.Version.IsZero() || put.Epoch != put.Strong.Version.Epoch {
+			if put.Receipt.N != 3 || put.Receipt.Need != 2 || put.Receipt.Acks < 2 || put.Strong.Version.IsZero() ||
+				put.Epoch != put.Strong.Version.Epoch {
 				t.Fatalf("%+v %+v", put.Receipt, put)
 			}
-			for _, level := range []protocol.Level{protocol.LevelDefault, protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelReplica} {
+			for _, level := range []protocol.Level{protocol.LevelDefault, protocol.LevelLeader, protocol.LevelQuorum,
+				protocol.LevelReplica} {
 				for _, other := range w.nodes {
 					got := w.get(other.name, "s", key, at(level))
 					w.expect(fmt.Sprint("get ", level), strongShow(got), value)
@@ -98,7 +100,8 @@ func TestStrongAnyNode(t *testing.T) {
 			sum.Waiting += int(l.Entries)
 		}
 	}
-	if sum.Led != 8 || sum.Active != 8 || sum.Partitions != 24 || sum.Commits != 16*6 || sum.Rounds == 0 || sum.CommitTime < time.Duration(sum.Commits)*time.Millisecond || sum.Waiting != 0 {
+	if sum.Led != 8 || sum.Active != 8 || sum.Partitions != 24 || sum.Commits != 16*6 || sum.Rounds == 0 ||
+		sum.CommitTime < time.Duration(sum.Commits)*time.Millisecond || sum.Waiting != 0 {
 		t.Errorf("%+v", sum)
 	}
 }
@@ -109,13 +112,8 @@ func (w *strongWorld) atRest() {
 	for _, n := range w.nodes {
 		if c := n.core; c != nil {
 			s := c.Stats()
-			if s.Ops != 0 || s.OverlayBytes != 0 || len(c.strong.peeks) != 0 || c.strong.running != 0 || len(c.strong.unsynced) != 0 || len(c.overlay.rows) != 0 {
-				w.t.Errorf("%s is at rest: %d ops, %d bytes, %d questions, %d running", n.name, s.Ops, s.OverlayBytes, len(c.strong.peeks), c.strong.running)
-			}
-			for _, sp := range c.strong.partitions {
-				if len(sp.ops) != 0 {
-					w.t.Errorf("%s: partition %d has %d requests", n.name, sp.id, len(sp.ops))
-				}
+			if s.Ops != 0 || s.OverlayBytes != 0 || c.strong.Pending() != nil {
+				w.t.Errorf("%s is not at rest: %s", n.name, c.Pending())
 			}
 		}
 	}
@@ -173,7 +171,6 @@ func TestStrongCounters(t *testing.T) {
 	w.expect("another request", strongShow(w.count("b", "s", "n", by(2), id)), "idempotency_mismatch not_applied")
 	w.put("a", "s", "text", "x")
 	w.expect("no counter", strongShow(w.count("b", "s", "text", by(1))), "conflict not_applied")
-	w.expect("an eventual bucket", strongShow(w.count("b", "sloppy", "n", by(1))), "not_supported not_applied")
 }
 
 // A primary that dies after the forward was sent: with a request id the write acts once
@@ -309,15 +306,19 @@ func TestStrongTakesNoEventualMessages(t *testing.T) {
 	w.active()
 	object := w.put("a", "sloppy", "k", "v").Object
 	p := w.partition("s", "k")
-	for _, m := range []step.Message{{Kind: step.MsgWrite, To: sidOf("a"), Object: object}, {Kind: step.MsgHint, To: sidOf("d"), Object: object, Target: sidOf("a")}, {Kind: step.MsgRead, To: sidOf("a")}} {
+	for _, m := range []step.Message{
+		{Kind: step.MsgWrite, To: sidOf("a"), Object: object},
+		{Kind: step.MsgHint, To: sidOf("d"), Object: object, Target: sidOf("a")},
+		{Kind: step.MsgRead, To: sidOf("a")},
+	} {
 		m.From, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key, m.Partition = sidOf("b"), 9, w.ring.Version, w.ring.Partitions[p].PlanEpoch(), 5, []byte("k"), p
-		before := w.bySID(m.To).core.stats.Strong.Refused
+		before := w.bySID(m.To).core.Stats().Strong.Refused
 		var why []string
 		w.fate = func(_, _ *wnode, r *step.Message) fate { why = append(why, r.Reason.String()); return drop }
 		w.step(w.bySID(m.To), step.Event{Message: &m})
 		w.fate = nil
-		if n := w.bySID(m.To).core; n.stats.Strong.Refused != before+1 || !slices.Contains(why, "not_owner") {
-			t.Errorf("%v: %v, %d refused", m.Kind, why, n.stats.Strong.Refused)
+		if n := w.bySID(m.To).core; n.Stats().Strong.Refused != before+1 || !slices.Contains(why, "not_owner") {
+			t.Errorf("%v: %v, %d refused", m.Kind, why, n.Stats().Strong.Refused)
 		}
 	}
 	w.run(time.Second)
@@ -399,7 +400,8 @@ func TestStrongInspect(t *testing.T) {
 	if questions > 100 { // each answer of two members must not become a question to both
 		t.Errorf("%d questions", questions)
 	}
-	w.expect("what is not committed is not shown, and who has it is there", seen, "a present 5 true, b present 5 true, c unreachable 0 false")
+	w.expect("what is not committed is not shown, and who has it is there",
+		seen, "a present 5 true, b present 5 true, c unreachable 0 false")
 }
 
 // A draining node hands its primaries over before it goes, and serves until then.
@@ -408,7 +410,9 @@ func TestStrongDrain(t *testing.T) {
 	w.active()
 	w.step(w.node("a"), step.Event{Drain: true})
 	w.until("another primary everywhere", func() bool {
-		return !slices.ContainsFunc(w.ring.Partitions, func(p hashring.Partition) bool { return p.Primary == sidOf("a") || !p.Strong.Activated })
+		return !slices.ContainsFunc(w.ring.Partitions, func(p hashring.Partition) bool {
+			return p.Primary == sidOf("a") || !p.Strong.Activated
+		})
 	})
 	if w.now > 3*time.Second {
 		t.Errorf("it took until %v", w.now)

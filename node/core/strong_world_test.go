@@ -20,23 +20,27 @@ type strongWorld struct {
 }
 
 func newStrongWorld(t testing.TB, names string, partitions int) *strongWorld {
-	return newStrongWorldAt(t, names, partitions, hashring.FeatureStrong, 0)
+	return newLeaseWorld(t, names, partitions, 0)
 }
 
-// newStrongWorldAt is one of a feature level, whose stores lend their promises (S11).
-func newStrongWorldAt(t testing.TB, names string, partitions int, level uint16, lease time.Duration) *strongWorld {
+// newLeaseWorld is a strong world whose primaries get leases of the given length (S11).
+func newLeaseWorld(t testing.TB, names string, partitions int, lease time.Duration) *strongWorld {
 	w := &strongWorld{world: emptyWorld(t, names, 1), silent: map[uint32]map[hashring.SID]strong.Report{}}
 	w.strong.Lease = lease
 	s := ringState(names, partitions, 3)
-	s.Feature = level
+	w.beginConverging()
 	s.Buckets["s"] = hashring.Bucket{ID: 5, Name: "s", Mode: hashring.Strong, N: 3}
 	s.Buckets["t"] = hashring.Bucket{ID: 6, Name: "t", Mode: hashring.Strong, N: 3}
 	for p := range s.Partitions {
-		part := &s.Partitions[p]
-		part.Placed = part.Epoch
-		part.Epoch++
-		part.Primary = part.Replicas[0]
-		part.Strong = &hashring.StrongConfig{Epoch: part.Epoch, Incarnation: 1, Sets: [][]hashring.SID{slices.Clone(part.Replicas)}}
+		partition := &s.Partitions[p]
+		partition.Placed = partition.Epoch
+		partition.Epoch++
+		partition.Primary = partition.Replicas[0]
+		partition.Strong = &hashring.StrongConfig{
+			Epoch:       partition.Epoch,
+			Incarnation: 1,
+			Sets:        [][]hashring.SID{slices.Clone(partition.Replicas)},
+		}
 	}
 	w.ring = hashring.NewRing(s)
 	w.words = w.take
@@ -47,14 +51,14 @@ func newStrongWorldAt(t testing.TB, names string, partitions int, level uint16, 
 }
 
 // change commits a new configuration of a partition and tells everybody of it.
-func (w *strongWorld) change(p uint32, do func(part *hashring.Partition, conf *hashring.StrongConfig)) {
+func (w *strongWorld) change(p uint32, do func(partition *hashring.Partition, conf *hashring.StrongConfig)) {
 	s := *w.ring.State
 	s.Version++
 	s.Partitions = slices.Clone(s.Partitions)
-	part := &s.Partitions[p]
-	conf := *part.Strong
-	do(part, &conf)
-	part.Strong = &conf
+	partition := &s.Partitions[p]
+	conf := *partition.Strong
+	do(partition, &conf)
+	partition.Strong = &conf
 	w.ring = hashring.NewRing(&s)
 	delete(w.silent, p)
 	w.push()
@@ -71,25 +75,27 @@ func (w *strongWorld) push() {
 
 // move is T1.
 func (w *strongWorld) move(p uint32, to hashring.SID) {
-	w.change(p, func(part *hashring.Partition, conf *hashring.StrongConfig) {
-		part.Epoch++
-		part.Primary, conf.Epoch, conf.Activated = to, part.Epoch, false
+	w.change(p, func(partition *hashring.Partition, conf *hashring.StrongConfig) {
+		partition.Epoch++
+		partition.Primary = to
+		conf.Epoch = partition.Epoch
+		conf.Activated = false
 	})
 }
 
 func (w *strongWorld) take(n *wnode, word strong.Report) {
 	w.said = append(w.said, word)
-	part := &w.ring.Partitions[word.Partition]
-	if w.frozen || word.Epoch != part.Strong.Epoch || word.From != n.sid {
+	partition := &w.ring.Partitions[word.Partition]
+	if w.frozen || word.Epoch != partition.Strong.Epoch || word.From != n.sid {
 		return
 	}
-	members := part.Strong.Sets[0]
+	members := partition.Strong.Sets[0]
 	switch word.Kind {
 	case strong.Activate:
 		w.change(word.Partition, func(_ *hashring.Partition, conf *hashring.StrongConfig) { conf.Activated = true })
 	case strong.AskOut:
 		to := word.Prefer
-		if i := slices.Index(members, part.Primary); to.IsZero() {
+		if i := slices.Index(members, partition.Primary); to.IsZero() {
 			to = members[(i+1)%len(members)]
 		}
 		w.move(word.Partition, to)
@@ -138,7 +144,12 @@ func TestStrongActivates(t *testing.T) {
 		}
 	}
 	a := w.node("a")
-	m := &step.Message{Kind: step.MsgStrong, From: sidOf("b"), Partition: 7, Strong: []*strong.Message{{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}}}
+	m := &step.Message{
+		Kind:      step.MsgStrong,
+		From:      sidOf("b"),
+		Partition: 7,
+		Strong:    []*strong.Message{{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}},
+	}
 	w.step(a, step.Event{Message: m})
 	if steps != 1 || touched > 1 {
 		t.Errorf("one question made %d messages in %d steps", touched, steps)
@@ -175,7 +186,8 @@ func (w *strongWorld) checkStrong() {
 				w.t.Errorf("partition %d: applied %d and %d", id, first.hard.Applied, o.hard.Applied)
 			}
 			for k, row := range first.gen(first.hard.Generation).values {
-				if other := o.gen(o.hard.Generation).values[k].Value; row.Value.Live() && (other == nil || other.Version != row.Value.Version) {
+				if other := o.gen(o.hard.Generation).values[k].Value; row.Value.Live() &&
+					(other == nil || other.Version != row.Value.Version) {
 					w.t.Errorf("partition %d: %s is %v and %v", id, k, row.Value, other)
 				}
 			}

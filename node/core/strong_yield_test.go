@@ -2,10 +2,14 @@ package core
 
 import (
 	"fmt"
-	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Requests that wait for partitions without a majority hold bounded slots and memory. The oldest fail,
@@ -19,7 +23,7 @@ func TestLongWaitsGiveWay(t *testing.T) {
 			w := newStrongWorld(t, "abcde", 16)
 			w.active()
 			a := w.node("a")
-			a.core.cfg.WaitCount, a.core.cfg.WaitBytes = of.count, 4000
+			a.core.kernel.Config().WaitCount, a.core.kernel.Config().WaitBytes = of.count, 4000
 			w.crash(w.node("b"), true)
 			w.crash(w.node("c"), true)
 			w.view("a", "ade")
@@ -49,23 +53,27 @@ func TestLongWaitsGiveWay(t *testing.T) {
 			if alone == 0 || live == "" {
 				t.Fatal("this world shows nothing: ", alone, live)
 			}
-			w.run(yieldAfter + 2*tickEvery)
-			left := 0
+			w.run(strongdriver.YieldAfter + 2*kernel.TickEvery)
+			left, bytes := 0, 0
 			for _, c := range calls {
 				switch {
 				case c.reply == nil:
 					left++
-				case c.reply.Code != protocol.PrimaryUnavailable && c.reply.Code != protocol.WriteQuorumTimeout && c.reply.Code != protocol.ReadQuorumTimeout:
+					bytes += len(c.req.Value)
+				case c.reply.Code != protocol.PrimaryUnavailable && c.reply.Code != protocol.WriteQuorumTimeout &&
+					c.reply.Code != protocol.ReadQuorumTimeout:
 					t.Error(c.reply)
 				}
 			}
-			if left == 0 || of.what == "places" && left > of.count || a.core.strong.queue.bytes > 4000 {
-				t.Errorf("%d requests wait, with %d bytes", left, a.core.strong.queue.bytes)
+			if left == 0 || of.what == "places" && left > of.count || bytes > 4000 {
+				t.Errorf("%d requests wait, with %d bytes", left, bytes)
 			}
-			w.expect("a partition with its majority", strongShow(w.put("a", "s", live, "v", func(r *step.Request) { r.Timeout = 10 * time.Second })), "applied")
+			w.expect("a partition with its majority", strongShow(w.put("a", "s", live, "v", func(r *step.Request) {
+				r.Timeout = 10 * time.Second
+			})), "applied")
 			w.run(protocol.MaxDeadline)
-			if q := a.core.strong.queue; q != (strongQueue{}) {
-				t.Errorf("at rest: %+v", q)
+			if pending := a.core.Pending(); strings.Contains(pending, "clients of strong buckets") {
+				t.Errorf("after all deadlines: %s", pending)
 			}
 		})
 	}

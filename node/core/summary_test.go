@@ -14,9 +14,9 @@ import (
 var largeValue = strings.Repeat("x", largeRecord)
 
 // largeWorld has largeValue under the key "k" at all three owners.
-func largeWorld(t *testing.T, feature uint16) (*world, *step.Reply) {
+func largeWorld(t *testing.T) (*world, *step.Reply) {
 	w, state := emptyWorld(t, "abc", 1), ringState("abc", 1, 3)
-	state.Feature = feature
+	w.beginConverging()
 	w.ring = hashring.NewRing(state)
 	for _, n := range w.nodes {
 		w.start(n, true)
@@ -46,7 +46,7 @@ func TestWritesReadOnlyTheValuesThatTheyKeep(t *testing.T) {
 		"a new sibling": {func(w *world, _ *step.Reply) *step.Reply { return w.put("b", "strict", "k", "v", wOf(3), sawNothing) }, 3},
 		"sent again":    {func(w *world, _ *step.Reply) *step.Reply { return w.put("b", "strict", "k", largeValue, wOf(3), id(1)) }, 3},
 	} {
-		w, first := largeWorld(t, hashring.FeatureLog)
+		w, first := largeWorld(t)
 		if r := c.write(w, first); r.Code != protocol.OK || w.largeReads() != c.reads {
 			t.Errorf("%s: %v (%s) after %d reads of the value, want %d", name, r.Code, r.Detail, w.largeReads(), c.reads)
 		}
@@ -62,24 +62,22 @@ func TestWritesReadOnlyTheValuesThatTheyKeep(t *testing.T) {
 
 // E17
 func TestOwnersThatAgreeDoNotSendTheValue(t *testing.T) {
-	for feature, reads := range map[uint16]int{hashring.FeatureLog: 1, hashring.FeatureMoves: 3} {
-		w, _ := largeWorld(t, feature)
-		sent := 0
-		w.fate = func(_, _ *wnode, m *step.Message) fate {
-			if slices.Contains([]step.Kind{step.MsgReadReply, step.MsgWrite}, m.Kind) && m.Object != nil {
-				sent++
-			}
-			return deliver
+	w, _ := largeWorld(t)
+	sent := 0
+	w.fate = func(_, _ *wnode, m *step.Message) fate {
+		if slices.Contains([]step.Kind{step.MsgReadReply, step.MsgWrite}, m.Kind) && m.Object != nil {
+			sent++
 		}
-		w.expect("read", w.show(w.get("a", "strict", "k", rOf(3))), largeValue)
-		if w.largeReads() != reads || sent != reads-1 {
-			t.Errorf("level %d: the value was read %d times and sent %d times", feature, w.largeReads(), sent)
-		}
+		return deliver
+	}
+	w.expect("read", w.show(w.get("a", "strict", "k", rOf(3))), largeValue)
+	if w.largeReads() != 1 || sent != 0 {
+		t.Errorf("the value was read %d times and sent %d times, want once and never", w.largeReads(), sent)
 	}
 }
 
 func TestAnOwnerThatIsAheadSendsItsValue(t *testing.T) {
-	w, _ := largeWorld(t, hashring.FeatureLog)
+	w, _ := largeWorld(t)
 	w.fate = cut(drop, "b", "a", step.MsgWrite)
 	w.put("b", "strict", "k", largeValue+"2")
 	w.run(10 * time.Millisecond)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/eventual"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -75,7 +77,7 @@ func TestLateStoresAreLeftAloneWhereOthersSuffice(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.fate = cut(drop, "c", "a")
 	w.expect("first", w.show(w.put("a", "strict", "k", "v")), "applied")
-	w.run(lateAfter + 10*time.Millisecond)
+	w.run(kernel.LateAfter + 10*time.Millisecond)
 	asked := 0
 	w.fate = func(from, to *wnode, m *step.Message) fate {
 		if m.Kind == step.MsgWrite && m.To == sidOf("c") {
@@ -100,7 +102,7 @@ func TestAForwardIsTriedUntilItsDeadline(t *testing.T) {
 			w.node(string(n)).hearsFor = d
 		}
 	}
-	busy(forwardFor + 50*time.Millisecond)
+	busy(eventual.ForwardFor + 50*time.Millisecond)
 	w.at(w.now+3*time.Second, func() { busy(0) })
 	w.expect("put", w.show(w.put("d", "strict", "k", "v", in(5*time.Second))), "applied")
 	if took := w.now - time.Second; took < 3*time.Second || took > 3300*time.Millisecond {
@@ -119,7 +121,12 @@ func TestAListingWaitsForTheLastOwner(t *testing.T) {
 		w.put("a", "strict", fmt.Sprint("k", i), "v", in(5*time.Second))
 	}
 	w.node("b").hearsFor = 900 * time.Millisecond
-	r := w.do(w.node("a"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 100}, Timeout: 2 * time.Second})
+	r := w.do(w.node("a"), &step.Request{
+		Op:      protocol.OpList,
+		Bucket:  "strict",
+		List:    step.ListRequest{Limit: 100},
+		Timeout: 2 * time.Second,
+	})
 	if r.Code != protocol.OK || !r.List.Complete || len(r.List.Rows) != 8 {
 		t.Errorf("%v, complete: %v, %d rows", r.Code, r.List.Complete, len(r.List.Rows))
 	}

@@ -62,7 +62,13 @@ type seenRead struct {
 }
 
 func newTruth(w *world) *truth {
-	t := &truth{w: w, byID: map[version.RequestID]*attempt{}, minted: map[version.Dot]*mint{}, volatile: map[*wnode]map[rowKey]*version.Object{}, boots: map[*wnode]int{}}
+	t := &truth{
+		w:        w,
+		byID:     map[version.RequestID]*attempt{},
+		minted:   map[version.Dot]*mint{},
+		volatile: map[*wnode]map[rowKey]*version.Object{},
+		boots:    map[*wnode]int{},
+	}
 	w.onStep, w.onSync = t.watch, t.durable
 	return t
 }
@@ -188,7 +194,8 @@ func (t *truth) siblings(n *wnode, p uint32, b hashring.BucketID, key string) do
 		k := rowKey{p, b, target, key}
 		o, ok := t.volatile[n][k]
 		if !ok || n.core == nil {
-			if o = n.disk.records[k]; !target.IsZero() {
+			o = n.disk.records[k]
+			if !target.IsZero() {
 				o = n.disk.hints[k].object
 			}
 		}
@@ -263,7 +270,8 @@ func (t *truth) finalKey(key string, last *version.Object) error {
 			kept = kept || t.explained(m.dot, present, dots{})
 		}
 		if !kept {
-			return fmt.Errorf("LOST: %s of %s, acked by %s at %v as %v; left is %v", a.call.req.Value, key, a.call.node.name, a.call.ended, a.dots(), last)
+			return fmt.Errorf("LOST: %s of %s, acked by %s at %v as %v; left is %v",
+				a.call.req.Value, key, a.call.node.name, a.call.ended, a.dots(), last)
 		}
 		for _, m := range a.mints {
 			for d := range m.covers {
@@ -301,7 +309,8 @@ func (t *truth) explained(d version.Dot, present, tried dots) bool {
 func (t *truth) outcomes() error {
 	for _, a := range t.attempts {
 		if r := a.call.reply; r != nil && r.Outcome == protocol.NotApplied && len(a.mints) > 0 {
-			return fmt.Errorf("%s of %s: answered %v not_applied (%s), and minted as %v", a.call.req.Value, a.key, r.Code, r.Detail, a.dots())
+			return fmt.Errorf("%s of %s: answered %v not_applied (%s), and minted as %v",
+				a.call.req.Value, a.key, r.Code, r.Detail, a.dots())
 		}
 	}
 	return nil
@@ -319,12 +328,14 @@ func (t *truth) strictRead(c *call, key string) error {
 			covered = covered || c.reply.Context.Seen.Covers(m.dot) || t.settledOf(key).Covers(m.dot)
 		}
 		if !covered {
-			return fmt.Errorf("STALE: a read of %s begun at %v does not know %s, acked at %v as %v; it knows %v", key, c.began, a.call.req.Value, a.call.ended, a.dots(), c.reply.Context.Seen)
+			return fmt.Errorf("STALE: a read of %s begun at %v does not know %s, acked at %v as %v; it knows %v",
+				key, c.began, a.call.req.Value, a.call.ended, a.dots(), c.reply.Context.Seen)
 		}
 	}
 	for _, r := range t.reads {
 		if r.key == key && r.ended < c.began && !c.reply.Context.Seen.Join(t.settledOf(key)).Dominates(r.context) {
-			return fmt.Errorf("BACKWARDS: a read of %s begun at %v knows %v, one that ended at %v knew %v", key, c.began, c.reply.Context.Seen, r.ended, r.context)
+			return fmt.Errorf("BACKWARDS: a read of %s begun at %v knows %v, one that ended at %v knew %v",
+				key, c.began, c.reply.Context.Seen, r.ended, r.context)
 		}
 	}
 	t.reads = append(t.reads, seenRead{key, c.ended, c.reply.Context.Seen})

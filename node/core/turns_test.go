@@ -2,10 +2,12 @@ package core
 
 import (
 	"fmt"
-	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // holdReads keeps back what replicas answer to reads of others.
@@ -19,7 +21,7 @@ func holdReads(_, _ *wnode, m *step.Message) fate {
 // Reads of large values hold a bounded number of bytes however many are asked for: the others
 // wait, and each gets its answer. Small values are read all at once.
 func TestLargeReadsTakeTurns(t *testing.T) {
-	const value, asked, most = 1 << 20, 200, maxReading >> 20
+	const value, asked, most = 1 << 20, 200, kernel.MaxReading >> 20
 	w := newWorld(t, "abc", 1)
 	a := w.node("a")
 	w.put("b", "strict", "small", "v", wOf(3))
@@ -34,7 +36,7 @@ func TestLargeReadsTakeTurns(t *testing.T) {
 		for range asked {
 			calls = append(calls, w.startGet("a", "strict", key, in(time.Minute)))
 		}
-		if n := a.core.turns.keys(); n > bound || n < min(most/2, asked) {
+		if n := a.core.kernel.Turns.Held(); n > bound || n < min(most/2, asked) {
 			t.Errorf("%s: %d reads at a time", key, n)
 		}
 		w.letGo()
@@ -44,7 +46,7 @@ func TestLargeReadsTakeTurns(t *testing.T) {
 			}
 		}
 		w.run(time.Second)
-		if n := a.core.turns.keys() + a.core.turns.waiting.len(); n != 0 || a.core.Stats().Ops != 0 {
+		if n := a.core.kernel.Turns.Held(); n != 0 || a.core.Stats().Ops != 0 {
 			t.Errorf("%s: %d in the end, %d requests", key, n, a.core.Stats().Ops)
 		}
 	}
@@ -59,7 +61,7 @@ func TestLargeReadsOfOneStep(t *testing.T) {
 	w.put("b", "strict", "k", "", sized(1<<20), wOf(3))
 	a := w.node("a")
 	w.onStep = func(n *wnode, r *step.Ready) {
-		if len(r.Now) > maxReading>>20+16 { // before it is known how large they are, 16 more
+		if len(r.Now) > kernel.MaxReading>>20+16 { // before it is known how large they are, 16 more
 			t.Errorf("%d answers in one step", len(r.Now))
 		}
 	}
@@ -87,11 +89,11 @@ func TestFailedReadsTeachNothing(t *testing.T) {
 	for range 50 {
 		w.expect("reply", w.show(w.get("d", "strict", "k", in(50*time.Millisecond))), "read_quorum_timeout")
 	}
-	w.run(2 * turnFor)
+	w.run(2 * kernel.TurnFor)
 	for range 200 {
 		w.startGet("d", "strict", "k")
 	}
-	if n := w.node("d").core.turns.keys(); n > maxReading>>20+4 {
+	if n := w.node("d").core.kernel.Turns.Held(); n > kernel.MaxReading>>20+4 {
 		t.Errorf("%d reads at a time", n)
 	}
 }
@@ -125,7 +127,7 @@ func TestStuckReadsLetOthersPass(t *testing.T) {
 	}
 	began := w.now
 	r := w.get("a", "strict", "k", rOf(1), in(10*time.Second))
-	if took := w.now - began; r.Code != protocol.OK || took > 4*turnFor { // some of the 30 had to wait as well
+	if took := w.now - began; r.Code != protocol.OK || took > 4*kernel.TurnFor { // some of the 30 had to wait as well
 		t.Errorf("%v after %v", r.Code, took)
 	}
 }
@@ -134,18 +136,26 @@ func TestStuckReadsLetOthersPass(t *testing.T) {
 func TestListingsOfLargeValues(t *testing.T) {
 	const partitions = 32
 	w := newWorld(t, "abcde", partitions)
+	value := make([]byte, kernel.MaxReading/8)
 	for i := range 3 * partitions {
-		w.put("a", "strict", fmt.Sprint("k", i), "", sized(64<<10), wOf(3))
+		w.put("a", "strict", fmt.Sprint("k", i), "", func(r *step.Request) { r.Value = value }, wOf(3))
+	}
+	for range 40 { // the shard learns how large the values are
+		w.get("a", "strict", "k0")
 	}
 	a := w.node("a")
-	a.core.turns.budget, a.core.turns.size = 512<<10, 64<<10
-	most := 0
-	w.onStep = func(*wnode, *step.Ready) {
-		for _, o := range a.core.ops {
-			if o, ok := o.(*listOp); ok {
-				most = max(most, o.open)
+	open, most := 0, 0
+	w.onStep = func(_ *wnode, r *step.Ready) {
+		for _, out := range r.Now {
+			switch {
+			case out.Message == nil:
+			case out.Message.Kind == step.MsgScan:
+				open++
+			case out.Message.Kind == step.MsgScanReply:
+				open--
 			}
 		}
+		most = max(most, open)
 	}
 	rows, l := 0, step.ListRequest{Limit: 16, Values: true}
 	for {
@@ -154,7 +164,8 @@ func TestListingsOfLargeValues(t *testing.T) {
 			t.Fatalf("%+v", r)
 		}
 		rows += len(r.List.Rows)
-		if l.After = r.List.Next; l.After == nil {
+		l.After = r.List.Next
+		if l.After == nil {
 			break
 		}
 	}

@@ -1,11 +1,12 @@
 package core
 
 import (
-	"bytes"
-	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
 	"testing"
 	"time"
+
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
+	"github.com/quoratedb/quorate/quorum"
 )
 
 // watchWorld has one partition, whose source and watcher are node a.
@@ -47,40 +48,39 @@ func (w *watchWorld) expectKey(key string) {
 	w.t.Errorf("%s was not reported", key)
 }
 
-// A closed watch leaves its polls waiting, so the number of watches does not limit them.
-func TestWaitingPollsCountTheirPrefixes(t *testing.T) {
-	w := newWatchWorld(t, bytes.Repeat([]byte("p"), protocol.MaxKey))
-	if got := w.a.core.feeds.waiting; got < protocol.MaxKey {
-		t.Errorf("the poll counts for %d bytes", got)
-	}
-	w.do(w.a, &step.Request{Op: protocol.OpWatch, Bucket: "s", Watch: &step.WatchRequest{ID: 1, Close: true}})
-	w.run(maxPollWait + time.Second)
-	if got := w.a.core.feeds.waiting; got != 0 {
-		t.Errorf("%d bytes are left", got)
-	}
-}
+// shareMemory makes the shard one of so many, among which a node's budgets are divided. It still has the only partition.
+func (w *watchWorld) shareMemory(shards int) { w.a.core.kernel.Config().Shards = shards }
 
 func TestAPollThatMayNotWaitIsRepeated(t *testing.T) {
 	w := newWatchWorld(t, nil)
-	feeds := &w.a.core.feeds
-	feeds.waiting += maxWaitingBytes
+	w.shareMemory(1 << 30) // no poll may wait
+	refused := 0
+	w.onStep = func(_ *wnode, r *step.Ready) {
+		for _, out := range r.Now {
+			if m := out.Message; m != nil && m.Kind == step.MsgPollReply && m.Reason == quorum.ReasonOverloaded {
+				refused++
+			}
+		}
+	}
 	for range 2 {
 		w.askKey(step.Request{Op: protocol.OpPut})
 		w.expectKey("k")
-		if w.run(100 * time.Millisecond); feeds.waiting != maxWaitingBytes {
-			t.Errorf("%d bytes beyond the limit", feeds.waiting-maxWaitingBytes)
+		before := refused
+		w.run(100 * time.Millisecond)
+		if refused == before {
+			t.Error("a poll waits beyond the limit")
 		}
 	}
 }
 
 func TestAWatchThatIsDroppedForMemoryMissesNothing(t *testing.T) {
 	w := newWatchWorld(t, nil)
-	all := &w.a.core.watches
-	all.bytes += maxUnpulled
+	w.shareMemory(100 << 20) // a poll may wait, but no change may stay unpulled
 	w.askKey(step.Request{Op: protocol.OpPut})
-	if w.run(time.Second); len(all.byID) != 0 || all.bytes != maxUnpulled {
-		t.Errorf("%d watches are left, with %d bytes", len(all.byID), all.bytes-maxUnpulled)
+	w.run(time.Second)
+	if left := w.a.core.watches.Len(); left != 0 {
+		t.Errorf("%d watches are left, want none", left)
 	}
-	all.bytes -= maxUnpulled
+	w.shareMemory(1)
 	w.expectKey("k") // the pull begins it again
 }

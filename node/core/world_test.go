@@ -2,6 +2,7 @@ package core
 
 import (
 	"container/heap"
+	"errors"
 	"fmt"
 	"hash"
 	"math/rand/v2"
@@ -44,7 +45,13 @@ type world struct {
 	// propose takes what a node wants committed to the ring.
 	propose func(n *wnode, p step.Proposal)
 	// words takes what a node says of strong partitions.
-	words        func(n *wnode, word strong.Report)
+	words func(n *wnode, word strong.Report)
+	// failsLoad says which loads end with an error; nil: none.
+	failsLoad func(n *wnode, l *step.Load) bool
+	// converges is set if the stores run exchanges and purge rounds. Without them, a test sees only what
+	// requests, read repair and hints achieve.
+	converges bool
+
 	strong       strong.Options
 	deafTo       map[*wnode]bool // these hear nothing of the ring
 	purgeEvery   time.Duration
@@ -90,6 +97,7 @@ type wnode struct {
 	gated    []step.Gated
 	durable  uint64
 	calls    []*call
+	echoes   map[hashring.SID]step.Echo // put into its forwards that have none; see heard
 }
 
 // call is one client request under way.
@@ -129,7 +137,7 @@ func emptyWorld(t testing.TB, names string, seed uint64) *world {
 }
 
 func ringState(names string, partitions, n int) *hashring.State {
-	s := &hashring.State{Version: 10, Replicas: n, Feature: 1, Buckets: map[string]hashring.Bucket{
+	s := &hashring.State{Version: 10, Replicas: n, Feature: hashring.FeatureMin, Buckets: map[string]hashring.Bucket{
 		"sloppy": {ID: 2, Name: "sloppy", Mode: hashring.Eventual, Conflict: hashring.Siblings, N: n, Sloppy: true},
 		"strict": {ID: 3, Name: "strict", Mode: hashring.Eventual, Conflict: hashring.Siblings, N: n},
 		"lww":    {ID: 4, Name: "lww", Mode: hashring.Eventual, Conflict: hashring.LWW, N: n, Sloppy: true},
@@ -186,8 +194,21 @@ func (w *world) start(n *wnode, confirmed bool) {
 	if w.onStart != nil {
 		w.onStart(n, confirmed)
 	}
-	n.core = New(step.Config{Self: n.sid, Shards: 1, Rand: rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())), HLCBound: n.disk.bound, HintBytes: n.hintBytes, HintAge: n.hintAge, Starts: uint64(n.boot), PurgeEvery: w.purgeEvery, ScrubEvery: w.scrubEvery,
-		RepairFloor: w.repairFloor, RepairTarget: w.repairTarget, Strong: w.strong}, n.disk)
+	cfg := step.Config{
+		Self:         n.sid,
+		Shards:       1,
+		Rand:         rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())),
+		HLCBound:     n.disk.bound,
+		HintBytes:    n.hintBytes,
+		HintAge:      n.hintAge,
+		PurgeEvery:   w.purgeEvery,
+		ScrubEvery:   w.scrubEvery,
+		RepairFloor:  w.repairFloor,
+		RepairTarget: w.repairTarget,
+		Strong:       w.strong,
+	}
+	w.setConvergence(n, &cfg)
+	n.core = New(cfg, n.disk)
 	w.note("%s starts, confirmed %v", n.name, confirmed)
 	events := []step.Event{}
 	if w.ring != nil {
@@ -199,6 +220,30 @@ func (w *world) start(n *wnode, confirmed bool) {
 	w.step(n, events...)
 }
 
+func (w *world) setConvergence(n *wnode, cfg *step.Config) {
+	cfg.RepairOff = !w.converges
+	if w.converges {
+		cfg.Starts = uint64(n.boot)
+	}
+}
+
+// beginConverging turns on exchanges and purge rounds. The nodes that run begin them with their next ring.
+func (w *world) beginConverging() {
+	w.converges = true
+	for _, n := range w.nodes {
+		if n.core != nil {
+			w.setConvergence(n, n.core.kernel.Config())
+		}
+	}
+}
+
+// commits returns the commit index of each of the node's strong partitions.
+func (n *wnode) commits() map[uint32]uint64 {
+	commits := map[uint32]uint64{}
+	n.core.StrongCommits(func(p uint32, commit uint64) { commits[p] = commit })
+	return commits
+}
+
 // crash takes the node away with all that is not on its disk. With survived set
 // the write that was under way got there after all, unacknowledged.
 func (w *world) crash(n *wnode, survived bool) {
@@ -206,7 +251,11 @@ func (w *world) crash(n *wnode, survived bool) {
 	if survived {
 		w.apply(n)
 	}
-	n.core, n.syncing, n.inFlight, n.pending, n.gated = nil, false, nil, nil, nil
+	n.core = nil
+	n.syncing = false
+	n.inFlight = nil
+	n.pending = nil
+	n.gated = nil
 	for _, c := range n.calls {
 		c.lost = c.reply == nil
 	}
@@ -257,8 +306,8 @@ func (w *world) step(n *wnode, events ...step.Event) {
 	}
 	n.gated = append(n.gated, r.AfterSync...)
 	for _, g := range r.AfterSync {
-		if g.Seq <= n.durable || g.Seq > n.core.lastSeq {
-			w.t.Fatalf("%s: gated by batch %d, durable is %d, newest %d", n.name, g.Seq, n.durable, n.core.lastSeq)
+		if g.Seq <= n.durable || g.Seq > n.core.kernel.LastSeq() {
+			w.t.Fatalf("%s: gated by batch %d, durable is %d, newest %d", n.name, g.Seq, n.durable, n.core.kernel.LastSeq())
 		}
 	}
 	for i := range r.Now {
@@ -269,6 +318,9 @@ func (w *world) step(n *wnode, events ...step.Event) {
 		w.at(w.now+w.delay(), func() {
 			if n.core != nil && n.boot == boot {
 				loaded := n.disk.load(l)
+				if w.failsLoad != nil && w.failsLoad(n, &l) {
+					loaded = step.Loaded{Token: l.Token, Err: errors.New("the disk does not answer")}
+				}
 				w.step(n, step.Event{Loaded: &loaded})
 			}
 		})
@@ -295,7 +347,9 @@ func (w *world) sync(n *wnode) {
 	if n.core == nil || n.syncing || n.holdSync || len(n.pending) == 0 {
 		return
 	}
-	n.syncing, n.inFlight, n.pending = true, n.pending, nil
+	n.syncing = true
+	n.inFlight = n.pending
+	n.pending = nil
 	boot := n.boot
 	w.at(w.now+w.delay()+n.syncFor, func() {
 		if n.core == nil || n.boot != boot {
@@ -338,6 +392,9 @@ func (w *world) emit(n *wnode, o step.Out) {
 	}
 	m := *o.Message
 	m.From = n.sid
+	if m.Kind == step.MsgForward && m.Echo == (step.Echo{}) {
+		m.Echo = n.echoes[m.To]
+	}
 	to := w.bySID(m.To)
 	if to == n {
 		boot := n.boot
@@ -391,7 +448,8 @@ func (w *world) answered(n *wnode, c *call, r *step.Reply) {
 		w.t.Fatalf("%s answered twice: %+v, then %+v", n.name, c.reply, r)
 	}
 	isWrite := c.req.IsWrite()
-	if isWrite != (r.Outcome != protocol.OutcomeNone) || isWrite && r.Code == protocol.OK && r.Outcome != protocol.Applied || r.Outcome == protocol.Applied && r.Code != protocol.OK {
+	if isWrite != (r.Outcome != protocol.OutcomeNone) ||
+		isWrite && r.Code == protocol.OK && r.Outcome != protocol.Applied || r.Outcome == protocol.Applied && r.Code != protocol.OK {
 		w.t.Fatalf("op %d: %v with outcome %q", c.req.Op, r.Code, r.Outcome)
 	}
 	c.reply, c.ended = r, w.now

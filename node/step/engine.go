@@ -122,7 +122,8 @@ type Counters struct {
 
 // Equal reports whether both hold the same.
 func (c *Counters) Equal(o *Counters) bool {
-	return c.Keys == o.Keys && c.Tombstones == o.Tombstones && c.Bytes == o.Bytes && c.Expiring == o.Expiring && slices.Equal(c.Hints, o.Hints)
+	return c.Keys == o.Keys && c.Tombstones == o.Tombstones && c.Bytes == o.Bytes && c.Expiring == o.Expiring &&
+		slices.Equal(c.Hints, o.Hints)
 }
 
 // LoadKind selects what a Load reads.

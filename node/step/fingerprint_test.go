@@ -17,7 +17,10 @@ func TestAFingerprintCoversTheContent(t *testing.T) {
 	modes := map[string]func(content) *Row{
 		"strong": func(c content) *Row {
 			v := strong.Version{Incarnation: 1, Epoch: 2, Index: 3}
-			return &Row{Key: []byte("k"), Strong: &strong.Value{Version: v, Sum: c.checksum, ContentType: c.contentType, ExpiryMS: c.expiryMS}}
+			return &Row{
+				Key:    []byte("k"),
+				Strong: &strong.Value{Version: v, Sum: c.checksum, ContentType: c.contentType, ExpiryMS: c.expiryMS},
+			}
 		},
 		"eventual": func(c content) *Row {
 			dot := version.Dot{Actor: 1, Counter: 1}

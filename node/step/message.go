@@ -43,7 +43,8 @@ const (
 )
 
 var kindNames = [KindCount]string{"", "write", "hint", "write_ack", "read", "read_reply", "forward", "forwarded",
-	"scan", "scan_reply", "hint_notice", "hint_pull", "hint_page", "hint_done", "exchange", "round_ask", "round_word", "mark", "mark_met", "strong", "beats",
+	"scan", "scan_reply", "hint_notice", "hint_pull", "hint_page", "hint_done", "exchange", "round_ask", "round_word",
+	"mark", "mark_met", "strong", "beats",
 	"slice", "slice_reply", "poll", "poll_reply"}
 
 func (k Kind) String() string {
@@ -56,7 +57,8 @@ func (k Kind) String() string {
 // IsReply reports whether messages of this kind are routed by ID, to the shard that asked. All others are
 // routed by partition.
 func (k Kind) IsReply() bool {
-	return k == MsgWriteAck || k == MsgReadReply || k == MsgForwarded || k == MsgScanReply || k == MsgHintPage || k == MsgSliceReply || k == MsgPollReply
+	return k == MsgWriteAck || k == MsgReadReply || k == MsgForwarded || k == MsgScanReply || k == MsgHintPage ||
+		k == MsgSliceReply || k == MsgPollReply
 }
 
 // Message is a message between shards of different nodes. One flat struct serves all kinds, so the body

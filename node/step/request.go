@@ -101,7 +101,9 @@ func (r *Request) IsWrite() bool {
 // Atomic turns r into an atomic batch of steps, which must not be empty. Each step is an OpPut, OpDelete,
 // OpGet or OpCheck with a key and perhaps a condition. The bucket, id and timeout are r's.
 func (r *Request) Atomic(steps []Request) {
-	r.Op, r.Key, r.Steps = protocol.OpAtomic, steps[0].Key, steps
+	r.Op = protocol.OpAtomic
+	r.Key = steps[0].Key
+	r.Steps = steps
 }
 
 // stepsWrite reports whether any step of a batch is a write.

@@ -166,10 +166,30 @@ func (s *RepairStats) Add(o *RepairStats) {
 		s.Granted[i] += n
 	}
 	for to, n := range map[*uint64]uint64{ // order-free: sums
-		&s.Led: o.Led, &s.Served: o.Served, &s.Equal: o.Equal, &s.Complete: o.Complete, &s.Differed: o.Differed, &s.Sent: o.Sent, &s.Received: o.Received,
-		&s.Merged: o.Merged, &s.ReadBytes: o.ReadBytes, &s.OutBytes: o.OutBytes, &s.InBytes: o.InBytes, &s.TreeChecks: o.TreeChecks, &s.Drift: o.Drift,
-		&s.Mismatched: o.Mismatched, &s.ReadErrors: o.ReadErrors, &s.Scrubs: o.Scrubs, &s.Scrubbed: o.Scrubbed, &s.Damaged: o.Damaged, &s.Repaired: o.Repaired,
-		&s.RepairsPostponed: o.RepairsPostponed, &s.RepairedShort: o.RepairedShort, &s.Unrepairable: o.Unrepairable, &s.Recounted: o.Recounted, &s.DebtKeys: o.DebtKeys,
+		&s.Led:              o.Led,
+		&s.Served:           o.Served,
+		&s.Equal:            o.Equal,
+		&s.Complete:         o.Complete,
+		&s.Differed:         o.Differed,
+		&s.Sent:             o.Sent,
+		&s.Received:         o.Received,
+		&s.Merged:           o.Merged,
+		&s.ReadBytes:        o.ReadBytes,
+		&s.OutBytes:         o.OutBytes,
+		&s.InBytes:          o.InBytes,
+		&s.TreeChecks:       o.TreeChecks,
+		&s.Drift:            o.Drift,
+		&s.Mismatched:       o.Mismatched,
+		&s.ReadErrors:       o.ReadErrors,
+		&s.Scrubs:           o.Scrubs,
+		&s.Scrubbed:         o.Scrubbed,
+		&s.Damaged:          o.Damaged,
+		&s.Repaired:         o.Repaired,
+		&s.RepairsPostponed: o.RepairsPostponed,
+		&s.RepairedShort:    o.RepairedShort,
+		&s.Unrepairable:     o.Unrepairable,
+		&s.Recounted:        o.Recounted,
+		&s.DebtKeys:         o.DebtKeys,
 	} {
 		*to += n
 	}

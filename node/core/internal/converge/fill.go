@@ -1,0 +1,379 @@
+package converge
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/step"
+)
+
+// A building store is filled by its source (E13): the first live full owner in the shortest owner list
+// that includes the building store. The source
+//
+//  1. completes an exchange with every other live full owner, and at least with a read quorum, so that it
+//     holds every write acked before this stage;
+//  2. completes an exchange with the new store, which skips the purge guard (E6b);
+//  3. proposes that the new store is full.
+//
+// All three steps run in one epoch and session; a change of stage restarts them. Exchanges refuse peers at
+// another epoch, so an owner that took part no longer accepts writes of the previous stage. The new store
+// receives concurrent writes like any owner, or misses them like an owner that is down. Ring.Quorum
+// assumes no more than that.
+//
+// A place that moves between two live stores is filled the same way, twice (2.2), by the store that gives
+// it up. That store skips step 1, because it hands over only its own copy. An absent store whose place was
+// reassigned is compared once with the source, which then has all its data (V13).
+const (
+	MaxFills            = 16                     // concurrent fills per shard; equals the exchanges it may lead
+	fillEvery           = 100 * time.Millisecond // polling interval while there is something to fill
+	fillRetry           = time.Second            // delay before repeating a proposal that was not applied
+	fillProposalTimeout = 15 * time.Second       // timeout for a proposal's result or the resulting ring
+	FillAgreeTimeout    = 30 * time.Second       // after this, agreement with a read quorum suffices
+	fillTurn            = 5 * time.Minute        // after this, a fill yields to a waiting partition
+	exchangeRetry       = 30 * time.Second       // delay before requesting an unfinished exchange again
+	exchangeRetryMax    = 16 * exchangeRetry
+)
+
+// filler runs the fills whose source is this store.
+type filler struct {
+	*kernel.Kernel
+	repair *repairer
+
+	todo    []uint32 // partitions where this store is full and another needs a fill
+	at      int      // next index in todo
+	running map[uint32]*fill
+	ticking bool
+}
+
+// fill is the source's state for filling one store in one partition.
+type fill struct {
+	place     hashring.Place
+	kind      hashring.PlaceKind // the change to propose; empty: that the store is full
+	began     time.Duration
+	peers     []fillPeer // the other full owners
+	agreed    bool
+	pass      wantedExchange // exchange with the new store, once the peers agree
+	token     uint64         // identifies the pending proposal; 0: none
+	notBefore time.Duration  // with a token, its timeout; otherwise the earliest retry
+}
+
+// String says what the fill is waiting for.
+func (r *fill) String() string {
+	waitsFor := "the other owners"
+	switch {
+	case r.token != 0:
+		waitsFor = "the ring"
+	case len(r.pass.tickets) > 0:
+		waitsFor = "the new store"
+	}
+	return fmt.Sprintf("the fill of %s in partition %d waits for %s", r.place.SID.Short(), r.place.Partition, waitsFor)
+}
+
+type fillPeer struct {
+	sid hashring.SID
+	wantedExchange
+	after wantedExchange // second exchange, used when the number of owners changes
+}
+
+// wantedExchange tracks a request for one complete exchange. Once met, it stays met.
+type wantedExchange struct {
+	tickets []ticket
+	met     bool
+	retryAt time.Duration // when to request it again
+	backoff time.Duration
+}
+
+// onRing finds the partitions that need a fill under the new ring.
+func (c *filler) onRing() {
+	c.todo = c.todo[:0]
+	for p := range c.Ring().Partitions {
+		partition := &c.Ring().Partitions[p]
+		if p%c.Config().Shards != c.Config().Shard ||
+			len(partition.Building)+len(partition.Absent) == 0 && partition.Moving == nil && !partition.Leaving &&
+				!partition.Resize.Compares() {
+			continue
+		}
+		if role, ok := c.Ring().Role(uint32(p), c.Self()); ok && role == hashring.Full {
+			c.todo = append(c.todo, uint32(p))
+		}
+	}
+	if len(c.todo) == 0 {
+		c.running = nil
+		return
+	}
+	if !c.ticking {
+		c.ticking = true
+		c.SetTimer(c.Mono(), 0, kernel.TimerFill)
+	}
+}
+
+// tick advances the running fills and starts new ones, up to MaxFills.
+func (c *filler) tick() {
+	c.ticking = len(c.todo) > 0
+	if !c.ticking {
+		return
+	}
+	c.SetTimer(c.Mono()+fillEvery, 0, kernel.TimerFill)
+	for _, p := range kernel.SortedKeys(c.running) {
+		r := c.running[p]
+		late := c.Mono() >= r.began+fillTurn && len(c.todo) > len(c.running)
+		if late && r.token == 0 || !c.Confirmed() || !c.mayFill(r.place) {
+			delete(c.running, p)
+			continue
+		}
+		c.advance(r)
+	}
+	if !c.Confirmed() {
+		return
+	}
+	for range c.todo {
+		if len(c.running) >= MaxFills {
+			return
+		}
+		p := c.todo[c.at%len(c.todo)]
+		c.at = (c.at + 1) % len(c.todo)
+		if c.running[p] == nil {
+			c.startNext(p)
+		}
+	}
+}
+
+// startNext starts the first fill in p that this store can run now.
+func (c *filler) startNext(p uint32) {
+	partition := &c.Ring().Partitions[p]
+	place := hashring.Place{Partition: p, Epoch: partition.PlanEpoch(), Session: partition.Session}
+	for _, sid := range partition.Building {
+		place.SID = sid
+		if c.start(place, "") {
+			return
+		}
+	}
+	if m := partition.Moving; m != nil {
+		kind := hashring.PlaceJoint
+		if m.Joint {
+			kind = hashring.PlaceGone
+		}
+		place.SID = m.To
+		if c.start(place, kind) {
+			return
+		}
+	}
+	if partition.Leaving {
+		place.SID = partition.Replicas[len(partition.Replicas)-1]
+		if c.start(place, hashring.PlaceShorter) {
+			return
+		}
+	}
+	place.SID = partition.ResizeStore()
+	if partition.Resize.Compares() && c.start(place, hashring.PlaceResized) {
+		return
+	}
+	for _, sid := range partition.Absent {
+		place.SID = sid
+		if !plant.Is(plant.AbsentForgotten) && c.start(place, hashring.PlaceReturned) {
+			return
+		}
+	}
+}
+
+func (c *filler) start(place hashring.Place, kind hashring.PlaceKind) bool {
+	if !c.mayFill(place) {
+		return false
+	}
+	if c.running == nil {
+		c.running = map[uint32]*fill{}
+	}
+	r := &fill{place: place, kind: kind, began: c.Mono()}
+	r.agreed = kind != "" && !r.changesOwnerCount()
+	c.running[place.Partition] = r
+	c.advance(r)
+	return true
+}
+
+// mayFill reports whether place matches the current ring and this store is its source.
+func (c *filler) mayFill(place hashring.Place) bool {
+	partition := &c.Ring().Partitions[place.Partition]
+	return partition.PlanEpoch() == place.Epoch && partition.Session == place.Session &&
+		(c.Peers.Alive(place.SID) || c.leaverRetired(place)) && c.repair.sourceOf(place.Partition, place.SID) == c.Self()
+}
+
+// leaverRetired reports whether the store giving up the place is retired, so that nothing waits for it.
+func (c *filler) leaverRetired(place hashring.Place) bool {
+	st, ok := c.Ring().Store(place.SID)
+	return ok && st.State == hashring.StoreRetired && c.Ring().Partitions[place.Partition].Leaving
+}
+
+// advance advances a fill.
+func (c *filler) advance(r *fill) {
+	p := r.place.Partition
+	if r.token != 0 {
+		if c.Mono() < r.notBefore {
+			return
+		}
+		r.token = 0
+	}
+	if !r.agreed {
+		r.agreed = c.agreed(r)
+		if !r.agreed {
+			return
+		}
+	}
+	if r.changesOwnerCount() && !c.spread(r) {
+		return
+	}
+	if r.changesOwnerCount() && c.leavesOneCopy(p) && !c.repair.verified(c.Partition(p)) { // exchanges compare hashes and cannot see damage
+		return
+	}
+	if !c.leaverRetired(r.place) && !c.exchanged(&r.pass, p, r.place.SID) && !r.unproven() || c.Mono() < r.notBefore {
+		return
+	}
+	r.token, r.notBefore = c.Ops.NewID(), c.Mono()+fillProposalTimeout
+	c.Propose(r.proposal(c.Self()))
+}
+
+// leavesOneCopy reports whether keys of p have a single owner after the current stage.
+func (c *filler) leavesOneCopy(p uint32) bool {
+	partition := &c.Ring().Partitions[p]
+	return partition.Leaving && len(partition.Replicas) == 2 || partition.Resize == hashring.Resize{N: 2, Stage: hashring.ResizeLeave}
+}
+
+// changesOwnerCount reports whether the step changes the number of owners. If so, every owner must receive what any
+// of them holds (V12, V15).
+func (r *fill) changesOwnerCount() bool {
+	return r.kind == hashring.PlaceShorter || r.kind == hashring.PlaceResized
+}
+
+func (r *fill) unproven() bool {
+	return plant.Is(plant.FilledUnproven) && r.kind == "" || plant.Is(plant.MoveUnproven) && r.kind == hashring.PlaceGone
+}
+
+// proposal returns the ring change that completes the fill.
+func (r *fill) proposal(self hashring.SID) step.Proposal {
+	place := r.place
+	change := &hashring.PlaceChange{
+		Partition: place.Partition,
+		Epoch:     place.Epoch,
+		Kind:      r.kind,
+		From:      self,
+		To:        place.SID,
+		Session:   place.Session,
+	}
+	switch r.kind {
+	case "":
+		return step.Proposal{Token: r.token, Filled: &place}
+	case hashring.PlaceReturned:
+		change.From = place.SID
+		change.To = hashring.SID{}
+		change.Session = 0
+	case hashring.PlaceShorter, hashring.PlaceResized:
+		change.From, change.To = place.SID, hashring.SID{}
+	}
+	return step.Proposal{Token: r.token, Place: change}
+}
+
+// agreed reports whether this store holds every write that the full owners have acked.
+func (c *filler) agreed(r *fill) bool {
+	p := r.place.Partition
+	all := true
+	everybody := true
+	had := []hashring.SID{c.Self()}
+	for _, s := range c.Ring().Full(p, len(c.Ring().Partitions[p].Replicas)) {
+		if s == c.Self() || !c.shares(p, s) {
+			continue
+		}
+		i := slices.IndexFunc(r.peers, func(f fillPeer) bool { return f.sid == s })
+		if i < 0 && c.Peers.Alive(s) {
+			r.peers = append(r.peers, fillPeer{sid: s})
+			i = len(r.peers) - 1
+		}
+		if i >= 0 && c.exchanged(&r.peers[i].wantedExchange, p, s) {
+			had = append(had, s)
+			continue
+		}
+		everybody = false
+		all = all && !c.Peers.Alive(s)
+	}
+	if plant.Is(plant.FillWithoutAccord) || plant.Is(plant.LeavingUnproven) && r.changesOwnerCount() {
+		return true
+	}
+	if r.changesOwnerCount() {
+		return everybody // V12: every owner must take part
+	}
+	return (all || c.Mono() >= r.began+FillAgreeTimeout) && c.readQuorums(r, had)
+}
+
+// spread reports whether every peer has completed a second exchange, after this store collected all their
+// data. The remaining owners then hold every write that a leaving store acked.
+func (c *filler) spread(r *fill) bool {
+	if plant.Is(plant.LeavingUnproven) {
+		return true
+	}
+	all := true
+	for i := range r.peers {
+		f := &r.peers[i]
+		all = c.exchanged(&f.after, r.place.Partition, f.sid) && all
+	}
+	return all
+}
+
+// shares reports whether this store and s have a tree of p in common.
+func (c *filler) shares(p uint32, s hashring.SID) bool { return len(c.repair.sharedWith(p, s)) > 0 }
+
+// readQuorums reports whether the given stores form a read quorum of full owners for every n at which the
+// building store is an owner.
+func (c *filler) readQuorums(r *fill, some []hashring.SID) bool {
+	p := r.place.Partition
+	for _, n := range c.repair.sharedWith(p, r.place.SID) {
+		count := 0
+		for _, s := range c.Ring().Full(p, n) {
+			if kernel.Contains(some, s) {
+				count++
+			}
+		}
+		if read, _ := c.Ring().Quorum(p, n); count < read {
+			return false
+		}
+	}
+	return true
+}
+
+// exchanged reports whether the exchange is complete. It requests it on the first call, and again with backoff.
+func (c *filler) exchanged(w *wantedExchange, p uint32, peer hashring.SID) bool {
+	if w.met {
+		return true
+	}
+	if c.repair.lapsed(w.tickets) {
+		w.retryAt, w.backoff = c.Mono(), 0
+	}
+	if c.Mono() >= w.retryAt {
+		w.backoff = min(max(2*w.backoff, exchangeRetry), exchangeRetryMax)
+		w.retryAt = c.Mono() + w.backoff
+		w.tickets = c.repair.wantExchange(p, peer)
+		if slices.ContainsFunc(w.tickets, func(t ticket) bool { return t.id == never }) {
+			w.retryAt, w.backoff = c.Mono()+fillRetry, 0 // the pair is not scheduled yet
+		}
+	}
+	w.met = c.repair.exchangesMet(w.tickets)
+	return w.met
+}
+
+// onDecided handles a proposal's result and reports whether it belonged to a fill. An applied proposal
+// arrives as a new ring. Any other is repeated, because its exchanges remain valid.
+func (c *filler) onDecided(d *step.Decided) bool {
+	for _, r := range c.running { // order-free: tokens are unique
+		if r.token != d.Token {
+			continue
+		}
+		if !d.Applied {
+			r.token, r.notBefore = 0, c.Mono()+fillRetry
+		} else {
+			c.Stats().Filled++
+		}
+		return true
+	}
+	return false
+}

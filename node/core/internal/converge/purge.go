@@ -1,0 +1,227 @@
+package converge
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+)
+
+// Purge rounds remove tombstones without letting deleted values return (E5, E8, PROTOCOLS 2.1):
+//
+//	purge.go          the lead schedules rounds
+//	purge_round.go    the lead drives one antientropy.Round
+//	purge_answer.go   all stores report; owners also survey and confirm
+//	purge_walk.go     full owners drop keys after the commit
+//	purge_status.go   status and statistics
+//
+// Nothing else drops a tombstone, and in particular no timer (E5).
+const (
+	MaxRounds       = 16              // concurrent rounds per shard; matches its exchange limit, a few KiB each
+	waves           = 8               // per PurgeEvery; rounds that start together can share one ring command
+	maxIdleBackoff  = 4               // maximum doublings of the delay after rounds that purged nothing
+	maxAbortBackoff = 4               // the same after failed rounds
+	purgeRows       = 256             // rows per slice
+	passTimeout     = 2 * time.Minute // delay before requesting an unfinished exchange again
+)
+
+// purger leads purge rounds and takes part in those of other stores.
+type purger struct {
+	*kernel.Kernel
+	repair *repairer
+
+	partitions map[uint32]*purgePartition
+	rounds     map[uint32]*roundRun // the rounds that this shard leads, by partition
+	lastRound  uint32               // counter for round ids
+	wave       time.Duration        // earliest start of the next wave
+	walks      int                  // walks in progress
+	surveys    int
+}
+
+// purgePartition is the purge state of one partition.
+type purgePartition struct {
+	*kernel.Partition
+	due     time.Duration // earliest start of the next round
+	idle    int           // consecutive rounds and expiry checks that found nothing
+	aborts  int           // consecutive failed rounds
+	expired bool          // an expiry check found an expired value
+	block   antientropy.Block
+	last    time.Duration // time of the last commit led here; 0: none
+
+	survey *survey
+	walk   *purgeWalk
+	walked uint64        // the last generation whose walk is complete
+	retry  time.Duration // earliest retry of a failed walk
+}
+
+func (c *purger) partition(id uint32) *purgePartition {
+	if c.partitions[id] == nil {
+		c.partitions[id] = &purgePartition{Partition: c.Partition(id)}
+	}
+	return c.partitions[id]
+}
+
+// enabled reports whether this store may take part in purge rounds.
+func (c *purger) enabled() bool {
+	return c.Ring() != nil && c.Config().Starts > 0
+}
+
+// tick advances the running rounds, and starts the walks and rounds that are due.
+func (c *purger) tick() {
+	if !c.enabled() {
+		return
+	}
+	for _, id := range kernel.SortedKeys(c.rounds) {
+		c.roundTick(c.rounds[id])
+	}
+	c.beginWalks(nil)
+	if c.Mono() < c.wave {
+		return
+	}
+	c.wave = c.Mono() + c.Config().PurgeEvery/waves
+	if c.Confirmed() {
+		c.beginWave()
+	}
+}
+
+// leads reports whether this store leads p's rounds, which the first full owner does.
+func (c *purger) leads(p uint32) bool {
+	full := c.Ring().Full(p, len(c.Ring().Partitions[p].Replicas))
+	return len(full) > 0 && full[0] == c.Self()
+}
+
+// beginWave starts rounds where there is something to purge, most overdue first.
+func (c *purger) beginWave() {
+	var due []*purgePartition
+	for _, loaded := range c.Partitions() {
+		id := loaded.ID()
+		p := c.partition(id)
+		switch {
+		case c.rounds[id] != nil || p.walk != nil || !c.leads(id) || c.needsWalk(p):
+		case p.Counters().Tombstones == 0 && p.Counters().Expiring == 0:
+			p.block, p.expired = antientropy.Block{}, false
+		case p.due > c.Mono():
+		case p.Counters().Tombstones > 0 || p.expired:
+			due = append(due, p)
+		default:
+			c.checkExpired(p)
+		}
+	}
+	slices.SortStableFunc(due, func(a, b *purgePartition) int { return cmp.Compare(a.due, b.due) })
+	stores := c.inService()
+	for _, p := range due {
+		if why, store := c.blocker(p.ID(), stores); why != antientropy.NotBlocked {
+			p.blocked(c.Mono(), antientropy.Block{Why: why, Store: store})
+		} else if len(c.rounds) < MaxRounds {
+			c.beginRound(p, stores)
+		}
+	}
+}
+
+// blocker returns what prevents a round from starting: an owner that is not in service, or any suspect or
+// unreachable store.
+func (c *purger) blocker(p uint32, stores []antientropy.Member) (antientropy.Why, hashring.SID) {
+	if sid, how := c.Ring().Unsettled(p); how != "" {
+		return antientropy.StoreUnfit, sid
+	}
+	for _, m := range stores {
+		if st, _ := c.Ring().Store(m.Store); st.State == hashring.StoreSuspect {
+			return antientropy.StoreUnfit, m.Store // it may have lost hints and must be replaced first
+		}
+		if !c.Peers.Reachable(m.Store) {
+			return antientropy.StoreDown, m.Store
+		}
+	}
+	return antientropy.NotBlocked, hashring.SID{}
+}
+
+// blocked records why rounds are blocked, and since when.
+func (p *purgePartition) blocked(now time.Duration, b antientropy.Block) {
+	if b.Why == p.block.Why && b.Store == p.block.Store {
+		b.Since = p.block.Since
+	} else if b.Since == 0 {
+		b.Since = now
+	}
+	p.block = b
+}
+
+// inService returns all stores that are not retired. Any of them may hold hints or mint dots.
+func (c *purger) inService() (out []antientropy.Member) {
+	for i := range c.Ring().Stores {
+		if s := &c.Ring().Stores[i]; s.State != hashring.StoreRetired {
+			out = append(out, antientropy.Member{Store: s.SID, Boot: s.Boot})
+		}
+	}
+	return out
+}
+
+func (c *purger) members(sids []hashring.SID) (out []antientropy.Member) {
+	for _, sid := range sids {
+		st, _ := c.Ring().Store(sid)
+		out = append(out, antientropy.Member{Store: sid, Boot: st.Boot})
+	}
+	return out
+}
+
+// scheduleNext schedules the partition's next round. It backs off while rounds purge nothing, for example
+// because a tombstone is unreadable.
+func (c *purger) scheduleNext(p *purgePartition, something bool) {
+	p.idle = min(p.idle+1, maxIdleBackoff)
+	if something {
+		p.idle = 0
+	}
+	p.due = c.Mono() + c.Config().PurgeEvery<<p.idle
+}
+
+// checkExpired checks whether a partition without tombstones has expired values.
+func (c *purger) checkExpired(p *purgePartition) {
+	if c.surveys >= maxSurveys {
+		return
+	}
+	c.beginSurvey(p, &survey{
+		c: c,
+		end: func(s *survey) {
+			p.expired = s.rows > 0
+			if !p.expired {
+				c.scheduleNext(p, false)
+			}
+		},
+		most: 1,
+	})
+}
+
+// onRing ends the rounds that the new ring commits or invalidates, and starts the resulting walks.
+func (c *purger) onRing(old *hashring.Ring) {
+	if !c.enabled() || !c.Ring().HasRing() {
+		return
+	}
+	stores := c.inService()
+	for _, id := range kernel.SortedKeys(c.rounds) {
+		c.roundRing(c.rounds[id], stores)
+	}
+	c.rewalk(old)
+	c.beginWalks(old)
+}
+
+// onView tells the running rounds which stores are unreachable.
+func (c *purger) onView() {
+	for _, id := range kernel.SortedKeys(c.rounds) {
+		r := c.rounds[id]
+		for _, m := range r.stores {
+			if !r.over && !c.Peers.Reachable(m.Store) {
+				c.roundDo(r, r.Down(c.Mono(), m.Store))
+			}
+		}
+	}
+}
+
+// onDown tells the running rounds that the connection to a store was lost.
+func (c *purger) onDown(store hashring.SID) {
+	for _, id := range kernel.SortedKeys(c.rounds) {
+		r := c.rounds[id]
+		c.roundDo(r, r.Down(c.Mono(), store))
+	}
+}

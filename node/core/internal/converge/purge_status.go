@@ -1,0 +1,50 @@
+package converge
+
+import (
+	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/step"
+)
+
+func (c *purger) status() step.PurgeStatus {
+	s := step.PurgeStatus{Walks: c.walks}
+	for _, loaded := range c.Partitions() {
+		id := loaded.ID()
+		p := c.partition(id)
+		s.Tombstones += p.Counters().Tombstones
+		s.Expiring += p.Counters().Expiring
+		run := c.rounds[id]
+		if !c.enabled() || !c.leads(id) || run == nil && p.Counters().Tombstones == 0 && p.Counters().Expiring == 0 {
+			continue
+		}
+		row := step.PurgeRow{
+			Partition:  id,
+			Generation: c.Ring().Purge(id).Generation,
+			Tombstones: p.Counters().Tombstones,
+			Expiring:   p.Counters().Expiring,
+			Block:      p.block,
+			Never:      p.last == 0,
+		}
+		if run != nil {
+			row.Phase, row.Block = run.Phase().String(), run.Blocked()
+		}
+		if row.Block.Why != antientropy.NotBlocked {
+			row.For = c.Mono() - row.Block.Since
+		}
+		if !row.Never {
+			row.Last = c.Mono() - p.last
+		}
+		s.Rows = append(s.Rows, row)
+	}
+	return s
+}
+
+func (c *purger) currentStats() step.PurgeStats {
+	s := c.Stats().Purge
+	s.Running = len(c.rounds)
+	for _, p := range c.partitions { // order-free: counts
+		if why := p.block.Why; why != antientropy.NotBlocked && c.rounds[p.ID()] == nil {
+			s.Blocked[why]++
+		}
+	}
+	return s
+}

@@ -1,0 +1,223 @@
+package converge
+
+import (
+	"math"
+	"slices"
+
+	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+)
+
+// repairer keeps this shard's replicas in sync. It builds hash trees (repair_trees.go), leads and serves
+// exchanges (exchange*.go), scrubs (repair_scrub.go) and repairs damaged records (repair_record.go).
+
+type repairer struct {
+	*kernel.Kernel
+	onEnded func(partition uint32) // called when an exchange led here has ended
+
+	on    bool
+	own   []*kernel.Partition // this shard's partitions in which this store has a tree, in order
+	sched *antientropy.Schedule
+
+	leads      []*lead    // at most antientropy.MaxLeading
+	serve      []*serving // at most one for a partition, antientropy.MaxServing
+	scan       *scan      // the running scan of leaf rows
+	scrub      scrub
+	scrubbedIn map[uint32]uint64 // by partition, the epoch in which its last complete scrub began
+	repairing  int               // record repairs in progress
+	due        bool              // the schedule may have an exchange to start
+}
+
+// onRing updates trees and pairs for the new ring, and stops exchanges of older epochs.
+func (c *repairer) onRing(old *hashring.Ring) {
+	if !c.on {
+		old = nil
+	}
+	c.on = !c.Config().RepairOff && c.Ring().HasRing()
+	if !c.on {
+		return
+	}
+	changed := c.ownTrees(old)
+	for _, l := range slices.Clone(c.leads) {
+		c.leadChanged(l)
+	}
+	if changed || !c.Ring().KeptStores(old) {
+		c.updatePairs()
+	}
+}
+
+// updatePairs tells the schedule which stores to compare with. Full owners compare with each other. A
+// store that is absent or being filled compares with its source, which leads.
+func (c *repairer) updatePairs() {
+	if !c.on || !c.Confirmed() {
+		return // an unconfirmed store may have been rolled back (D6)
+	}
+	var pairs []antientropy.Pair
+	for _, p := range c.own {
+		for i := range p.Trees() {
+			n := p.Trees()[i].N
+			if role, owns := c.OwnRole(p.ID(), n); !owns || role != hashring.Full {
+				continue
+			}
+			for _, peer := range c.Ring().Owners(p.ID(), n) {
+				role, _ := c.Ring().Role(p.ID(), peer)
+				if peer != c.Self() && (role == hashring.Full || c.sourceOf(p.ID(), peer) == c.Self()) {
+					pairs = append(pairs, antientropy.Pair{Partition: p.ID(), N: n, Peer: peer})
+				}
+			}
+			for _, peer := range c.Ring().Partitions[p.ID()].Absent {
+				if c.sourceOf(p.ID(), peer) == c.Self() {
+					pairs = append(pairs, antientropy.Pair{Partition: p.ID(), N: n, Peer: peer})
+				}
+			}
+		}
+	}
+	c.sched.Set(c.Mono(), pairs)
+	c.updateReachable()
+}
+
+// updateReachable tells the schedule which stores are alive and which partitions are short of owners.
+func (c *repairer) updateReachable() {
+	for i := range c.Ring().Stores {
+		if s := &c.Ring().Stores[i]; s.SID != c.Self() && s.State != hashring.StoreRetired {
+			c.sched.Reachable(c.Mono(), s.SID, c.Peers.Alive(s.SID))
+		}
+	}
+	for _, p := range c.own {
+		missing := 0
+		for _, s := range c.Ring().Partitions[p.ID()].Replicas {
+			if role, _ := c.Ring().Role(p.ID(), s); role != hashring.Full || !c.Peers.Alive(s) {
+				missing++
+			}
+		}
+		c.sched.Endangered(p.ID(), missing)
+	}
+	c.due = true
+}
+
+// onDown stops the exchanges with a store whose connection was lost.
+func (c *repairer) onDown(store hashring.SID) {
+	if !c.on {
+		return
+	}
+	c.sched.Reachable(c.Mono(), store, false) // the next tick restores gossip's view
+	for _, l := range slices.Clone(c.leads) {
+		if l.pair.Peer == store {
+			c.driveLead(l, l.x.Stop(antientropy.ReasonStopped))
+		}
+	}
+}
+
+// tick runs once a second.
+func (c *repairer) tick() {
+	if !c.on {
+		return
+	}
+	c.updateReachable()
+	c.scanNext()
+	c.scrubNext()
+	c.repairNext()
+}
+
+// hurry has the trees of p that this store shares with peer compared soon.
+func (c *repairer) hurry(p uint32, peer hashring.SID) {
+	for _, n := range c.sharedWith(p, peer) {
+		c.sched.Hurry(antientropy.Pair{Partition: p, N: n, Peer: peer})
+	}
+	c.due = c.due || c.on
+}
+
+// ticket identifies a request for a complete, thorough exchange that starts after the request.
+type ticket struct {
+	pair antientropy.Pair
+	id   uint64
+}
+
+// never marks a ticket for a pair that this shard cannot compare now. It is never met.
+const never = math.MaxUint64
+
+// wantExchange requests a new, thorough exchange with peer for each tree of p that they share. The caller
+// must ask again after a ring or liveness change, which may remove the pair and void the tickets.
+func (c *repairer) wantExchange(p uint32, peer hashring.SID) (tickets []ticket) {
+	for _, n := range c.sharedWith(p, peer) {
+		pair := antientropy.Pair{Partition: p, N: n, Peer: peer}
+		id, ok := c.sched.Want(c.Mono(), pair)
+		if !ok {
+			id = never
+		}
+		tickets = append(tickets, ticket{pair, id})
+	}
+	c.due = c.on
+	return tickets
+}
+
+// exchangesMet reports whether all the requested exchanges are complete.
+func (c *repairer) exchangesMet(tickets []ticket) bool {
+	for _, t := range tickets {
+		if t.id == never || !c.sched.Met(t.pair, t.id) {
+			return false
+		}
+	}
+	return true
+}
+
+// lapsed reports whether a ticket has become void and must be requested again.
+func (c *repairer) lapsed(tickets []ticket) bool {
+	return slices.ContainsFunc(tickets, func(t ticket) bool { return t.id != never && !c.sched.Stands(t.pair, t.id) })
+}
+
+// sharedWith returns, in ascending order, each n for which both this store and peer hold data in p.
+func (c *repairer) sharedWith(p uint32, peer hashring.SID) (ns []int) {
+	away := kernel.Contains(c.Ring().Partitions[p].Absent, peer)
+	for _, n := range c.Ring().Widths(p) {
+		if c.Ring().Owns(p, n, c.Self()) && (away || c.Ring().Owns(p, n, peer)) {
+			ns = append(ns, n)
+		}
+	}
+	return ns
+}
+
+// onTimer handles the timer of an exchange that this shard leads.
+func (c *repairer) onTimer(id uint64) {
+	for _, l := range c.leads {
+		if l.id == id {
+			l.wake = 0
+			c.driveLead(l, l.x.Wake(c.Mono()))
+			return
+		}
+	}
+}
+
+// sourceOf returns the store that fills builder, or zero if none can or no fill is needed. A moving place
+// is filled by the store that gives it up. Single-owner buckets are ignored for a building store, since
+// they have no other copy. An absent store may hold that only copy, so its source must be an owner for
+// every bucket.
+func (c *repairer) sourceOf(p uint32, builder hashring.SID) hashring.SID {
+	partition := &c.Ring().Partitions[p]
+	if m := partition.Moving; m != nil && m.To == builder {
+		if c.Peers.Alive(m.From) {
+			return m.From
+		}
+		return hashring.SID{}
+	}
+	if partition.Resize.Compares() && partition.ResizeStore() == builder {
+		return partition.Replicas[0]
+	}
+	last := partition.Leaving && partition.Replicas[len(partition.Replicas)-1] == builder
+	least, away := len(partition.Replicas), kernel.Contains(partition.Absent, builder)
+	if !away && !kernel.Contains(partition.Building, builder) && !last {
+		return hashring.SID{}
+	}
+	for _, n := range c.Ring().Widths(p) {
+		if n < least && (away || n > 1 && c.Ring().Owns(p, n, builder)) {
+			least = n
+		}
+	}
+	for _, s := range c.Ring().Full(p, least) {
+		if c.Peers.Alive(s) {
+			return s
+		}
+	}
+	return hashring.SID{}
+}

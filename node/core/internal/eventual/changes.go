@@ -1,0 +1,299 @@
+package eventual
+
+import (
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
+	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+// Source answers the polls of watches on eventual buckets, as a full owner. Its journal, or a scan, says which keys to
+// report, and a strict read of each says what to report (N3, N4).
+type Source struct {
+	*kernel.Kernel
+	requests *Requests
+	contacts map[hashring.SID]contact // with the other owners of watched partitions
+}
+
+// NewSource returns a Source that reads through requests.
+func NewSource(requests *Requests) *Source {
+	return &Source{Kernel: requests.Kernel, requests: requests, contacts: map[hashring.SID]contact{}}
+}
+
+const (
+	// pollReads limits the keys that one poll reads.
+	pollReads = 64
+	// pollScanRows limits the keys that one poll of a scan examines.
+	pollScanRows = 256
+	// scanReadBytes is the least that a key of a scan takes of its poll's limit. It makes a watch's window limit the reads
+	// that its scans cause at a time, to about 4,000.
+	scanReadBytes = 512
+)
+
+// changedKey is a key to report, with the position of an answer that ends before it.
+type changedKey struct {
+	key    []byte
+	before step.Position
+}
+
+// ServePoll answers a poll or lets it wait. reads holds those begun since the last record was staged.
+func (c *Source) ServePoll(q *kernel.Poll, reads ChangeReads) {
+	if bucket := c.sourceOf(q.Bucket, q.Partition); bucket != nil && !c.confirmSource(q, bucket) {
+		return
+	}
+	bucket, here := c.continuePoll(q)
+	switch {
+	case bucket == nil:
+	case q.Kind == step.PollScan:
+		c.scanChanges(q)
+	default:
+		c.followJournal(q, bucket, here, reads)
+	}
+}
+
+// continuePoll returns the poll's bucket and the journal's end if the journal continues the poll's position.
+// Otherwise it answers the poll and returns nil.
+func (c *Source) continuePoll(q *kernel.Poll) (*hashring.Bucket, step.Position) {
+	p, at := q.Partition, &q.At
+	bucket := c.sourceOf(q.Bucket, p)
+	if bucket == nil {
+		c.Feeds.Refuse(q, quorum.ReasonNotOwner)
+		return nil, step.Position{}
+	}
+	q.Behind = c.requests.convergence.IsBehind(p)
+	here := step.Position{
+		Open:   true,
+		Era:    c.Ring().Partitions[p].Loss,
+		Index:  c.Partition(p).Changes(),
+		Store:  c.Self(),
+		Boot:   c.Config().Boot,
+		Purged: c.Ring().Purge(p).Generation,
+		Scan:   at.Scan,
+	}
+	since := c.Feeds.Keep(p).Journal.Keep(q.Bucket, here.Index, c.Mono())
+	gap := at.Store != here.Store || at.Boot != here.Boot || at.Index < since || at.Index > here.Index
+	switch {
+	case !at.Open:
+		c.Feeds.Answer(q, nil, here, false)
+	case at.Era != here.Era, at.Store != here.Store && c.mayHaveLost(bucket, p, at.Store):
+		c.Feeds.Reset(q)
+	case (gap || at.Scan&step.ScanChanged != 0) && at.Purged != here.Purged && !plant.Is(plant.WatchMissesPurge):
+		c.Feeds.Reset(q)
+	case gap:
+		if !plant.Is(plant.WatchSkipsGap) {
+			here.Scan |= step.ScanChanged
+		}
+		c.Feeds.Answer(q, nil, here, false)
+	default:
+		here.After = at.After
+		return bucket, here
+	}
+	return nil, step.Position{}
+}
+
+// mayHaveLost reports whether keys that another source has reported may have been lost with a store. A scan would
+// not find them, and the ring records no loss when a bucket's only copy is replaced.
+func (c *Source) mayHaveLost(bucket *hashring.Bucket, p uint32, source hashring.SID) bool {
+	st, known := c.Ring().Store(source)
+	return !known || st.State == hashring.StoreRetired || c.Ring().Counted(bucket, p) == 1
+}
+
+// sourceOf returns an eventual bucket if this store is a full owner of it in p, and nil otherwise.
+func (c *Source) sourceOf(b hashring.BucketID, p uint32) *hashring.Bucket {
+	bucket, ok := c.Ring().BucketByID(b)
+	if !ok || c.Excluded() || !c.Confirmed() || !kernel.Contains(c.Ring().Full(p, c.Ring().Counted(bucket, p)), c.Self()) {
+		return nil
+	}
+	return bucket
+}
+
+// OnRing serves the waiting polls of changed partitions again. A journal ends with this store's place,
+// since it then misses writes.
+func (c *Source) OnRing(old *hashring.Ring) {
+	for _, p := range c.Feeds.Partitions() {
+		f := c.Feeds.Watched(p)
+		for _, b := range f.Journal.Buckets() {
+			if c.sourceOf(b, p) == nil {
+				f.Journal.Stop(b)
+			}
+		}
+		if !c.Ring().Kept(p, old) {
+			c.Feeds.Wake(f)
+		}
+	}
+}
+
+// followJournal reports the keys that have changed between the poll's position and end.
+func (c *Source) followJournal(q *kernel.Poll, bucket *hashring.Bucket, end step.Position, reads ChangeReads) {
+	var keys []changedKey
+	taken := map[string]bool{}
+	for _, e := range c.Feeds.Keep(q.Partition).Journal.After(q.At.Index) {
+		if !q.Wants(e.Bucket, e.Key) || taken[string(e.Key)] {
+			continue
+		}
+		before := q.At
+		before.Index, taken[string(e.Key)] = e.Index-1, true
+		keys = append(keys, changedKey{e.Key, before})
+		if len(keys) > pollReads {
+			break
+		}
+	}
+	if len(keys) == 0 {
+		c.Feeds.NothingNew(q, end)
+		return
+	}
+	c.readChanged(q, bucket, keys, end, reads)
+}
+
+// scanChanges reports the next keys of the poll's scan. The journal has those that change meanwhile.
+func (c *Source) scanChanges(q *kernel.Poll) {
+	if c.LoadsFull() {
+		c.Feeds.Refuse(q, quorum.ReasonOverloaded)
+		return
+	}
+	l := step.Load{
+		Kind:      step.LoadRecords,
+		Partition: q.Partition,
+		Bucket:    q.Bucket,
+		Prefix:    q.Prefix,
+		After:     q.At.After,
+		MaxRows:   pollScanRows,
+		MaxBytes:  step.LoadSliceBytes,
+		Brief:     true,
+	}
+	c.WhenAllDurable(func() {
+		c.Load(l, func(l *step.Loaded) {
+			if l.Err != nil {
+				c.Feeds.Refuse(q, quorum.ReasonCorrupt)
+			} else if bucket, _ := c.continuePoll(q); bucket != nil { // a purge or a move may have dropped records
+				keys, end := c.scanned(q, l)
+				c.readChanged(q, bucket, keys, end, ChangeReads{})
+			}
+		})
+	})
+}
+
+// scanned returns the keys of a slice that the poll's scan selects, and the position after the slice.
+func (c *Source) scanned(q *kernel.Poll, l *step.Loaded) (keys []changedKey, end step.Position) {
+	end = q.At
+	clock := c.Records.PurgeClock(q.Partition)
+	for i := range l.Rows {
+		row := &l.Rows[i]
+		live := end.Scan&step.ScanLive != 0 && row.Object.IsLive(c.Now().Cluster.EarliestMS)
+		if changed := end.Scan&step.ScanChanged != 0 &&
+			!clock.Dominates(row.Object.Context); (live || changed) && q.Wants(q.Bucket, row.Key) {
+			keys = append(keys, changedKey{row.Key, end})
+		}
+		end.After = row.Key
+	}
+	if !l.More {
+		end.Scan, end.After = 0, nil
+	}
+	return keys, end
+}
+
+// readChanged reads as many of the keys as fit an answer, and sends it. end is the position after all of them.
+func (c *Source) readChanged(q *kernel.Poll, bucket *hashring.Bucket, keys []changedKey, end step.Position, reads ChangeReads) {
+	if c.Ops.Len() >= kernel.MaxOps/2 { // clients' own requests come first
+		c.Feeds.Refuse(q, quorum.ReasonOverloaded)
+		return
+	}
+	var mine []*changeRead
+	size, left := 0, 1
+	done := func() {
+		left--
+		if left == 0 {
+			c.answerChanged(q, keys, mine, end)
+		}
+	}
+	most := pollReads
+	if q.Kind == step.PollScan {
+		most = min(most, q.Limit/scanReadBytes)
+	}
+	for _, k := range keys[:min(len(keys), most)] {
+		local, _, _ := c.Records.Summary(q.Partition, q.Bucket, k.key) // if it is damaged, its repair is another change
+		size += len(k.key) + local.Size()
+		if !q.Fits(len(mine), size) {
+			break
+		}
+		r := reads.of(c.requests, bucket, k.key, local)
+		mine = append(mine, r)
+		if r.reply == nil {
+			left, r.waiters = left+1, append(r.waiters, done)
+		}
+	}
+	done()
+}
+
+// answerChanged answers a poll with the reads of its first keys. Other owners may have had larger values than
+// this store, so the size is checked again.
+func (c *Source) answerChanged(q *kernel.Poll, keys []changedKey, reads []*changeRead, end step.Position) {
+	if _, ok := c.Ring().BucketByID(q.Bucket); !ok { // reads find their bucket by name
+		c.Feeds.Refuse(q, quorum.ReasonNotOwner)
+		return
+	}
+	var rows []step.Row
+	size := 0
+	for i, r := range reads {
+		if !r.reply.Answered() {
+			c.Feeds.Refuse(q, quorum.ReasonUnreachable)
+			return
+		}
+		row := step.Row{Key: keys[i].key, Object: r.reply.Object}
+		size += row.Size()
+		if !q.Fits(i, size) {
+			break
+		}
+		rows = append(rows, row)
+	}
+	if len(rows) < len(keys) {
+		end = keys[len(rows)].before
+	}
+	c.Feeds.Answer(q, rows, end, len(rows) < len(keys))
+}
+
+// changeRead is a strict read of a changed key, for one or more polls.
+type changeRead struct {
+	reply   *step.Reply // nil until it has ended
+	waiters []func()
+}
+
+// ChangeReads lets polls share a read that begins after all of them have arrived, as in H1.
+type ChangeReads map[changeName]*changeRead
+
+type changeName struct {
+	bucket hashring.BucketID
+	key    string
+}
+
+// of returns the read of a key, and begins it if there is none. Its result includes local.
+func (reads ChangeReads) of(c *Requests, bucket *hashring.Bucket, key []byte, local *version.Object) *changeRead {
+	name := changeName{bucket.ID, string(key)}
+	if r := reads[name]; r != nil {
+		return r
+	}
+	r, pl := &changeRead{}, c.plan(bucket, key)
+	reads[name] = r
+	req := &step.Request{
+		Op:       protocol.OpGet,
+		Bucket:   bucket.Name,
+		Key:      key,
+		Sloppy:   protocol.No,
+		Backup:   true,
+		HasAfter: true,
+		After:    seenOf(&pl, local),
+	}
+	if plant.Is(plant.WatchReadsOneCopy) {
+		req.R = 1
+	}
+	c.startGet(kernel.FromShard(func(reply *step.Reply) {
+		r.reply = reply
+		for _, done := range r.waiters {
+			done()
+		}
+	}), req, pl)
+	return r
+}

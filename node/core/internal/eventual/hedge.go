@@ -1,0 +1,108 @@
+package eventual
+
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// A read asks R owners. If one takes longer than its p95 latency, the read is hedged: it also asks a spare
+// owner and uses the first answer. On average at most one read in twenty is hedged, because extra reads
+// only make things worse when all owners are slow.
+const (
+	HedgeMin   = 2 * time.Millisecond // minimum delay; a hedge costs as much as a read
+	HedgeShare = 20                   // reads per hedge
+	HedgeBurst = 10                   // hedges that can be saved up
+	// An owner is demoted if its p95 exceeds demoteFactor times the next owner's, plus demoteMargin.
+	demoteFactor = 2
+	demoteMargin = time.Millisecond
+	// One read in ProbeEvery ignores demotions, to notice when an owner has recovered.
+	ProbeEvery = 16
+)
+
+// hedger tracks the other stores' read latencies and the budget for hedges.
+type hedger struct {
+	p95    map[hashring.SID]*quantile // only stores in the ring
+	credit int                        // a hedge costs HedgeShare
+	reads  uint64
+}
+
+func newHedger() hedger {
+	return hedger{p95: map[hashring.SID]*quantile{}, credit: HedgeShare * HedgeBurst}
+}
+
+// forget drops the stores that are not in the ring.
+func (p *hedger) forget(r *hashring.Ring) {
+	for s := range p.p95 { // order-free: it only drops
+		if _, in := r.Store(s); !in {
+			delete(p.p95, s)
+		}
+	}
+}
+
+// observe records that s answered after d, or has not answered for d.
+func (p *hedger) observe(s hashring.SID, d time.Duration) {
+	q := p.p95[s]
+	if q == nil {
+		q = &quantile{}
+		p.p95[s] = q
+	}
+	q.add(d)
+}
+
+func (p *hedger) of(s hashring.SID) time.Duration {
+	if q := p.p95[s]; q != nil {
+		return q.estimate
+	}
+	return 0
+}
+
+// began counts a read.
+func (p *hedger) began() {
+	p.reads++
+	p.credit = min(p.credit+1, HedgeShare*HedgeBurst)
+}
+
+// spend takes one hedge from the budget and reports whether one was available.
+func (p *hedger) spend() bool {
+	if p.credit < HedgeShare {
+		return false
+	}
+	p.credit -= HedgeShare
+	return true
+}
+
+// hedgeAfter returns how long to wait for these stores before hedging.
+func (p *hedger) hedgeAfter(waiting []hashring.SID) time.Duration {
+	d := HedgeMin
+	for _, s := range waiting {
+		d = max(d, p.of(s))
+	}
+	return d
+}
+
+// demoteSlow swaps each store with the next if it is much slower. The first store keeps its position.
+func (p *hedger) demoteSlow(order []hashring.SID) {
+	if p.reads%ProbeEvery == 0 {
+		return
+	}
+	for i := len(order) - 2; i > 0; i-- {
+		if p.of(order[i]) > demoteFactor*p.of(order[i+1])+demoteMargin {
+			order[i], order[i+1] = order[i+1], order[i]
+		}
+	}
+}
+
+// quantile estimates a stream's 95th percentile by small steps (Robbins-Monro). It is deterministic and
+// stores no samples.
+type quantile struct{ estimate time.Duration }
+
+func (q *quantile) add(d time.Duration) {
+	step := max(q.estimate/32, 10*time.Microsecond)
+	if d > q.estimate {
+		q.estimate += step * 19 / 20
+	} else {
+		q.estimate -= step / 20
+	}
+	q.estimate = max(q.estimate, 0)
+}

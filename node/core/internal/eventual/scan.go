@@ -1,0 +1,266 @@
+package eventual
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
+	"github.com/quoratedb/quorate/quorum"
+)
+
+// scanOp asks a read quorum of an eventual partition (R1), or the primary of a strong one (R2).
+type scanOp struct {
+	c       *Requests
+	id      uint64
+	origin  kernel.Origin
+	req     *step.Request
+	bucket  hashring.BucketID
+	joint   quorum.Joint
+	untried []hashring.SID
+	asked   []hashring.SID // they have not replied yet
+	sender  hashring.SID   // the one that is asked for values
+	replies []*step.Slice
+}
+
+// BeginScan starts a backup's request for one slice of a partition, in either mode.
+func (c *Requests) BeginScan(to kernel.Origin, r *step.Request, b *hashring.Bucket) {
+	p := r.Scan.Partition
+	if int(p) >= len(c.Ring().Partitions) {
+		c.Refuse(to, r, 0, protocol.InvalidArgument, "there is no such partition")
+		return
+	}
+	o, need := &scanOp{c: c, origin: to, req: r, bucket: b.ID}, 1
+	if b.Mode == hashring.Strong {
+		o.untried = []hashring.SID{c.Ring().StrongPrimary(p)}
+	} else {
+		pl := c.planPartition(b, p)
+		policy, err := c.readPolicy(&pl, r)
+		if err != nil {
+			c.impossible(to, r, &pl, err)
+			return
+		}
+		o.untried = slices.Clone(c.readOrder(&pl))
+		o.joint = pl.joint
+		need = policy.Need
+	}
+	o.id = c.Ops.Add(o)
+	c.SetTimer(c.DeadlineOf(r), o.id, kernel.TimerDeadline)
+	for i := 0; i < need && o.askNext(); i++ {
+	}
+}
+
+// askNext asks one more place, or fails the request and returns false.
+func (o *scanOp) askNext() bool {
+	i := o.c.Peers.Pick(o.untried)
+	if i < 0 {
+		o.finish(&step.Reply{
+			Code:       protocol.QuorumUnavailable,
+			Detail:     "too few of the partition's replicas can be read",
+			RetryAfter: kernel.RetryAfter,
+		})
+		return false
+	}
+	s := o.untried[i]
+	o.untried = slices.Delete(o.untried, i, i+1)
+	if o.sender.IsZero() {
+		o.sender = s
+	}
+	o.ask(s)
+	if s == o.joint.From { // E4
+		o.ask(o.joint.To)
+	}
+	return true
+}
+
+func (o *scanOp) ask(s hashring.SID) {
+	q := o.req.Scan
+	o.asked = append(o.asked, s)
+	o.c.Send(&step.Message{
+		Kind:      step.MsgSlice,
+		To:        s,
+		ID:        o.id,
+		Partition: q.Partition,
+		Bucket:    o.bucket,
+		Scan:      q,
+		Values:    s == o.sender && len(q.Known) == 0,
+	})
+}
+
+func (o *scanOp) OnMessage(m *step.Message) {
+	switch {
+	case m.Kind != step.MsgSliceReply:
+	case m.Reason != quorum.ReasonNone:
+		o.OnDown(m.From)
+	case !o.replied(m.From):
+	case m.Slice == nil:
+		o.finish(&step.Reply{
+			Code:   protocol.Conflict,
+			Detail: "the partition's log no longer reaches back to the previous slice; begin the partition again",
+		})
+	default:
+		o.replies = append(o.replies, m.Slice)
+		if len(o.asked) == 0 {
+			o.finish(&step.Reply{Slice: agreed(o.replies)})
+		}
+	}
+}
+
+// replied reports whether the op was waiting for s, and stops waiting.
+func (o *scanOp) replied(s hashring.SID) bool {
+	i := slices.Index(o.asked, s)
+	if i >= 0 {
+		o.asked = slices.Delete(o.asked, i, i+1)
+	}
+	return i >= 0
+}
+
+func (o *scanOp) OnDown(s hashring.SID) {
+	if !o.replied(s) {
+		return
+	}
+	if s == o.sender {
+		o.sender = hashring.SID{}
+	}
+	o.askNext()
+}
+
+func (o *scanOp) OnTimer(kernel.TimerKind) {
+	for _, s := range o.asked {
+		if s != o.c.Self() {
+			o.c.Peers.Suspect(s) // so that a retry prefers another
+		}
+	}
+	o.finish(&step.Reply{Code: protocol.ReadQuorumTimeout, Detail: kernel.DetailReadTimeout})
+}
+
+func (o *scanOp) Activity() string { return "slices of backups" }
+
+func (o *scanOp) OnDurable() {}
+
+func (o *scanOp) finish(r *step.Reply) {
+	o.c.Ops.Remove(o.id)
+	r.Partition = o.req.Scan.Partition
+	o.c.Answer(o.origin, r)
+}
+
+// agreed combines the replies up to the key at which the first of them ends. A row keeps its value only if
+// all replies have it in the same version.
+func agreed(replies []*step.Slice) *step.Slice {
+	if len(replies) == 1 {
+		return replies[0]
+	}
+	out := &step.Slice{}
+	for _, s := range replies {
+		if s.More && (!out.More || bytes.Compare(s.End, out.End) < 0) {
+			out.End = s.End
+			out.More = true
+			out.Walked = s.Walked
+		} else if !out.More {
+			out.Walked = max(out.Walked, s.Walked)
+		}
+		out.Missing = append(out.Missing, s.Missing...)
+	}
+	slices.Sort(out.Missing)
+	out.Missing = slices.Compact(out.Missing)
+	rest := make([][]step.Row, len(replies))
+	for i, s := range replies {
+		rest[i] = s.Rows
+	}
+	for {
+		row, ok := takeLeast(rest)
+		if !ok || out.More && bytes.Compare(row.Key, out.End) > 0 {
+			return out
+		}
+		out.Rows = append(out.Rows, row)
+	}
+}
+
+// takeLeast removes the least key from the front of each list that has it, and returns its row.
+func takeLeast(lists [][]step.Row) (row step.Row, ok bool) {
+	for _, l := range lists {
+		if len(l) > 0 && (!ok || bytes.Compare(l[0].Key, row.Key) < 0) {
+			row, ok = l[0], true
+		}
+	}
+	same := 0
+	for i, l := range lists {
+		if len(l) == 0 || !bytes.Equal(l[0].Key, row.Key) {
+			continue
+		}
+		lists[i] = l[1:]
+		if l[0].Gen == row.Gen {
+			same, row.Object = same+1, cmp.Or(row.Object, l[0].Object)
+		}
+	}
+	if same < len(lists) {
+		row.Object = nil
+	}
+	return row, ok
+}
+
+// OnSlice reads a slice as a full owner.
+func (c *Requests) OnSlice(m *step.Message) {
+	s := c.ReadSlice(m)
+	owner := func() bool {
+		bucket, why := c.admit(m)
+		if why == quorum.ReasonNone {
+			why = c.checkOwner(m.Partition, bucket)
+		}
+		if why != quorum.ReasonNone {
+			s.Reply(nil, why)
+		}
+		return why == quorum.ReasonNone
+	}
+	s.Paced(func() {
+		if !owner() {
+			return
+		}
+		s.Load(step.LoadRecords, 0, func(slice *step.Slice) {
+			if owner() { // a store that has lost its place meanwhile is dropping its records (V10)
+				s.Reply(slice, quorum.ReasonNone)
+			}
+		})
+	})
+}
+
+// OnScan replies with one slice of the partition's live keys.
+func (c *Requests) OnScan(m *step.Message) {
+	reply := &step.Message{Kind: step.MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
+	bucket, why := c.admit(m)
+	if why == quorum.ReasonNone {
+		why = c.checkOwner(m.Partition, bucket)
+	}
+	switch {
+	case why != quorum.ReasonNone:
+	case c.LoadsFull():
+		why = quorum.ReasonOverloaded
+	}
+	if why != quorum.ReasonNone {
+		reply.Reason = why
+		c.Send(reply)
+		return
+	}
+	behind := c.convergence.IsBehind(m.Partition)
+	c.Load(kernel.ScanLoad(step.LoadRecords, m), func(l *step.Loaded) {
+		if l.Err != nil {
+			reply.Reason = quorum.ReasonCorrupt
+			c.Send(reply)
+			return
+		}
+		if n := len(l.Rows); n > 0 {
+			reply.Cursor = l.Rows[n-1].Key
+		}
+		for _, row := range l.Rows {
+			if behind || row.Object.IsLive(c.Now().Cluster.EarliestMS) {
+				reply.Rows = append(reply.Rows, row)
+			}
+		}
+		reply.More = l.More
+		reply.Behind = behind
+		c.Send(reply)
+	})
+}

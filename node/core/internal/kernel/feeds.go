@@ -1,0 +1,268 @@
+package kernel
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+const (
+	// PollBytes is the largest limit of a poll. An answer to such a poll has at least one change, whatever its size.
+	PollBytes = step.LoadSliceBytes
+	// BriefBytes is the smallest limit, and that of every PollWait: all partitions may answer such a poll at once.
+	BriefBytes = 8 << 10
+	// MaxPollWait limits how long a poll waits for a change.
+	MaxPollWait = 20 * time.Second
+	// ContactFor is how long a source goes on serving polls without word from a majority (N7). It covers a tick between
+	// pings or heartbeats, and a round trip of more than a second.
+	ContactFor = 3 * time.Second
+
+	// pollSkips is how many writes of other keys a waiting poll passes before it is answered, so that the
+	// watcher's position stays within what sources keep.
+	pollSkips = 256
+	// maxWaitingBytes limits the size of a node's waiting polls. Further ones are repeated instead.
+	maxWaitingBytes = 128 << 20
+	// feedFor is how long a partition counts as watched after a poll.
+	feedFor = 2 * time.Minute
+)
+
+// Poll is a MsgPoll at its source.
+type Poll struct {
+	Partition uint32
+	Kind      step.PollKind
+	Bucket    hashring.BucketID
+	Prefix    []byte
+	At        step.Position // it advances while the poll waits
+	Limit     int           // of the answer, in bytes
+	SinceMS   int64         // see WatchRequest.SinceMS
+	Arrived   time.Duration
+	// Behind is set by the source if it may lack acknowledged writes of the eventual partition (E18).
+	Behind bool
+
+	from   hashring.SID
+	id     uint64
+	number uint64        // the watch's count of its polls
+	asked  uint64        // the index in the message
+	until  time.Duration // when a PollWait is answered at the latest
+}
+
+// size returns about how much memory the poll takes.
+func (q *Poll) size() int { return 256 + len(q.Prefix) }
+
+// Wants reports whether a change of this key belongs to the watch.
+func (q *Poll) Wants(b hashring.BucketID, key []byte) bool {
+	return b == q.Bucket && bytes.HasPrefix(key, q.Prefix) && !step.IsStripe(key)
+}
+
+// Fits reports whether an answer that has n changes, of size bytes with the next one, has room for that one.
+func (q *Poll) Fits(n, size int) bool {
+	return size <= q.Limit || n == 0 && q.Limit == PollBytes
+}
+
+// Feeds holds the polls that this store has got as the source of watches, in both modes (PROTOCOLS.md, 8). A watch
+// follows each partition by polling one store. A poll is due when it arrives, and again when what it waits for may
+// have happened; the component for its bucket's mode then answers it or lets it wait once more.
+//
+// Feeds is empty unless something is watched.
+type Feeds struct {
+	k            *Kernel
+	byPartition  map[uint32]*Feed
+	due          []*Poll // to be served at the end of the step
+	confirming   []*Poll // they wait for the answers to pings
+	waitingBytes int     // the size of those, and of the polls that wait for a change
+}
+
+// Feed is the state of a partition that is being watched at this store.
+type Feed struct {
+	// Journal lists the keys of eventual buckets that have changed.
+	Journal Journal
+
+	until    time.Duration
+	waiting  []*Poll
+	applied  uint64        // strong buckets: the index at the end of the replica's last step
+	retellAt time.Duration // strong buckets: when the members are next told to retain their logs
+}
+
+// HasWaiting reports whether polls wait for a change in the partition.
+func (f *Feed) HasWaiting() bool { return len(f.waiting) > 0 }
+
+// NoteApplied records a strong replica's applied index, and reports whether it has changed.
+func (f *Feed) NoteApplied(index uint64) bool {
+	changed := f.applied != index
+	f.applied = index
+	return changed
+}
+
+// RetellDue reports whether a primary should tell its members that the log is watched. It says so once per period.
+func (f *Feed) RetellDue(now, period time.Duration) bool {
+	if now < f.retellAt {
+		return false
+	}
+	f.retellAt = now + period
+	return true
+}
+
+// OnPoll queues a poll for the end of the step.
+func (c Control) OnPoll(m *step.Message) {
+	c.Feeds.due = append(c.Feeds.due, &Poll{
+		Partition: m.Partition,
+		Kind:      m.Poll,
+		Bucket:    m.Bucket,
+		Prefix:    bytes.Clone(m.Prefix),
+		At:        *m.Position,
+		Limit:     int(min(max(m.Limit, BriefBytes), PollBytes)),
+		SinceMS:   m.SinceMS,
+		Arrived:   c.now.Mono,
+		from:      m.From,
+		id:        m.ID,
+		number:    m.Gen,
+		asked:     m.Position.Index,
+		until:     c.now.Mono + min(m.Timeout, MaxPollWait),
+	})
+}
+
+// TakeDuePolls removes and returns the polls that must be served now.
+func (c Control) TakeDuePolls() []*Poll {
+	due := c.Feeds.due
+	c.Feeds.due = nil
+	return due
+}
+
+// ExpirePolls makes the polls due that have waited long enough, and forgets what is no longer watched.
+func (c Control) ExpirePolls() {
+	fs, now := &c.Feeds, c.now.Mono
+	for _, p := range fs.Partitions() {
+		f := fs.byPartition[p]
+		f.waiting = slices.DeleteFunc(f.waiting, func(q *Poll) bool {
+			if now < q.until {
+				return false
+			}
+			fs.release(q)
+			return true
+		})
+		f.Journal.expire(now)
+		if now >= f.until && !f.HasWaiting() {
+			delete(fs.byPartition, p)
+		}
+	}
+}
+
+// Keep returns a partition's feed, and keeps it for feedFor.
+func (fs *Feeds) Keep(p uint32) *Feed {
+	f := fs.byPartition[p]
+	if f == nil {
+		f = &Feed{}
+		fs.byPartition[p] = f
+	}
+	f.until = fs.k.now.Mono + feedFor
+	return f
+}
+
+// Watched returns a partition's feed, or nil.
+func (fs *Feeds) Watched(p uint32) *Feed {
+	if len(fs.byPartition) == 0 {
+		return nil
+	}
+	return fs.byPartition[p]
+}
+
+// Partitions returns the watched partitions, in order.
+func (fs *Feeds) Partitions() []uint32 { return SortedKeys(fs.byPartition) }
+
+// Wake makes the polls that wait in f due.
+func (fs *Feeds) Wake(f *Feed) {
+	for _, q := range f.waiting {
+		fs.release(q)
+	}
+	clear(f.waiting)
+	f.waiting = f.waiting[:0]
+}
+
+// AwaitPings lets a poll wait until WakeConfirming, or refuses it if too many are waiting.
+func (fs *Feeds) AwaitPings(q *Poll) {
+	if fs.reserve(q) {
+		fs.confirming = append(fs.confirming, q)
+	}
+}
+
+// WakeConfirming makes the polls due that wait for the answers to pings.
+func (fs *Feeds) WakeConfirming() {
+	for _, q := range fs.confirming {
+		fs.release(q)
+	}
+	fs.confirming = nil
+}
+
+// reserve counts a poll as waiting. If there is no room, it refuses the poll and returns false.
+func (fs *Feeds) reserve(q *Poll) bool {
+	if fs.waitingBytes >= maxWaitingBytes/fs.k.cfg.Shards {
+		fs.Refuse(q, quorum.ReasonOverloaded)
+		return false
+	}
+	fs.waitingBytes += q.size()
+	return true
+}
+
+// release makes a waiting poll due.
+func (fs *Feeds) release(q *Poll) {
+	fs.due = append(fs.due, q)
+	fs.waitingBytes -= q.size()
+}
+
+// noteChange tells the watchers of p about the record that was just staged.
+func (fs *Feeds) noteChange(p *Partition, b hashring.BucketID, key []byte, old, now *version.Object) {
+	f := fs.Watched(p.id)
+	if f == nil {
+		return
+	}
+	if now == nil && (old == nil || OnlyTombstones(old)) {
+		return // purging a tombstone changes nothing that they see
+	}
+	if f.Journal.add(p.changes, b, key) {
+		fs.Wake(f)
+	}
+}
+
+// NothingNew handles a poll for which nothing has changed up to position to. It lets the poll wait if it may.
+func (fs *Feeds) NothingNew(q *Poll, to step.Position) {
+	mayWait := q.Kind == step.PollWait && !q.Behind && fs.k.now.Mono < q.until
+	movedFar := to.Index-q.asked >= pollSkips || to.Purged != q.At.Purged
+	if !mayWait || movedFar {
+		fs.Answer(q, nil, to, false)
+		return
+	}
+	if fs.reserve(q) {
+		q.At = to
+		f := fs.Keep(q.Partition)
+		f.waiting = append(f.waiting, q)
+	}
+}
+
+// Answer sends the changes up to position to. more means that the source has further ones.
+func (fs *Feeds) Answer(q *Poll, rows []step.Row, to step.Position, more bool) {
+	m := q.reply()
+	m.Rows = rows
+	m.Position = &to
+	m.More = more
+	m.Behind = q.Behind
+	fs.k.Send(m)
+}
+
+// Refuse says that this store cannot serve the poll now.
+func (fs *Feeds) Refuse(q *Poll, why quorum.Reason) {
+	m := q.reply()
+	m.Reason = why
+	fs.k.Send(m)
+}
+
+// Reset says that the changes after the poll's position are no longer known (N5).
+func (fs *Feeds) Reset(q *Poll) { fs.k.Send(q.reply()) }
+
+func (q *Poll) reply() *step.Message {
+	return &step.Message{Kind: step.MsgPollReply, To: q.from, ID: q.id, Gen: q.number, Partition: q.Partition}
+}

@@ -1,0 +1,67 @@
+package kernel
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
+)
+
+// Limits of a shard. A test reaches each of them.
+const (
+	MaxOps     = 16 << 10 // requests in flight; more are Overloaded
+	MaxOverlay = 64 << 20 // bytes staged and not yet durable; more writes are Overloaded
+	MaxParked  = 1024     // peer messages waiting for a newer ring
+	MaxLoads   = 16 << 10 // slices being read for listings and hand-offs; more are refused
+)
+
+// Times that several components must agree on.
+const (
+	TickEvery = time.Second            // the period of a shard's routine work
+	LateAfter = 500 * time.Millisecond // an owner that has not acked by then gets a fallback
+	FinishFor = 5 * time.Second        // how long an answered write waits for the other owners
+)
+
+const (
+	defaultHintBytes = 256 << 20
+	// defaultHintAge covers a typical outage. After a longer one, exchanges read less than delivering all
+	// the hints would.
+	defaultHintAge = 3 * time.Hour
+
+	defaultScrubEvery = 24 * time.Hour
+	defaultPurgeEvery = time.Minute
+	defaultWaitCount  = 1 << 10
+	defaultWaitBytes  = 64 << 20
+
+	// defaultHotRate is about the rate at which requests for one key begin to overlap.
+	defaultHotRate = 200
+
+	// The default floor fills a store of a few GB within an hour under any load. The default ceiling is below
+	// the capacity of one disk and link.
+	defaultRepairTarget  = 25 * time.Millisecond
+	defaultRepairFloor   = 4 << 20
+	defaultRepairCeiling = 128 << 20
+)
+
+func withDefaults(cfg step.Config) step.Config {
+	if plant.Is(plant.ClockForgetsBound) {
+		cfg.HLCBound = 0
+	}
+	if cfg.Boot == 0 {
+		cfg.Boot = cfg.Rand.Uint64()
+	}
+	cfg.HintBytes = cmp.Or(cfg.HintBytes, defaultHintBytes)
+	cfg.HintAge = cmp.Or(cfg.HintAge, defaultHintAge)
+	cfg.ScrubEvery = cmp.Or(cfg.ScrubEvery, defaultScrubEvery)
+	cfg.PurgeEvery = cmp.Or(cfg.PurgeEvery, defaultPurgeEvery)
+	cfg.RetryWindow = cmp.Or(cfg.RetryWindow, step.RetryWindow)
+	cfg.RepairTarget = cmp.Or(cfg.RepairTarget, defaultRepairTarget)
+	cfg.RepairFloor = cmp.Or(cfg.RepairFloor, defaultRepairFloor)
+	cfg.RepairCeiling = cmp.Or(cfg.RepairCeiling, defaultRepairCeiling)
+	cfg.HotRate = cmp.Or(cfg.HotRate, defaultHotRate)
+	cfg.KeyWrites = cmp.Or(cfg.KeyWrites, step.MaxKeyWrites)
+	cfg.WaitCount = cmp.Or(cfg.WaitCount, defaultWaitCount)
+	cfg.WaitBytes = cmp.Or(cfg.WaitBytes, defaultWaitBytes)
+	return cfg
+}

@@ -1,0 +1,180 @@
+package kernel
+
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/assert"
+	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/quorum/version"
+)
+
+// Partition is a shard's in-memory state for the records and hints of one partition.
+type Partition struct {
+	// Leftovers says whether it may hold records or hints of deleted buckets.
+	Leftovers Leftovers
+
+	k  *Kernel
+	id uint32
+
+	counters     step.Counters // includes staged writes; Hints is updated when the batch closes
+	saved        step.Counters // as last put into a batch
+	touched      bool          // the counters may have changed in this step
+	hintsChanged bool          // the hint lines have changed in this step
+	changes      uint64
+
+	actors      []actor // they mint this store's dots in the partition
+	wasFallback bool    // it has minted as a fallback since the actors were drawn (E1b)
+
+	trees []Tree
+
+	purge      *hashring.Purge // the purge state that purgeClock was computed from
+	purgeClock version.Vector
+}
+
+// Partition returns a partition's state, and loads its counters on first use.
+func (k *Kernel) Partition(id uint32) *Partition {
+	p := k.partitions[id]
+	if p != nil {
+		return p
+	}
+	counters, err := k.engine.Counters(id)
+	assert.That(err == nil, "D4", "counters of partition %d: %v", id, err)
+	for _, line := range counters.Hints {
+		if line.Hints > 0 && line.OldestMS == 0 { // their age is unknown, so it counts from now
+			line.OldestMS = k.now.Cluster.BestMS()
+		}
+		k.Hints.index.Restore(id, line)
+	}
+	p = &Partition{k: k, id: id, counters: counters, saved: counters}
+	k.partitions[id] = p
+	return p
+}
+
+// Partitions returns the partitions that are loaded, in order. With the first ring, these are all of the shard's.
+func (k *Kernel) Partitions() []*Partition {
+	out := make([]*Partition, 0, len(k.partitions))
+	for _, id := range SortedKeys(k.partitions) {
+		out = append(out, k.partitions[id])
+	}
+	return out
+}
+
+// ID returns the partition's number.
+func (p *Partition) ID() uint32 { return p.id }
+
+// Changes returns how many records have been staged in the partition since the process started.
+func (p *Partition) Changes() uint64 { return p.changes }
+
+// Counters returns the partition's totals, staged writes included.
+func (p *Partition) Counters() step.Counters { return p.counters }
+
+// Count adds a record to the totals, or subtracts it if sign is -1. It accompanies Records.StageGone and
+// Records.StageRepaired, which cannot know what they replace.
+func (p *Partition) Count(o *version.Object, sign int64) {
+	p.counters.Adjust(o, sign)
+	p.touch()
+}
+
+// SetTotals replaces the totals of the records, and reports whether that has changed them. The hints are not affected.
+func (p *Partition) SetTotals(totals step.Counters) (changed bool) {
+	totals.Hints = p.counters.Hints
+	if totals.Equal(&p.counters) {
+		return false
+	}
+	p.counters = totals
+	p.k.openBatch()
+	p.touch()
+	return true
+}
+
+// touch makes this step's batch save the partition's counters.
+func (p *Partition) touch() {
+	if !p.touched {
+		p.touched = true
+		p.k.batches.touched = append(p.k.batches.touched, p)
+	}
+}
+
+// touchHints makes this step's batch save the partition's hint lines with its counters.
+func (p *Partition) touchHints() {
+	p.k.openBatch()
+	p.hintsChanged = true
+	p.touch()
+}
+
+func (p *Partition) saveCounters(batch *step.Batch) {
+	p.touched = false
+	if p.hintsChanged {
+		p.hintsChanged = false
+		p.counters.Hints = p.k.Hints.index.Lines(p.id)
+	}
+	if !p.counters.Equal(&p.saved) { // an overwrite of the same size changes no counter
+		batch.Counters = append(batch.Counters, step.CountersWrite{Partition: p.id, Counters: p.counters})
+		p.saved = p.counters
+	}
+}
+
+// Tree is the hash tree over a partition's records in buckets with N owners. It includes staged writes (D5).
+type Tree struct {
+	*antientropy.Tree
+	N int
+	// From is the newest batch when the tree was created. The tree missed the writes up to then, so they
+	// must be durable before the leaf rows are read.
+	From uint64
+}
+
+// Trees returns the partition's hash trees. The slice is read only.
+func (p *Partition) Trees() []Tree { return p.trees }
+
+// SetTrees replaces the hash trees that staged records go into.
+func (p *Partition) SetTrees(trees []Tree) { p.trees = trees }
+
+// TreeOf returns the tree for buckets with n owners, or nil.
+func (p *Partition) TreeOf(n int) *antientropy.Tree {
+	for i := range p.trees {
+		if p.trees[i].N == n {
+			return p.trees[i].Tree
+		}
+	}
+	return nil
+}
+
+// treeFor returns the tree that holds a bucket's records, or nil.
+func (p *Partition) treeFor(b hashring.BucketID) *antientropy.Tree {
+	if len(p.trees) == 0 {
+		return nil
+	}
+	bucket, ok := p.k.ring.BucketByID(b)
+	if !ok {
+		return nil
+	}
+	return p.TreeOf(p.k.ring.Width(bucket, p.id))
+}
+
+// NoteRow flags the partition's leftovers if bucket b is deleted. It is called for scanned rows, and for staged rows
+// because a request may outlive its bucket.
+func (p *Partition) NoteRow(b hashring.BucketID) {
+	if p.k.ring.Deleted(b) {
+		p.Leftovers.Flag()
+	}
+}
+
+// Leftovers tracks whether a partition, of either mode, may hold rows of deleted buckets (D10).
+type Leftovers struct {
+	flagged bool
+	retryAt time.Duration
+}
+
+// Flag asks for a search.
+func (l *Leftovers) Flag() { l.flagged = true }
+
+// Due reports whether a search should begin.
+func (l *Leftovers) Due(now time.Duration) bool { return l.flagged && now >= l.retryAt }
+
+// Begin records that a search begins. Rows that arrive during it flag the partition again.
+func (l *Leftovers) Begin() { l.flagged = false }
+
+// RetryAt asks for another search, not before the given time.
+func (l *Leftovers) RetryAt(at time.Duration) { *l = Leftovers{flagged: true, retryAt: at} }
