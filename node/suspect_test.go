@@ -138,7 +138,7 @@ func (w *whole) flip(pattern, what string) {
 	must(w.t, os.WriteFile(name, in, 0o600))
 }
 
-// secret returns an incompressible value larger than a table block.
+// secret returns an incompressible text of 6 KiB.
 func secret(i int) string {
 	var b []byte
 	for part := range 48 {
@@ -194,21 +194,26 @@ func TestStoresThatMustNotServe(t *testing.T) {
 	a := nodes[0]
 	b := nodes[1]
 	c := nodes[2]
-	for i := range 60 {
-		if status, text := ask(t, a.node, http.MethodPut, fmt.Sprintf("/keys/k%d?w=3", i), []byte(secret(i))); status != 204 {
+	// Only small values go to a table. With long keys, the middle one lies in a block that a start does not read.
+	const keys = 200
+	path := func(i int) string { return fmt.Sprintf("/keys/k%03d-%s", i, secret(i)[100:900]) }
+	for i := range keys {
+		if status, text := ask(t, a.node, http.MethodPut, path(i)+"?w=3", []byte(secret(i)[:64])); status != 204 {
 			t.Fatalf("%d: %s", status, text)
 		}
 	}
 
 	old := c.node.self
 	c.stop()
-	c.start() // what the journal held becomes a table
-	c.stop()
-	c.flip("data/*.ldb", secret(30)[:24])
+	for range 2 { // one start copies the log to goleveldb's journal, and the next makes that a table
+		c.start()
+		c.stop()
+	}
+	c.flip("data/*.ldb", secret(keys / 2)[:24])
 	c.start()
 	until(t, "it answers as an owner", func() error { return wantStatus(t, c.node, http.MethodGet, "/readyz", nil, 200) })
-	for i := range 60 { // its own copy is read, and the others' answer
-		_, _ = ask(t, c.node, http.MethodGet, fmt.Sprintf("/keys/k%d?consistency=all", i), nil)
+	for i := range keys { // its own copy is read, and the others' answer
+		_, _ = ask(t, c.node, http.MethodGet, path(i)+"?consistency=all", nil)
 	}
 	var d *store.DamagedError
 	c.again(&d)
@@ -239,7 +244,7 @@ func TestStoresThatMustNotServe(t *testing.T) {
 	b.replaced(old, a)
 
 	a.stop()
-	a.flip("data/*.log", "")
+	a.flip("data/segments/*.log", "k100-")
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- a.begin(ctx) }()
