@@ -54,7 +54,7 @@ func TestLateShardRefuses(t *testing.T) {
 	late, fine := &shard{mailbox: newQueue[step.Event]()}, &shard{mailbox: newQueue[step.Event]()}
 	late.mailbox.until.Store(int64(time.Hour))
 	r := &router{shards: []*shard{late}}
-	req := &step.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("k")}
+	req := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("k")}}
 	if r.admit(nil, req) {
 		t.Error("admitted")
 	}

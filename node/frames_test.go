@@ -26,7 +26,10 @@ func TestSubmitTogether(t *testing.T) {
 	}
 	requests := func(n int, w frames.Waiter) (out []*step.Request) {
 		for i := range n {
-			out = append(out, &step.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte{byte(i)}, Waiter: w})
+			out = append(out, &step.Request{
+				Request: protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte{byte(i)}},
+				Waiter:  w,
+			})
 		}
 		return out
 	}

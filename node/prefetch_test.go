@@ -111,7 +111,7 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 
 func (c *coldShard) request(op protocol.Op, key string, value []byte) <-chan *step.Reply {
 	w := &waiting{make(chan *step.Reply, 1)}
-	c.tell(step.Event{Request: &step.Request{Op: op, Bucket: "b", Key: []byte(key), Value: value, Waiter: w}})
+	c.tell(step.Event{Request: &step.Request{Request: protocol.Request{Op: op, Bucket: "b", Key: []byte(key), Value: value}, Waiter: w}})
 	return w.ch
 }
 
@@ -261,7 +261,7 @@ func TestColdRowsOfOwnersAndPrimaries(t *testing.T) {
 			p.ring = hashring.NewRing(state)
 			p.engine.add(coldScore)
 			_, _ = p.engine.StrongValue(0, 7, 3, []byte("other"))
-			now, r := time.Now(), &step.Request{Op: protocol.OpGet, Bucket: bucket, Key: []byte("k")}
+			now, r := time.Now(), &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: bucket, Key: []byte("k")}}
 			held := p.hold(step.Event{Request: r}, now)
 			forward := p.hold(step.Event{Message: &step.Message{Kind: step.MsgForward, Request: r}}, now)
 			if held != (self == owner) || forward != held {

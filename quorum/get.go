@@ -3,6 +3,7 @@ package quorum
 import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -276,9 +277,9 @@ func (g *Get) UpToDate(object *version.Object) (out []hashring.SID) {
 }
 
 // Receipt counts the replies so far.
-func (g *Get) Receipt() Receipt {
+func (g *Get) Receipt() protocol.Receipt {
 	owners, fallbacks := g.counted()
-	return Receipt{N: g.policy.N, Need: g.policy.Need, Acks: owners + fallbacks, Owners: owners, Fallbacks: fallbacks}
+	return protocol.Receipt{N: g.policy.N, Need: g.policy.Need, Acks: owners + fallbacks, Owners: owners, Fallbacks: fallbacks}
 }
 
 // Failures lists the stores that gave no reply that counts.

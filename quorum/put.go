@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // Put counts the acks of one write (E2, E4). An ack means that the write is synced.
@@ -303,9 +304,16 @@ func (p *Put) leaver(own func(answer) bool) int {
 }
 
 // Receipt counts the acks so far. In a strict write, fallbacks are listed but not included in Acks.
-func (p *Put) Receipt() Receipt {
+func (p *Put) Receipt() protocol.Receipt {
 	owners, fallbacks := p.count(isAcked, isAcked)
-	r := Receipt{N: p.policy.N, Need: p.policy.Need, Acks: owners, Owners: owners, Fallbacks: fallbacks, Synced: owners + fallbacks}
+	r := protocol.Receipt{
+		N:         p.policy.N,
+		Need:      p.policy.Need,
+		Acks:      owners,
+		Owners:    owners,
+		Fallbacks: fallbacks,
+		Synced:    owners + fallbacks,
+	}
 	if p.policy.Sloppy {
 		r.Acks += fallbacks
 	}

@@ -243,7 +243,7 @@ func (op *operator) checkCut(p int, im image, cut step.Cut, committedBefore int)
 // a deleted key. A key whose write has failed is dropped from it.
 func (op *operator) writeOwn(own map[string]string, key string) {
 	n, _ := op.through("strict")
-	r := &step.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte(key), Backup: true}
+	r := &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte(key)}, Backup: true}
 	if own[key] == "" {
 		r.Op, r.Value = protocol.OpPut, strconv.AppendInt(nil, int64(op.w.now), 10)
 		r.Sum = crc32.Checksum(r.Value, castagnoli)

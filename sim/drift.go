@@ -168,11 +168,13 @@ func (t *strongTruth) watch(d *drift, r *rand.Rand) {
 		levels := []protocol.Level{protocol.LevelLeader, protocol.LevelQuorum, protocol.LevelReplica, protocol.LevelStale}
 		w.load.ask(w, n, &client{id: len(w.load.clients) + 1, tokens: map[*keyTruth]*token{}},
 			&step.Request{
-				Op:      protocol.OpGet,
-				Bucket:  strongBucket,
-				Key:     []byte(d.key.key),
-				Level:   levels[r.IntN(len(levels))],
-				Timeout: between(r, 200*time.Millisecond, 4*time.Second),
+				Request: protocol.Request{
+					Op:      protocol.OpGet,
+					Bucket:  strongBucket,
+					Key:     []byte(d.key.key),
+					Timeout: between(r, 200*time.Millisecond, 4*time.Second),
+				},
+				Level: levels[r.IntN(len(levels))],
 			}, nil)
 		t.watch(d, r)
 	})

@@ -10,7 +10,6 @@ import (
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -21,7 +20,6 @@ import (
 // such as tombstones.
 type framesClient struct {
 	texts   protocol.TextCache
-	request protocol.Request
 	reply   protocol.Reply
 	printer frames.Printer
 	self    render.Self
@@ -42,12 +40,11 @@ func (l *load) carry(w *World, c *call) *step.Request {
 	}
 	q := l.asFrame(c)
 	b := protocol.AppendRequest(make([]byte, 0, protocol.RequestSize(&q)), &q) // the node keeps it
-	if err := protocol.DecodeRequest(b, &f.request, &f.texts); err != nil {
+	out := &step.Request{ID: req.ID}
+	if err := protocol.DecodeRequest(b, &out.Request, &f.texts); err != nil {
 		w.violate(Violation{Check: "frames", Kind: "CODEC", Detail: fmt.Sprintf("a request does not decode: %v", err)})
 		return req
 	}
-	out := &step.Request{ID: req.ID}
-	frames.CopyRequest(out, &f.request)
 	fault := validate.Request(out)
 	if fault == nil {
 		fault = validate.ForBucket(out, &hashring.Bucket{Mode: c.mode()}, nil) // the mode is enough to resolve "all"
@@ -139,8 +136,8 @@ func sameReply(got *protocol.Reply, r *step.Reply, wall int64) error {
 	if r.Outcome != protocol.OutcomeNone && got.Outcome != r.Outcome { // refused reads get an outcome only in the frame
 		return fmt.Errorf("outcome %v decodes as %v", r.Outcome, got.Outcome)
 	}
-	if quorum.Receipt(got.Receipt) != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
-		return fmt.Errorf("receipt %v of ring %d decodes as %v of ring %d", r.Receipt, r.RingVersion, quorum.Receipt(got.Receipt), got.RingVersion)
+	if got.Receipt != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
+		return fmt.Errorf("receipt %v of ring %d decodes as %v of ring %d", r.Receipt, r.RingVersion, got.Receipt, got.RingVersion)
 	}
 	if r.Strong != nil {
 		return sameStrong(got, r)

@@ -113,10 +113,12 @@ func (w *World) readAll(times int) {
 				}
 				n := serving[w.load.rand.IntN(len(serving))]
 				calls = append(calls, w.load.ask(w, n, reader, &step.Request{
-					Op:     protocol.OpGet,
-					Bucket: b.Name,
-					Key:    []byte(kt.key),
-					R:      protocol.All,
+					Request: protocol.Request{
+						Op:     protocol.OpGet,
+						Bucket: b.Name,
+						Key:    []byte(kt.key),
+						R:      protocol.All,
+					},
 				}, nil))
 			}
 			w.runUntil(w.now+5*time.Second, func() bool { return !slices.ContainsFunc(calls, func(c *call) bool { return !c.done }) })

@@ -10,7 +10,7 @@ import (
 
 // onCounter begins a request for the counter "n". Its increments add 1, 4, 16 and so on.
 func (s *script) onCounter(n *node, op protocol.Op, bucket string, opts ...func(*step.Request)) *call {
-	r := &step.Request{Op: op, Bucket: bucket, Key: []byte("n")}
+	r := &step.Request{Request: protocol.Request{Op: op, Bucket: bucket, Key: []byte("n")}}
 	if op == protocol.OpIncrement {
 		r.Delta = 1
 	}

@@ -76,7 +76,7 @@ func (s *script) fail(format string, args ...any) {
 
 // ask begins an operation; with names the token it carries.
 func (s *script) ask(n *node, op protocol.Op, bucket, value string, opts ...func(*step.Request)) *call {
-	r := &step.Request{Op: op, Bucket: bucket, Key: []byte("k")}
+	r := &step.Request{Request: protocol.Request{Op: op, Bucket: bucket, Key: []byte("k")}}
 	if op == protocol.OpPut {
 		r.Value = []byte(value)
 	}

@@ -145,10 +145,8 @@ func (w *World) readStrong() {
 		for _, key := range batch {
 			n := w.nodes[w.load.rand.IntN(len(w.nodes))]
 			calls = append(calls, w.load.ask(w, n, reader, &step.Request{
-				Op:     protocol.OpGet,
-				Bucket: strongBucket,
-				Key:    []byte(key[1:]),
-				Level:  levels[key[0]-'0'],
+				Request: protocol.Request{Op: protocol.OpGet, Bucket: strongBucket, Key: []byte(key[1:])},
+				Level:   levels[key[0]-'0'],
 			}, nil))
 		}
 		w.runUntil(w.now+5*time.Second, func() bool { return !slices.ContainsFunc(calls, func(c *call) bool { return !c.done }) })

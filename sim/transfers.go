@@ -56,7 +56,7 @@ func transfers(o *order) {
 	from, amount := o.r.IntN(accounts), int64(1+o.r.IntN(2))
 	steps := []step.Request{o.client.adjust(accountOf(bank, from), -amount), o.client.adjust(accountOf(bank, from+1), amount)}
 	if o.r.IntN(2) == 0 {
-		steps = append(steps, step.Request{Op: protocol.OpGet, Key: accountOf(bank, from+2)})
+		steps = append(steps, step.Request{Request: protocol.Request{Op: protocol.OpGet, Key: accountOf(bank, from+2)}})
 	}
 	o.req.Atomic(steps)
 	o.identify(true)
@@ -65,7 +65,7 @@ func transfers(o *order) {
 // audit returns the steps that read all accounts of a bank.
 func audit(bank []byte) (steps []step.Request) {
 	for i := range accounts {
-		steps = append(steps, step.Request{Op: protocol.OpGet, Key: accountOf(bank, i)})
+		steps = append(steps, step.Request{Request: protocol.Request{Op: protocol.OpGet, Key: accountOf(bank, i)}})
 	}
 	return steps
 }
@@ -73,7 +73,10 @@ func audit(bank []byte) (steps []step.Request) {
 // adjust returns the step that changes an account, provided it is as the client saw it last.
 func (c *client) adjust(key []byte, by int64) step.Request {
 	seen := c.strong[string(key)]
-	step := step.Request{Op: protocol.OpDelete, Key: key, If: strong.Condition{IfMatch: seen.version, IfNoneMatch: seen.version.IsZero()}}
+	step := step.Request{
+		Request: protocol.Request{Op: protocol.OpDelete, Key: key},
+		If:      strong.Condition{IfMatch: seen.version, IfNoneMatch: seen.version.IsZero()},
+	}
 	if balance := parseCount([]byte(seen.value)) + by; balance != 0 {
 		step.Op, step.Value = protocol.OpPut, strconv.AppendInt(nil, balance, 10)
 		step.Sum = crc32.Checksum(step.Value, castagnoli)

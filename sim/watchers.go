@@ -127,10 +127,9 @@ func (x *watcher) next() {
 	})
 	if n := x.node; n.up {
 		n.shards[req.ID%uint64(len(n.shards))].take(step.Event{Request: &step.Request{
-			Op:     protocol.OpWatch,
-			Bucket: x.bucket.Name,
-			Watch:  &req,
-			Waiter: pull,
+			Request: protocol.Request{Op: protocol.OpWatch, Bucket: x.bucket.Name},
+			Watch:   &req,
+			Waiter:  pull,
 		}})
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -40,7 +39,8 @@ func newFramesBackend(t *testing.T) *framesBackend {
 		{Kind: hashring.KindFirstRing, FirstRing: &hashring.FirstRing{Partitions: 8, Stores: []hashring.SID{one}}},
 	} {
 		var err error
-		if s, err = s.Apply(s.Version+10, c); err != nil {
+		s, err = s.Apply(s.Version+10, c)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -59,7 +59,12 @@ func (b *framesBackend) Submit(_ *hashring.Ring, reqs []*step.Request) {
 func (b *framesBackend) answer(r *step.Request) *step.Reply {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	rep := &step.Reply{Code: protocol.OK, RingVersion: b.ring.Version, Epoch: 1, Receipt: quorum.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1}}
+	rep := &step.Reply{
+		Code:        protocol.OK,
+		RingVersion: b.ring.Version,
+		Epoch:       1,
+		Receipt:     protocol.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1},
+	}
 	if r.Op == protocol.OpPut {
 		if b.busy.Load() {
 			rep.Code = protocol.Overloaded
@@ -77,7 +82,8 @@ func (b *framesBackend) answer(r *step.Request) *step.Reply {
 	if r.R == 1 || r.R == 2 {
 		b.counts[r.R-1]++
 	}
-	if rep.Object = b.kv[string(r.Key)]; rep.Object == nil {
+	rep.Object = b.kv[string(r.Key)]
+	if rep.Object == nil {
 		rep.Code = protocol.KeyNotFound
 	}
 	return rep

@@ -130,7 +130,7 @@ func TestACorruptRecordIsNeitherAbsentNorMintedOn(t *testing.T) {
 	w.expect("coordinated by", w.bySID(r.ServedBy).name, "b")
 	w.expect("a kept its hands off", fmt.Sprint(a.disk.records[row].Siblings[0].Value), fmt.Sprint([]byte("v1")))
 	w.expect("delete at a", w.show(w.del("a", "strict", "k")), "applied")
-	rows := w.do(w.node("b"), &step.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect
+	rows := w.do(w.node("b"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}}).Inspect
 	w.expect("inspect", rows[0].State.String(), "suspect")
 	w.put("a", "strict", "other", "v2")
 	if now := w.get("a", "strict", "other").Object.Siblings[0].Dot.Actor; now == before {

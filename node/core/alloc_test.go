@@ -63,7 +63,7 @@ func (b *bare) expireTimers() {
 
 // put is a whole write: two peers answer after the own sync.
 func (b *bare) put(value []byte) {
-	r := b.step(step.Event{Request: &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: b.key, Value: value}})
+	r := b.step(step.Event{Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: b.key, Value: value}}})
 	var id uint64
 	var seq uint64
 	for _, o := range r.Now {
@@ -84,7 +84,7 @@ func (b *bare) put(value []byte) {
 }
 
 func (b *bare) get(need protocol.Count) {
-	r := b.step(step.Event{Request: &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: b.key, R: need}})
+	r := b.step(step.Event{Request: &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: b.key, R: need}}})
 	if need == 1 {
 		return
 	}

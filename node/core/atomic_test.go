@@ -25,7 +25,7 @@ func newTaggedWorld(t *testing.T, partitions int) *strongWorld {
 }
 
 func (w *strongWorld) atomic(steps ...step.Request) *step.Reply {
-	r := &step.Request{Bucket: "s"}
+	r := &step.Request{Request: protocol.Request{Bucket: "s"}}
 	r.Atomic(steps)
 	return w.do(w.node("c"), r)
 }
@@ -45,14 +45,14 @@ func TestAtomicExpiry(t *testing.T) {
 		step step.Request
 		want protocol.Code
 	}{
-		{step.Request{Op: protocol.OpGet}, protocol.OK},
-		{step.Request{Op: protocol.OpPut, If: strong.Condition{IfNoneMatch: true}}, protocol.OK},
-		{step.Request{Op: protocol.OpCheck, If: strong.Condition{IfPresent: true}}, protocol.PreconditionFailed},
+		{step.Request{Request: protocol.Request{Op: protocol.OpGet}}, protocol.OK},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut}, If: strong.Condition{IfNoneMatch: true}}, protocol.OK},
+		{step.Request{Request: protocol.Request{Op: protocol.OpCheck}, If: strong.Condition{IfPresent: true}}, protocol.PreconditionFailed},
 	} {
 		w := newTaggedWorld(t, 1)
-		w.askKey(step.Request{Op: protocol.OpPut, TTL: time.Second})
-		w.atomic(onKeys(3, step.Request{Op: protocol.OpPut, TTL: 1100 * time.Millisecond})...)
-		if r := w.atomic(onKeys(3, step.Request{Op: protocol.OpGet})...); r.Code != protocol.OK || r.Strong.Values[2].Expiry() == 0 {
+		w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: time.Second}})
+		w.atomic(onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: 1100 * time.Millisecond}})...)
+		if r := w.atomic(onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpGet}})...); r.Code != protocol.OK || r.Strong.Values[2].Expiry() == 0 {
 			t.Fatalf("before the expiry: %+v", r)
 		}
 		w.run(1200 * time.Millisecond)
@@ -64,10 +64,10 @@ func TestAtomicExpiry(t *testing.T) {
 
 func TestBytesOfABatchAreLimited(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	puts := onKeys(3, step.Request{Op: protocol.OpPut, Value: make([]byte, strong.MaxAtomicBytes/2)})
+	puts := onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpPut, Value: make([]byte, strong.MaxAtomicBytes/2)}})
 	w.expect("too much", w.atomic(puts...).Code.String(), "value_too_large")
 	w.expect("the limit", fmt.Sprint(w.atomic(puts[:2]...).Code, w.atomic(puts[2]).Code), "ok ok")
-	gets := onKeys(3, step.Request{Op: protocol.OpGet})
+	gets := onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpGet}})
 	w.expect("reading the limit", w.atomic(gets[:2]...).Code.String(), "ok")
 	r := w.atomic(gets...)
 	w.expect("reading too much", fmt.Sprint(r.Code, r.Strong.Count), "value_too_large 2")
@@ -76,30 +76,30 @@ func TestBytesOfABatchAreLimited(t *testing.T) {
 // Every step loads its key's value while the shard does nothing else, even a step that returns none.
 func TestWhatABatchLoadsIsLimited(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	steps := onKeys(5, step.Request{Op: protocol.OpGet})
-	w.atomic(step.Request{Op: protocol.OpPut, Key: steps[3].Key})
+	steps := onKeys(5, step.Request{Request: protocol.Request{Op: protocol.OpGet}})
+	w.atomic(step.Request{Request: protocol.Request{Op: protocol.OpPut, Key: steps[3].Key}})
 	steps[4].Op = protocol.OpDelete
 	first := step.Request{
-		Bucket:   "s",
+		Request:  protocol.Request{Bucket: "s"},
 		StrongID: strong.RequestID{StampMS: w.node("c").core.kernel.Now().Cluster.BestMS(), Nonce: [16]byte{1}},
 	}
 	first.Atomic(steps)
 	w.expect("small values", fmt.Sprint(w.do(w.node("c"), new(first)).Strong.Values[3].Live()), "true")
-	for _, put := range onKeys(3, step.Request{Op: protocol.OpPut, Value: make([]byte, strong.MaxAtomicBytes)}) {
+	for _, put := range onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpPut, Value: make([]byte, strong.MaxAtomicBytes)}}) {
 		w.atomic(put)
 	}
 	r := w.do(w.node("c"), new(first))
 	w.expect("a retry stops reading", fmt.Sprint(r.Code, r.Strong.Again, r.Strong.Values[3].Live()), "ok true false")
 	for _, op := range []protocol.Op{protocol.OpCheck, protocol.OpPut, protocol.OpDelete} {
-		r := w.atomic(onKeys(4, step.Request{Op: op})...)
+		r := w.atomic(onKeys(4, step.Request{Request: protocol.Request{Op: op}})...)
 		w.expect(fmt.Sprint("op ", op), fmt.Sprint(r.Code, r.Strong.Count), "value_too_large 2")
 	}
-	w.expect("the limit", w.atomic(onKeys(2, step.Request{Op: protocol.OpDelete})...).Code.String(), "ok")
+	w.expect("the limit", w.atomic(onKeys(2, step.Request{Request: protocol.Request{Op: protocol.OpDelete}})...).Code.String(), "ok")
 }
 
 func TestUntouchedKeysOfABatchExpire(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	steps := onKeys(3, step.Request{Op: protocol.OpPut, TTL: time.Second})
+	steps := onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: time.Second}})
 	steps[0].TTL = 0
 	w.run(time.Second) // the first sweep finds nothing
 	w.atomic(steps...)
@@ -109,11 +109,11 @@ func TestUntouchedKeysOfABatchExpire(t *testing.T) {
 
 func TestTombstonesOfABatchAreDropped(t *testing.T) {
 	w := newTaggedWorld(t, 1)
-	steps := onKeys(3, step.Request{Op: protocol.OpDelete})
+	steps := onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpDelete}})
 	steps[0].Op = protocol.OpPut
 	w.atomic(steps...)
 	for range 600 { // until the log is cut
-		w.askKey(step.Request{Op: protocol.OpPut})
+		w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut}})
 	}
 	w.run(strongdriver.MaxDeferTime + time.Second)
 	for _, n := range w.nodes {
@@ -127,11 +127,11 @@ func TestSliceKeepsBatchesWhole(t *testing.T) {
 	const batches = 9
 	w := newTaggedWorld(t, 1)
 	scan := func(since step.Cut) *step.Slice {
-		return w.do(w.node("c"), &step.Request{Op: protocol.OpScan, Bucket: "s", Backup: true, Scan: &step.ScanRequest{Since: since}}).Slice
+		return w.do(w.node("c"), &step.Request{Request: protocol.Request{Op: protocol.OpScan, Bucket: "s"}, Backup: true, Scan: &step.ScanRequest{Since: since}}).Slice
 	}
 	s := scan(step.Cut{})
 	for range batches {
-		w.atomic(onKeys(strong.MaxSteps, step.Request{Op: protocol.OpPut})...)
+		w.atomic(onKeys(strong.MaxSteps, step.Request{Request: protocol.Request{Op: protocol.OpPut}})...)
 	}
 	var rows []int
 	for behind := true; behind; behind = s.Behind {
@@ -147,7 +147,7 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 	c := w.node("a").core
 	tagged, _ := c.kernel.Ring().Bucket("s")
 	plain, _ := c.kernel.Ring().Bucket("t")
-	for _, req := range onKeys(8, step.Request{Op: protocol.OpPut, Bucket: "s"}) {
+	for _, req := range onKeys(8, step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "s"}}) {
 		for p := range uint32(8) {
 			if got, want := c.meansSameBucket(&step.Message{
 				RingVersion: w.ring.Version,
@@ -158,8 +158,8 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 			}
 		}
 	}
-	r := &step.Request{Bucket: "t"}
-	r.Atomic(onKeys(2, step.Request{Op: protocol.OpPut}))
+	r := &step.Request{Request: protocol.Request{Bucket: "t"}}
+	r.Atomic(onKeys(2, step.Request{Request: protocol.Request{Op: protocol.OpPut}}))
 	if c.meansSameBucket(&step.Message{RingVersion: w.ring.Version, Request: r, Partition: w.partition("t", "{t}0")}, plain) {
 		t.Error("a batch is accepted in a bucket without tags")
 	}
@@ -170,14 +170,14 @@ func TestRequestAtAnotherShard(t *testing.T) {
 	w := newTaggedWorld(t, 8)
 	n := w.node("a")
 	n.core.kernel.Config().Shards, n.core.kernel.Config().Shard = 2, int(w.partition("sloppy", "{t}0")+1)%2
-	r := w.do(n, &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("{t}0")})
+	r := w.do(n, &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("{t}0")}})
 	w.expect("the write", fmt.Sprint(r.Code, r.Outcome), "quorum_unavailable not_applied")
 }
 
 func TestEveryKeyOfABatchCanBeHot(t *testing.T) {
 	w := newTaggedWorld(t, 1)
 
-	w.atomic(append(onKeys(2, step.Request{Op: protocol.OpPut}), step.Request{Op: protocol.OpGet, Key: []byte("{t}read")})...)
+	w.atomic(append(onKeys(2, step.Request{Request: protocol.Request{Op: protocol.OpPut}}), step.Request{Request: protocol.Request{Op: protocol.OpGet, Key: []byte("{t}read")}})...)
 	w.run(kernel.TickEvery)
 	hot := w.node("c").core.Stats().Hot
 	w.expect("keys written and read", fmt.Sprint(len(hot.Writes.Items), len(hot.Reads.Items)), "2 1")
@@ -188,10 +188,10 @@ func TestBatchesThatReadTakeTurns(t *testing.T) {
 	const value, asked = 1 << 20, 100
 	for _, other := range []protocol.Op{protocol.OpCheck, protocol.OpPut} {
 		w := newTaggedWorld(t, 1)
-		w.atomic(step.Request{Op: protocol.OpPut, Key: []byte("{t}large"), Value: make([]byte, value)})
+		w.atomic(step.Request{Request: protocol.Request{Op: protocol.OpPut, Key: []byte("{t}large"), Value: make([]byte, value)}})
 		ask := func() *call {
-			r := &step.Request{Bucket: "s", Timeout: time.Minute}
-			r.Atomic(append([]step.Request{{Op: protocol.OpGet, Key: []byte("{t}large")}}, onKeys(40, step.Request{Op: other})...))
+			r := &step.Request{Request: protocol.Request{Bucket: "s", Timeout: time.Minute}}
+			r.Atomic(append([]step.Request{{Request: protocol.Request{Op: protocol.OpGet, Key: []byte("{t}large")}}}, onKeys(40, step.Request{Request: protocol.Request{Op: other}})...))
 			return w.ask(w.node("a"), r)
 		}
 		for range 3 { // the shard learns how large the values are

@@ -325,7 +325,7 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 	id := byte(0)
 	forward := func(timeout time.Duration, e step.Echo) string {
 		id++
-		r := step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte{id}, Value: []byte("v"), ID: [16]byte{id}}
+		r := step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte{id}, Value: []byte("v")}, ID: [16]byte{id}}
 		m := step.Message{
 			Kind:        step.MsgForward,
 			From:        sidOf("d"),
@@ -400,7 +400,7 @@ func TestAForwardedDeleteHasAContext(t *testing.T) {
 		Epoch:       5,
 		Timeout:     time.Second,
 		Echo:        step.Echo{c.kernel.Config().Boot, w.now},
-		Request:     &step.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("k"), ID: [16]byte{1}},
+		Request:     &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("k")}, ID: [16]byte{1}},
 	}
 	out := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}})
 	if len(out.Now) != 1 || out.Now[0].Message.Reply != nil || out.Batch != nil {

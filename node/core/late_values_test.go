@@ -16,11 +16,13 @@ func TestARepeatStandsForTheKeptForward(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	c := w.node("a").core
 	whole := &step.Request{
-		Op:     protocol.OpPut,
-		Bucket: "strict",
-		Key:    []byte("k"),
-		Value:  bytes.Repeat([]byte("v"), eventual.LeastKept),
-		ID:     [16]byte{1},
+		Request: protocol.Request{
+			Op:     protocol.OpPut,
+			Bucket: "strict",
+			Key:    []byte("k"),
+			Value:  bytes.Repeat([]byte("v"), eventual.LeastKept),
+		},
+		ID: [16]byte{1},
 	}
 	send := func(r *step.Request, isRepeat bool, echoAge time.Duration) string {
 		m := step.Message{Kind: step.MsgForward, From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5, Same: isRepeat, Request: r,
@@ -35,7 +37,7 @@ func TestARepeatStandsForTheKeptForward(t *testing.T) {
 	}
 	lateForward := func() string { return send(whole, false, eventual.ForwardFor+1) }
 	repeat := func(echoAge time.Duration) string {
-		return send(&step.Request{Op: whole.Op, Bucket: whole.Bucket, Key: whole.Key}, true, echoAge)
+		return send(&step.Request{Request: protocol.Request{Op: whole.Op, Bucket: whole.Bucket, Key: whole.Key}}, true, echoAge)
 	}
 
 	w.expect("a repeat of nothing", repeat(0), "late")

@@ -39,7 +39,7 @@ func (w *world) manyKeys(bucket string) (keys []string) {
 func (w *world) pages(at string, l step.ListRequest, bucket string) (keys []string, pages int) {
 	w.t.Helper()
 	for {
-		r := w.do(w.node(at), &step.Request{Op: protocol.OpList, Bucket: bucket, List: l})
+		r := w.do(w.node(at), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: bucket}, List: l})
 		if r.Code != protocol.OK || !r.List.Complete {
 			w.t.Fatalf("page %d: %v, %+v", pages, r.Code, r.List)
 		}
@@ -85,7 +85,7 @@ func TestLargeValuesEndAPageEarly(t *testing.T) {
 	}
 	l := step.ListRequest{Limit: 100, Values: true}
 	for _, want := range []int{step.ListPageRows, 3} {
-		page := w.do(w.node("a"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: l}).List
+		page := w.do(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: l}).List
 		if len(page.Rows) != want {
 			t.Fatalf("%d rows after %q, want %d", len(page.Rows), l.After, want)
 		}
@@ -145,7 +145,7 @@ func TestListsWithOwnersDown(t *testing.T) {
 	}
 	w.fate = nil
 	w.view("", "ae")
-	r := w.do(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: listed}})
+	r := w.do(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: listed}})
 	if r.Code != protocol.OK || r.List.Complete || len(r.List.Rows) >= len(keys) || len(r.List.Rows) == 0 {
 		t.Errorf("partitions b, c and d own alone are missing: %v, complete %v, %d rows", r.Code, r.List.Complete, len(r.List.Rows))
 	}
@@ -162,7 +162,7 @@ func TestListsGoOnWhenAnOwnerGoesDown(t *testing.T) {
 	w := newWorld(t, "abcde", 5)
 	keys := w.manyKeys("strict")
 	w.fate = cut(drop, "a", "e", step.MsgScanReply)
-	c := w.ask(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: listed}})
+	c := w.ask(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: listed}})
 	w.run(20 * time.Millisecond)
 	w.step(w.node("e"), step.Event{Down: sidOf("a")})
 	r := w.wait(c)
@@ -179,10 +179,8 @@ func TestListsEndAtTheirDeadline(t *testing.T) {
 	w := newWorld(t, "abcde", 5)
 	w.fate = cut(drop, everybody, everybody)
 	c := w.ask(w.node("e"), &step.Request{
-		Op:      protocol.OpList,
-		Bucket:  "strict",
+		Request: protocol.Request{Op: protocol.OpList, Bucket: "strict", Timeout: 600 * time.Millisecond},
 		List:    step.ListRequest{Limit: 10},
-		Timeout: 600 * time.Millisecond,
 	})
 	r := w.wait(c)
 	w.expect("list", w.show(r), "read_quorum_timeout")
@@ -190,7 +188,7 @@ func TestListsEndAtTheirDeadline(t *testing.T) {
 	if s := w.node("e").core.Stats(); s.Ops != 0 {
 		t.Errorf("%d in flight", s.Ops)
 	}
-	c = w.ask(w.node("e"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 10}, Timeout: time.Minute})
+	c = w.ask(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict", Timeout: time.Minute}, List: step.ListRequest{Limit: 10}})
 	if r := w.wait(c); r.Code != protocol.OK || r.List.Complete {
 		t.Errorf("with more time: %v, %+v", r.Code, r.List)
 	}
@@ -213,7 +211,7 @@ func TestInspect(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	look := func(at, key string) string {
 		var out []string
-		r := w.do(w.node(at), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte(key)})
+		r := w.do(w.node(at), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte(key)}})
 		if r.Code != protocol.OK {
 			t.Fatalf("inspect: %v", r.Code)
 		}
@@ -259,7 +257,7 @@ func TestInspect(t *testing.T) {
 	if took := w.now - begin; took != kernel.InspectTimeout {
 		t.Errorf("took %v", took)
 	}
-	c := w.ask(w.node("e"), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")})
+	c := w.ask(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")}})
 	w.run(10 * time.Millisecond)
 	w.step(w.node("e"), step.Event{Down: sidOf("a")})
 	if c.reply == nil {
@@ -268,9 +266,7 @@ func TestInspect(t *testing.T) {
 	w.fate = nil
 	w.view("", "abcde")
 	if r := w.do(w.node("a"), &step.Request{
-		Op:     protocol.OpInspect,
-		Bucket: "lww",
-		Key:    []byte("k"),
+		Request: protocol.Request{Op: protocol.OpInspect, Bucket: "lww", Key: []byte("k")},
 	}); len(r.Inspect) != 3 || !r.Inspect[0].InSync {
 		t.Errorf("lww: %+v", r.Inspect)
 	}
@@ -372,7 +368,7 @@ func TestListsIgnoreRepeatedSlices(t *testing.T) {
 			}
 			return deliver
 		}
-		c := w.ask(w.node("x"), &step.Request{Op: protocol.OpList, Bucket: "strict", List: step.ListRequest{Limit: 4, Reverse: reverse}})
+		c := w.ask(w.node("x"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: 4, Reverse: reverse}})
 		w.run(50 * time.Millisecond)
 		w.fate = nil
 		again := *first

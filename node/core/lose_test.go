@@ -165,12 +165,14 @@ func (l *losing) write(n *wnode) {
 	id := version.RequestID{}
 	binary.BigEndian.PutUint64(id[:], uint64(len(l.writes)+1))
 	req := &step.Request{
-		Op:      protocol.OpPut,
-		Bucket:  "sloppy",
-		Key:     fmt.Append(nil, "k", r.IntN(9)),
-		Value:   make([]byte, r.IntN(200)),
-		ID:      id,
-		Timeout: 2 * time.Second,
+		Request: protocol.Request{
+			Op:      protocol.OpPut,
+			Bucket:  "sloppy",
+			Key:     fmt.Append(nil, "k", r.IntN(9)),
+			Value:   make([]byte, r.IntN(200)),
+			Timeout: 2 * time.Second,
+		},
+		ID: id,
 	}
 	if r.IntN(3) == 0 {
 		req.W = 1

@@ -99,7 +99,7 @@ func TestNothingLeavesBeforeItsSync(t *testing.T) {
 	one := w.startGet("a", "sloppy", "k", rOf(1), in(20*time.Second))
 	all := w.startGet("b", "sloppy", "k", rOf(protocol.All), in(20*time.Second))
 	list := w.do(w.node("a"), listOf("sloppy"))
-	inspect := w.do(w.node("a"), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")})
+	inspect := w.do(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")}})
 	w.run(time.Second)
 	if c.reply != nil || one.reply != nil || all.reply != nil {
 		t.Fatalf("answered before any sync: %v %v %v", w.show(c.reply), w.show(one.reply), w.show(all.reply))
@@ -302,5 +302,5 @@ func TestBadBucketsContextsAndRoutes(t *testing.T) {
 }
 
 func listOf(bucket string) *step.Request {
-	return &step.Request{Op: protocol.OpList, Bucket: bucket, List: step.ListRequest{Limit: 100}}
+	return &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: bucket}, List: step.ListRequest{Limit: 100}}
 }

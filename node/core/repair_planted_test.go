@@ -91,7 +91,7 @@ func servesWhatIsWrong(t *testing.T) bool {
 	w.deaf = func(_, _ *wnode, _ *step.Message) bool { return true }
 	w.fate = cut(drop, "bc", "a", step.MsgReadReply)
 	w.run(30 * time.Second)
-	r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
+	r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1}})
 	return r.Code == protocol.OK && version.Same(r.Object, old)
 }
 

@@ -44,7 +44,7 @@ func TestMendWhatAReadFinds(t *testing.T) {
 	if s := a.core.Stats().Repair; s.Damaged != 0 {
 		t.Fatalf("%+v", s)
 	}
-	r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
+	r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1}})
 	if r.Code != protocol.OK || r.ServedBy != a.sid || string(r.Object.Siblings[0].Value) != "v" {
 		t.Fatalf("%+v", r)
 	}
@@ -88,12 +88,12 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 	a := w.node("a")
 	w.crash(w.node("b"), false)
 	w.view("", "ac")
-	w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
+	w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1}})
 	w.run(time.Minute)
 	if s := a.core.Stats().Repair; len(a.disk.corrupt) == 0 || s.Repaired != 0 || s.RepairsPostponed < 2 || s.Quarantined != 1 {
 		t.Fatalf("%+v", s)
 	}
-	if r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("other"), R: 1}); r.Code != protocol.KeyNotFound {
+	if r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("other"), R: 1}}); r.Code != protocol.KeyNotFound {
 		t.Errorf("another key: %+v", r)
 	}
 	w.start(w.node("b"), true)
@@ -115,7 +115,7 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 func TestMendRecounts(t *testing.T) {
 	w := damagedWorld(t, time.Hour, (*disk).spoil)
 	a := w.node("a")
-	if r := w.do(w.node("b"), &step.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("key-5")}); r.Code != protocol.OK {
+	if r := w.do(w.node("b"), &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("key-5")}}); r.Code != protocol.OK {
 		t.Fatalf("%+v", r)
 	}
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
@@ -147,7 +147,7 @@ func TestMendRecountsWhatExpired(t *testing.T) {
 	for _, n := range w.nodes {
 		w.start(n, true)
 	}
-	w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte(k.key), R: 1})
+	w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte(k.key), R: 1}})
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
 	w.run(5 * time.Second)
 	if s := a.core.Stats(); s.Tombstones != 1 || s.Keys != 0 || s.Expiring != 0 || s.Repair.Recounted != 1 {
@@ -177,7 +177,7 @@ func TestMendAlone(t *testing.T) {
 		}
 		w.start(a, true)
 		w.run(time.Minute)
-		r := w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key")})
+		r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key")}})
 		st := a.core.Stats().Repair
 		if (r.Code == protocol.OK) != mended ||
 			(a.disk.leaves[k].version != 0 && len(a.disk.corrupt) == 0) != mended || (st.Unrepairable == 0) != mended {
@@ -241,10 +241,12 @@ func TestScrubUnderWrites(t *testing.T) {
 	w := damagedWorld(t, 500*time.Millisecond, func(*disk, rowKey) {})
 	for i := range 1000 {
 		w.ask(w.nodes[i%3], &step.Request{
-			Op:     []protocol.Op{protocol.OpPut, protocol.OpPut, protocol.OpDelete}[i%3],
-			Bucket: "strict",
-			Key:    fmt.Append(nil, "key-", i%40),
-			Value:  []byte("v"),
+			Request: protocol.Request{
+				Op:     []protocol.Op{protocol.OpPut, protocol.OpPut, protocol.OpDelete}[i%3],
+				Bucket: "strict",
+				Key:    fmt.Append(nil, "key-", i%40),
+				Value:  []byte("v"),
+			},
 		})
 		w.run(7 * time.Millisecond)
 	}
@@ -270,10 +272,10 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	ask := func() *step.Reply {
 		for _, n := range w.nodes {
 			if n.core != nil {
-				w.do(n, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1})
+				w.do(n, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1}})
 			}
 		}
-		return w.do(a, &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5")})
+		return w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5")}})
 	}
 	w.crash(c, false)
 	w.view("", "ab")

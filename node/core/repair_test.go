@@ -248,10 +248,12 @@ func TestExchangeUnderWrites(t *testing.T) {
 	for i := range 600 {
 		key, value := fmt.Sprint("key-", i%350), fmt.Sprint("value ", i)
 		if r := w.do(w.nodes[i%4], &step.Request{
-			Op:     protocol.OpPut,
-			Bucket: "strict",
-			Key:    []byte(key),
-			Value:  []byte(value),
+			Request: protocol.Request{
+				Op:     protocol.OpPut,
+				Bucket: "strict",
+				Key:    []byte(key),
+				Value:  []byte(value),
+			},
 		}); r.Code == protocol.OK {
 			acked[key] = value
 		}
@@ -259,7 +261,7 @@ func TestExchangeUnderWrites(t *testing.T) {
 	}
 	w.converge(40 * time.Second)
 	for key, value := range acked {
-		r := w.do(w.nodes[0], &step.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte(key)})
+		r := w.do(w.nodes[0], &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte(key)}})
 		if !slices.ContainsFunc(r.Object.Siblings, func(s version.Sibling) bool { return string(s.Value) == value }) {
 			t.Fatalf("%s: %v, acked was %s", key, r.Object, value)
 		}
@@ -327,7 +329,7 @@ func TestWantExchange(t *testing.T) {
 func TestRepairOff(t *testing.T) {
 	w := newWorld(t, "abc", 2)
 	seen := w.countExchange()
-	w.do(w.nodes[0], &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), Value: []byte("v")})
+	w.do(w.nodes[0], &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), Value: []byte("v")}})
 	w.run(30 * time.Second)
 	if a := w.nodes[0].core; len(seen) != 0 || len(a.kernel.Partition(0).Trees())+len(a.kernel.Partition(1).Trees()) != 0 {
 		t.Errorf("there are trees or exchanges: %v", seen)

@@ -16,13 +16,13 @@ import (
 // asked and wherever; the client notices nothing but the time it took.
 func TestARequestIsPlannedAnew(t *testing.T) {
 	asks := map[string]*step.Request{
-		"get":                  {Op: protocol.OpGet},
-		"get one":              {Op: protocol.OpGet, R: 1},
-		"put":                  {Op: protocol.OpPut, Value: []byte("new")},
-		"delete":               {Op: protocol.OpDelete},
-		"put of two owners":    {Op: protocol.OpPut, Value: []byte("new"), PW: 2, Sloppy: protocol.Yes},
-		"get with stand-ins":   {Op: protocol.OpGet, Sloppy: protocol.Yes},
-		"put and any stand-in": {Op: protocol.OpPut, Value: []byte("new"), Sloppy: protocol.Yes},
+		"get":                  {Request: protocol.Request{Op: protocol.OpGet}},
+		"get one":              {Request: protocol.Request{Op: protocol.OpGet, R: 1}},
+		"put":                  {Request: protocol.Request{Op: protocol.OpPut, Value: []byte("new")}},
+		"delete":               {Request: protocol.Request{Op: protocol.OpDelete}},
+		"put of two owners":    {Request: protocol.Request{Op: protocol.OpPut, Value: []byte("new"), PW: 2, Sloppy: protocol.Yes}},
+		"get with stand-ins":   {Request: protocol.Request{Op: protocol.OpGet, Sloppy: protocol.Yes}},
+		"put and any stand-in": {Request: protocol.Request{Op: protocol.OpPut, Value: []byte("new"), Sloppy: protocol.Yes}},
 	}
 	for _, late := range []time.Duration{0, 300 * time.Millisecond} { // at once, or when it comes by itself
 		for name, r := range asks {

@@ -68,7 +68,7 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 		{Kind: step.MsgRead, To: sidOf("b")},
 		{Kind: step.MsgRead, To: sidOf("d"), Fallback: true},
 		{Kind: step.MsgScan, To: sidOf("b"), Limit: 10},
-		{Kind: step.MsgForward, To: sidOf("b"), Request: &step.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k")}},
+		{Kind: step.MsgForward, To: sidOf("b"), Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k")}}},
 	} {
 		m.From = sidOf("a")
 		m.ID = 9
@@ -126,11 +126,13 @@ func TestOnlyWhatChangedWaits(t *testing.T) {
 	w.ring = nil // nobody can fetch
 	ask := func(at, bucket string) *call {
 		return w.ask(w.node(at), &step.Request{
-			Op:      protocol.OpPut,
-			Bucket:  bucket,
-			Key:     []byte("k"),
-			Value:   []byte("v"),
-			Timeout: time.Second,
+			Request: protocol.Request{
+				Op:      protocol.OpPut,
+				Bucket:  bucket,
+				Key:     []byte("k"),
+				Value:   []byte("v"),
+				Timeout: time.Second,
+			},
 		})
 	}
 	if r := w.wait(ask("a", "strict")); r.Code != protocol.OK {
@@ -195,14 +197,14 @@ func TestStarting(t *testing.T) {
 	w.ring = nil
 	w.start(c, true)
 	for _, op := range []protocol.Op{protocol.OpGet, protocol.OpPut, protocol.OpDelete, protocol.OpInspect, protocol.OpList} {
-		if r := w.do(c, &step.Request{Op: op, Bucket: "sloppy", Key: []byte("k")}); r.Code != protocol.Starting || r.RetryAfter == 0 {
+		if r := w.do(c, &step.Request{Request: protocol.Request{Op: op, Bucket: "sloppy", Key: []byte("k")}}); r.Code != protocol.Starting || r.RetryAfter == 0 {
 			t.Errorf("op %d: %v", op, r.Code)
 		}
 	}
-	p := w.ask(w.node("a"), &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), W: 3, Timeout: 5 * time.Second})
+	p := w.ask(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), W: 3, Timeout: 5 * time.Second}})
 	w.run(20 * time.Millisecond)
 	w.step(c, step.Event{Ring: hashring.NewRing(&hashring.State{Version: 3})}) // known, and empty
-	if r := w.do(c, &step.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}); r.Code != protocol.Starting {
+	if r := w.do(c, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}}); r.Code != protocol.Starting {
 		t.Errorf("with an empty ring: %v", r.Code)
 	}
 	w.ring = ring
@@ -211,7 +213,7 @@ func TestStarting(t *testing.T) {
 		t.Errorf("what waited: %v %v", r.Code, r.Receipt)
 	}
 	w.step(c, step.Event{Drain: true})
-	if r := w.do(c, &step.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}); r.Code != protocol.Draining {
+	if r := w.do(c, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}}); r.Code != protocol.Draining {
 		t.Errorf("draining: %v", r.Code)
 	}
 }
@@ -239,7 +241,7 @@ func TestAnUnconfirmedStoreIsNoOwner(t *testing.T) {
 	g := w.get("a", "strict", "k", rOf(1))
 	w.expect("r=1 at it", w.show(g), "v4")
 	w.expect("r=3", w.show(w.get("b", "strict", "k", rOf(3))), "quorum_unavailable")
-	rows := w.do(w.node("b"), &step.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect
+	rows := w.do(w.node("b"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}}).Inspect
 	w.expect("inspected", rows[0].State.String(), "unreachable")
 	w.step(a, step.Event{Confirmed: true})
 	w.expect("confirmed, w=3", w.show(w.put("a", "strict", "k", "v5", wOf(3))), "applied")

@@ -128,7 +128,7 @@ func TestWhatIsAskedOfAStoreThatDoesNotCount(t *testing.T) {
 			{Kind: step.MsgScan, Limit: 10},
 			{
 				Kind:    step.MsgForward,
-				Request: &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), HasContext: true},
+				Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k")}, HasContext: true},
 				Timeout: time.Second,
 				Echo:    w.echoOf(w.node("c")),
 			},
@@ -242,7 +242,7 @@ func TestASuspectStoreIsLeftOut(t *testing.T) {
 	if told != 0 {
 		t.Errorf("it was told %d times", told)
 	}
-	rows := w.do(w.node("a"), &step.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")}).Inspect
+	rows := w.do(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")}}).Inspect
 	w.expect("inspected", rows[2].State.String(), "suspect")
 }
 
@@ -270,7 +270,7 @@ func TestInspectShowsBuilding(t *testing.T) {
 	w.put("a", "strict", "k", "v")
 	w.run(10 * time.Millisecond)
 	at := func() step.InspectRow {
-		return w.do(w.node("a"), &step.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}).Inspect[2]
+		return w.do(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}}).Inspect[2]
 	}
 	if row := at(); row.State != step.Building || row.InSync || row.Size != 0 {
 		t.Errorf("%+v", row)

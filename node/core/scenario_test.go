@@ -39,7 +39,7 @@ func (w *world) fit(r *step.Request) {
 }
 
 func (w *world) request(op protocol.Op, bucket, key, value string, opts []opt) *step.Request {
-	r := &step.Request{Op: op, Bucket: bucket, Key: []byte(key)}
+	r := &step.Request{Request: protocol.Request{Op: op, Bucket: bucket, Key: []byte(key)}}
 	if op == protocol.OpPut || op == protocol.OpDelete {
 		w.ids++
 		binary.BigEndian.PutUint64(r.ID[8:], w.ids)

@@ -102,10 +102,12 @@ func (t *strongTrio) put(tb testing.TB, n int, value []byte) {
 	for range n {
 		t.n++
 		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{
-			Op:     protocol.OpPut,
-			Bucket: "s",
-			Key:    t.keys[t.n%len(t.keys)],
-			Value:  value,
+			Request: protocol.Request{
+				Op:     protocol.OpPut,
+				Bucket: "s",
+				Key:    t.keys[t.n%len(t.keys)],
+				Value:  value,
+			},
 		}})
 	}
 	t.run()
@@ -119,10 +121,8 @@ func (t *strongTrio) get(tb testing.TB, n int, level protocol.Level) {
 	for range n {
 		t.n++
 		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{
-			Op:     protocol.OpGet,
-			Bucket: "s",
-			Key:    t.keys[t.n%len(t.keys)],
-			Level:  level,
+			Request: protocol.Request{Op: protocol.OpGet, Bucket: "s", Key: t.keys[t.n%len(t.keys)]},
+			Level:   level,
 		}})
 	}
 	t.run()

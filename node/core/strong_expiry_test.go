@@ -26,7 +26,7 @@ func (w *strongWorld) askKey(r step.Request) *step.Reply {
 
 // left returns the key's remaining ttl, rounded to seconds, or why there is none.
 func (w *strongWorld) left() string {
-	r := w.askKey(step.Request{Op: protocol.OpGet})
+	r := w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpGet}})
 	if r.Code != protocol.OK {
 		return r.Code.String()
 	}
@@ -39,27 +39,26 @@ func TestWhichWritesChangeTheExpiry(t *testing.T) {
 		r    step.Request
 		want string
 	}{
-		{step.Request{Op: protocol.OpExpire, TTL: time.Minute}, "key_not_found not_applied key_not_found"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpExpire, TTL: time.Minute}}, "key_not_found not_applied key_not_found"},
 		{step.Request{
-			Op:  protocol.OpExpire,
-			TTL: time.Minute,
-			If:  strong.Condition{IfPresent: true},
+			Request: protocol.Request{Op: protocol.OpExpire, TTL: time.Minute},
+			If:      strong.Condition{IfPresent: true},
 		}, "precondition_failed not_applied key_not_found"},
-		{step.Request{Op: protocol.OpPut, TTL: step.KeepTTL}, "ok applied 0s"},
-		{step.Request{Op: protocol.OpPut, TTL: time.Minute}, "ok applied 1m0s"},
-		{step.Request{Op: protocol.OpPut, TTL: step.KeepTTL}, "ok applied 1m0s"},
-		{step.Request{Op: protocol.OpExpire, TTL: time.Hour}, "ok applied 1h0m0s"},
-		{step.Request{Op: protocol.OpExpire, TTL: step.Forever}, "ok applied 0s"},
-		{step.Request{Op: protocol.OpExpire, TTL: time.Hour}, "ok applied 1h0m0s"},
-		{step.Request{Op: protocol.OpPut}, "ok applied 0s"},
-		{step.Request{Op: protocol.OpDelete}, "ok applied key_not_found"},
-		{step.Request{Op: protocol.OpIncrement, Delta: 1, TTL: time.Minute}, "ok applied 1m0s"},
-		{step.Request{Op: protocol.OpIncrement, Delta: 1, TTL: time.Hour}, "ok applied 1m0s"},
-		{step.Request{Op: protocol.OpIncrement, Delta: 1}, "ok applied 1m0s"},
-		{step.Request{Op: protocol.OpIncrement, Stripes: 4}, "conflict not_applied 1m0s"},
-		{step.Request{Op: protocol.OpExpire, TTL: step.Forever}, "ok applied 0s"},
-		{step.Request{Op: protocol.OpIncrement, Stripes: 4}, "ok applied 0s"},
-		{step.Request{Op: protocol.OpExpire, TTL: time.Hour}, "conflict not_applied 0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: step.KeepTTL}}, "ok applied 0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: time.Minute}}, "ok applied 1m0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: step.KeepTTL}}, "ok applied 1m0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpExpire, TTL: time.Hour}}, "ok applied 1h0m0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpExpire, TTL: step.Forever}}, "ok applied 0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpExpire, TTL: time.Hour}}, "ok applied 1h0m0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut}}, "ok applied 0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpDelete}}, "ok applied key_not_found"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Delta: 1, TTL: time.Minute}}, "ok applied 1m0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Delta: 1, TTL: time.Hour}}, "ok applied 1m0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Delta: 1}}, "ok applied 1m0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Stripes: 4}}, "conflict not_applied 1m0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpExpire, TTL: step.Forever}}, "ok applied 0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Stripes: 4}}, "ok applied 0s"},
+		{step.Request{Request: protocol.Request{Op: protocol.OpExpire, TTL: time.Hour}}, "conflict not_applied 0s"},
 	} {
 		r := w.askKey(step.r)
 		w.expect(fmt.Sprint("step ", i), fmt.Sprint(r.Code, r.Outcome, " ", w.left()), step.want)
@@ -71,14 +70,14 @@ func TestNoLinearizableReadReturnsAnOverdueValue(t *testing.T) {
 	for _, level := range []protocol.Level{protocol.LevelLeader, protocol.LevelLease, protocol.LevelQuorum,
 		protocol.LevelReplica, protocol.LevelStale} {
 		w := newExpiryWorld(t, 1)
-		w.do(w.node("a"), &step.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("first"), TTL: time.Second})
-		w.askKey(step.Request{Op: protocol.OpPut, TTL: 1100 * time.Millisecond})
+		w.do(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("first"), TTL: time.Second}})
+		w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: 1100 * time.Millisecond}})
 		w.run(1200 * time.Millisecond)
 		want := protocol.KeyNotFound
 		if level == protocol.LevelStale {
 			want = protocol.OK
 		}
-		if r := w.askKey(step.Request{Op: protocol.OpGet, Level: level}); r.Code != want {
+		if r := w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpGet}, Level: level}); r.Code != want {
 			t.Errorf("level %d: %v, want %v", level, r.Code, want)
 		}
 	}
@@ -102,9 +101,9 @@ func TestUntouchedKeysExpireAfterARestartOfAllStores(t *testing.T) {
 	const keys = 1500 // several slices in each partition
 	w := newExpiryWorld(t, 2)
 	for i := range keys {
-		w.do(w.node("a"), &step.Request{Op: protocol.OpPut, Bucket: "s", Key: fmt.Append(nil, i), TTL: time.Minute})
+		w.do(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: fmt.Append(nil, i), TTL: time.Minute}})
 	}
-	w.askKey(step.Request{Op: protocol.OpPut, TTL: time.Hour})
+	w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: time.Hour}})
 	w.run(3 * time.Second)
 	for _, n := range w.nodes {
 		w.crash(n, false)
@@ -121,7 +120,7 @@ func TestUntouchedKeysExpireAfterARestartOfAllStores(t *testing.T) {
 // The acks of an idle partition wait for the next heartbeat, but the clocks in them must not.
 func TestAKeyInAnIdlePartitionExpiresOnTime(t *testing.T) {
 	w := newExpiryWorld(t, 1)
-	w.askKey(step.Request{Op: protocol.OpPut, TTL: 5 * time.Second})
+	w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: 5 * time.Second}})
 	w.run(4900 * time.Millisecond)
 	w.expect("just before", w.left(), "0s")
 	w.run(150 * time.Millisecond)
@@ -137,7 +136,7 @@ func (w *strongWorld) expireTogether(keys int) {
 		for first := 0; !done[p] && first < keys; first += strong.MaxSteps {
 			steps := make([]step.Request, min(strong.MaxSteps, keys-first))
 			for i := range steps {
-				steps[i] = step.Request{Op: protocol.OpPut, Key: fmt.Appendf(nil, "{%d}%d", tag, first+i), TTL: at - w.now}
+				steps[i] = step.Request{Request: protocol.Request{Op: protocol.OpPut, Key: fmt.Appendf(nil, "{%d}%d", tag, first+i), TTL: at - w.now}}
 			}
 			w.atomic(steps...)
 		}

@@ -19,9 +19,7 @@ func TestARestoringWriteWaitsForItsIncarnation(t *testing.T) {
 	restore := func() *step.Reply {
 		values := &version.Object{Siblings: []version.Sibling{{}}} // an empty value, whose checksum is 0
 		return w.do(w.primary(w.partition("s", "k")), &step.Request{
-			Op:      protocol.OpPut,
-			Bucket:  "s",
-			Key:     []byte("k"),
+			Request: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("k")},
 			Restore: &step.Restore{Incarnation: incarnation, Values: values},
 		})
 	}

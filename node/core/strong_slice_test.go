@@ -16,9 +16,8 @@ func TestAGrantedSliceIsReadAtOnce(t *testing.T) {
 		w.run(337 * time.Millisecond)
 		began := w.now
 		if r := w.do(w.primary(0), &step.Request{
-			Op:     protocol.OpScan,
-			Bucket: "s",
-			Scan:   &step.ScanRequest{Limit: 10},
+			Request: protocol.Request{Op: protocol.OpScan, Bucket: "s"},
+			Scan:    &step.ScanRequest{Limit: 10},
 		}); r.Slice == nil || w.now-began > 10*time.Millisecond {
 			t.Fatalf("%v after %v, with messages of 1 ms", r.Code, w.now-began)
 		}

@@ -122,10 +122,8 @@ func TestAListingWaitsForTheLastOwner(t *testing.T) {
 	}
 	w.node("b").hearsFor = 900 * time.Millisecond
 	r := w.do(w.node("a"), &step.Request{
-		Op:      protocol.OpList,
-		Bucket:  "strict",
+		Request: protocol.Request{Op: protocol.OpList, Bucket: "strict", Timeout: 2 * time.Second},
 		List:    step.ListRequest{Limit: 100},
-		Timeout: 2 * time.Second,
 	})
 	if r.Code != protocol.OK || !r.List.Complete || len(r.List.Rows) != 8 {
 		t.Errorf("%v, complete: %v, %d rows", r.Code, r.List.Complete, len(r.List.Rows))

@@ -159,7 +159,7 @@ func TestListingsOfLargeValues(t *testing.T) {
 	}
 	rows, l := 0, step.ListRequest{Limit: 16, Values: true}
 	for {
-		r := w.do(a, &step.Request{Op: protocol.OpList, Bucket: "strict", List: l})
+		r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: l})
 		if r.Code != protocol.OK || !r.List.Complete {
 			t.Fatalf("%+v", r)
 		}

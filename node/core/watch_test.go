@@ -28,7 +28,7 @@ func newWatchWorld(t *testing.T, prefix []byte) *watchWorld {
 // pull does what a front end does.
 func (w *watchWorld) pull() *step.Changes {
 	req := w.req
-	r := w.do(w.a, &step.Request{Op: protocol.OpWatch, Bucket: "s", Watch: &req, Timeout: 5 * time.Second})
+	r := w.do(w.a, &step.Request{Request: protocol.Request{Op: protocol.OpWatch, Bucket: "s", Timeout: 5 * time.Second}, Watch: &req})
 	if r.Code != protocol.OK {
 		w.t.Fatal(r.Code)
 	}
@@ -63,7 +63,7 @@ func TestAPollThatMayNotWaitIsRepeated(t *testing.T) {
 		}
 	}
 	for range 2 {
-		w.askKey(step.Request{Op: protocol.OpPut})
+		w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut}})
 		w.expectKey("k")
 		before := refused
 		w.run(100 * time.Millisecond)
@@ -76,7 +76,7 @@ func TestAPollThatMayNotWaitIsRepeated(t *testing.T) {
 func TestAWatchThatIsDroppedForMemoryMissesNothing(t *testing.T) {
 	w := newWatchWorld(t, nil)
 	w.shareMemory(100 << 20) // a poll may wait, but no change may stay unpulled
-	w.askKey(step.Request{Op: protocol.OpPut})
+	w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut}})
 	w.run(time.Second)
 	if left := w.a.core.watches.Len(); left != 0 {
 		t.Errorf("%d watches are left, want none", left)

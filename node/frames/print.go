@@ -179,7 +179,7 @@ func (x *printer) common(rep *step.Reply, ring *hashring.Ring) {
 		x.token = rep.Context.AppendToken(x.token[:0])
 		r.ContextBuffer = x.token
 	}
-	r.Receipt = protocol.Receipt(rep.Receipt)
+	r.Receipt = rep.Receipt
 	if rep.RingVersion == 0 {
 		x.local(ring)
 		return

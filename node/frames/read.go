@@ -168,11 +168,9 @@ func (r *reader) decode(p *pending, encoded []byte) *render.Fault {
 	if c.inFlight.Load() > int64(c.s.MaxInFlight) {
 		return c.s.port.Shed("the connection's limit of concurrent requests has been reached")
 	}
-	var decoded protocol.Request
-	if err := protocol.DecodeRequest(encoded, &decoded, &r.texts); err != nil {
+	if err := protocol.DecodeRequest(encoded, &p.req.Request, &r.texts); err != nil {
 		return render.Refuse(protocol.InvalidArgument, "the request cannot be decoded")
 	}
-	CopyRequest(&p.req, &decoded)
 	p.op = p.req.Op
 	return nil
 }
@@ -203,30 +201,4 @@ func (s *Server) submitAfterCatchUp(stale []*pending) {
 	if len(ready) > 0 {
 		s.Backend.Submit(ring, ready)
 	}
-}
-
-// CopyRequest sets the fields of req that a client gives.
-func CopyRequest(req *step.Request, given *protocol.Request) {
-	req.Op = given.Op
-	req.Bucket = given.Bucket
-	req.Key = given.Key
-	req.Value = given.Value
-	req.ContentType = given.ContentType
-	req.Delta = given.Delta
-	req.Stripes = given.Stripes
-	req.TTL = given.TTL
-	req.Consistency = given.Consistency
-	req.R = given.R
-	req.W = given.W
-	req.PW = given.PW
-	req.Sloppy = given.Sloppy
-	req.Newest = given.Newest
-	req.ContextToken = given.ContextToken
-	req.AfterToken = given.AfterToken
-	req.IfMatch = given.IfMatch
-	req.IfNoneMatch = given.IfNoneMatch
-	req.IdempotencyKey = given.IdempotencyKey
-	req.Timeout = given.Timeout
-	req.OwnerOnly = given.OwnerOnly
-	req.RingVersion = given.RingVersion
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -113,7 +112,7 @@ func (f *fake) answer(r *step.Request) {
 	f.mu.Lock()
 	o := f.values[string(r.Key)]
 	rep := &step.Reply{Code: protocol.OK, Object: o, RingVersion: f.ring.Version, Epoch: 1, Partition: 2, ServedBy: testSID(1),
-		Receipt: quorum.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1}}
+		Receipt: protocol.Receipt{N: 1, Need: 1, Acks: 1, Owners: 1}}
 	switch r.Op {
 	case protocol.OpPut:
 		dot := version.Dot{Actor: 1, Counter: 1}

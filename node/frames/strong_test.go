@@ -12,7 +12,6 @@ import (
 	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -49,7 +48,7 @@ func (s *scripted) answer(code protocol.Code, r *step.StrongReply) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rep = &step.Reply{Code: code, Strong: r, RingVersion: 60, Epoch: 7, Partition: 5, ServedBy: testSID(1),
-		Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2}}
+		Receipt: protocol.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2}}
 }
 
 func (s *scripted) last() step.Request {

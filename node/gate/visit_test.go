@@ -146,7 +146,7 @@ func TestAnUnidentifiedVisitMayDoNothing(t *testing.T) {
 }
 
 func requestFor(op protocol.Op) *step.Request {
-	return &step.Request{Op: op, Bucket: "b", Key: []byte("k")}
+	return &step.Request{Request: protocol.Request{Op: op, Bucket: "b", Key: []byte("k")}}
 }
 
 func TestPassingTheGateAllocatesNothing(t *testing.T) {

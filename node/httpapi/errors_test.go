@@ -211,7 +211,7 @@ func failure(k protocol.Code, write bool) *step.Reply {
 		Epoch:       3,
 		Partition:   7,
 		ServedBy:    testSID(2),
-		Receipt:     quorum.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Synced: 1},
+		Receipt:     protocol.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Synced: 1},
 		Failed: []quorum.Failure{
 			{Store: testSID(3), Reason: quorum.ReasonTimeout},
 			{Store: testSID(77), Reason: quorum.ReasonUnreachable},

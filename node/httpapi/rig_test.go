@@ -22,7 +22,6 @@ import (
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -190,7 +189,7 @@ func object(siblings ...version.Sibling) *version.Object {
 
 // okReply is what the core says of a request that met its quorum.
 func okReply(o *version.Object) *step.Reply {
-	r := &step.Reply{Code: protocol.OK, Object: o, Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
+	r := &step.Reply{Code: protocol.OK, Object: o, Receipt: protocol.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
 		RingVersion: 60, Epoch: 1, Partition: 5, ServedBy: testSID(2), Context: version.Context{Bucket: 10, KeyHash: 7}}
 	if o != nil {
 		r.Context.HLC, r.Context.Seen = o.MaxHLC(), o.Context

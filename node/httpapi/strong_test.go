@@ -10,7 +10,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -40,7 +39,7 @@ func strongVersion(i uint64) strong.Version {
 
 // strongReply is what the core says of a request on a strong bucket that was done.
 func strongReply(s *step.StrongReply) *step.Reply {
-	return &step.Reply{Code: protocol.OK, Strong: s, Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
+	return &step.Reply{Code: protocol.OK, Strong: s, Receipt: protocol.Receipt{N: 3, Need: 2, Acks: 2, Owners: 2, Synced: 2},
 		RingVersion: 60, Epoch: 7, Partition: 5, ServedBy: testSID(2)}
 }
 

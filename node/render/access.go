@@ -13,7 +13,7 @@ func Permit(rules access.Rules, req *step.Request) *access.Refusal {
 	switch req.Op {
 	case protocol.OpAtomic:
 		for i := range req.Steps {
-			step := step.Request{Op: req.Steps[i].Op, Bucket: req.Bucket, Key: req.Steps[i].Key}
+			step := step.Request{Request: protocol.Request{Op: req.Steps[i].Op, Bucket: req.Bucket, Key: req.Steps[i].Key}}
 			if no := Permit(rules, &step); no != nil {
 				return no
 			}
@@ -31,7 +31,7 @@ func Permit(rules access.Rules, req *step.Request) *access.Refusal {
 		}
 		verb = access.Write
 	case protocol.OpWatch: // it shows what a list shows
-		return Permit(rules, &step.Request{Op: protocol.OpList, Bucket: req.Bucket, List: step.ListRequest{Prefix: req.Watch.Prefix, Values: req.Watch.Values}})
+		return Permit(rules, &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: req.Bucket}, List: step.ListRequest{Prefix: req.Watch.Prefix, Values: req.Watch.Values}})
 	case protocol.OpList: // its start, end and cursor can only narrow the prefix
 		verb, key = access.List, req.List.Prefix
 		if req.List.Values && !rules.Allow(access.Read, req.Bucket, key) {

@@ -110,7 +110,7 @@ func TestParamsOfStrongBuckets(t *testing.T) {
 		}
 	}
 	p := Params{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), IdempotencyKey: "1700000000000-a"}
-	req := step.Request{Op: p.Op}
+	req := step.Request{Request: protocol.Request{Op: p.Op}}
 	if f := p.For(&req, &hashring.Bucket{Mode: hashring.Eventual}, nil); f != nil || req.StrongID.StampMS != 1700000000000 {
 		t.Error(f, req.StrongID)
 	}

@@ -56,6 +56,6 @@ func (c *call) admit() *failure {
 
 // check has the gate check an operation on a key of the selected database.
 func (c *call) check(op protocol.Op, key []byte) *failure {
-	req := step.Request{Op: op, Bucket: c.s.Databases[c.db], Key: key}
+	req := step.Request{Request: protocol.Request{Op: op, Bucket: c.s.Databases[c.db], Key: key}}
 	return notApplied(c.visit.Check(&req))
 }

@@ -58,7 +58,7 @@ func expiry(key []byte, ttl time.Duration) *step.Request {
 	if ttl == passed {
 		return deletion(key)
 	}
-	return &step.Request{Op: protocol.OpExpire, Key: key, TTL: ttl}
+	return &step.Request{Request: protocol.Request{Op: protocol.OpExpire, Key: key, TTL: ttl}}
 }
 
 // TTL key, and PTTL

@@ -63,7 +63,7 @@ func (c *call) send(req *step.Request, pass func(context.Context, *step.Request)
 
 // get reads a key, for the client or for the write that the command is about.
 func (c *call) get(key []byte) *step.Reply {
-	req := &step.Request{Op: protocol.OpGet, Key: key}
+	req := &step.Request{Request: protocol.Request{Op: protocol.OpGet, Key: key}}
 	if c.cmd.verbs&read == 0 {
 		return c.send(req, c.visit.ReadToWrite)
 	}
@@ -132,7 +132,7 @@ func (c *call) write(req *step.Request) (done bool, _ *failure) {
 
 // put returns the request that stores a value. It marks numbers, so that INCR needs no read.
 func (c *call) put(key, data []byte, ttl time.Duration) (*step.Request, *failure) {
-	req := &step.Request{Op: protocol.OpPut, Key: key, Value: data, TTL: ttl}
+	req := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Key: key, Value: data, TTL: ttl}}
 	_, isNumber := integer(data)
 	if isNumber && c.strong() {
 		req.ContentType = strong.TypeInteger
@@ -140,7 +140,9 @@ func (c *call) put(key, data []byte, ttl time.Duration) (*step.Request, *failure
 	return req, notApplied(c.s.Gate.CheckValue(req))
 }
 
-func deletion(key []byte) *step.Request { return &step.Request{Op: protocol.OpDelete, Key: key} }
+func deletion(key []byte) *step.Request {
+	return &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Key: key}}
+}
 
 // update changes a key of a strong bucket atomically, and returns what it held before. change returns the write
 // that follows from the key's value, or nil for none. If the key changes in between, the write is refused for

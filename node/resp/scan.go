@@ -20,7 +20,7 @@ const (
 
 // page lists the keys with a prefix that follow after. next is nil at the end.
 func (c *call) page(prefix, after []byte, limit int) (keys [][]byte, next []byte, _ *failure) {
-	req := &step.Request{Op: protocol.OpList, List: step.ListRequest{Prefix: prefix, After: after, Limit: limit}}
+	req := &step.Request{Request: protocol.Request{Op: protocol.OpList}, List: step.ListRequest{Prefix: prefix, After: after, Limit: limit}}
 	req.Bucket = c.bucket.Name
 	if fault := c.visit.Permit(req); fault != nil {
 		return nil, nil, notApplied(fault)

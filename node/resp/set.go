@@ -206,7 +206,7 @@ func incr(sign int64) func(*call, [][]byte) *failure {
 
 // add adds to a counter or to a string that is a number, and returns the sum.
 func (c *call) add(key []byte, delta int64) (sum int64, f *failure) {
-	switch rep := c.do(&step.Request{Op: protocol.OpIncrement, Key: key, Delta: delta}); rep.Code {
+	switch rep := c.do(&step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Key: key, Delta: delta}}); rep.Code {
 	case protocol.OK:
 		if rep.Strong == nil {
 			return 0, &failure{wordUnknown, "the bucket was replaced by an eventual one meanwhile", protocol.Internal}

@@ -35,7 +35,7 @@ func (c *call) fetchTogether(keys [][]byte) ([]value, *failure) {
 	stepOf := map[string]int{} // a batch may name a key only once
 	for _, key := range keys {
 		if _, seen := stepOf[string(key)]; !seen {
-			stepOf[string(key)], steps = len(steps), append(steps, step.Request{Op: protocol.OpGet, Key: key})
+			stepOf[string(key)], steps = len(steps), append(steps, step.Request{Request: protocol.Request{Op: protocol.OpGet, Key: key}})
 		}
 	}
 	rep := c.do(batch(steps))

@@ -42,7 +42,11 @@ var damaged = &step.Reply{Code: protocol.Internal, Detail: "a value failed its c
 
 func scan(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply) {
 	q := &step.ScanRequest{Partition: m.Partition, After: m.After, Limit: m.Limit, Known: m.Known, Since: m.Since}
-	all, failed := shards([]*step.Request{{Op: protocol.OpScan, Bucket: b.Name, Scan: q, Backup: true, Sloppy: strict(b)}})
+	all, failed := shards([]*step.Request{{
+		Request: protocol.Request{Op: protocol.OpScan, Bucket: b.Name, Sloppy: strict(b)},
+		Scan:    q,
+		Backup:  true,
+	}})
 	if failed != nil {
 		return nil, failed
 	}
@@ -76,7 +80,10 @@ func read(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply)
 	for keys := range slices.Chunk(m.Records, readWidth) {
 		reqs := make([]*step.Request, len(keys))
 		for i := range keys {
-			reqs[i] = &step.Request{Op: protocol.OpGet, Bucket: b.Name, Key: keys[i].Key, Backup: true, Sloppy: strict(b)}
+			reqs[i] = &step.Request{
+				Request: protocol.Request{Op: protocol.OpGet, Bucket: b.Name, Key: keys[i].Key, Sloppy: strict(b)},
+				Backup:  true,
+			}
 		}
 		all, failed := shards(reqs)
 		if failed != nil {
@@ -137,10 +144,7 @@ func restore(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Rep
 			return nil, &step.Reply{Code: protocol.InvalidArgument, Detail: "a record has no value; nothing was written"}
 		}
 		reqs[i] = &step.Request{
-			Op:      protocol.OpPut,
-			Bucket:  b.Name,
-			Key:     r.Key,
-			Sloppy:  strict(b),
+			Request: protocol.Request{Op: protocol.OpPut, Bucket: b.Name, Key: r.Key, Sloppy: strict(b)},
 			Restore: &step.Restore{Incarnation: m.Incarnation, Merge: b.Restore.Merge, Values: objectOf(r.Values, m.Incarnation)},
 		}
 	}

@@ -26,7 +26,7 @@ type Reply struct {
 	// Shared marks a write that shared its messages with another write of its key (K1).
 	Shared bool
 
-	Receipt quorum.Receipt
+	Receipt protocol.Receipt
 	Failed  []quorum.Failure
 	Owners  []hashring.SID // with NotOwner
 

@@ -2,7 +2,6 @@ package step
 
 import (
 	"strings"
-	"time"
 
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -15,68 +14,50 @@ const Forever = strong.Forever
 // KeepTTL, as the TTL of a put in a strong bucket, keeps the key's expiry. A new key gets the bucket's default.
 const KeepTTL = strong.KeepTTL
 
-// Request is one client request, parsed and checked once by its front end. The
-// core does not change it.
+// Request is a client's request on its way through the nodes: what the client said, what validation has parsed from
+// that, and what the nodes add. A port fills in the embedded part, which is then validated in place. The core does
+// not change a request.
+//
+// A shard reads the parsed forms and never the texts that they come from, so a forward does not carry those texts.
 type Request struct {
-	Op     protocol.Op
-	Bucket string
-	Key    []byte // 1..MaxKey bytes
-	// ID identifies the write across resends (E16). The front end generates one if the client gave none.
+	protocol.Request
+
+	// ID identifies the write across resends (E16). The port generates one if the client gave none.
 	ID version.RequestID
 	// Idempotent is set if the ID of a put or delete in an eventual bucket comes from an Idempotency-Key. The
 	// write is then remembered for RetryWindow (E16b).
-	Idempotent  bool
-	Value       []byte
-	ContentType string
-	Sum         uint32 // CRC-32C of Value
+	Idempotent bool
+	Sum        uint32 // CRC-32C of Value
 
+	// Eventual buckets only.
 	HasContext bool
-	Context    version.Context // Quorate-Context of a write; bucket and key hash are checked here
+	Context    version.Context // from ContextToken; the shard checks its bucket and key hash
 	ReadFirst  bool            // Context was read by this attempt of a delete, not sent by the client
 	Earlier    *version.Object // what that read found, if it shows an earlier attempt of the delete; otherwise nil
 	HasAfter   bool
-	After      version.Context // Quorate-Read-After
-
-	R, W, PW  protocol.Count
-	Sloppy    protocol.Tri
-	TTL       time.Duration // 0: the bucket's default. An increment applies it only to a new counter
-	Timeout   time.Duration // deadline from arrival, 0: DeadlineAt the present distance
-	OwnerOnly bool          // Quorate-Route: owner
-
-	// As the client sent them; see protocol.Request.
-	Consistency    string
-	Newest         bool
-	ContextToken   string
-	AfterToken     string
-	IfMatch        string
-	IfNoneMatch    string
-	IdempotencyKey string
-	RingVersion    uint64
+	After      version.Context // from AfterToken
 
 	// Strong buckets and counters only.
-	Level    protocol.Level
-	If       strong.Condition // of a write
-	StrongID strong.RequestID // of a write: its Idempotency-Key; zero: none, and it is never sent twice
-	Delta    int64            // OpIncrement
-	// Stripes, in an increment, raises the key's number of stripes. A delete is refused if the key has
-	// more (E14c).
-	Stripes uint8
+	Level    protocol.Level   // from Consistency
+	If       strong.Condition // of a write, from IfMatch and IfNoneMatch
+	StrongID strong.RequestID // of a write, from IdempotencyKey; zero: none, and it is never sent twice
 
-	Steps []Request // OpAtomic
-
-	// Hops counts forwards; a request is forwarded once and never bounces.
-	Hops uint8
-
+	Steps   []Request     // OpAtomic
 	List    ListRequest   // OpList
 	Scan    *ScanRequest  // OpScan
 	Watch   *WatchRequest // OpWatch
 	Restore *Restore      // OpPut: instead of Value
-	// Backup marks a read for a backup or a watch. It sees a counter's stripes as keys, and never leaves the node.
-	Backup bool
 
-	// Waiter is the front end's opaque handle. It is returned with the Reply and never leaves the node.
+	// Hops counts forwards; a request is forwarded once and never bounces.
+	Hops uint8
+
+	// The remaining fields never leave the node.
+
+	// Backup marks a read for a backup or a watch. It sees a counter's stripes as keys.
+	Backup bool
+	// Waiter is the port's opaque handle, which is returned with the Reply.
 	Waiter any
-	// Client is who sent the request, or nil if that is not known. It never leaves the node either.
+	// Client is who sent the request, or nil if that is not known.
 	Client *Client
 }
 

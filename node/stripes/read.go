@@ -48,7 +48,7 @@ func (c *Counters) sumRows(ctx context.Context, req *step.Request, listed *step.
 			page.Rows = page.Rows[:i]
 			break
 		}
-		call.req = &step.Request{Op: protocol.OpGet, Bucket: req.Bucket, Key: row.Key}
+		call.req = &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: req.Bucket, Key: row.Key}}
 		summed, failed := call.sum(row)
 		if failed != nil {
 			return failed

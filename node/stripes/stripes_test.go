@@ -12,7 +12,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -72,18 +71,18 @@ func (b *bucket) do(_ context.Context, r *step.Request) *step.Reply {
 }
 
 func add(c *Counters, delta int64, stripes uint8, id byte) *step.Reply {
-	r := &step.Request{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), Delta: delta, Stripes: stripes}
+	r := &step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), Delta: delta, Stripes: stripes}}
 	r.StrongID.Nonce[3] = id
 	return c.Do(context.Background(), r)
 }
 
 func remove(c *Counters) *step.Reply {
-	return c.Do(context.Background(), &step.Request{Op: protocol.OpDelete, Bucket: "b", Key: []byte("k")})
+	return c.Do(context.Background(), &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Bucket: "b", Key: []byte("k")}})
 }
 
 func wantSum(t *testing.T, c *Counters, want string) {
 	t.Helper()
-	rep := c.Do(context.Background(), &step.Request{Op: protocol.OpGet, Bucket: "b", Key: []byte("k")})
+	rep := c.Do(context.Background(), &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "b", Key: []byte("k")}})
 	got := rep.Code.String()
 	if rep.Code == protocol.OK {
 		got = string(rep.Strong.Value.Data)
@@ -191,9 +190,9 @@ func TestClientsCannotWriteAStripe(t *testing.T) {
 	c := b.node()
 	add(c, 1, 2, 2)
 	for _, r := range []step.Request{
-		{Op: protocol.OpPut},
-		{Op: protocol.OpIncrement, Delta: 1},
-		{Op: protocol.OpIncrement, Delta: 1, Stripes: 2},
+		{Request: protocol.Request{Op: protocol.OpPut}},
+		{Request: protocol.Request{Op: protocol.OpIncrement, Delta: 1}},
+		{Request: protocol.Request{Op: protocol.OpIncrement, Delta: 1, Stripes: 2}},
 	} {
 		r.Bucket, r.Key = "b", step.StripeKey([]byte("k"), 0)
 		if rep := c.Do(context.Background(),
@@ -214,12 +213,12 @@ func TestASumTellsOfCachedStripes(t *testing.T) {
 			return &step.Reply{Code: protocol.ContextInvalid}
 		}
 		if !r.HasAfter && string(r.Key) == string(step.StripeKey([]byte("k"), 1)) {
-			return &step.Reply{Code: protocol.KeyNotFound, Receipt: quorum.Receipt{AgeMS: 70}}
+			return &step.Reply{Code: protocol.KeyNotFound, Receipt: protocol.Receipt{AgeMS: 70}}
 		}
 		return nil
 	}
 	for after, want := range map[bool]int{false: 70, true: 0} {
-		r := &step.Request{Op: protocol.OpGet, Bucket: "b", Key: []byte("k"), HasAfter: after}
+		r := &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "b", Key: []byte("k")}, HasAfter: after}
 		r.After.KeyHash = protocol.Hash(r.Bucket, r.Key)
 		if rep := c.Do(context.Background(), r); rep.Code != protocol.OK || rep.Receipt.AgeMS != want {
 			t.Errorf("with Quorate-Read-After %v: %v, %d ms old", after, rep.Code, rep.Receipt.AgeMS)
@@ -244,7 +243,10 @@ func TestAPageOfSlowSumsEndsEarly(t *testing.T) {
 			time.Sleep(takes)
 			return nil
 		}
-		rep := b.node().Do(context.Background(), &step.Request{Op: protocol.OpList, Bucket: "b", List: step.ListRequest{Values: true}})
+		rep := b.node().Do(context.Background(), &step.Request{
+			Request: protocol.Request{Op: protocol.OpList, Bucket: "b"},
+			List:    step.ListRequest{Values: true},
+		})
 		if rep.Code != protocol.OK {
 			t.Fatalf("unexpected code %v", rep.Code)
 		}

@@ -139,7 +139,7 @@ func (c *Counters) delete(ctx context.Context, req *step.Request) *step.Reply {
 	last := *call
 	last.deadline = call.deadline.Add(leaseOver + time.Until(call.deadline))
 	head := call.ask(req.Key, func(r *step.Request) {
-		*r = step.Request{Op: protocol.OpGet, Bucket: r.Bucket, Key: r.Key, Sloppy: r.Sloppy, Timeout: r.Timeout}
+		*r = step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: r.Bucket, Key: r.Key, Sloppy: r.Sloppy, Timeout: r.Timeout}}
 	})
 	if !head.Answered() {
 		return failure(head, protocol.NotApplied)

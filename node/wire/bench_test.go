@@ -20,9 +20,8 @@ var dataPath = []struct {
 	{"write_ack", step.Message{Kind: step.MsgWriteAck, RingVersion: 9, Epoch: 3, ID: 5}, 0},
 	{"read", step.Message{Kind: step.MsgRead, RingVersion: 9, Epoch: 3, ID: 5, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Timeout: time.Second}, 0},
 	{"read_reply", step.Message{Kind: step.MsgReadReply, RingVersion: 9, Epoch: 3, ID: 5, Object: sample(80)}, 1},
-	{"forward", step.Message{Kind: step.MsgForward, RingVersion: 9, Epoch: 3, ID: 5, Timeout: time.Second, Request: &step.Request{Op: protocol.OpPut,
-		Bucket: "default", Key: []byte("user:0000012345"), Value: make([]byte, 80)}}, 2}, // request, bucket name
-	{"strong_append", step.Message{Kind: step.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{appendOf(8, 80)}}, 4}, // entries, two lists, message
+	{"forward", step.Message{Kind: step.MsgForward, RingVersion: 9, Epoch: 3, ID: 5, Timeout: time.Second, Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("user:0000012345"), Value: make([]byte, 80)}}}, 2}, // request, bucket name
+	{"strong_append", step.Message{Kind: step.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{appendOf(8, 80)}}, 4},                                                                                                                            // entries, two lists, message
 	{"strong_ack", step.Message{Kind: step.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, Full: true}}}, 2},
 }
 

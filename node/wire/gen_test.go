@@ -111,14 +111,28 @@ func genReason(t *rapid.T) quorum.Reason {
 
 func genRequest(t *rapid.T) *step.Request {
 	r := &step.Request{
-		Op: protocol.Op(rapid.IntRange(int(protocol.OpGet), int(protocol.OpList)).Draw(t, "op")), Bucket: rapid.StringN(0, 20, 60).Draw(t, "bucket"),
-		Key: bytesOf(t, "key", 0, 30), ID: version.RequestID(genSID(t, "id")), Value: bytesOf(t, "value", 0, 50),
-		ContentType: rapid.StringN(0, 20, 80).Draw(t, "type"), Sum: rapid.Uint32().Draw(t, "sum"),
-		HasContext: rapid.Bool().Draw(t, "has context"), ReadFirst: rapid.Bool().Draw(t, "read first"), HasAfter: rapid.Bool().Draw(t, "has after"),
-		R: protocol.Count(rapid.Int8Min(-1).Draw(t, "r")), W: protocol.Count(rapid.Int8Min(-1).Draw(t, "w")), PW: protocol.Count(rapid.Int8Min(-1).Draw(t, "pw")),
-		Sloppy: protocol.Tri(rapid.IntRange(0, 2).Draw(t, "sloppy")), TTL: duration(t, "ttl"), Timeout: duration(t, "timeout"),
-		OwnerOnly: rapid.Bool().Draw(t, "owner only"), Hops: rapid.Byte().Draw(t, "hops"),
-		Idempotent: rapid.Bool().Draw(t, "idempotent"), Earlier: maybeObject(t),
+		Request: protocol.Request{
+			Op:          protocol.Op(rapid.IntRange(int(protocol.OpGet), int(protocol.OpList)).Draw(t, "op")),
+			Bucket:      rapid.StringN(0, 20, 60).Draw(t, "bucket"),
+			Key:         bytesOf(t, "key", 0, 30),
+			Value:       bytesOf(t, "value", 0, 50),
+			ContentType: rapid.StringN(0, 20, 80).Draw(t, "type"),
+			R:           protocol.Count(rapid.Int8Min(-1).Draw(t, "r")),
+			W:           protocol.Count(rapid.Int8Min(-1).Draw(t, "w")),
+			PW:          protocol.Count(rapid.Int8Min(-1).Draw(t, "pw")),
+			Sloppy:      protocol.Tri(rapid.IntRange(0, 2).Draw(t, "sloppy")),
+			TTL:         duration(t, "ttl"),
+			Timeout:     duration(t, "timeout"),
+			OwnerOnly:   rapid.Bool().Draw(t, "owner only"),
+		},
+		ID:         version.RequestID(genSID(t, "id")),
+		Sum:        rapid.Uint32().Draw(t, "sum"),
+		HasContext: rapid.Bool().Draw(t, "has context"),
+		ReadFirst:  rapid.Bool().Draw(t, "read first"),
+		HasAfter:   rapid.Bool().Draw(t, "has after"),
+		Hops:       rapid.Byte().Draw(t, "hops"),
+		Idempotent: rapid.Bool().Draw(t, "idempotent"),
+		Earlier:    maybeObject(t),
 	}
 	if r.HasContext {
 		r.Context = genContext(t)
@@ -136,7 +150,7 @@ func genRequest(t *rapid.T) *step.Request {
 	if r.Op == protocol.OpInspect && rapid.Bool().Draw(t, "atomic") {
 		r.Op = protocol.OpAtomic
 		for range rapid.IntRange(1, 3).Draw(t, "steps") {
-			step := step.Request{Op: rapid.SampledFrom([]protocol.Op{protocol.OpPut, protocol.OpGet, protocol.OpCheck}).Draw(t, "step"), Key: bytesOf(t, "key", 1, 30), Value: bytesOf(t, "value", 0, 50)}
+			step := step.Request{Request: protocol.Request{Op: rapid.SampledFrom([]protocol.Op{protocol.OpPut, protocol.OpGet, protocol.OpCheck}).Draw(t, "step"), Key: bytesOf(t, "key", 1, 30), Value: bytesOf(t, "value", 0, 50)}}
 			step.If.IfPresent = rapid.Bool().Draw(t, "present")
 			r.Steps = append(r.Steps, step)
 		}
@@ -149,7 +163,7 @@ func genReply(t *rapid.T) *step.Reply {
 	r := &step.Reply{
 		Code: protocol.Code(rapid.IntRange(0, int(protocol.CodeCount)-1).Draw(t, "code")), Outcome: protocol.Outcome(rapid.IntRange(0, 3).Draw(t, "outcome")),
 		Detail: rapid.StringN(0, 40, 160).Draw(t, "detail"), Object: maybeObject(t), NothingWritten: rapid.Bool().Draw(t, "nothing"),
-		Receipt: quorum.Receipt{N: int(n.Draw(t, "n")), Need: int(n.Draw(t, "need")), Acks: int(n.Draw(t, "acks")),
+		Receipt: protocol.Receipt{N: int(n.Draw(t, "n")), Need: int(n.Draw(t, "need")), Acks: int(n.Draw(t, "acks")),
 			Owners: int(n.Draw(t, "owners")), Fallbacks: int(n.Draw(t, "fallbacks")), Synced: int(n.Draw(t, "synced"))},
 		RingVersion: rapid.Uint64().Draw(t, "ring"), Epoch: rapid.Uint64().Draw(t, "epoch"), Partition: rapid.Uint32().Draw(t, "partition"),
 		ServedBy: genSID(t, "served by"), RetryAfter: duration(t, "retry"), Shared: rapid.Bool().Draw(t, "shared"),

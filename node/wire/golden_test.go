@@ -76,9 +76,7 @@ func goldenMessages() (all []step.Message) {
 		m.Prefix, m.Cursor, m.Limit, m.Values, m.More = []byte("pre"), []byte("cur"), 100, true, true
 		m.Reason = quorum.ReasonStaleEpoch
 		m.Rows = []step.Row{{Bucket: 12, Key: []byte("row"), Object: tombstone(), Target: sid(2), Gen: 9, Cursor: []byte("c")}, {Key: []byte("x")}}
-		m.Request = &step.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("key"), ID: version.RequestID{7}, Value: []byte("value"),
-			ContentType: "text/plain", Sum: 99, HasContext: true, Context: version.Context{Bucket: 12, KeyHash: 13, HLC: 14, Seen: sample(0).Context},
-			HasAfter: true, R: protocol.All, W: 2, PW: 1, Sloppy: protocol.Yes, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true, Hops: 1}
+		m.Request = &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("key"), Value: []byte("value"), ContentType: "text/plain", R: protocol.All, W: 2, PW: 1, Sloppy: protocol.Yes, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true}, ID: version.RequestID{7}, Sum: 99, HasContext: true, Context: version.Context{Bucket: 12, KeyHash: 13, HLC: 14, Seen: sample(0).Context}, HasAfter: true, Hops: 1}
 		m.Reply = goldenReply(sid)
 		m.N, m.Gen, m.Exchange = 3, 77, goldenExchange(antientropy.MsgOpenReply)
 		m.Round = &step.RoundMessage{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
@@ -98,17 +96,15 @@ func goldenMessages() (all []step.Message) {
 		all = append(all, step.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, Round: &step.RoundMessage{Survey: true,
 			Confirmation: &antientropy.Confirmation{Ask: 9, Boot: 7, Epoch: 4, Generation: 2, Seen: sample(0).Context}}})
 	}
-	list := step.Message{Kind: step.MsgForward, Request: &step.Request{Op: protocol.OpList, Bucket: "b",
-		List: step.ListRequest{Prefix: []byte("p"), Start: []byte("s"), After: []byte("a"), Limit: 10, Values: true}}}
-	strongest := &step.Request{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), Level: protocol.LevelQuorum, Delta: -5, StrongID: strong.RequestID{StampMS: 1_700_000_000_000, Nonce: [16]byte{7}},
-		If: strong.Condition{IfMatch: strong.Version{Incarnation: 1, Epoch: 8, Index: 300}, Or: []strong.Version{{Incarnation: 1, Epoch: 8, Index: 301}}, IfPresent: true, IfNoneMatch: true}}
+	list := step.Message{Kind: step.MsgForward, Request: &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "b"}, List: step.ListRequest{Prefix: []byte("p"), Start: []byte("s"), After: []byte("a"), Limit: 10, Values: true}}}
+	strongest := &step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), Delta: -5}, Level: protocol.LevelQuorum, StrongID: strong.RequestID{StampMS: 1_700_000_000_000, Nonce: [16]byte{7}}, If: strong.Condition{IfMatch: strong.Version{Incarnation: 1, Epoch: 8, Index: 300}, Or: []strong.Version{{Incarnation: 1, Epoch: 8, Index: 301}}, IfPresent: true, IfNoneMatch: true}}
 	value := goldenEntry(300).Value
 	reply := goldenReply(sid)
 	reply.Code, reply.Inspect[0].Version, reply.List.Rows[1].Strong = protocol.PrimaryChanged, value.Version, value
 	reply.Strong = &step.StrongReply{Version: value.Version, Value: value, Count: -7, Level: protocol.LevelStale, Applied: 300, Again: true}
 	return append(all, list, step.Message{Kind: step.MsgForward, Request: strongest}, step.Message{Kind: step.MsgForwarded, Reply: reply},
 		step.Message{Kind: step.MsgScanReply, Rows: []step.Row{{Bucket: 12, Key: []byte("row"), Strong: value}}},
-		step.Message{Kind: step.MsgForward, Request: &step.Request{Op: protocol.OpPut, Bucket: "b", Key: []byte("k"), Restore: &step.Restore{Incarnation: 300, Merge: true, Values: sample(3)}}})
+		step.Message{Kind: step.MsgForward, Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "b", Key: []byte("k")}, Restore: &step.Restore{Incarnation: 300, Merge: true, Values: sample(3)}}})
 }
 
 // goldenExchange has every field set; a kind takes those that it carries.
@@ -123,7 +119,7 @@ func goldenExchange(k antientropy.Kind) *antientropy.Message {
 func goldenReply(sid func(byte) hashring.SID) *step.Reply {
 	return &step.Reply{Code: protocol.QuorumUnavailable, Outcome: protocol.NotApplied, Detail: "need 2, got 1", Object: sample(3),
 		Context: version.Context{Bucket: 12, Seen: sample(0).Context}, NothingWritten: true,
-		Receipt: quorum.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Fallbacks: 0, Synced: 1},
+		Receipt: protocol.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Fallbacks: 0, Synced: 1},
 		Failed:  []quorum.Failure{{Store: sid(3), Reason: quorum.ReasonTimeout}}, Owners: []hashring.SID{sid(1), sid(2)},
 		RingVersion: 300, Epoch: 4, Partition: 129, ServedBy: sid(4), RetryAfter: time.Second,
 		Inspect: []step.InspectRow{{Store: sid(1), Fallback: true, State: step.TombstoneState, Hash: 5, Size: 6, HLC: 7, InSync: true,

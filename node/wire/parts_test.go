@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -24,7 +25,7 @@ func TestPartsShareLargeValues(t *testing.T) {
 	for _, m := range []*step.Message{
 		{Kind: step.MsgWrite, Object: o},
 		{Kind: step.MsgReadReply, Object: o},
-		{Kind: step.MsgForward, Request: &step.Request{Value: value}},
+		{Kind: step.MsgForward, Request: &step.Request{Request: protocol.Request{Value: value}}},
 		{Kind: step.MsgForwarded, Reply: &step.Reply{Object: o}},
 		{Kind: step.MsgHintPage, Rows: []step.Row{{Object: o}, {Object: o}, {Object: sample(10)}}},
 		{Kind: step.MsgStrong, Strong: []*strong.Message{entries}},

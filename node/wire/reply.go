@@ -202,7 +202,7 @@ func (d *decoder) reply() *step.Reply {
 	r.Epoch = d.uvarint()
 	r.Partition = uint32(d.uvarintTo(1<<32 - 1))
 	r.RetryAfter = d.duration()
-	r.Receipt = quorum.Receipt{N: d.number(), Need: d.number(), Acks: d.number(),
+	r.Receipt = protocol.Receipt{N: d.number(), Need: d.number(), Acks: d.number(),
 		Owners: d.number(), Fallbacks: d.number(), Synced: d.number()}
 	if f&repServedBy != 0 {
 		if r.ServedBy = d.sid(); r.ServedBy.IsZero() {

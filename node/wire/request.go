@@ -162,7 +162,7 @@ func (sp *splitter) appendRequest(dst []byte, r *step.Request) []byte {
 
 // request reads a request.
 func (d *decoder) request() *step.Request {
-	r := &step.Request{Op: protocol.Op(d.upTo(byte(protocol.OpCheck)))}
+	r := &step.Request{Request: protocol.Request{Op: protocol.Op(d.upTo(byte(protocol.OpCheck)))}}
 	f := d.flags(reqKnown)
 	more := d.flags(reqMoreKnown)
 	r.Idempotent = more&reqIdempotent != 0

@@ -300,7 +300,7 @@ func TestFieldsAreKnown(t *testing.T) {
 	}{
 		{strong.Message{}, 33}, {strong.Entry{}, 11}, {strong.Change{}, 4}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 11}, {strong.Condition{}, 4},
 		{step.ScanRequest{}, 5}, {step.Slice{}, 8}, {step.Restore{}, 3}, {step.Position{}, 8},
-		{step.Request{}, 43}, {step.Reply{}, 22}, {step.StrongReply{}, 9}, {step.InspectRow{}, 9}, {step.ListRow{}, 3}, {step.Row{}, 10}, {step.Message{}, 39},
+		{protocol.Request{}, 22}, {step.Request{}, 22}, {step.Reply{}, 22}, {step.StrongReply{}, 9}, {step.InspectRow{}, 9}, {step.ListRow{}, 3}, {step.Row{}, 10}, {step.Message{}, 39},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)

@@ -145,7 +145,7 @@ func TestRefused(t *testing.T) {
 		return write(func(m *step.Message) { change(m.Object) })
 	}
 	forward := func(change func(*step.Request)) []byte {
-		m := step.Message{Kind: step.MsgForward, Request: &step.Request{Op: protocol.OpGet}}
+		m := step.Message{Kind: step.MsgForward, Request: &step.Request{Request: protocol.Request{Op: protocol.OpGet}}}
 		change(m.Request)
 		return AppendMessage(nil, &m)
 	}

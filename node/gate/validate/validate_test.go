@@ -38,13 +38,15 @@ func codeOf(fault *render.Fault) protocol.Code {
 
 func TestAnEventualPut(t *testing.T) {
 	req := &step.Request{
-		Op:             protocol.OpPut,
-		ContextToken:   causalToken,
-		W:              300,
-		PW:             1,
-		TTL:            time.Hour,
-		Timeout:        time.Second,
-		IdempotencyKey: "1-a",
+		Request: protocol.Request{
+			Op:             protocol.OpPut,
+			ContextToken:   causalToken,
+			W:              300,
+			PW:             1,
+			TTL:            time.Hour,
+			Timeout:        time.Second,
+			IdempotencyKey: "1-a",
+		},
 	}
 	if fault := validated(req, hashring.Eventual); fault != nil {
 		t.Fatal(fault)
@@ -66,7 +68,10 @@ func TestAnEventualPut(t *testing.T) {
 
 func TestAReadIgnoresTheHeadersOfWrites(t *testing.T) {
 	id := version.RequestID{1}
-	req := &step.Request{Op: protocol.OpHead, AfterToken: causalToken, ContextToken: "junk", IdempotencyKey: "junk", ID: id}
+	req := &step.Request{
+		Request: protocol.Request{Op: protocol.OpHead, AfterToken: causalToken, ContextToken: "junk", IdempotencyKey: "junk"},
+		ID:      id,
+	}
 	fault := validated(req, hashring.Eventual)
 	if fault != nil || req.Op != protocol.OpGet || !req.HasAfter || req.HasContext || req.ID != id {
 		t.Errorf("got %v and %+v, want a get with its own id that reads after the token", fault, req)
@@ -75,11 +80,11 @@ func TestAReadIgnoresTheHeadersOfWrites(t *testing.T) {
 
 func TestUnsupportedOperationsAndModes(t *testing.T) {
 	for _, op := range []protocol.Op{0, protocol.OpList, protocol.OpEnd} {
-		if fault := validated(&step.Request{Op: op}, hashring.Eventual); codeOf(fault) != protocol.NotSupported {
+		if fault := validated(&step.Request{Request: protocol.Request{Op: op}}, hashring.Eventual); codeOf(fault) != protocol.NotSupported {
 			t.Errorf("operation %d: got %v, want not_supported", op, fault)
 		}
 	}
-	if fault := validated(&step.Request{Op: protocol.OpGet}, "other"); codeOf(fault) != protocol.NotSupported {
+	if fault := validated(&step.Request{Request: protocol.Request{Op: protocol.OpGet}}, "other"); codeOf(fault) != protocol.NotSupported {
 		t.Errorf("an unknown mode: got %v, want not_supported", fault)
 	}
 }
@@ -90,21 +95,27 @@ func TestParametersOfStrongBuckets(t *testing.T) {
 		req  step.Request
 		code protocol.Code
 	}{
-		{step.Request{Op: protocol.OpGet, R: 1}, invalid},
-		{step.Request{Op: protocol.OpGet, Sloppy: protocol.No}, invalid},
-		{step.Request{Op: protocol.OpGet, Consistency: "one"}, invalid},
-		{step.Request{Op: protocol.OpGet, AfterToken: causalToken}, protocol.ContextInvalid},
-		{step.Request{Op: protocol.OpPut, W: 1}, invalid},
-		{step.Request{Op: protocol.OpPut, PW: 1}, invalid},
-		{step.Request{Op: protocol.OpPut, Consistency: "leader"}, invalid},
-		{step.Request{Op: protocol.OpPut, TTL: 1}, invalid},
-		{step.Request{Op: protocol.OpDelete, ContextToken: causalToken}, protocol.ContextInvalid},
-		{step.Request{Op: protocol.OpPut, IfMatch: "*", IfNoneMatch: "*"}, invalid},
-		{step.Request{Op: protocol.OpIncrement, W: 2}, invalid},
-		{step.Request{Op: protocol.OpGet, Consistency: "stale", ContextToken: "junk", IdempotencyKey: "junk", Newest: true}, protocol.OK},
-		{step.Request{Op: protocol.OpPut, IfMatch: `"1.2.3"`, IdempotencyKey: "7-a"}, protocol.OK},
-		{step.Request{Op: protocol.OpPut, TTL: step.Forever, IdempotencyKey: "7-a"}, protocol.OK},
-		{step.Request{Op: protocol.OpIncrement, Delta: -4, IfNoneMatch: "*"}, protocol.OK},
+		{step.Request{Request: protocol.Request{Op: protocol.OpGet, R: 1}}, invalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpGet, Sloppy: protocol.No}}, invalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpGet, Consistency: "one"}}, invalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpGet, AfterToken: causalToken}}, protocol.ContextInvalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, W: 1}}, invalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, PW: 1}}, invalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, Consistency: "leader"}}, invalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: 1}}, invalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpDelete, ContextToken: causalToken}}, protocol.ContextInvalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, IfMatch: "*", IfNoneMatch: "*"}}, invalid},
+		{step.Request{Request: protocol.Request{Op: protocol.OpIncrement, W: 2}}, invalid},
+		{step.Request{Request: protocol.Request{
+			Op:             protocol.OpGet,
+			Consistency:    "stale",
+			ContextToken:   "junk",
+			IdempotencyKey: "junk",
+			Newest:         true,
+		}}, protocol.OK},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, IfMatch: `"1.2.3"`, IdempotencyKey: "7-a"}}, protocol.OK},
+		{step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: step.Forever, IdempotencyKey: "7-a"}}, protocol.OK},
+		{step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Delta: -4, IfNoneMatch: "*"}}, protocol.OK},
 	} {
 		req := &c.req
 		fault := validated(req, hashring.Strong)
@@ -127,7 +138,7 @@ func TestParametersOfStrongBuckets(t *testing.T) {
 }
 
 func TestAnEventualIncrementHasAStrongID(t *testing.T) {
-	req := &step.Request{Op: protocol.OpIncrement, IdempotencyKey: "1700000000000-a"}
+	req := &step.Request{Request: protocol.Request{Op: protocol.OpIncrement, IdempotencyKey: "1700000000000-a"}}
 	if fault := validated(req, hashring.Eventual); fault != nil || req.StrongID.StampMS != 1700000000000 {
 		t.Errorf("got %v and the id %v, want an id with the key's time", fault, req.StrongID)
 	}
@@ -158,7 +169,7 @@ func TestBatchKeys(t *testing.T) {
 // Only a put has a content type. An unchecked one must not travel on, because a peer cannot decode a long one.
 func TestOnlyAPutKeepsItsContentType(t *testing.T) {
 	for _, op := range []protocol.Op{protocol.OpGet, protocol.OpDelete, protocol.OpIncrement} {
-		req := &step.Request{Op: op, ContentType: strings.Repeat("t", protocol.MaxContentType+1)}
+		req := &step.Request{Request: protocol.Request{Op: op, ContentType: strings.Repeat("t", protocol.MaxContentType+1)}}
 		fault := validated(req, hashring.Strong)
 		if fault != nil || req.ContentType != "" {
 			t.Errorf("%s keeps a content type of %d bytes, or is refused: %v", op, len(req.ContentType), fault)

@@ -278,10 +278,12 @@ func (reads ChangeReads) of(c *Requests, bucket *hashring.Bucket, key []byte, lo
 	r, pl := &changeRead{}, c.plan(bucket, key)
 	reads[name] = r
 	req := &step.Request{
-		Op:       protocol.OpGet,
-		Bucket:   bucket.Name,
-		Key:      key,
-		Sloppy:   protocol.No,
+		Request: protocol.Request{
+			Op:     protocol.OpGet,
+			Bucket: bucket.Name,
+			Key:    key,
+			Sloppy: protocol.No,
+		},
 		Backup:   true,
 		HasAfter: true,
 		After:    seenOf(&pl, local),

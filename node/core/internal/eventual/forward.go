@@ -273,7 +273,7 @@ func (o *forwardOp) fail(code protocol.Code, detail string) {
 		Detail:     detail,
 		Partition:  o.plan.partition,
 		Failed:     o.why,
-		Receipt:    quorum.Receipt{N: len(o.plan.full)},
+		Receipt:    protocol.Receipt{N: len(o.plan.full)},
 		RetryAfter: kernel.RetryAfter,
 	})
 }

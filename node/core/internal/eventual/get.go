@@ -64,7 +64,7 @@ func (c *Requests) readLocal(to kernel.Origin, r *step.Request, pl *plan, policy
 	}
 	c.Stats().Reads++
 	reply := c.readReply(pl, o)
-	reply.Receipt = quorum.Receipt{N: policy.N, Need: 1, Acks: 1, Owners: 1}
+	reply.Receipt = protocol.Receipt{N: policy.N, Need: 1, Acks: 1, Owners: 1}
 	c.Answer(to, reply)
 	return true
 }

@@ -193,12 +193,14 @@ func (c *Requests) awaitClaim(to kernel.Origin, r *step.Request, pl plan, local 
 	}
 	run := &claimRun{c: c, plan: pl, waiting: []*claimWaiter{w}}
 	run.req = &step.Request{
-		Op:      opClaim,
-		Bucket:  r.Bucket,
-		Key:     r.Key,
-		W:       protocol.Count(pl.write),
-		Sloppy:  protocol.No,
-		Timeout: max(r.Timeout, c.DefaultTimeout()),
+		Request: protocol.Request{
+			Op:      opClaim,
+			Bucket:  r.Bucket,
+			Key:     r.Key,
+			W:       protocol.Count(pl.write),
+			Sloppy:  protocol.No,
+			Timeout: max(r.Timeout, c.DefaultTimeout()),
+		},
 	}
 	run.req.StrongID.StampMS = max(r.StrongID.StampMS, to.ClaimUpToMS)
 	c.claims.running[key] = run
@@ -212,12 +214,14 @@ func (run *claimRun) written(reply *step.Reply) {
 	}
 	r, pl := run.req, run.plan
 	run.c.startGet(kernel.FromShard(run.end), &step.Request{
-		Op:      protocol.OpGet,
-		Bucket:  r.Bucket,
-		Key:     r.Key,
-		R:       protocol.Count(max(pl.read, pl.write)),
-		Sloppy:  protocol.No,
-		Timeout: r.Timeout,
+		Request: protocol.Request{
+			Op:      protocol.OpGet,
+			Bucket:  r.Bucket,
+			Key:     r.Key,
+			R:       protocol.Count(max(pl.read, pl.write)),
+			Sloppy:  protocol.No,
+			Timeout: r.Timeout,
+		},
 	}, pl)
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // A large value travels for longer than a forward may be old (late.go): over a long distance TCP needs many round
@@ -46,7 +47,7 @@ func worthKeeping(r *step.Request) bool {
 
 // withoutValues returns what a repeat must carry to reach the kept request.
 func withoutValues(r *step.Request) *step.Request {
-	return &step.Request{Op: r.Op, Bucket: r.Bucket, Key: r.Key}
+	return &step.Request{Request: protocol.Request{Op: r.Op, Bucket: r.Bucket, Key: r.Key}}
 }
 
 // IsRepeat reports whether a forward stands for the request that its receiver has kept.

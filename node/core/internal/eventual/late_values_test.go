@@ -10,7 +10,7 @@ import (
 func TestKeptForwardsAreBounded(t *testing.T) {
 	for _, size := range []int{LeastKept, protocol.MaxValue} {
 		var kept keptForwards
-		r := &step.Request{Op: protocol.OpPut, Value: make([]byte, size)}
+		r := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Value: make([]byte, size)}}
 		for id := range uint64(maxKept + 1) {
 			kept.keep(&step.Message{ID: id, Request: r}, 0)
 		}

@@ -35,7 +35,7 @@ func TestAForwardPlannedAnewMayHaveBeenTaken(t *testing.T) {
 		}
 		return k.Ops.Get(ids[0]).(*forwardOp)
 	}
-	r := &step.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k")}
+	r := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k")}}
 	c.route(kernel.FromClient(r), r)
 	before := onlyForward()
 	before.maybeApplied = true
@@ -77,7 +77,7 @@ func TestAForgottenIDIsNotCountedAgain(t *testing.T) {
 	pl := c.plan(bucket, []byte("n"))
 	nowMS := k.Now().WallMS
 	increment := func(stampMS int64) *step.Request {
-		return &step.Request{Op: protocol.OpIncrement, Bucket: "strict", Key: []byte("n"), StrongID: strong.RequestID{StampMS: stampMS}}
+		return &step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Bucket: "strict", Key: []byte("n")}, StrongID: strong.RequestID{StampMS: stampMS}}
 	}
 	c.claims.grants[counterKey{bucket.ID, "n"}] = grant{upTo: nowMS + maxIDs}
 	for i := range int64(maxIDs + 1) {

@@ -12,11 +12,11 @@ import (
 // second counts one second of requests and returns the hot keys after it.
 func (h *HotKeys) second(op protocol.Op, rates map[string]int, uniform int) (hot string) {
 	for i := range uniform {
-		h.count(&step.Request{Op: op, Bucket: "b", Key: []byte(strconv.Itoa(i))}, &step.Reply{})
+		h.count(&step.Request{Request: protocol.Request{Op: op, Bucket: "b", Key: []byte(strconv.Itoa(i))}}, &step.Reply{})
 	}
 	for _, key := range SortedKeys(rates) {
 		for range rates[key] {
-			h.count(&step.Request{Op: op, Bucket: "b", Key: []byte(key)}, &step.Reply{})
+			h.count(&step.Request{Request: protocol.Request{Op: op, Bucket: "b", Key: []byte(key)}}, &step.Reply{})
 		}
 	}
 	h.tick(200)
@@ -75,7 +75,7 @@ func TestACooledKeyStaysListedForAWhile(t *testing.T) {
 func TestRequestsAreCountedByBucket(t *testing.T) {
 	h := newHotKeys(&step.Config{})
 	for i := range 400 {
-		h.count(&step.Request{Op: protocol.OpGet, Bucket: []string{"a", "a", "b", "a"}[i%4], Key: []byte(strconv.Itoa(i))}, &step.Reply{})
+		h.count(&step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: []string{"a", "a", "b", "a"}[i%4], Key: []byte(strconv.Itoa(i))}}, &step.Reply{})
 	}
 	h.tick(200)
 	if got := h.stats.Buckets.Items; len(got) != 2 || got[0].Group != "a" || got[0].Least() != 150 ||
@@ -87,7 +87,7 @@ func TestRequestsAreCountedByBucket(t *testing.T) {
 // What seeing adds to a request. With uniform keys every request evicts one from two sketches.
 func BenchmarkHotCount(b *testing.B) {
 	h, reply := newHotKeys(&step.Config{}), &step.Reply{}
-	r := &step.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("user:12345678"), Client: step.ClientAt("10.0.0.7:5112")}
+	r := &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("user:12345678")}, Client: step.ClientAt("10.0.0.7:5112")}
 	for i := uint32(0); b.Loop(); i++ {
 		binary.BigEndian.PutUint32(r.Key[5:], i)
 		h.count(r, reply)
@@ -98,12 +98,12 @@ func TestKindsOfRequestForAHotKeyAreCounted(t *testing.T) {
 	h := newHotKeys(&step.Config{})
 	h.second(protocol.OpGet, map[string]int{"x": 1000}, 0)
 	for _, r := range []step.Request{
-		{Op: protocol.OpGet},
-		{Op: protocol.OpGet, R: 2},
-		{Op: protocol.OpGet, R: 1},
-		{Op: protocol.OpGet, Level: protocol.LevelStale},
-		{Op: protocol.OpPut},
-		{Op: protocol.OpIncrement},
+		{Request: protocol.Request{Op: protocol.OpGet}},
+		{Request: protocol.Request{Op: protocol.OpGet, R: 2}},
+		{Request: protocol.Request{Op: protocol.OpGet, R: 1}},
+		{Request: protocol.Request{Op: protocol.OpGet}, Level: protocol.LevelStale},
+		{Request: protocol.Request{Op: protocol.OpPut}},
+		{Request: protocol.Request{Op: protocol.OpIncrement}},
 	} {
 		r.Bucket, r.Key = "b", []byte("x")
 		h.count(&r, &step.Reply{})

@@ -321,7 +321,7 @@ func (o *listOp) finish() {
 			page.Next = o.rows[len(o.rows)-1].Key
 		}
 	}
-	o.c.Answer(o.origin, &step.Reply{List: page, Receipt: quorum.Receipt{N: len(o.partitions), Need: 1, Acks: 1, Owners: 1}})
+	o.c.Answer(o.origin, &step.Reply{List: page, Receipt: protocol.Receipt{N: len(o.partitions), Need: 1, Acks: 1, Owners: 1}})
 }
 
 func (o *listOp) OnDown(s hashring.SID) {

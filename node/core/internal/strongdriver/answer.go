@@ -206,7 +206,7 @@ func (o *clientOp) outcome(r *strong.Reply) *step.Reply {
 	if r.Members > 0 {
 		n = r.Members
 	}
-	out.Receipt = quorum.Receipt{N: n, Need: n/2 + 1, Acks: r.Acks, Owners: r.Acks, Synced: r.Acks}
+	out.Receipt = protocol.Receipt{N: n, Need: n/2 + 1, Acks: r.Acks, Owners: r.Acks, Synced: r.Acks}
 	if o.req.Op == protocol.OpAtomic {
 		atomicOutcome(out, r)
 	} else if r.Outcome == strong.OK || r.Code == strong.PreconditionFailed {
@@ -218,7 +218,7 @@ func (o *clientOp) outcome(r *strong.Reply) *step.Reply {
 // readOutcome completes the answer to a read.
 func (o *clientOp) readOutcome(out *step.Reply, r *strong.Reply) *step.Reply {
 	n := len(o.c.Ring().StrongMembers(o.sp.id))
-	out.Receipt = quorum.Receipt{N: n, Need: n/2 + 1}
+	out.Receipt = protocol.Receipt{N: n, Need: n/2 + 1}
 	level := o.level
 	switch {
 	case level == protocol.LevelStale, r.Lease:

@@ -42,7 +42,7 @@ func TestStrongVerdicts(t *testing.T) {
 		{strong.Redirect, strong.No, "primary_unavailable not_applied", "primary_unavailable"},
 	} {
 		reply := &strong.Reply{Code: k.code, Outcome: k.outcome, Epoch: 6, Members: 3, Acks: 2, Value: held, Version: held.Version}
-		write := &clientOp{c: c, req: &step.Request{Op: protocol.OpPut}, sp: sp, level: protocol.LevelLeader}
+		write := &clientOp{c: c, req: &step.Request{Request: protocol.Request{Op: protocol.OpPut}}, sp: sp, level: protocol.LevelLeader}
 		r := write.outcome(reply)
 		if got := show(r); got != k.write {
 			t.Errorf("a write with %v: got %q, want %q", k.code, got, k.write)
@@ -56,7 +56,7 @@ func TestStrongVerdicts(t *testing.T) {
 			t.Errorf("%v: retry after %v", k.code, r.RetryAfter)
 		}
 		if k.read != "" {
-			read := &clientOp{c: c, req: &step.Request{Op: protocol.OpGet}, sp: sp, level: protocol.LevelLeader}
+			read := &clientOp{c: c, req: &step.Request{Request: protocol.Request{Op: protocol.OpGet}}, sp: sp, level: protocol.LevelLeader}
 			if got := show(read.outcome(reply)); got != k.read {
 				t.Errorf("a read with %v: got %q, want %q", k.code, got, k.read)
 			}

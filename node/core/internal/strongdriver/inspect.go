@@ -7,7 +7,6 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -133,7 +132,7 @@ func (o *inspectOp) finish() {
 		Partition: o.sp.id,
 		Inspect:   o.rows,
 		Strong:    &step.StrongReply{},
-		Receipt:   quorum.Receipt{N: n, Need: 1},
+		Receipt:   protocol.Receipt{N: n, Need: 1},
 	})
 }
 

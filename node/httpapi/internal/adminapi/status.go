@@ -49,7 +49,7 @@ func (h handlers) locate(c *web.Call) result {
 		return failed(fault)
 	}
 	// Whoever may inspect a key may also learn where it is.
-	if fault := c.Permit(&step.Request{Op: protocol.OpInspect, Bucket: name, Key: key}); fault != nil {
+	if fault := c.Permit(&step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: name, Key: key}}); fault != nil {
 		return failed(fault)
 	}
 	bucket, ring, fault := c.Find(name)

@@ -1,44 +1,8 @@
 package quorum
 
 import (
-	"strconv"
-
 	"github.com/quoratedb/quorate/hashring"
 )
-
-// Receipt counts the stores that took part in a request.
-type Receipt struct {
-	N         int // full owners the key has
-	Need      int // W or R that was asked for
-	Acks      int // distinct stores that counted
-	Owners    int // of which owners
-	Fallbacks int // of which fallbacks holding a hint
-	Synced    int // writes: stores that had fsynced before they acked
-	// AgeMS is 0 unless a read was answered from the cache. It is then the milliseconds, rounded up, since the
-	// read that filled the cache began; the counts are that read's. It is never sent to a peer.
-	AgeMS int
-}
-
-// Append appends the receipt in the format of its HTTP header.
-func (r Receipt) Append(b []byte) []byte {
-	for i, f := range [...]struct {
-		name string
-		v    int
-	}{{"n", r.N}, {"need", r.Need}, {"acks", r.Acks}, {"owners", r.Owners}, {"fallbacks", r.Fallbacks}, {"synced", r.Synced}} {
-		if i > 0 {
-			b = append(b, ", "...)
-		}
-		b = append(b, f.name...)
-		b = append(b, '=')
-		b = strconv.AppendInt(b, int64(f.v), 10)
-	}
-	if r.AgeMS != 0 {
-		b = strconv.AppendInt(append(b, ", age_ms="...), int64(r.AgeMS), 10)
-	}
-	return b
-}
-
-func (r Receipt) String() string { return string(r.Append(nil)) }
 
 // Failure is one store that did not count, and why.
 type Failure struct {
