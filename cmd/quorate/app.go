@@ -83,8 +83,10 @@ func (a *app) root() *cobra.Command {
 		PersistentPreRun:  func(*cobra.Command, []string) { a.running = true },
 		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: false},
 	}
-	root.PersistentFlags().StringVar(&a.trust, "trust", a.env("QUORATE_TRUST"), "directory with the cluster's ca.crt and, optionally, a client certificate (env QUORATE_TRUST)")
-	root.PersistentFlags().StringVar(&a.tokenFile, "token-file", a.env("QUORATE_TOKEN_FILE"), "file with a token's secret (env QUORATE_TOKEN_FILE, or the secret in QUORATE_TOKEN)")
+	root.PersistentFlags().StringVar(&a.trust, "trust", a.env("QUORATE_TRUST"),
+		"directory with the cluster's ca.crt and, optionally, a client certificate (env QUORATE_TRUST)")
+	root.PersistentFlags().StringVar(&a.tokenFile, "token-file", a.env("QUORATE_TOKEN_FILE"),
+		"file with a token's secret (env QUORATE_TOKEN_FILE, or the secret in QUORATE_TOKEN)")
 	root.AddCommand(newServe(a), newDemo(a), newConfig(a), newVersion(a))
 	root.AddCommand(newGet(a), newPut(a), newDelete(a), newExpire(a), newList(a), newWatch(a), newInspect(a), newCounter(a))
 	root.AddCommand(newExport(a), newImport(a), newBackup(a), newRestore(a))
@@ -121,8 +123,10 @@ const (
 
 // clientFlags adds the flags shared by all commands that contact nodes.
 func (a *app) clientFlags(c *cobra.Command, formats string) {
-	c.Flags().StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
-	c.Flags().DurationVar(&a.timeout, "timeout", defaultTimeout, "request timeout; twice the default for changes of the ring and large values")
+	c.Flags().StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(),
+		"API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
+	c.Flags().DurationVar(&a.timeout, "timeout", defaultTimeout,
+		"request timeout; twice the default for changes of the ring and large values")
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmpty(c) }
 	a.outputFlag(c, formats)
 }

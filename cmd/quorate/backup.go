@@ -22,13 +22,17 @@ or an IAM role; AWS_ENDPOINT_URL names another provider, and AWS_CA_BUNDLE its p
 The profile in ~/.aws/config is read as the AWS tools read it.`
 
 func newBackup(a *app) *cobra.Command {
-	return group("backup", "Create, check and restore backups", newBackupCreate(a), newBackupList(a), newBackupCheck(a), newRestore(a), newBackupPrune(a))
+	return group("backup", "Create, check and restore backups",
+		newBackupCreate(a), newBackupList(a), newBackupCheck(a), newRestore(a), newBackupPrune(a))
 }
 
 func newBackupCreate(a *app) *cobra.Command {
 	var buckets []string
 	var full bool
-	c := &cobra.Command{Use: "create LOCATION", Short: "Back up a running cluster", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "create LOCATION",
+		Short: "Back up a running cluster",
+		Args:  cobra.ExactArgs(1),
 		Long: `Back up a running cluster. Only what has changed since the last backup in LOCATION is
 copied. If a backup is interrupted, the next one continues its work. If some partitions cannot
 be read, it copies the others, names what is missing and exits with code 1.
@@ -50,7 +54,8 @@ be read, it copies the others, names what is missing and exits with code 1.
 				row.Keys, row.Traffic = new(j.Keys.Load()), j.Traffic.Load()
 				return cmp.Or(a.showBackups(row, row), err)
 			})
-		}}
+		},
+	}
 	c.Flags().StringSliceVar(&buckets, "bucket", nil, "back up only these buckets")
 	c.Flags().BoolVar(&full, "full", false, "copy everything, so that this backup needs no earlier one")
 	a.clientFlags(c, asTable)
@@ -77,7 +82,9 @@ func backupRowOf(m *backup.Manifest) backupRow {
 	row := backupRow{ID: m.ID, Cluster: m.Cluster.Short(), Complete: m.Complete(), Buckets: []string{}, Missing: map[string][]int{}}
 	for _, b := range m.Buckets {
 		all, added := b.Sizes(m.ID)
-		row.Buckets, row.Bytes, row.Added = append(row.Buckets, b.Name), row.Bytes+all, row.Added+added
+		row.Buckets = append(row.Buckets, b.Name)
+		row.Bytes += all
+		row.Added += added
 		if missing := b.MissingParts(); m.IsFinished() && len(missing) > 0 {
 			row.Missing[b.Name] = missing
 		}
@@ -108,66 +115,77 @@ func (a *app) showBackups(doc any, rows ...backupRow) error {
 }
 
 func newBackupList(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "list LOCATION", Short: "List the backups in a location", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
-			ids, err := backup.IDs(ctx, j.Store)
-			if err != nil {
-				return err
-			}
-			rows := []backupRow{}
-			for _, id := range ids {
-				switch m, err := backup.Load(ctx, j.Store, id); {
-				case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrNewer):
-					rows = append(rows, backupRow{ID: id, Problem: err.Error()})
-				case err != nil:
+	c := &cobra.Command{
+		Use:   "list LOCATION",
+		Short: "List the backups in a location",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
+				ids, err := backup.IDs(ctx, j.Store)
+				if err != nil {
 					return err
-				case !m.IsPruned():
-					rows = append(rows, backupRowOf(m))
 				}
-			}
-			if len(rows) == 0 {
-				j.note("%v holds no backup", j.Store)
-			}
-			j.finish("")
-			return a.showBackups(map[string]any{"backups": rows}, rows...)
-		})
-	}}
+				rows := []backupRow{}
+				for _, id := range ids {
+					switch m, err := backup.Load(ctx, j.Store, id); {
+					case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrNewer):
+						rows = append(rows, backupRow{ID: id, Problem: err.Error()})
+					case err != nil:
+						return err
+					case !m.IsPruned():
+						rows = append(rows, backupRowOf(m))
+					}
+				}
+				if len(rows) == 0 {
+					j.note("%v holds no backup", j.Store)
+				}
+				j.finish("")
+				return a.showBackups(map[string]any{"backups": rows}, rows...)
+			})
+		},
+	}
 	a.outputFlag(c, asTable)
 	return c
 }
 
 func newBackupCheck(a *app) *cobra.Command {
 	var id string
-	c := &cobra.Command{Use: "check LOCATION", Short: "Read a whole backup and check it, without a cluster", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
-			m, err := j.find(ctx, id)
-			if err != nil {
-				return err
-			}
-			for _, b := range m.Buckets {
-				j.Parts.Add(int64(len(b.Parts)))
-			}
-			var rows []contentsRow
-			var gaps backup.Gaps
-			for i := range m.Buckets {
-				contents, err := j.Check(ctx, &m.Buckets[i])
-				if more, ok := errors.AsType[backup.Gaps](err); ok {
-					gaps = append(gaps, more...)
-					continue
-				}
+	c := &cobra.Command{
+		Use:   "check LOCATION",
+		Short: "Read a whole backup and check it, without a cluster",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.backupJob(c.Context(), args[0], false, func(ctx context.Context, j *backupJob) error {
+				m, err := j.find(ctx, id)
 				if err != nil {
 					return err
 				}
-				rows = append(rows, contentsRow{Bucket: m.Buckets[i].Name, Contents: contents})
-			}
-			if len(gaps) > 0 {
-				j.finish("")
-				return cmp.Or(a.showContents(m, rows), fmt.Errorf("backup %s has faults; the rest of it can be restored:%w", m.ID, gaps))
-			}
-			j.finish("backup %s is intact", m.ID)
-			return a.showContents(m, rows)
-		})
-	}}
+				for _, b := range m.Buckets {
+					j.Parts.Add(int64(len(b.Parts)))
+				}
+				var rows []contentsRow
+				var gaps backup.Gaps
+				for i := range m.Buckets {
+					contents, err := j.Check(ctx, &m.Buckets[i])
+					if more, ok := errors.AsType[backup.Gaps](err); ok {
+						gaps = append(gaps, more...)
+						continue
+					}
+					if err != nil {
+						return err
+					}
+					rows = append(rows, contentsRow{Bucket: m.Buckets[i].Name, Contents: contents})
+				}
+				if len(gaps) > 0 {
+					j.finish("")
+					return cmp.Or(a.showContents(m, rows),
+						fmt.Errorf("backup %s has faults; the rest of it can be restored:%w", m.ID, gaps))
+				}
+				j.finish("backup %s is intact", m.ID)
+				return a.showContents(m, rows)
+			})
+		},
+	}
 	c.Flags().StringVar(&id, "id", "", "the backup to check (default: the newest finished one)")
 	a.outputFlag(c, asTable)
 	return c
@@ -186,7 +204,8 @@ func (a *app) showContents(m *backup.Manifest, rows []contentsRow) error {
 		cells := []any{r.Bucket, r.Values, r.Root}
 		if c := r.Cluster; c != nil {
 			g.head = append(g.head[:3], "in the cluster")
-			if cells = append(cells, "equal"); *c != r.Contents {
+			cells = append(cells, "equal")
+			if *c != r.Contents {
 				cells[3] = fmt.Sprintf("DIFFERENT: %d values, root %s", c.Values, c.Root)
 			}
 		}
@@ -199,7 +218,10 @@ func (a *app) showContents(m *backup.Manifest, rows []contentsRow) error {
 func newBackupPrune(a *app) *cobra.Command {
 	var keep int
 	var missing string
-	c := &cobra.Command{Use: "prune LOCATION --keep N", Short: "Remove old backups", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "prune LOCATION --keep N",
+		Short: "Remove old backups",
+		Args:  cobra.ExactArgs(1),
 		Long: `Keep the newest N complete backups of each bucket of each cluster, with the files that they
 build on, and remove the rest. Backups of another cluster, or without a bucket, never replace
 those that have it. It is safe to run this during a backup. It removes only files that a
@@ -216,9 +238,11 @@ backup has written, follows no links, and says what it has removed.`,
 				_, err := j.Prune(ctx, keep, keepMissing)
 				return err
 			})
-		}}
+		},
+	}
 	c.Flags().IntVar(&keep, "keep", 0, "the number of complete backups to keep of each bucket")
-	c.Flags().StringVar(&missing, "keep-missing", "", "give up a bucket once newer backups have lacked it for this long, such as 90d (default: never)")
+	c.Flags().StringVar(&missing, "keep-missing", "",
+		"give up a bucket once newer backups have lacked it for this long, such as 90d (default: never)")
 	return c
 }
 
@@ -235,7 +259,8 @@ type backupJob struct {
 func (a *app) backupJob(ctx context.Context, location string, cluster bool, run func(context.Context, *backupJob) error) (err error) {
 	j := &backupJob{Job: &backup.Job{SaveEvery: 2 * time.Second}, a: a, began: time.Now()}
 	j.Note = j.note
-	if j.Store, err = backup.Open(location, a.lookupEnv); err != nil {
+	j.Store, err = backup.Open(location, a.lookupEnv)
+	if err != nil {
 		return &usageError{err}
 	}
 	if cluster {
@@ -338,5 +363,6 @@ func progressText(done, parts, keys int64, took time.Duration) string {
 	if done > 0 {
 		leftMS = new(took.Milliseconds() * max(0, parts-done) / done)
 	}
-	return fmt.Sprintf("%d of %d parts, %s keys, %s keys/s, %s left", done, parts, countText(float64(keys)), countText(float64(keys)/took.Seconds()), leftText(leftMS))
+	return fmt.Sprintf("%d of %d parts, %s keys, %s keys/s, %s left",
+		done, parts, countText(float64(keys)), countText(float64(keys)/took.Seconds()), leftText(leftMS))
 }

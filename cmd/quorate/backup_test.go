@@ -24,7 +24,9 @@ func TestScheduledBackupsAfterADisaster(t *testing.T) {
 		t.Cleanup(func() { _ = c.Stop() })
 		return c.Endpoints[0]
 	}
-	lost, empty, dir := start(), start(), t.TempDir()
+	lost := start()
+	empty := start()
+	dir := t.TempDir()
 	run := func(code int, addr string, args ...string) result {
 		t.Helper()
 		if addr != "" {

@@ -41,7 +41,12 @@ The exit code is 1 if a write was lost or an operation failed.`
 
 func newBench(a *app) *cobra.Command {
 	o := bench.Default()
-	c := &cobra.Command{Use: "bench", Short: "Measure latency and throughput over HTTP, and verify writes", Long: benchHelp, Args: cobra.NoArgs}
+	c := &cobra.Command{
+		Use:   "bench",
+		Short: "Measure latency and throughput over HTTP, and verify writes",
+		Long:  benchHelp,
+		Args:  cobra.NoArgs,
+	}
 	f := c.Flags()
 	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, used round-robin (env QUORATE_ADDRS)")
 	f.StringVarP(&o.Bucket, "bucket", "b", o.Bucket, "bucket")
@@ -63,7 +68,8 @@ func newBench(a *app) *cobra.Command {
 	f.DurationVar(&o.OpTimeout, "op-timeout", o.OpTimeout, "timeout for one operation, including its retries")
 	f.DurationVar(&o.SettleTimeout, "settle-timeout", o.SettleTimeout, "timeout for the final read of all keys")
 	f.Uint64Var(&o.Seed, "seed", 0, "seed for choosing keys and operations; 0 picks a random seed")
-	_ = c.RegisterFlagCompletionFunc("dist", cobra.FixedCompletions([]string{bench.Uniform, bench.Zipfian}, cobra.ShellCompDirectiveNoFileComp)) // added above
+	_ = c.RegisterFlagCompletionFunc("dist",
+		cobra.FixedCompletions([]string{bench.Uniform, bench.Zipfian}, cobra.ShellCompDirectiveNoFileComp)) // added above
 	a.outputFlag(c, asTable)
 	c.RunE = func(c *cobra.Command, _ []string) error { return a.bench(c.Context(), o) }
 	return c
@@ -97,7 +103,12 @@ func (a *app) bench(ctx context.Context, o bench.Options) error {
 	if err != nil {
 		return err
 	}
-	if err := a.show(view{doc: r, table: func() string { return benchText(r) }, raw: func(w io.Writer) error { return benchRaw(w, r) }}); err != nil {
+	err = a.show(view{
+		doc:   r,
+		table: func() string { return benchText(r) },
+		raw:   func(w io.Writer) error { return benchRaw(w, r) },
+	})
+	if err != nil {
 		return err
 	}
 	return r.Failed()
@@ -121,7 +132,8 @@ func benchText(r *bench.Report) string {
 	if r.Hot > 0 {
 		g.add("hot key", fmt.Sprintf("%.4g%% of the operations", 100*r.Hot))
 	}
-	g.add("operations", fmt.Sprintf("%d in %.1f s = %.0f/s (%d reads, %d writes, %d not found)", r.Ops, r.MeasuredS, r.OpsPerS, r.Reads, r.Writes, r.NotFound))
+	g.add("operations", fmt.Sprintf("%d in %.1f s = %.0f/s (%d reads, %d writes, %d not found)",
+		r.Ops, r.MeasuredS, r.OpsPerS, r.Reads, r.Writes, r.NotFound))
 	g.add("errors", fmt.Sprintf("%d%s", r.Errors, byReason(r.ErrorsBy)))
 	g.add("retries", fmt.Sprintf("%d%s", r.Retries, byReason(r.RetriesBy)))
 	if r.Loop == "open" {

@@ -47,10 +47,12 @@ func (a *app) bucketGrid(list ...protocol.Bucket) *grid {
 			b.Mode += "+tags"
 		}
 		if b.Resizing > 0 {
-			fmt.Fprintf(a.stderr, "bucket %s is changing to n=%d, %d partitions are left; \"quorate ring moves --wait\" waits for them\n", printable(b.Name), b.N, b.Resizing)
+			fmt.Fprintf(a.stderr, "bucket %s is changing to n=%d, %d partitions are left; \"quorate ring moves --wait\" waits for them\n",
+				printable(b.Name), b.N, b.Resizing)
 		}
 		if r := b.Restore; r.Left > 0 {
-			fmt.Fprintf(a.stderr, "bucket %s is only partly restored from %s, %d parts are left; \"quorate backup restore\" continues\n", printable(b.Name), printable(r.Source), r.Left)
+			fmt.Fprintf(a.stderr, "bucket %s is only partly restored from %s, %d parts are left; \"quorate backup restore\" continues\n",
+				printable(b.Name), printable(r.Source), r.Left)
 		}
 		g.add(b.Name, b.Mode, b.Conflict, b.N, orMajority(b.R), orMajority(b.W), yes(b.Sloppy), msOrNone(b.TTLMS), msOrNone(b.CacheMS))
 	}
@@ -173,18 +175,23 @@ func newBucketSet(a *app) *cobra.Command {
 
 func newBucketDelete(a *app) *cobra.Command {
 	var sure bool
-	c := &cobra.Command{Use: "delete NAME", Short: "Delete a bucket and everything in it", Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		if !sure && !a.confirm(args[0]) {
-			return usagef("deleting a bucket deletes all its keys; confirm with --yes")
-		}
-		err := a.withClient(c.Context(), func(ctx context.Context, c *client.Client) error {
-			return c.Admin().DeleteBucket(ctx, args[0])
-		})
-		if err == nil {
-			fmt.Fprintf(a.stderr, "bucket %s deleted\n", printable(args[0]))
-		}
-		return err
-	}}
+	c := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a bucket and everything in it",
+		Args:  cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if !sure && !a.confirm(args[0]) {
+				return usagef("deleting a bucket deletes all its keys; confirm with --yes")
+			}
+			err := a.withClient(c.Context(), func(ctx context.Context, c *client.Client) error {
+				return c.Admin().DeleteBucket(ctx, args[0])
+			})
+			if err == nil {
+				fmt.Fprintf(a.stderr, "bucket %s deleted\n", printable(args[0]))
+			}
+			return err
+		},
+	}
 	c.Flags().BoolVar(&sure, "yes", false, "do not ask for confirmation")
 	a.clientFlags(c, asTable)
 	return c

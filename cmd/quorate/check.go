@@ -94,7 +94,9 @@ func (a *app) check(ctx context.Context, o live.Options) error {
 	if o.Seed == 0 {
 		o.Seed = rand.Uint64()
 	}
-	o.Command, o.Env, o.Talk = []string{self}, withoutConfig(a.environ), a.stderr
+	o.Command = []string{self}
+	o.Env = withoutConfig(a.environ)
+	o.Talk = a.stderr
 	ctx, cancel := interruptible(ctx)
 	defer cancel()
 	r, err := live.Run(ctx, o)
@@ -128,7 +130,8 @@ func checkText(r *live.Report, g *grid) string {
 	var b strings.Builder
 	head := grid{}
 	head.add("seed", r.Seed)
-	head.add("load", fmt.Sprintf("%v on %d nodes, %d operations on %d keys", r.Length().Round(time.Millisecond), r.Nodes, r.Operations, r.Keys))
+	head.add("load", fmt.Sprintf("%v on %d nodes, %d operations on %d keys",
+		r.Length().Round(time.Millisecond), r.Nodes, r.Operations, r.Keys))
 	head.add("outcomes", strings.Trim(byReason(widen(r.Outcomes)), " ()"))
 	if len(r.Reads) > 0 {
 		head.add("strong reads", strings.Trim(byReason(widen(r.Reads)), " ()"))

@@ -94,7 +94,13 @@ func problemReply(status int, code, outcome string) func(http.ResponseWriter, *h
 var sample = canned{
 	"GET /v1/hotkeys": jsonReply(sampleHotKeys),
 	"GET /v1/kv/default/a%2Fb": func(w http.ResponseWriter, _ *http.Request) {
-		for k, v := range map[string]string{"ETag": `"e1"`, "Content-Type": "text/plain", "Quorate-Context": "ctx", "Quorate-Receipt": "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0", "Quorate-Served-By": "n1"} {
+		for k, v := range map[string]string{
+			"ETag":              `"e1"`,
+			"Content-Type":      "text/plain",
+			"Quorate-Context":   "ctx",
+			"Quorate-Receipt":   "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0",
+			"Quorate-Served-By": "n1",
+		} {
 			w.Header().Set(k, v)
 		}
 		_, _ = io.WriteString(w, "hello")
@@ -103,17 +109,24 @@ var sample = canned{
 		w.Header().Set("ETag", `"all"`)
 		w.Header().Set("Quorate-Siblings", "2")
 		w.WriteHeader(409)
-		_, _ = io.WriteString(w, `{"siblings":[{"etag":"\"e1\"","content_type":"text/plain","value":"b25l","hlc":"2"},{"etag":"\"e2\"","content_type":"","value":"/wA=","hlc":"1"}],"context":"both"}`)
+		_, _ = io.WriteString(w,
+			`{"siblings":[{"etag":"\"e1\"","content_type":"text/plain","value":"b25l","hlc":"2"},{"etag":"\"e2\"",
+				"content_type":"","value":"/wA=","hlc":"1"}],"context":"both"}`)
 	},
 	"GET /v1/kv/default/none": func(w http.ResponseWriter, r *http.Request) {
-		for k, v := range map[string]string{"Quorate-Context": "nothing", "Quorate-Receipt": "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0", "Quorate-Served-By": "n1"} {
+		for k, v := range map[string]string{
+			"Quorate-Context":   "nothing",
+			"Quorate-Receipt":   "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=0",
+			"Quorate-Served-By": "n1",
+		} {
 			w.Header().Set(k, v)
 		}
 		problemReply(404, "key_not_found", "")(w, r)
 	},
 	"GET /v1/kv/default": func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("cursor") == "" {
-			_, _ = io.WriteString(w, `{"keys":[{"key":"a","etag":"\"1\"","hlc":"1"},{"key":"b\nc","etag":"\"2\"","hlc":"1","siblings":2}],"cursor":"c1","r":1}`)
+			_, _ = io.WriteString(w,
+				`{"keys":[{"key":"a","etag":"\"1\"","hlc":"1"},{"key":"b\nc","etag":"\"2\"","hlc":"1","siblings":2}],"cursor":"c1","r":1}`)
 			return
 		}
 		_, _ = io.WriteString(w, `{"keys":[{"key64":"_w","etag":"\"3\"","hlc":"1"}],"complete":true,"r":1}`)
@@ -132,30 +145,39 @@ var sample = canned{
 		{"node":"n1","role":"owner","state":"present","etag":"\"e1\"","size":5,"in_sync":true},
 		{"node":"n2","role":"owner","state":"unreachable","in_sync":false},
 		{"node":"n4","role":"fallback","state":"present","etag":"\"e1\"","size":5,"in_sync":true}]}`),
-	"GET /v1/buckets": jsonReply(`{"buckets":[{"name":"default","mode":"eventual","conflict":"siblings","n":3,"r":0,"w":0,"sloppy":true,"ttl_ms":0},
+	"GET /v1/buckets": jsonReply(`{"buckets":[{"name":"default","mode":"eventual","conflict":"siblings","n":3,"r":0,"w":0,
+		"sloppy":true,"ttl_ms":0},
 		{"name":"short","mode":"eventual","conflict":"lww","n":2,"r":1,"w":2,"sloppy":false,"ttl_ms":90000,"cache_ms":250}]}`),
 	"GET /v1/cluster": jsonReply(`{"ring_version":17,"raft_leader":"n2","nodes":[
-		{"name":"n1","state":"up","alive":true,"zone":"a","version":"0.1.0","voter":true,"partitions":26,"hints":12,"disk_bytes":5120,"dead_bytes":2048,"reclaiming":true,"api":"10.0.0.1:7400","later":"kept"},
-		{"name":"n2","state":"down","alive":false,"zone":"","version":"","note":"owns no partitions yet: it coordinates requests and acts as a fallback"},
+		{"name":"n1","state":"up","alive":true,"zone":"a","version":"0.1.0","voter":true,"partitions":26,"hints":12,
+			"disk_bytes":5120,"dead_bytes":2048,"reclaiming":true,"api":"10.0.0.1:7400","later":"kept"},
+		{"name":"n2","state":"down","alive":false,"zone":"","version":"",
+			"note":"owns no partitions yet: it coordinates requests and acts as a fallback"},
 		{"name":"n3","state":"down","alive":false,"down_since":"2026-12-20T00:47:12Z","zone":"","version":""}],
-		"partitions":{"total":64,"ok":60,"degraded":4,"below_quorum":0,"lost":0},"hints":{"pending":12,"bytes":4096,"dirty_partitions":7},"repair":{"debt_keys":3}}`),
+		"partitions":{"total":64,"ok":60,"degraded":4,"below_quorum":0,"lost":0},"hints":{"pending":12,"bytes":4096,
+			"dirty_partitions":7},"repair":{"debt_keys":3}}`),
 	"GET /v1/repair": jsonReply(`{"debt_keys":1234,"behind_ms":75400,"partitions":76,"in_sync":60,"running":1,"tombstones":12,"nodes":[
-		{"node":"n1","answered":true,"rate_bytes":4194304,"partitions":38,"in_sync":30,"debt_keys":1200,"behind_ms":75400,"running":1,"tombstones":12,"expiring":0,
+		{"node":"n1","answered":true,"rate_bytes":4194304,"partitions":38,"in_sync":30,"debt_keys":1200,"behind_ms":75400,
+			"running":1,"tombstones":12,"expiring":0,
 		"pairs":[{"partition":3,"n":3,"peer":"n2","state":"running","doing":"ship","keys":1200,"behind_ms":75400,"sent":10,"received":700},
-		{"partition":7,"n":3,"peer":"n3","state":"waiting","dirty":true,"never":true,"keys":0,"behind_ms":900,"sent":0,"received":0}],"omitted_pairs":6,
-		"purges":[{"partition":3,"generation":2,"tombstones":9,"expiring":1,"phase":"gather","blocked":"hints undelivered","by":"n3","count":7,"for_ms":90000},
+		{"partition":7,"n":3,"peer":"n3","state":"waiting","dirty":true,"never":true,"keys":0,"behind_ms":900,"sent":0,
+			"received":0}],"omitted_pairs":6,
+		"purges":[{"partition":3,"generation":2,"tombstones":9,"expiring":1,"phase":"gather","blocked":"hints undelivered",
+			"by":"n3","count":7,"for_ms":90000},
 		{"partition":4,"generation":0,"tombstones":3,"expiring":0}],"omitted_purges":0},
 		{"node":"n2","answered":false,"pairs":[],"purges":[]}]}`),
 	"POST /v1/repair": func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(202)
-		_, _ = fmt.Fprintf(w, `{"asked":[{"node":"n1","answered":true,"comparisons":%d},{"node":"n2","answered":false,"comparisons":0}]}`, len(body))
+		_, _ = fmt.Fprintf(w, `{"asked":[{"node":"n1","answered":true,"comparisons":%d},{"node":"n2","answered":false,"comparisons":0}]}`,
+			len(body))
 	},
 	"GET /v1/hints": jsonReply(`{"pending":12,"bytes":4096,"oldest_age_ms":65000,"dirty_partitions":2,"targets":[
 		{"node":"n3","sid":"aa","hints":12,"bytes":4096,"oldest_age_ms":65000,"dirty_partitions":1,"holders":["n1","n4"]},
 		{"node":"","sid":"bb","hints":0,"bytes":0,"oldest_age_ms":0,"dirty_partitions":1,"holders":["n1"]}],"silent":["n5"]}`),
-	"GET /v1/cluster/ring":   jsonReply(`{"ring_version":17,"partitions":[{"id":0,"epoch":1,"primary":"","replicas":["n1","n2","n3"]},{"id":10,"epoch":2,"primary":"n2","replicas":["n2"]}],"nodes":[]}`),
+	"GET /v1/cluster/ring": jsonReply(`{"ring_version":17,"partitions":[{"id":0,"epoch":1,"primary":"",
+		"replicas":["n1","n2","n3"]},{"id":10,"epoch":2,"primary":"n2","replicas":["n2"]}],"nodes":[]}`),
 	"GET /v1/cluster/locate": jsonReply(`{"partition":7,"epoch":1,"primary":"","replicas":["n3","n1"],"fallbacks":["n2"]}`),
 }
 
@@ -311,7 +333,8 @@ func TestListLimitSaysThatMoreFollows(t *testing.T) {
 	if r.code != 0 || strings.Count(r.out, "\n") != 2 || !strings.Contains(r.err, "more keys follow") {
 		t.Fatalf("%+v", r)
 	}
-	if r = invoke(t, "", nil, "list", "--limit", "2", "-o", "json", "--addrs", srv.URL); !strings.Contains(r.out, `"more": true`) {
+	r = invoke(t, "", nil, "list", "--limit", "2", "-o", "json", "--addrs", srv.URL)
+	if !strings.Contains(r.out, `"more": true`) {
 		t.Fatalf("%+v", r)
 	}
 }
@@ -324,7 +347,8 @@ func TestListRepeatsItsRangeAndNoticesAPartialPage(t *testing.T) {
 	}))
 	defer srv.Close()
 	r := invoke(t, "", nil, "list", "--start", "a", "--end", "z", "--reverse", "--limit", "2", "--addrs", srv.URL)
-	if got := strings.Join(asked.all(), " "); r.code != exitUnavailable || got != "end=z&limit=2&reverse=true&start=a cursor=c1&end=z&limit=1&reverse=true&start=a" {
+	if got := strings.Join(asked.all(), " "); r.code != exitUnavailable ||
+		got != "end=z&limit=2&reverse=true&start=a cursor=c1&end=z&limit=1&reverse=true&start=a" {
 		t.Fatalf("%s: %+v", got, r)
 	}
 }
@@ -382,7 +406,8 @@ func TestBucketRequestsCarryOnlyWhatWasSet(t *testing.T) {
 		_, _ = io.WriteString(w, `{"name":"b","mode":"eventual","conflict":"lww","n":3,"r":2,"w":2,"sloppy":false}`)
 	}))
 	defer srv.Close()
-	for _, line := range []string{"bucket create b --conflict lww --n 3 --sloppy=false --ttl 1m --cache 50ms", "bucket set b --r 2 --w 0", "bucket show b", "bucket delete b --yes"} {
+	for _, line := range []string{"bucket create b --conflict lww --n 3 --sloppy=false --ttl 1m --cache 50ms",
+		"bucket set b --r 2 --w 0", "bucket show b", "bucket delete b --yes"} {
 		if r := invoke(t, "", nil, append(strings.Fields(line), "--addrs", srv.URL)...); r.code != 0 {
 			t.Errorf("%s: %+v", line, r)
 		}
@@ -441,7 +466,8 @@ func TestCommandsAreThoseThereAre(t *testing.T) {
 		names = append(names, c.Name())
 	}
 	got := strings.Join(names, " ")
-	if want := "backup bench bucket check cluster config counter debug delete demo expire export get hotkeys import inspect list node plan put repair restore ring serve sim token trust version watch"; got != want {
+	if want := "backup bench bucket check cluster config counter debug delete demo expire export get hotkeys import " +
+		"inspect list node plan put repair restore ring serve sim token trust version watch"; got != want {
 		t.Fatalf("got %s", got)
 	}
 }
@@ -468,8 +494,10 @@ func TestPortInUseNamesPortAndFlag(t *testing.T) {
 	addr := strings.TrimPrefix(srv.URL, "http://")
 	_, port, _ := strings.Cut(addr, ":")
 	for _, flag := range []string{"--api", "--gossip", "--peer"} {
-		r := invoke(t, "", nil, "serve", "--data", t.TempDir(), "--api", "127.0.0.1:0", "--gossip", "127.0.0.1:0", "--peer", "127.0.0.1:0", flag, addr)
-		if r.code != exitOther || !strings.Contains(r.err, "port "+port) || !strings.Contains(r.err, flag+" ") || !strings.Contains(r.err, "in use") {
+		r := invoke(t, "", nil, "serve", "--data", t.TempDir(), "--api", "127.0.0.1:0", "--gossip", "127.0.0.1:0",
+			"--peer", "127.0.0.1:0", flag, addr)
+		if r.code != exitOther || !strings.Contains(r.err, "port "+port) || !strings.Contains(r.err, flag+" ") ||
+			!strings.Contains(r.err, "in use") {
 			t.Errorf("%s: %+v", flag, r)
 		}
 	}
@@ -487,11 +515,13 @@ func TestBenchOverTheCommandLine(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	for _, o := range []string{"table", "raw", "ndjson"} {
-		if r := invoke(t, "", nil, "bench", "--addrs", srv.URL, "--duration", "50ms", "--warmup", "0s", "--keys", "10", "-o", o); r.code != 0 || r.out == "" {
+		if r := invoke(t, "", nil, "bench", "--addrs", srv.URL, "--duration", "50ms", "--warmup", "0s", "--keys", "10",
+			"-o", o); r.code != 0 || r.out == "" {
 			t.Errorf("%s: %+v", o, r)
 		}
 	}
-	r = invoke(t, "", nil, "bench", "--addrs", "127.0.0.1:1", "--duration", "50ms", "--warmup", "0s", "--preload=false", "--op-timeout", "20ms")
+	r = invoke(t, "", nil, "bench", "--addrs", "127.0.0.1:1", "--duration", "50ms", "--warmup", "0s",
+		"--preload=false", "--op-timeout", "20ms")
 	if r.code != exitOther || !strings.Contains(r.err, "failed after retries") {
 		t.Errorf("%+v", r)
 	}

@@ -84,7 +84,8 @@ func clusterSummary(d *protocol.ClusterStatus) string {
 		g.add("unprotected", strings.Join(open, ", ")+": reachable from other machines without credentials; see docs/SECURITY.md")
 	}
 	for _, c := range d.Foreign {
-		g.add("other cluster", fmt.Sprintf("%s: node %s at %s was refused by %s; check --join", c.Cluster, c.Node, c.Address, strings.Join(c.SeenBy, ", ")))
+		g.add("other cluster", fmt.Sprintf("%s: node %s at %s was refused by %s; check --join",
+			c.Cluster, c.Node, c.Address, strings.Join(c.SeenBy, ", ")))
 	}
 	if d.Testing != nil {
 		g.add("testing is on", strings.Join(d.Testing, ", "))

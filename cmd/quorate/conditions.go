@@ -15,9 +15,11 @@ type conditions struct {
 
 func (f *conditions) add(c *cobra.Command) {
 	fl := c.Flags()
-	fl.StringVar(&f.match, "if-match", "", "strong buckets: apply only if the key has this version (an ETag, quotes optional; * matches any version)")
+	fl.StringVar(&f.match, "if-match", "",
+		"strong buckets: apply only if the key has this version (an ETag, quotes optional; * matches any version)")
 	fl.StringVar(&f.noneMatch, "if-none-match", "", "strong buckets: with *, apply only if the key does not exist")
-	fl.StringVar(&f.key, "idempotency-key", "", "`UNIX_MS-RANDOM`: marks this as the retry of a write with the same key; exit code 5 speaks only of the retry (default: a new key)")
+	fl.StringVar(&f.key, "idempotency-key", "",
+		"`UNIX_MS-RANDOM`: marks this as the retry of a write with the same key; exit code 5 speaks only of the retry (default: a new key)")
 }
 
 // options converts the flags to options of a write. Without --idempotency-key, the client makes a key.

@@ -27,7 +27,10 @@ type keyRow struct {
 func newConfigPrint(a *app) *cobra.Command {
 	var file string
 	var markdown bool
-	c := &cobra.Command{Use: "print", Short: "List every configuration key with its default, meaning and effective value", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "print",
+		Short: "List every configuration key with its default, meaning and effective value",
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if markdown {
 				_, err := io.WriteString(a.stdout, conf.Markdown())
@@ -39,7 +42,8 @@ func newConfigPrint(a *app) *cobra.Command {
 			}
 			a.warnUnknownEnv(l)
 			return a.showConfig(l)
-		}}
+		},
+	}
 	c.Flags().StringVarP(&file, "config", "c", "", "YAML file")
 	c.Flags().BoolVar(&markdown, "markdown", false, "print docs/CONFIG.md")
 	a.outputFlag(c, asTable)
@@ -54,7 +58,16 @@ func (a *app) showConfig(l *conf.Loaded) error {
 		if k.Hidden {
 			continue
 		}
-		row := keyRow{Key: k.Name, Type: k.Type(), Default: k.Default, Value: values[k.Name], Origin: l.Origin[k.Name], Env: k.Env, Flag: "--" + k.Name, Meaning: k.Doc}
+		row := keyRow{
+			Key:     k.Name,
+			Type:    k.Type(),
+			Default: k.Default,
+			Value:   values[k.Name],
+			Origin:  l.Origin[k.Name],
+			Env:     k.Env,
+			Flag:    "--" + k.Name,
+			Meaning: k.Doc,
+		}
 		rows = append(rows, row)
 		g.add(row.Key, dash(row.Default), dash(row.Value), row.Origin, row.Meaning)
 	}
@@ -62,7 +75,10 @@ func (a *app) showConfig(l *conf.Loaded) error {
 }
 
 func newConfigCheck(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "check [FILE]", Short: "Check a configuration file and the environment without starting anything", Args: cobra.MaximumNArgs(1),
+	c := &cobra.Command{
+		Use:   "check [FILE]",
+		Short: "Check a configuration file and the environment without starting anything",
+		Args:  cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			s := conf.Sources{Env: a.environ}
 			if len(args) == 1 {
@@ -75,7 +91,8 @@ func newConfigCheck(a *app) *cobra.Command {
 			a.warnUnknownEnv(l)
 			fmt.Fprintln(a.stderr, "the configuration is valid")
 			return nil
-		}}
+		},
+	}
 	return c
 }
 

@@ -16,7 +16,10 @@ func newCounter(a *app) *cobra.Command {
 
 func newCounterGet(a *app) *cobra.Command {
 	var f kvFlags
-	c := &cobra.Command{Use: "get KEY", Short: "Read a counter", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "get KEY",
+		Short: "Read a counter",
+		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			get := func(ctx context.Context, b *client.Bucket, key string, options []client.GetOption) error {
 				counter, err := b.Counter(ctx, key, options...)
@@ -26,7 +29,8 @@ func newCounterGet(a *app) *cobra.Command {
 				return a.showCounter(args[0], counter)
 			}
 			return a.readKey(c.Context(), &f, args[0], get)
-		}}
+		},
+	}
 	f.addKey(c)
 	c.Flags().StringVar(&f.consistency, "consistency", "", "one, quorum or all; in a strong bucket leader, lease, quorum, replica or stale")
 	a.clientFlags(c, asRaw)
@@ -38,7 +42,10 @@ func newCounterAdd(a *app) *cobra.Command {
 	var cond conditions
 	var stripes int
 	var ttl time.Duration
-	c := &cobra.Command{Use: "add KEY [DELTA]", Short: "Add to a counter and print the new value", Args: cobra.RangeArgs(1, 2),
+	c := &cobra.Command{
+		Use:   "add KEY [DELTA]",
+		Short: "Add to a counter and print the new value",
+		Args:  cobra.RangeArgs(1, 2),
 		Long: `Add DELTA (default 1) to a counter and print the new value. A missing key
 counts as 0. Put "--" before a negative DELTA:
 
@@ -66,7 +73,8 @@ idempotency key, so DELTA is added at most once.`,
 				return a.showCounter(args[0], counter)
 			}
 			return a.writeKey(c.Context(), &f, &cond, args[0], add)
-		}}
+		},
+	}
 	f.addKey(c)
 	c.Flags().IntVar(&stripes, "stripes", 1, "add to one of this many stripes, and print only that stripe's value")
 	c.Flags().DurationVar(&ttl, "ttl", 0, "in a strong bucket, time until a new counter expires; 0 means never (default: the bucket's ttl)")

@@ -22,7 +22,10 @@ func newDebug(a *app) *cobra.Command {
 }
 
 func newDebugBundle(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "bundle [FILE]", Short: "Write the state of all nodes to an archive, without keys or values", Args: cobra.MaximumNArgs(1),
+	c := &cobra.Command{
+		Use:   "bundle [FILE]",
+		Short: "Write the state of all nodes to an archive, without keys or values",
+		Args:  cobra.MaximumNArgs(1),
 		Long: `Write the state of the cluster to FILE, by default quorate-debug-TIME.tar.gz: the ring,
 buckets, moves, repair, hints and load, and each node's metrics, readiness and view of the
 cluster. Nodes that run with --profile add their goroutines and a heap profile.
@@ -40,7 +43,8 @@ in missing.txt. A token needs metrics; the load and the profiles need admin.`,
 				file = args[0]
 			}
 			return a.debugBundle(c.Context(), file, now)
-		}}
+		},
+	}
 	a.clientFlags(c, asTable)
 	return c
 }
@@ -71,9 +75,11 @@ func (a *app) debugBundle(ctx context.Context, file string, now time.Time) error
 		Nodes   int      `json:"nodes"`
 		Missing []string `json:"missing,omitempty"`
 	}{file, b.Nodes, b.Missing}
-	return a.show(view{doc: doc,
+	return a.show(view{
+		doc:   doc,
 		table: func() string { return fmt.Sprintf("wrote %s; nodes that answered: %d\n", file, b.Nodes) },
-		raw:   rawLine(file)})
+		raw:   rawLine(file),
+	})
 }
 
 // writeArchive writes files as a compressed tar archive with one top directory.

@@ -36,10 +36,15 @@ The nodes exit when this process exits, even if it is killed.`
 func newDemo(a *app) *cobra.Command {
 	o := demo.Options{}
 	var script string
-	c := &cobra.Command{Use: "demo", Short: "Run five real nodes on this machine", Long: demoHelp, Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "demo",
+		Short: "Run five real nodes on this machine",
+		Long:  demoHelp,
+		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var err error
-			if o.Script, err = demo.ParseScript(script); err != nil {
+			o.Script, err = demo.ParseScript(script)
+			if err != nil {
 				return usagef("--script: %w", err)
 			}
 			o.Proxied = o.Isolation && c.Flags().Changed("isolation")
@@ -47,13 +52,15 @@ func newDemo(a *app) *cobra.Command {
 				return &usageError{err}
 			}
 			return a.demo(c.Context(), o)
-		}}
+		},
+	}
 	f := c.Flags()
 	f.IntVar(&o.Nodes, "nodes", 5, "number of nodes")
 	f.StringVar(&o.Dir, "dir", "", "directory in which to keep data and logs (default: a temporary directory)")
 	f.IntVar(&o.APIPort, "api-port", 7400, "API port of the first node")
 	f.DurationVar(&o.Duration, "duration", 0, "stop after this time; 0 runs until you quit")
-	f.BoolVar(&o.Isolation, "isolation", true, "proxy the traffic between nodes so that you can isolate them; without a terminal, only if given")
+	f.BoolVar(&o.Isolation, "isolation", true,
+		"proxy the traffic between nodes so that you can isolate them; without a terminal, only if given")
 	f.BoolVar(&o.Secure, "secure", false, "use TLS everywhere and require a token, as a cluster on a network does")
 	f.StringVar(&script, "script", "", `steps such as "5s kill n2; 8s start n2; 10s pause n3; 12s resume n3"`)
 	return c

@@ -17,7 +17,8 @@ func TestDeployFilesUseSettingsThatExist(t *testing.T) {
 		known = append(known, k.Name, k.Env, "--"+k.Name)
 	}
 	setting := regexp.MustCompile(`(?m)(QUORATE_\w+)|(?:serve|-) (--[a-z-]+)|^#([a-z-]+):`)
-	for _, file := range []string{"Dockerfile", "compose.yaml", "kubernetes/quorate.yaml", "systemd/quorate.service", "systemd/quorate.yaml"} {
+	for _, file := range []string{"Dockerfile", "compose.yaml", "kubernetes/quorate.yaml", "systemd/quorate.service",
+		"systemd/quorate.yaml"} {
 		text, err := os.ReadFile("../../deploy/" + file)
 		found := setting.FindAllStringSubmatch(string(text), -1)
 		if len(found) == 0 {

@@ -95,7 +95,8 @@ func orFatal(t *testing.T, err error) {
 func monitorNodes(t *testing.T, nodes []*tnode, settings ...string) *monitor {
 	dir := t.TempDir()
 	job := append(settings, "job_name: quorate", "static_configs: [{targets: ['"+strings.ReplaceAll(apis(nodes), ",", "','")+"']}]")
-	config := "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]\nscrape_configs: [{" + strings.Join(job, ", ") + "}]\n"
+	config := "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yml]\nscrape_configs: [{" +
+		strings.Join(job, ", ") + "}]\n"
 	orFatal(t, os.WriteFile(filepath.Join(dir, "rules.yml"), []byte(hurriedRules(t)), 0o600))
 	orFatal(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
 	m := &monitor{t: t, addr: freeAddr(t), nodes: nodes}
@@ -269,7 +270,9 @@ func neglectCredentials(t *testing.T) *monitor {
 
 // misconfigureJoins lets one node join another cluster, and one wait for founders that never come.
 func misconfigureJoins(t *testing.T) *monitor {
-	a, b, waiting := newNode(t, "a1"), newNode(t, "b1"), newNode(t, "c1")
+	a := newNode(t, "a1")
+	b := newNode(t, "b1")
+	waiting := newNode(t, "c1")
 	waiting.extra = []string{"--join", waiting.gossip, "--bootstrap-expect", "3"}
 	nodes := []*tnode{a, b, waiting}
 	for _, n := range nodes {

@@ -37,7 +37,8 @@ func send(t *testing.T, n *tnode, method, path, body string, headers ...string) 
 			return err
 		}
 		text, err := io.ReadAll(res.Body)
-		if h, err = res.Header, cmp.Or(err, res.Body.Close()); err == nil && res.StatusCode >= 300 && (method != "GET" || res.StatusCode != 404) {
+		h, err = res.Header, cmp.Or(err, res.Body.Close())
+		if err == nil && res.StatusCode >= 300 && (method != "GET" || res.StatusCode != 404) {
 			err = fmt.Errorf("%s: %s", res.Status, text)
 		}
 		return err
@@ -73,7 +74,8 @@ func contents(t *testing.T, n *tnode) (map[string]string, error) {
 			for _, k := range page.Keys {
 				out[bucket+"/"+k.Key] = fmt.Sprintf("%q %q", k.value, k.Values)
 			}
-			if cursor = "&cursor=" + page.Cursor; page.Cursor == "" {
+			cursor = "&cursor=" + page.Cursor
+			if page.Cursor == "" {
 				break
 			}
 		}
@@ -206,7 +208,8 @@ func TestE2EBackupAndRestore(t *testing.T) {
 		t.Errorf("60 keys have changed: %+v", r)
 	}
 	succeeds(t, "backup", "check", dir)
-	if r := quorate(t, "restore", dir, "--addrs", nodes[0].api); r.code != exitConflict || !strings.Contains(r.err, "is the one that was backed up") {
+	if r := quorate(t, "restore", dir, "--addrs",
+		nodes[0].api); r.code != exitConflict || !strings.Contains(r.err, "is the one that was backed up") {
 		t.Errorf("a restore into the cluster that was backed up: %+v", r)
 	}
 	send(t, nodes[0], "PUT", "/v1/kv/"+strongBucket+"/typed", "after the backup")
@@ -232,7 +235,8 @@ func TestE2EBackupAndRestore(t *testing.T) {
 				t.Errorf("%d nodes: the counter in %s is %s", size, b, got)
 			}
 		}
-		if r := quorate(t, "restore", dir, "--verify", "--addrs", nodes[0].api); r.code != exitConflict || strings.Count(r.out, "DIFFERENT") != len(backedUp) {
+		if r := quorate(t, "restore", dir, "--verify", "--addrs",
+			nodes[0].api); r.code != exitConflict || strings.Count(r.out, "DIFFERENT") != len(backedUp) {
 			t.Errorf("--verify after writes: %+v", r)
 		}
 		newest = v

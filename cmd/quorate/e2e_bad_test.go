@@ -159,7 +159,8 @@ func TestE2EUnwritableDirectory(t *testing.T) {
 func TestE2ETooFewFiles(t *testing.T) {
 	t.Parallel()
 	n := newNode(t, "n1")
-	n.run(exec.Command("/bin/sh", "-c", "ulimit -n 40 && exec "+binary+" serve --data "+n.dir+" --api "+n.api+" --gossip "+n.gossip+" --peer "+n.peer))
+	n.run(exec.Command("/bin/sh", "-c",
+		"ulimit -n 40 && exec "+binary+" serve --data "+n.dir+" --api "+n.api+" --gossip "+n.gossip+" --peer "+n.peer))
 	refused(t, n, "too few file descriptors")
 }
 

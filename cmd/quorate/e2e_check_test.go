@@ -21,9 +21,13 @@ import (
 // Runs quorate check with kills and partitions. All guarantees must hold, and nothing may be left behind.
 func TestE2ECheck(t *testing.T) {
 	t.Parallel()
-	nodes, length, faults := 3, 9*time.Second, []string{"kill", "partition"}
+	nodes := 3
+	length := 9 * time.Second
+	faults := []string{"kill", "partition"}
 	if long() {
-		nodes, length, faults = 5, 3*time.Minute, []string{"kill", "pause", "partition", "membership"}
+		nodes = 5
+		length = 3 * time.Minute
+		faults = []string{"kill", "pause", "partition", "membership"}
 	}
 	r := checkedEnough(t, nodes, length, faults, func(*live.Report) bool { return true })
 	if len(r.Checks) < 18 {
@@ -36,23 +40,37 @@ func TestE2EStrongCheck(t *testing.T) {
 	if !long() {
 		t.Parallel()
 	}
-	nodes, length, faults, least := 3, 10*time.Second, []string{"kill", "clock"}, 1
+	nodes := 3
+	length := 10 * time.Second
+	faults := []string{"kill", "clock"}
+	least := 1
 	if long() {
 		least = 100
-		nodes, length, faults = 5, 2*time.Minute, []string{"kill", "kill-all", "pause", "partition", "one-way", "clock", "disk-full", "raft-pause", "membership"}
+		nodes = 5
+		length = 2 * time.Minute
+		faults = []string{"kill", "kill-all", "pause", "partition", "one-way", "clock", "disk-full", "raft-pause", "membership"}
 	}
 	kinds := []string{"leader", "quorum", "replica", "stale"}
 	if node.BootTime() { // other nodes answer as the leader
 		kinds = append(kinds, "lease")
 	}
 	checkedEnough(t, nodes, length, faults, func(r *live.Report) bool {
-		return r.Outcomes["writes mismatch"] >= least && !slices.ContainsFunc(kinds, func(kind string) bool { return r.Reads[kind] < least })
+		return r.Outcomes["writes mismatch"] >= least && !slices.ContainsFunc(kinds, func(kind string) bool {
+			return r.Reads[kind] < least
+		})
 	}, "--workload", "register,append,create,counter,lock")
 }
 
 // checkedEnough also requires enough successful operations for the verdicts to mean something. A busy
 // machine gets little done in ten seconds of faults, so a short run is followed by a longer one if needed.
-func checkedEnough(t *testing.T, nodes int, length time.Duration, faults []string, enough func(*live.Report) bool, more ...string) *live.Report {
+func checkedEnough(
+	t *testing.T,
+	nodes int,
+	length time.Duration,
+	faults []string,
+	enough func(*live.Report) bool,
+	more ...string,
+) *live.Report {
 	t.Helper()
 	for ; ; length *= 2 {
 		r := checked(t, nodes, length, faults, more...)
@@ -69,7 +87,9 @@ func checkedEnough(t *testing.T, nodes int, length time.Duration, faults []strin
 func checked(t *testing.T, nodes int, length time.Duration, faults []string, more ...string) *live.Report {
 	t.Helper()
 	tmp := t.TempDir()
-	cmd := exec.Command(binary, append([]string{"check", "--duration", length.String(), "--nodes", strconv.Itoa(nodes), "--faults", strings.Join(faults, ","), "-o", "json"}, more...)...)
+	cmd := exec.Command(binary,
+		append([]string{"check", "--duration", length.String(), "--nodes", strconv.Itoa(nodes), "--faults",
+			strings.Join(faults, ","), "-o", "json"}, more...)...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+tmp)
 	talk := &logBuffer{}
 	cmd.Stderr = talk
@@ -78,7 +98,8 @@ func checked(t *testing.T, nodes int, length time.Duration, faults []string, mor
 	if bad := errors.Join(err, json.Unmarshal(out, &r)); bad != nil {
 		t.Fatalf("%v\n%s\n%s", bad, out, talk.String())
 	}
-	t.Logf("seed %d: %d operations on %d keys, outcomes %v, strong reads %v, faults %v, at rest %.1f s after healing", r.Seed, r.Operations, r.Keys, r.Outcomes, r.Reads, r.Faults, r.Healed)
+	t.Logf("seed %d: %d operations on %d keys, outcomes %v, strong reads %v, faults %v, at rest %.1f s after healing",
+		r.Seed, r.Operations, r.Keys, r.Outcomes, r.Reads, r.Faults, r.Healed)
 	for _, v := range r.Checks {
 		t.Logf("%-16s %-8s %6d  %s", v.Check, v.Verdict, v.Looked, v.Detail)
 		if v.Verdict != live.Holds && v.Verdict != live.Note {
@@ -101,7 +122,8 @@ func checked(t *testing.T, nodes int, length time.Duration, faults []string, mor
 
 func TestE2ECheckUsage(t *testing.T) {
 	t.Parallel()
-	for _, args := range []string{"--faults earthquake", "--workload bank", "--nodes 0", "--duration 1s", "--addrs 127.0.0.1:1 --faults kill", "--faults="} {
+	for _, args := range []string{"--faults earthquake", "--workload bank", "--nodes 0", "--duration 1s",
+		"--addrs 127.0.0.1:1 --faults kill", "--faults="} {
 		if r := quorate(t, append([]string{"check"}, strings.Fields(args)...)...); r.code != exitUsage || r.out != "" {
 			t.Errorf("%s: exit %d, %s %s", args, r.code, r.out, r.err)
 		}

@@ -64,7 +64,8 @@ func TestE2EDebugBundleHasNoKeysValuesOrSecrets(t *testing.T) {
 		t.Helper()
 		waitFor(t, strings.Join(args, " "), readyWithin, func() error {
 			r := invoke(t, "", env, args...)
-			if out = r.out; r.code != exitOK || !strings.Contains(out, want) {
+			out = r.out
+			if r.code != exitOK || !strings.Contains(out, want) {
 				return errors.New(r.out + r.err)
 			}
 			return nil
@@ -73,11 +74,13 @@ func TestE2EDebugBundleHasNoKeysValuesOrSecrets(t *testing.T) {
 	}
 	until("", "trust", "create", "--out", pki, "n1=127.0.0.1", "n2=127.0.0.1")
 	for _, n := range nodes {
-		n.extra = []string{"--trust", filepath.Join(pki, n.name), "--join", nodes[0].gossip + "," + nodes[1].gossip, "--bootstrap-expect", "2",
+		n.extra = []string{"--trust", filepath.Join(pki, n.name), "--join", nodes[0].gossip + "," + nodes[1].gossip,
+			"--bootstrap-expect", "2",
 			"--partitions", "8", "--hot-key-rate", "1", "--profile"}
 		n.start()
 	}
-	planted := []string{key, binaryKey, value, prefix, strings.TrimSpace(until("", "token", "create", "app", "--allow", "read:default/"+prefix))}
+	planted := []string{key, binaryKey, value, prefix,
+		strings.TrimSpace(until("", "token", "create", "app", "--allow", "read:default/"+prefix))}
 	for _, file := range []string{"n1/node.key", "n1/gossip.keys", "admin/client.key"} {
 		b, err := os.ReadFile(filepath.Join(pki, file))
 		if err != nil {
@@ -105,8 +108,16 @@ func TestE2EDebugBundleHasNoKeysValuesOrSecrets(t *testing.T) {
 	file := filepath.Join(dir, "whole.tar.gz")
 	until("nodes that answered: 2", "debug", "bundle", "--timeout", "30s", file)
 	files, second := readBundle(t, file), "nodes/"+strings.ReplaceAll(nodes[1].api, ":", "_")+"/"
-	for name, want := range map[string]string{"ring.json": `"partitions"`, "buckets.json": `"default"`, "load.json": `"partition"`, "repair.json": `"n2"`,
-		second + "metrics.txt": "quorate_build_info", second + "goroutines.txt": "quorate/node.", second + "heap.pprof": "inuse_space", second + "cluster.json": `"n1"`} {
+	for name, want := range map[string]string{
+		"ring.json":               `"partitions"`,
+		"buckets.json":            `"default"`,
+		"load.json":               `"partition"`,
+		"repair.json":             `"n2"`,
+		second + "metrics.txt":    "quorate_build_info",
+		second + "goroutines.txt": "quorate/node.",
+		second + "heap.pprof":     "inuse_space",
+		second + "cluster.json":   `"n1"`,
+	} {
 		if !strings.Contains(files[name], want) {
 			t.Errorf("%s lacks %s; missing: %s", name, want, files["missing.txt"])
 		}
@@ -114,7 +125,8 @@ func TestE2EDebugBundleHasNoKeysValuesOrSecrets(t *testing.T) {
 	for name, text := range files {
 		for _, secret := range planted {
 			b := []byte(secret)
-			for _, form := range []string{strings.ToValidUTF8(secret, ""), hex.EncodeToString(b), base64.RawURLEncoding.EncodeToString(b), base64.RawStdEncoding.EncodeToString(b)} {
+			for _, form := range []string{strings.ToValidUTF8(secret, ""), hex.EncodeToString(b),
+				base64.RawURLEncoding.EncodeToString(b), base64.RawStdEncoding.EncodeToString(b)} {
 				if strings.Contains(text, form) {
 					t.Errorf("%s contains %q as %q", name, secret, form)
 				}
@@ -128,7 +140,8 @@ func TestE2EDebugBundleHasNoKeysValuesOrSecrets(t *testing.T) {
 	nodes[1].kill()
 	file = filepath.Join(dir, "half.tar.gz")
 	until("nodes that answered: 1", "debug", "bundle", "--timeout", "30s", file)
-	if files = readBundle(t, file); !strings.Contains(files["missing.txt"], second+"cluster.json: no ") || files["ring.json"] == "" {
+	files = readBundle(t, file)
+	if !strings.Contains(files["missing.txt"], second+"cluster.json: no ") || files["ring.json"] == "" {
 		t.Errorf("with a dead node, missing: %s", files["missing.txt"])
 	}
 	nodes[0].kill()

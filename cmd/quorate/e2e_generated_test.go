@@ -47,7 +47,8 @@ func TestE2EGeneratedClients(t *testing.T) {
 				err = os.WriteFile(filepath.Join(dir, g.program), program, 0o644)
 			}
 			if err == nil {
-				err = os.WriteFile(filepath.Join(dir, "openapi.json"), []byte(must(t, "GET", "http://"+n.api+"/openapi.json", "", 200)), 0o644)
+				err = os.WriteFile(filepath.Join(dir, "openapi.json"),
+					[]byte(must(t, "GET", "http://"+n.api+"/openapi.json", "", 200)), 0o644)
 			}
 			if err != nil {
 				t.Fatal(err)

@@ -31,7 +31,8 @@ func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
 		n.ready()
 	}
 	stay := nodes[1:3]
-	load := exec.Command(binary, "bench", "--addrs", apis(stay), "--duration", "30s", "--keys", "2000", "-c", "4", "--rate", "100", "--verify")
+	load := exec.Command(binary, "bench", "--addrs", apis(stay), "--duration", "30s", "--keys", "2000", "-c", "4",
+		"--rate", "100", "--verify")
 	var said logBuffer
 	load.Stdout, load.Stderr = &said, &said
 	if err := load.Start(); err != nil {

@@ -99,7 +99,8 @@ func TestE2EForceFull(t *testing.T) {
 	all := 0
 	waitFor(t, "the loss is seen", 3*readyWithin, func() error {
 		d, said := resort(t, built, 0, "repair", "force-full")
-		if all = len(ringOfNode(t, built).Partitions); len(d.Partitions) != all || d.Applied || !strings.Contains(said, "--yes") {
+		all = len(ringOfNode(t, built).Partitions)
+		if len(d.Partitions) != all || d.Applied || !strings.Contains(said, "--yes") {
 			return fmt.Errorf("%d of %d partitions: %s", len(d.Partitions), all, said)
 		}
 		for _, n := range nodes[1:] {
@@ -114,7 +115,8 @@ func TestE2EForceFull(t *testing.T) {
 	}
 	waitFor(t, "the Raft group takes it", readyWithin, func() error {
 		r := quorate(t, "repair", "force-full", "--yes", "--addrs", built.api)
-		if r.code != 0 || !strings.Contains(r.out, "n2 (suspect)") || !strings.Contains(r.out, "n3 (suspect)") || !strings.Contains(r.err, fmt.Sprintf("%d partitions: ", all)) {
+		if r.code != 0 || !strings.Contains(r.out, "n2 (suspect)") || !strings.Contains(r.out, "n3 (suspect)") ||
+			!strings.Contains(r.err, fmt.Sprintf("%d partitions: ", all)) {
 			return fmt.Errorf("exit %d: %s%s", r.code, r.out, r.err)
 		}
 		return nil
@@ -144,11 +146,13 @@ func TestE2EForceFull(t *testing.T) {
 		PossibleLoss struct{ Eventual []int } `json:"possible_loss"`
 	}
 	for _, path := range []string{"/v1/cluster", "/v1/repair"} {
-		if err := json.Unmarshal([]byte(must(t, http.MethodGet, "http://"+nodes[2].api+path, "", 200)), &doc); err != nil || len(doc.PossibleLoss.Eventual) != all {
+		if err := json.Unmarshal([]byte(must(t, http.MethodGet, "http://"+nodes[2].api+path, "", 200)),
+			&doc); err != nil || len(doc.PossibleLoss.Eventual) != all {
 			t.Errorf("%s: possible loss in %v, %v", path, doc.PossibleLoss.Eventual, err)
 		}
 	}
-	if r := quorate(t, "cluster", "--addrs", nodes[1].api); !strings.Contains(r.out, fmt.Sprintf("%d partitions of eventual buckets", all)) {
+	if r := quorate(t, "cluster", "--addrs",
+		nodes[1].api); !strings.Contains(r.out, fmt.Sprintf("%d partitions of eventual buckets", all)) {
 		t.Errorf("%s", r.out)
 	}
 }
@@ -243,8 +247,10 @@ func TestE2ERecover(t *testing.T) {
 	if len(lost) == 0 {
 		t.Fatal("no partition has both as members")
 	}
-	resort(t, first, 4, "ring", "recover", "--partition", fmt.Sprint(slices.Min(slices.Collect(maps.Keys(lost)))), "--yes") // while they live
-	inSync(t, first, strongBucket, keys, syncedWithin)                                                                      // the majority that acknowledged the writes may be the one that is lost
+	// while they live
+	resort(t, first, 4, "ring", "recover", "--partition", fmt.Sprint(slices.Min(slices.Collect(maps.Keys(lost)))), "--yes")
+	// the majority that acknowledged the writes may be the one that is lost
+	inSync(t, first, strongBucket, keys, syncedWithin)
 	for _, n := range nodes[3:] {
 		n.kill()
 		if err := os.RemoveAll(n.dir); err != nil {
@@ -294,7 +300,8 @@ func TestE2ERecover(t *testing.T) {
 		}
 		return nil
 	})
-	if err := json.Unmarshal([]byte(must(t, http.MethodGet, "http://"+nodes[4].api+"/v1/cluster", "", 200)), &doc); err != nil || len(doc.PossibleLoss.Strong) != len(lost) {
+	if err := json.Unmarshal([]byte(must(t, http.MethodGet, "http://"+nodes[4].api+"/v1/cluster", "", 200)),
+		&doc); err != nil || len(doc.PossibleLoss.Strong) != len(lost) {
 		t.Errorf("possible loss in %v, %v", doc.PossibleLoss.Strong, err)
 	}
 }

@@ -16,7 +16,8 @@ import (
 // measureCommand returns a short calibration, and a check that it left neither nodes nor files.
 func measureCommand(t *testing.T, args ...string) (cmd *exec.Cmd, clean func()) {
 	dir, port := t.TempDir(), freePorts(t, 50)
-	cmd = exec.CommandContext(t.Context(), binary, append([]string{"plan", "--measure", "--dir", dir, "--api-port", strconv.Itoa(port)}, args...)...)
+	cmd = exec.CommandContext(t.Context(), binary,
+		append([]string{"plan", "--measure", "--dir", dir, "--api-port", strconv.Itoa(port)}, args...)...)
 	return cmd, func() {
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 			t.Errorf("left behind: %v, %v", left, err)
@@ -43,7 +44,8 @@ func TestE2EPlanMeasures(t *testing.T) {
 	clean()
 	// Times depend on the machine, but every metric must have been found.
 	k := doc.Costs
-	if !strings.HasPrefix(k.Source, "measured") || k.Check() != nil || k.Sync == 0 || k.Eventual.LogBytes == 0 || k.Eventual.Write.WireBytes == 0 || doc.MeasuredCores == 0 {
+	if !strings.HasPrefix(k.Source, "measured") || k.Check() != nil || k.Sync == 0 || k.Eventual.LogBytes == 0 ||
+		k.Eventual.Write.WireBytes == 0 || doc.MeasuredCores == 0 {
 		t.Errorf("%+v", k)
 	}
 	if doc.Plan == nil || doc.Peak.Cores < k.Idle {
@@ -63,7 +65,8 @@ func TestE2EPlanCleansUpWhenInterrupted(t *testing.T) {
 	}
 	last := ""
 	for lines := bufio.NewScanner(talk); lines.Scan(); {
-		if last = lines.Text(); strings.HasPrefix(last, "measuring") {
+		last = lines.Text()
+		if strings.HasPrefix(last, "measuring") {
 			_ = cmd.Process.Signal(os.Interrupt) // the checks below notice a failure
 		}
 	}

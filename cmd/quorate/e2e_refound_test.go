@@ -160,7 +160,8 @@ func TestE2ERecoverOneNodeBesideEmptyDisks(t *testing.T) {
 	}
 	waitFor(t, "the first has everything", readyWithin, func() error {
 		for _, path := range paths {
-			if _, err := httpDo(t, http.MethodGet, "http://"+nodes[0].api+path+"?r=3", "", 200); err != nil && !strings.Contains(path, strongBucket) {
+			if _, err := httpDo(t, http.MethodGet, "http://"+nodes[0].api+path+"?r=3", "",
+				200); err != nil && !strings.Contains(path, strongBucket) {
 				return err
 			}
 		}

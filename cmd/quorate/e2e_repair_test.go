@@ -77,7 +77,8 @@ func change(method, value string) func(*http.Client, string, string) error {
 			if res.StatusCode < 300 || res.StatusCode == 404 {
 				return nil
 			}
-			if last = fmt.Errorf("%s: %s", res.Status, text); res.StatusCode != 503 {
+			last = fmt.Errorf("%s: %s", res.Status, text)
+			if res.StatusCode != 503 {
 				return last
 			}
 			<-time.After(100 * time.Millisecond)
@@ -148,7 +149,8 @@ func inSync(t *testing.T, via *tnode, bucket string, keys []string, within time.
 			}
 			return err
 		})
-		if left = still; len(left) > 0 && time.Since(began) > within {
+		left = still
+		if len(left) > 0 && time.Since(began) > within {
 			t.Fatalf("%d of %d keys differ after %v, such as %s", len(left), len(keys), within, why)
 		}
 	}
@@ -222,7 +224,8 @@ func TestE2EConvergence(t *testing.T) {
 	t.Run("wiped", func(t *testing.T) {
 		var before nodeState
 		waitFor(t, "a vote of "+away.name, readyWithin, func() error {
-			if before = clusterNodes(t, nodes[0])[away.name]; before.State != "up" {
+			before = clusterNodes(t, nodes[0])[away.name]
+			if before.State != "up" {
 				return fmt.Errorf("%+v", before)
 			}
 			return nil
@@ -265,7 +268,8 @@ func TestE2EDamagedTable(t *testing.T) {
 	})
 	rebuilt(t, nodes[0], before, 3*syncedWithin)
 	inSync(t, nodes[0], "default", keys, syncedWithin)
-	if aside, err := filepath.Glob(filepath.Join(sick.dir, "set-aside-*", "data")); err != nil || len(aside) != 1 || !strings.Contains(sick.log.String(), filepath.Dir(aside[0])) {
+	if aside, err := filepath.Glob(filepath.Join(sick.dir, "set-aside-*", "data")); err != nil || len(aside) != 1 ||
+		!strings.Contains(sick.log.String(), filepath.Dir(aside[0])) {
 		t.Errorf("set aside: %v %v", aside, err)
 	}
 }

@@ -96,13 +96,22 @@ func (l *logBuffer) String() string {
 }
 
 func newNode(t *testing.T, name string, extra ...string) *tnode {
-	return &tnode{t: t, name: name, dir: filepath.Join(t.TempDir(), "data"), api: freeAddr(t), gossip: freeAddr(t), peer: freeAddr(t), extra: extra}
+	return &tnode{
+		t:      t,
+		name:   name,
+		dir:    filepath.Join(t.TempDir(), "data"),
+		api:    freeAddr(t),
+		gossip: freeAddr(t),
+		peer:   freeAddr(t),
+		extra:  extra,
+	}
 }
 
 // start runs the process; it does not wait for anything.
 func (n *tnode) start() {
 	n.t.Helper()
-	args := append([]string{"serve", "--name", n.name, "--data", n.dir, "--api", n.api, "--gossip", n.gossip, "--peer", n.peer, "--disk-reserve-bytes", "16777216"}, n.extra...)
+	args := append([]string{"serve", "--name", n.name, "--data", n.dir, "--api", n.api, "--gossip", n.gossip, "--peer",
+		n.peer, "--disk-reserve-bytes", "16777216"}, n.extra...)
 	cmd := exec.Command(binary, args...)
 	// Fewer partitions than the default keep the many clusters of these tests cheap.
 	cmd.Env = append(append(os.Environ(), "QUORATE_PARTITIONS=64"), n.env...)
@@ -245,13 +254,6 @@ func startClusterEnv(t *testing.T, count int, env ...string) []*tnode {
 	}
 	for _, n := range nodes {
 		n.ready()
-		// A new cluster raises its feature level shortly after it is ready. The value log begins then.
-		waitFor(t, n.name+" has its value log", readyWithin, func() error {
-			if logs, _ := filepath.Glob(filepath.Join(n.dir, "data", "segments", "*.log")); len(logs) == 0 {
-				return os.ErrNotExist
-			}
-			return nil
-		})
 	}
 	return nodes
 }

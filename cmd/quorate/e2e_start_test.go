@@ -72,8 +72,15 @@ func (s manyStart) run(t *testing.T, r *rand.Rand, port int) {
 				join = append(join, addr(at, 1))
 			}
 		}
-		all = append(all, &tnode{t: t, name: "n" + strconv.Itoa(i+1), dir: filepath.Join(dir, strconv.Itoa(i)), api: addr(i, 0), gossip: addr(i, 1), peer: addr(i, 2),
-			extra: []string{"--join", strings.Join(join, ","), "--bootstrap-expect", strconv.Itoa(s.k)}})
+		all = append(all, &tnode{
+			t:      t,
+			name:   "n" + strconv.Itoa(i+1),
+			dir:    filepath.Join(dir, strconv.Itoa(i)),
+			api:    addr(i, 0),
+			gossip: addr(i, 1),
+			peer:   addr(i, 2),
+			extra:  []string{"--join", strings.Join(join, ","), "--bootstrap-expect", strconv.Itoa(s.k)},
+		})
 	}
 	for _, i := range r.Perm(s.nodes) {
 		all[i].start()
@@ -104,7 +111,8 @@ func (s manyStart) run(t *testing.T, r *rand.Rand, port int) {
 		return nil
 	})
 	slices.SortFunc(ids, hashring.ClusterID.Compare)
-	if ids = slices.Compact(ids); len(ids) != 1 {
+	ids = slices.Compact(ids)
+	if len(ids) != 1 {
 		t.Errorf("one start made several clusters: %v", ids)
 	}
 	for _, n := range all {

@@ -151,7 +151,14 @@ type strongLoad struct {
 const loadTimeout = 8 * time.Second
 
 func startLoad(t *testing.T, nodes []*tnode, keys int) *strongLoad {
-	l := &strongLoad{t: t, began: time.Now(), keys: names("load-", keys), stop: make(chan struct{}), out: make([]atomic.Bool, len(nodes)), nodes: nodes}
+	l := &strongLoad{
+		t:     t,
+		began: time.Now(),
+		keys:  names("load-", keys),
+		stop:  make(chan struct{}),
+		out:   make([]atomic.Bool, len(nodes)),
+		nodes: nodes,
+	}
 	client := &http.Client{Timeout: loadTimeout + 2*time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: keys}}
 	for i := range l.keys {
 		l.wg.Go(func() { l.drive(client, i) })
@@ -181,7 +188,9 @@ func (l *strongLoad) avoid(n *tnode, on bool) {
 }
 
 func (l *strongLoad) drive(client *http.Client, key int) {
-	acked, tried, turn := 0, 0, key
+	acked := 0
+	tried := 0
+	turn := key
 	for i := key; ; i++ {
 		select {
 		case <-l.stop:
@@ -227,12 +236,19 @@ func (l *strongLoad) write(c *http.Client, at, key, value int) (bool, string) {
 
 // patiently retries while a node is overloaded, since other tests share the machine. The retries count
 // toward the operation's latency.
-func (l *strongLoad) patiently(c *http.Client, method string, at, key int, value string, head ...string) (status int, etag, body string, err error) {
+func (l *strongLoad) patiently(
+	c *http.Client,
+	method string,
+	at, key int,
+	value string,
+	head ...string,
+) (status int, etag, body string, err error) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for began := time.Now(); ; <-tick.C {
 		status, etag, body, err = strongDo(c, method, l.nodes[at].api, l.keys[key], value, head...)
-		if err != nil || status != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"overloaded"`) || time.Since(began) > loadTimeout {
+		if err != nil || status != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"overloaded"`) ||
+			time.Since(began) > loadTimeout {
 			return status, etag, body, err
 		}
 	}
@@ -246,7 +262,8 @@ func (l *strongLoad) read(c *http.Client, at, key, acked, tried int) (bool, stri
 	}
 	got := 0
 	if status == 200 {
-		if got, err = strconv.Atoi(body); err != nil {
+		got, err = strconv.Atoi(body)
+		if err != nil {
 			l.t.Errorf("key %s holds %q", l.keys[key], body)
 		}
 	}
@@ -262,8 +279,10 @@ func window(ops []opSeen, from, to time.Duration, of func(key int) bool) (longes
 		if o.began+o.took < from || o.began > to || !of(o.key) {
 			continue
 		}
-		if count++; !o.ok {
-			failed = append(failed, fmt.Sprintf("%v after %v: %s", o.began.Round(time.Millisecond), o.took.Round(time.Millisecond), o.complaint))
+		count++
+		if !o.ok {
+			failed = append(failed, fmt.Sprintf("%v after %v: %s", o.began.Round(time.Millisecond),
+				o.took.Round(time.Millisecond), o.complaint))
 			continue
 		}
 		longest = max(longest, o.took)

@@ -57,7 +57,8 @@ func TestE2EStrongCompareAndSet(t *testing.T) {
 	wg.Wait()
 	for _, n := range nodes {
 		for _, level := range []string{"leader", "quorum", "replica"} {
-			if code, _, body, err := strongDo(client, http.MethodGet, n.api, "sum", "", "Quorate-Consistency: "+level); code != 200 || body != strconv.Itoa(each*clients) {
+			if code, _, body, err := strongDo(client, http.MethodGet, n.api, "sum", "",
+				"Quorate-Consistency: "+level); code != 200 || body != strconv.Itoa(each*clients) {
 				t.Errorf("%s read at %s: %d %q %v, want %d", level, n.name, code, body, err, each*clients)
 			}
 		}
@@ -72,7 +73,8 @@ func raise(client *http.Client, api string) error {
 		if code != 200 || err != nil || bad != nil {
 			return fmt.Errorf("GET: %d %q %v", code, body, err)
 		}
-		switch code, _, body, err = strongDo(client, http.MethodPut, api, "sum", strconv.Itoa(v+1), "If-Match: "+etag); {
+		code, _, body, err = strongDo(client, http.MethodPut, api, "sum", strconv.Itoa(v+1), "If-Match: "+etag)
+		switch {
 		case err != nil || code != 200 && code != 204 && code != 412 && code != 429:
 			return fmt.Errorf("PUT: %d %q %v", code, body, err)
 		case code < 300:
@@ -216,9 +218,12 @@ func TestE2EStrongWithRaftPaused(t *testing.T) {
 	settle(load, pause/2+time.Second)
 	end := time.Since(load.began)
 	ops := load.end()
-	was, meanwhile, later := rate(ops, time.Second, before), rate(ops, paused, after), rate(ops, after+time.Second, end)
+	was := rate(ops, time.Second, before)
+	meanwhile := rate(ops, paused, after)
+	later := rate(ops, after+time.Second, end)
 	longest, n, failed := window(ops, before, after, anyKey)
-	t.Logf("%.0f operations a second before, %.0f while Raft is paused for %v, %.0f later; the longest of %d took %v", was, meanwhile, pause, later, n, longest.Round(time.Millisecond))
+	t.Logf("%.0f operations a second before, %.0f while Raft is paused for %v, %.0f later; the longest of %d took %v",
+		was, meanwhile, pause, later, n, longest.Round(time.Millisecond))
 	// Other tests share the machine, so the baseline is the lower of the rates before and after. Waiting
 	// for Raft would leave far less than half of it.
 	share := 2.0
@@ -226,7 +231,8 @@ func TestE2EStrongWithRaftPaused(t *testing.T) {
 		share = 8
 	}
 	if len(failed) > 0 || meanwhile < min(was, later)/share || longest > strained(othersWithin) {
-		t.Errorf("with Raft paused: %.0f operations a second instead of %.0f and %.0f, the longest took %v, failed: %v", meanwhile, was, later, longest, failed)
+		t.Errorf("with Raft paused: %.0f operations a second instead of %.0f and %.0f, the longest took %v, failed: %v",
+			meanwhile, was, later, longest, failed)
 	}
 }
 
@@ -292,7 +298,8 @@ func TestE2EStrongWipedMember(t *testing.T) {
 		r := ringOfNode(t, nodes[0])
 		for i, p := range r.Partitions {
 			// Two changes of the sets, which raise the epoch: T2 and T3.
-			if len(p.Strong.Sets) != 1 || !p.Strong.Active || len(p.Strong.Learners) > 0 || p.Strong.Epoch < old.Partitions[i].Strong.Epoch+2 {
+			if len(p.Strong.Sets) != 1 || !p.Strong.Active || len(p.Strong.Learners) > 0 ||
+				p.Strong.Epoch < old.Partitions[i].Strong.Epoch+2 {
 				return fmt.Errorf("partition %d: %+v", p.ID, p.Strong)
 			}
 			if set := p.Strong.Sets[0]; len(set) != 3 || !slices.Contains(set, victim.name) {
@@ -370,8 +377,10 @@ func TestE2EStrongMovePrimary(t *testing.T) {
 	// Shards publish their metrics once per second.
 	waitFor(t, "the metrics show 64 active primaries, and what they did", 10*time.Second, func() error {
 		sum := metricSums(t, nodes)
-		if sum["quorate_strong_primaries_active"] != 64 || sum["quorate_strong_partitions"] != 3*64 || sum["quorate_strong_commits_total"] == 0 ||
-			sum["quorate_strong_confirmation_rounds_total"] == 0 || sum[`quorate_strong_changes_total{kind="activate"}`] < 65 || sum[`quorate_strong_changes_total{kind="primary"}`] < 1 {
+		if sum["quorate_strong_primaries_active"] != 64 || sum["quorate_strong_partitions"] != 3*64 ||
+			sum["quorate_strong_commits_total"] == 0 ||
+			sum["quorate_strong_confirmation_rounds_total"] == 0 ||
+			sum[`quorate_strong_changes_total{kind="activate"}`] < 65 || sum[`quorate_strong_changes_total{kind="primary"}`] < 1 {
 			return fmt.Errorf("%v", sum)
 		}
 		return nil

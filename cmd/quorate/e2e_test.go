@@ -73,7 +73,8 @@ func TestE2EFormerDefaultPartitions(t *testing.T) {
 	if got := must(t, http.MethodGet, "http://"+n.api+"/v1/cluster", "", 200); !strings.Contains(got, `"total":64`) {
 		t.Errorf("want 64 partitions: %s", got)
 	}
-	if said := must(t, http.MethodGet, "http://"+n.api+"/readyz?verbose", "", 200) + n.log.String(); strings.Contains(said, "was created with") {
+	said := must(t, http.MethodGet, "http://"+n.api+"/readyz?verbose", "", 200) + n.log.String()
+	if strings.Contains(said, "was created with") {
 		t.Errorf("a warning about the default:\n%s", said)
 	}
 }
@@ -95,7 +96,8 @@ func TestE2EFiveNodes(t *testing.T) {
 		})
 	}
 	t.Run("verify strict", func(t *testing.T) {
-		r := verifyUnderKills(t, nodes, 5*time.Second, 32, []kill{{time.Second, 3}}, 2*time.Second, "--sloppy=false", "--r", "2", "--w", "2")
+		r := verifyUnderKills(t, nodes, 5*time.Second, 32, []kill{{time.Second, 3}}, 2*time.Second, "--sloppy=false",
+			"--r", "2", "--w", "2")
 		if !r.Verify.Strict {
 			t.Errorf("%+v", r.Verify)
 		}
@@ -156,7 +158,15 @@ type kill struct {
 
 // verifyUnderKills runs bench --verify while nodes are killed and restarted. No operation may fail after
 // retries, and no acknowledged write may be lost.
-func verifyUnderKills(t *testing.T, nodes []*tnode, length time.Duration, concurrency int, kills []kill, away time.Duration, extra ...string) *bench.Report {
+func verifyUnderKills(
+	t *testing.T,
+	nodes []*tnode,
+	length time.Duration,
+	concurrency int,
+	kills []kill,
+	away time.Duration,
+	extra ...string,
+) *bench.Report {
 	t.Helper()
 	var wg sync.WaitGroup
 	began := time.Now()
@@ -193,10 +203,15 @@ func killAll(t *testing.T, nodes []*tnode, cycles int) {
 		for _, n := range nodes {
 			o.Addrs = append(o.Addrs, "http://"+n.api)
 		}
-		o.Verify, o.ReadPercent, o.Concurrency, o.Keys = true, 0, 32, 2000
+		o.Verify = true
+		o.ReadPercent = 0
+		o.Concurrency = 32
+		o.Keys = 2000
 		moment := 300*time.Millisecond + rand.N(900*time.Millisecond)
 		// The load ends at the kill, so that later writes cannot hide a loss.
-		o.Duration, o.Warmup, o.OpTimeout = moment+20*time.Millisecond, 0, readyWithin+15*time.Second
+		o.Duration = moment + 20*time.Millisecond
+		o.Warmup = 0
+		o.OpTimeout = readyWithin + 15*time.Second
 		run, err := bench.New(t.Context(), o)
 		if err != nil {
 			t.Fatal(err)
@@ -220,7 +235,8 @@ func killAll(t *testing.T, nodes []*tnode, cycles int) {
 		if err := r.Failed(); err != nil {
 			t.Errorf("cycle %d, killed after %v: %v\n%+v", cycle, moment, err, r.Verify)
 		}
-		t.Logf("cycle %d, killed after %v: %d writes acknowledged, %d lost, retries %v", cycle, moment, r.Verify.Acked, r.Verify.Lost, r.RetriesBy)
+		t.Logf("cycle %d, killed after %v: %d writes acknowledged, %d lost, retries %v",
+			cycle, moment, r.Verify.Acked, r.Verify.Lost, r.RetriesBy)
 		for _, n := range nodes {
 			n.ready()
 		}

@@ -106,7 +106,8 @@ func TestE2ETokens(t *testing.T) {
 		d.asAdmin("token", "revoke", "load2")
 		length *= 2
 	}
-	if list := d.asAdmin("token", "list", "-o", "raw"); !strings.Contains(list, "load2\tsecret\tnever\t100000 requests/s\tread,write:default\n") || strings.Contains(list, "load1") {
+	if list := d.asAdmin("token", "list", "-o", "raw"); !strings.Contains(list,
+		"load2\tsecret\tnever\t100000 requests/s\tread,write:default\n") || strings.Contains(list, "load1") {
 		t.Errorf("token list: %s", list)
 	}
 }
@@ -123,7 +124,8 @@ func (d *secureDemo) rotateUnderLoad(trustDir string, length time.Duration) bool
 	create("load1", "--allow", "read,write:default", "--max-requests", "100k", "--expires", "1d")
 	load := &tnode{t: t, name: "bench"}
 	load.run(exec.Command(binary, "bench", "--verify", "--trust", trustDir, "--token-file", file, "--addrs", strings.Join(d.addrs, ","),
-		"--concurrency", "8", "--rate", "300", "--mix", "50", "--keys", "200", "--warmup", "0s", "--duration", length.String(), "-o", "json"))
+		"--concurrency", "8", "--rate", "300", "--mix", "50", "--keys", "200", "--warmup", "0s", "--duration",
+		length.String(), "-o", "json"))
 	d.awaitUse("load1", load)
 	create("load2", "--like", "load1")
 	d.awaitUse("load2", load)
@@ -131,7 +133,8 @@ func (d *secureDemo) rotateUnderLoad(trustDir string, length time.Duration) bool
 	inTime := running(load)
 	var report bench.Report
 	code, log := load.exits(2*readyWithin), load.log.String()
-	if err := json.Unmarshal([]byte(log[max(0, strings.Index(log, "{")):]), &report); err != nil || code != 0 || report.Errors != 0 || report.Verify.Acked == 0 {
+	if err := json.Unmarshal([]byte(log[max(0, strings.Index(log, "{")):]),
+		&report); err != nil || code != 0 || report.Errors != 0 || report.Verify.Acked == 0 {
 		t.Errorf("exit %d, %v: %s", code, err, log)
 	}
 	return inTime

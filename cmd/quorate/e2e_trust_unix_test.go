@@ -73,7 +73,8 @@ func (p *pkiRig) awaitStatus(what string, ok func(*trustDoc) bool) (d trustDoc) 
 	p.t.Helper()
 	waitFor(p.t, what, readyWithin, func() error {
 		r := p.admin("trust", "status", "-o", "json")
-		if d = (trustDoc{}); json.Unmarshal([]byte(r.out), &d) != nil || len(d.Nodes) != len(p.nodes) || !ok(&d) {
+		d = (trustDoc{})
+		if json.Unmarshal([]byte(r.out), &d) != nil || len(d.Nodes) != len(p.nodes) || !ok(&d) {
 			return fmt.Errorf("%s%s", r.out, r.err)
 		}
 		return nil
@@ -104,7 +105,9 @@ func (n *tnode) stop() {
 
 func TestE2EANewClusterRequiresTrust(t *testing.T) {
 	t.Parallel()
-	n1, n2, stranger := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
+	n1 := newNode(t, "n1")
+	n2 := newNode(t, "n2")
+	stranger := newNode(t, "n3")
 	p := newPKI(t, []*tnode{n1, n2})
 	for _, n := range p.nodes {
 		n.extra = []string{"--trust", trustDirOf(n), "--join", n1.gossip + "," + n2.gossip, "--bootstrap-expect", "2"}
@@ -119,7 +122,9 @@ func TestE2EANewClusterRequiresTrust(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.hangUp(n2)
-	p.awaitStatus("n2 keeps its files", func(d *trustDoc) bool { return strings.Contains(fmt.Sprint(d.Warnings), "n2 keeps its previous files") })
+	p.awaitStatus("n2 keeps its files", func(d *trustDoc) bool {
+		return strings.Contains(fmt.Sprint(d.Warnings), "n2 keeps its previous files")
+	})
 	p.trust("renew", "n2", "--days", "10")
 	p.copyTo(n2)
 	p.hangUp(n2)
@@ -131,10 +136,14 @@ func TestE2EANewClusterRequiresTrust(t *testing.T) {
 	}
 
 	n2.stop()
-	for want, flags := range map[string][]string{"requires TLS": nil, "certificate of node n1, but --name is n2": {"--trust", trustDirOf(n1)},
-		"holds no node's certificate": p.asAdmin()} {
+	for want, flags := range map[string][]string{
+		"requires TLS": nil,
+		"certificate of node n1, but --name is n2": {"--trust", trustDirOf(n1)},
+		"holds no node's certificate":              p.asAdmin(),
+	} {
 		n2.extra = flags
-		if n2.start(); n2.exits(readyWithin) != exitOther || !strings.Contains(n2.log.String(), want) {
+		n2.start()
+		if n2.exits(readyWithin) != exitOther || !strings.Contains(n2.log.String(), want) {
 			t.Errorf("want %q: %s", want, n2.log)
 		}
 	}
@@ -151,14 +160,16 @@ func TestE2EOnlyAnExistingNodeIsExposedWithoutAFlag(t *testing.T) {
 	n := newNode(t, "n1")
 	exposed := []string{"--api", strings.Replace(n.api, "127.0.0.1", "0.0.0.0", 1), "--advertise", "127.0.0.1"}
 	n.extra = exposed
-	if n.start(); n.exits(readyWithin) != exitUsage || !strings.Contains(n.log.String(), "--insecure") {
+	n.start()
+	if n.exits(readyWithin) != exitUsage || !strings.Contains(n.log.String(), "--insecure") {
 		t.Fatal(n.log)
 	}
 	for _, flags := range [][]string{append([]string{"--insecure"}, exposed...), exposed} {
 		n.extra = flags
 		n.start()
 		n.ready()
-		if r := quorate(t, "cluster", "--addrs", n.api); !strings.Contains(r.out, "n1: reachable from other machines") || !strings.Contains(n.log.String(), "without --trust") {
+		if r := quorate(t, "cluster", "--addrs", n.api); !strings.Contains(r.out, "n1: reachable from other machines") ||
+			!strings.Contains(n.log.String(), "without --trust") {
 			t.Errorf("%s\n%s", r.out, n.log)
 		}
 		n.kill()

@@ -16,7 +16,10 @@ import (
 
 func newExport(a *app) *cobra.Command {
 	var e transfer.Export
-	c := &cobra.Command{Use: "export [FILE]", Short: "Write buckets as NDJSON", Args: cobra.MaximumNArgs(1),
+	c := &cobra.Command{
+		Use:   "export [FILE]",
+		Short: "Write buckets as NDJSON",
+		Args:  cobra.MaximumNArgs(1),
 		Long: `Write buckets to FILE or standard output, one JSON object per key, with content types,
 expiry times, siblings and counters. "quorate import" reads the result:
 
@@ -31,7 +34,8 @@ export, and reports what it lacks.`,
 				return usagef("--output: an export is always ndjson")
 			}
 			return a.export(c.Context(), &e, fileArgument(args))
-		}}
+		},
+	}
 	c.Flags().StringSliceVarP(&e.Buckets, "bucket", "b", nil, "buckets to export (default all)")
 	c.Flags().StringVar(&e.Prefix, "prefix", "", "export only keys with this prefix")
 	a.clientFlags(c, asNDJSON)

@@ -14,7 +14,9 @@ import (
 // TestImportAndExport takes a Valkey dump into one cluster, and from there into another.
 func TestImportAndExport(t *testing.T) {
 	t.Parallel()
-	first, second, dir := testcluster.Single(t), testcluster.Single(t), t.TempDir()
+	first := testcluster.Single(t)
+	second := testcluster.Single(t)
+	dir := t.TempDir()
 	run := func(code int, addr, stdin string, args ...string) result {
 		t.Helper()
 		r := invoke(t, stdin, nil, append(args, "--addrs", addr, "--timeout", "30s")...)
@@ -24,7 +26,8 @@ func TestImportAndExport(t *testing.T) {
 		return r
 	}
 	const dump = "internal/dump/testdata/valkey-9.1.rdb"
-	if r := run(exitNotFound, first, "", "import", dump); !strings.Contains(r.err, `"db3"`) || !strings.Contains(r.err, "nothing was written") {
+	if r := run(exitNotFound, first, "", "import",
+		dump); !strings.Contains(r.err, `"db3"`) || !strings.Contains(r.err, "nothing was written") {
 		t.Errorf("%+v", r)
 	}
 	run(exitUsage, first, "", "import", dump, "-b", "default")
@@ -42,7 +45,8 @@ func TestImportAndExport(t *testing.T) {
 
 	file := filepath.Join(dir, "export")
 	run(exitOK, first, "", "export", file)
-	if r := run(exitOK, second, "", "import", file, "--dry-run", "-o", "ndjson"); !strings.Contains(r.out, `"created_buckets":["db3"],"keys":[{"result":"written","count":12,`) {
+	if r := run(exitOK, second, "", "import", file, "--dry-run", "-o",
+		"ndjson"); !strings.Contains(r.out, `"created_buckets":["db3"],"keys":[{"result":"written","count":12,`) {
 		t.Errorf("%+v", r)
 	}
 	run(exitNotFound, second, "", "export", "-b", "db3")

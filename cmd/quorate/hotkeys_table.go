@@ -106,7 +106,8 @@ func hotKeysGrid(keys []protocol.HotKey) *grid {
 	plain := func(x float64) string { return strconv.FormatFloat(x, 'f', -1, 64) }
 	for i := range keys {
 		k := &keys[i]
-		g.add(k.Bucket, escaped(hotKeyName(k)), plain(k.Reads.Rate), plain(k.Writes.Rate), plain(k.Error), plain(k.Share), plain(k.Bytes.Rate),
+		g.add(k.Bucket, escaped(hotKeyName(k)), plain(k.Reads.Rate), plain(k.Writes.Rate), plain(k.Error),
+			plain(k.Share), plain(k.Bytes.Rate),
 			k.Partition, dash(orEmpty(k.Primary)), k.State)
 	}
 	return g

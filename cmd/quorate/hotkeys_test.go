@@ -15,16 +15,20 @@ import (
 
 // sampleHotKeys has the widest figures, and keys that are long, wide, binary and hostile.
 const sampleHotKeys = `{"requests":1234567,"bytes":987654321,"keys":[
-{"bucket":"default","key":"home-page","rate":812345,"error":12345,"share":1,"reads":{"rate":99900},"writes":{"rate":812},"bytes":{"rate":81234567},"partition":4095,
- "primary":null,"state":"hot","for_ms":754000,"hot_at":["n1","n2"],"relief":{"shared_reads":74321,"cache":20000,"shared_writes":640,"throttled":3}},
-{"bucket":"orders","key":"tenant/000000000000000000/order/4711","reads":{"rate":250},"share":0.02,"partition":7,"primary":"node-in-a-far-zone-2","state":"hot","for_ms":3000,"hot_at":["a","b","c","d"]},
+{"bucket":"default","key":"home-page","rate":812345,"error":12345,"share":1,"reads":{"rate":99900},"writes":{"rate":812},
+	"bytes":{"rate":81234567},"partition":4095,
+ "primary":null,"state":"hot","for_ms":754000,"hot_at":["n1","n2"],"relief":{"shared_reads":74321,"cache":20000,
+	"shared_writes":640,"throttled":3}},
+{"bucket":"orders","key":"tenant/000000000000000000/order/4711","reads":{"rate":250},"share":0.02,"partition":7,
+	"primary":"node-in-a-far-zone-2","state":"hot","for_ms":3000,"hot_at":["a","b","c","d"]},
 {"bucket":"b","key":"日本語のとても長いキーの名前です","partition":1,"state":"cooled","for_ms":12000},
 {"bucket":"b","key":"\u001b[2J\u009b\u202e\n","writes":{"rate":4.2},"partition":2,"state":"normal"},
 {"bucket":"b","key":"views","stripe":0,"writes":{"rate":4},"partition":9,"state":"normal"},
 {"bucket":"b","key64":"_wBr","partition":3,"state":"normal"}],
 "clients":[{"host":"2001:db8:1111:2222:3333:4444:5555:6666","rate":900000,"share":0.73},{"host":"10.0.0.7","rate":12,"share":0}],
 "buckets":[{"bucket":"default","rate":1234000,"share":0.99},{"bucket":"orders","rate":250,"share":0}],
-"advice":[{"bucket":"default","change":"n","command":"quorate ring replicas 5","gain":"5 replicas instead of 3 would share the 99900 reads a second that any one of them may answer.",
+"advice":[{"bucket":"default","change":"n","command":"quorate ring replicas 5",
+	"gain":"5 replicas instead of 3 would share the 99900 reads a second that any one of them may answer.",
  "price":"66% more disk and replica writes for every bucket with n=3, and a majority becomes 3 instead of 2."}],
 "nodes":[{"node":"n1","answered":true},{"node":"n3","note":"did not answer; its clients are not counted"}]}`
 

@@ -46,7 +46,10 @@ type importFate struct {
 
 func newImport(a *app) *cobra.Command {
 	m := &importing{a: a}
-	c := &cobra.Command{Use: "import [FILE]", Short: "Load an export, or a dump of Redis, Valkey, etcd or Consul", Args: cobra.MaximumNArgs(1),
+	c := &cobra.Command{
+		Use:   "import [FILE]",
+		Short: "Load an export, or a dump of Redis, Valkey, etcd or Consul",
+		Args:  cobra.MaximumNArgs(1),
 		Long: `Load keys from FILE or standard input: NDJSON from "quorate export", an RDB file of Redis or
 Valkey, an etcd snapshot, or the output of "consul kv export". The format is detected.
 
@@ -57,7 +60,8 @@ A file is checked completely before anything is written. Keys that exist are kep
 safe to run an interrupted import again. If keys are left out, such as Redis hashes, the
 command imports the others, reports why, and exits with code 4. If the cluster fails some
 keys, it imports the others too, and exits with the code of the first failure.`,
-		RunE: func(c *cobra.Command, args []string) error { return m.run(c.Context(), fileArgument(args)) }}
+		RunE: func(c *cobra.Command, args []string) error { return m.run(c.Context(), fileArgument(args)) },
+	}
 	f := c.Flags()
 	f.StringVarP(&m.Bucket, "bucket", "b", "", "write to this bucket instead of the one that the input names")
 	f.StringSliceVar(&m.From, "from", nil, "import only these buckets of the input")
@@ -138,7 +142,8 @@ func (m *importing) observe(meter *keyMeter, list *json.Encoder) {
 	m.Created = func(bucket string) { m.report.Created = append(m.report.Created, bucket) }
 	m.Noted = func(note string) { m.report.Notes = append(m.report.Notes, note) }
 	m.Done = func(bucket, key string, fate transfer.Fate) error {
-		if done++; done == 1 {
+		done++
+		if done == 1 {
 			meter = m.a.newKeyMeter("handled", checked)
 		}
 		meter.show(done)
@@ -178,11 +183,14 @@ func (m *importing) finish(err error) error {
 	if err == nil && len(r.Keys) == 0 {
 		r.Notes = append(r.Notes, "the input has no keys, or none that the flags select")
 	}
-	r.DryRun, r.Complete, r.Keys = m.DryRun, err == nil, append([]importFate{}, r.Keys...)
+	r.DryRun = m.DryRun
+	r.Complete = err == nil
+	r.Keys = append([]importFate{}, r.Keys...)
 	slices.SortFunc(r.Keys, func(a, b importFate) int { return cmp.Compare(a.text(), b.text()) })
 	g, left := grid{head: []string{"keys", "result", "example"}, nums: []int{1}}, int64(0)
 	for _, f := range r.Keys {
-		if g.add(f.Count, f.text(), f.Example); f.LeftOut {
+		g.add(f.Count, f.text(), f.Example)
+		if f.LeftOut {
 			left += f.Count
 		}
 	}

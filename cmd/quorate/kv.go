@@ -148,7 +148,10 @@ func (a *app) writeKey(ctx context.Context, f *kvFlags, cond *conditions, arg st
 func newGet(a *app) *cobra.Command {
 	var f kvFlags
 	var newest bool
-	c := &cobra.Command{Use: "get KEY", Short: "Read a key", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "get KEY",
+		Short: "Read a key",
+		Args:  cobra.ExactArgs(1),
 		Long: `Read a key and write its value, unchanged, to standard output. The exit code is 3 if the key
 does not exist.
 
@@ -166,7 +169,8 @@ all siblings, or --newest to pick one.`,
 				return a.showRead(args[0], value, err)
 			}
 			return a.readKey(c.Context(), &f, args[0], get)
-		}}
+		},
+	}
 	f.add(c, "r")
 	c.Flags().StringVar(&f.context, "read-after", "", "return a result at least as recent as this context")
 	c.Flags().BoolVar(&newest, "newest", false, "if the key has siblings, return the newest")
@@ -179,7 +183,10 @@ func newPut(a *app) *cobra.Command {
 	var cond conditions
 	var file, contentType string
 	var ttl time.Duration
-	c := &cobra.Command{Use: "put KEY [VALUE]", Short: "Write a key", Args: cobra.RangeArgs(1, 2),
+	c := &cobra.Command{
+		Use:   "put KEY [VALUE]",
+		Short: "Write a key",
+		Args:  cobra.RangeArgs(1, 2),
 		Long: `Write a key. The value comes from VALUE, --file or standard input.
 
 With --context, the write replaces exactly the values that the context covers. In a strong
@@ -208,7 +215,8 @@ idempotency key.`,
 				return a.showWrite(args[0], result)
 			}
 			return a.writeKey(c.Context(), &f, &cond, args[0], put)
-		}}
+		},
+	}
 	f.add(c, "w")
 	cond.add(c)
 	c.Flags().StringVar(&f.context, "context", "", "causal context of the values to overwrite")
@@ -223,7 +231,10 @@ idempotency key.`,
 func newDelete(a *app) *cobra.Command {
 	var f kvFlags
 	var cond conditions
-	c := &cobra.Command{Use: "delete KEY", Short: "Delete a key", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "delete KEY",
+		Short: "Delete a key",
+		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			remove := func(ctx context.Context, b *client.Bucket, key string, options []client.WriteOption) error {
 				var all []client.DeleteOption
@@ -237,7 +248,8 @@ func newDelete(a *app) *cobra.Command {
 				return a.showWrite(args[0], result)
 			}
 			return a.writeKey(c.Context(), &f, &cond, args[0], remove)
-		}}
+		},
+	}
 	f.add(c, "w")
 	cond.add(c)
 	c.Flags().StringVar(&f.context, "context", "", "causal context of the values to delete")
@@ -248,7 +260,10 @@ func newDelete(a *app) *cobra.Command {
 func newExpire(a *app) *cobra.Command {
 	var f kvFlags
 	var cond conditions
-	c := &cobra.Command{Use: "expire KEY TTL", Short: "Change when a key in a strong bucket expires", Args: cobra.ExactArgs(2),
+	c := &cobra.Command{
+		Use:   "expire KEY TTL",
+		Short: "Change when a key in a strong bucket expires",
+		Args:  cobra.ExactArgs(2),
 		Long: `Make a key expire TTL from now, such as 30s, or never if TTL is 0. The key keeps its value
 and gets a new ETag. The exit code is 3 if the key does not exist.
 
@@ -269,7 +284,8 @@ With --if-match, this renews a lock. The exit code is 4 if the lock was lost.`,
 				return a.showWrite(args[0], result)
 			}
 			return a.writeKey(c.Context(), &f, &cond, args[0], expire)
-		}}
+		},
+	}
 	f.addKey(c)
 	cond.add(c)
 	a.clientFlags(c, asTable)

@@ -29,7 +29,10 @@ type listing struct {
 
 func newList(a *app) *cobra.Command {
 	l := listing{a: a}
-	c := &cobra.Command{Use: "list", Short: "List keys in order", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "list",
+		Short: "List keys in order",
+		Args:  cobra.NoArgs,
 		Long: `List the keys of a bucket in order, reading one replica of each partition. Raw output has
 one key per line. Keys that are not UTF-8 appear as key64:BASE64URL. If a partition cannot
 be read, the command reports that the list is incomplete and exits with code 5.`,
@@ -39,7 +42,8 @@ be read, the command reports that the list is incomplete and exits with code 5.`
 				return usagef("--limit: %d is negative", l.options.Limit)
 			}
 			return a.withClient(c.Context(), l.run)
-		}}
+		},
+	}
 	f := c.Flags()
 	f.StringVarP(&l.bucket, "bucket", "b", "default", "bucket")
 	f.StringVar(&l.options.Prefix, "prefix", "", "list only keys with this prefix")

@@ -63,14 +63,18 @@ func ownerText(o protocol.OwnerState) string {
 
 func newRepairForceFull(a *app) *cobra.Command {
 	var l lastResort
-	c := &cobra.Command{Use: "force-full", Short: "Accept data loss in partitions with no full replica left (last resort)", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "force-full",
+		Short: "Accept data loss in partitions with no full replica left (last resort)",
+		Args:  cobra.NoArgs,
 		Long: `Recover partitions of eventual buckets in which every full replica is damaged or permanently
 lost. The replicas that were still being filled are declared full, with whatever data they
 have. If there are none, the partition starts empty. Acknowledged writes may be lost and
 deleted keys may reappear. The possible loss is recorded permanently.
 
 First try everything that could bring a full replica back: this command is safe only if the
-replicas are really lost. Without --yes nothing is changed.`}
+replicas are really lost. Without --yes nothing is changed.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
 		doc, err := admin.ForceFull(ctx, l.partitions, l.yes)
 		if err != nil {
@@ -105,7 +109,10 @@ func owners(list []protocol.OwnerState) string {
 func newRecover(a *app) *cobra.Command {
 	var l lastResort
 	var from []string
-	c := &cobra.Command{Use: "recover", Short: "Recover strong partitions that have lost their majority (last resort)", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "recover",
+		Short: "Recover strong partitions that have lost their majority (last resort)",
+		Args:  cobra.NoArgs,
 		Long: `Recover partitions of strong buckets that have permanently lost a majority of their members.
 Each partition restarts, as a new incarnation, from the logs of one or two reachable
 members. Acknowledged writes may be lost, and earlier ETags never match again. The possible
@@ -113,7 +120,8 @@ loss is recorded permanently. The command is refused while a majority is reachab
 
 The excluded members must really be gone. If they are only cut off, they may keep serving,
 and the writes they acknowledge are lost. They can rejoin only with an empty data directory.
-Without --yes nothing is changed.`}
+Without --yes nothing is changed.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
 		doc, err := admin.Recover(ctx, protocol.RecoveryRequest{Partitions: l.partitions, From: from, Apply: l.yes})
 		if err != nil {
@@ -136,7 +144,8 @@ Without --yes nothing is changed.`}
 		})
 	})
 	l.flags(c)
-	c.Flags().StringSliceVar(&from, "from", nil, "recover from the logs of these nodes, at most two (default: the most up-to-date reachable ones)")
+	c.Flags().StringSliceVar(&from, "from", nil,
+		"recover from the logs of these nodes, at most two (default: the most up-to-date reachable ones)")
 	a.clientFlags(c, asTable)
 	return c
 }

@@ -9,8 +9,15 @@ import (
 )
 
 func main() {
-	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, environ: os.Environ(),
-		inTTY: terminal(os.Stdin), outTTY: terminal(os.Stdout), errTTY: terminal(os.Stderr)}
+	a := &app{
+		stdin:   os.Stdin,
+		stdout:  os.Stdout,
+		stderr:  os.Stderr,
+		environ: os.Environ(),
+		inTTY:   terminal(os.Stdin),
+		outTTY:  terminal(os.Stdout),
+		errTTY:  terminal(os.Stderr),
+	}
 	os.Exit(a.run(context.Background(), os.Args[1:]))
 }
 

@@ -17,7 +17,15 @@ type keyMeter struct {
 }
 
 func (a *app) newKeyMeter(verb string, total int64) *keyMeter {
-	m := &keyMeter{out: a.stderr, terminal: a.errTTY, verb: verb, total: total, every: 10 * time.Second, began: time.Now(), shown: time.Now()}
+	m := &keyMeter{
+		out:      a.stderr,
+		terminal: a.errTTY,
+		verb:     verb,
+		total:    total,
+		every:    10 * time.Second,
+		began:    time.Now(),
+		shown:    time.Now(),
+	}
 	if m.terminal {
 		m.every = time.Second
 	}

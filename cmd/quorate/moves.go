@@ -79,12 +79,16 @@ func newMovesAction(a *app, use string, action func(*client.Admin, context.Conte
 
 func newPlan(a *app) *cobra.Command {
 	var request protocol.PlanRequest
-	c := &cobra.Command{Use: "plan", Short: "Show the moves needed to rebalance, and their cost", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "plan",
+		Short: "Show the moves needed to rebalance, and their cost",
+		Args:  cobra.NoArgs,
 		Long: `Show the moves needed to balance the nodes, how long they would take at the current rate,
 and the minimum free disk space on each node during the moves. This command changes nothing.
 
 "ring apply" executes the plan. Unless the nodes run with --rebalance manual, the cluster
-makes these moves automatically, except for those that --drain adds.`}
+makes these moves automatically, except for those that --drain adds.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
 		doc, err := admin.Plan(ctx, request)
 		if err != nil {
@@ -94,7 +98,8 @@ makes these moves automatically, except for those that --drain adds.`}
 		table := func() string { return planSummary(&doc.Body) + "\n" + g.String() + planAdvice(&doc.Body) }
 		return a.show(view{doc: doc.JSON, rows: rowsAt(doc.JSON, "moves"), table: table, raw: g.raw})
 	})
-	c.Flags().StringSliceVar(&request.Drain, "drain", nil, "plan as if these comma-separated nodes were drained; a plan that drains several nodes cannot be applied")
+	c.Flags().StringSliceVar(&request.Drain, "drain", nil,
+		"plan as if these comma-separated nodes were drained; a plan that drains several nodes cannot be applied")
 	c.Flags().BoolVar(&request.FewerZones, "fewer-zones", false, "allow partitions to span fewer zones than they do now")
 	a.clientFlags(c, asTable)
 	return c

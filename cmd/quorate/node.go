@@ -12,7 +12,8 @@ import (
 )
 
 func newNodes(a *app) *cobra.Command {
-	return group("node", "List, drain, remove and wait for nodes", newNodeList(a), newNodeDrain(a), newNodeUndrain(a), newNodeRemove(a), newNodeReplace(a), newStopCheck(a), newNodeWait(a))
+	return group("node", "List, drain, remove and wait for nodes",
+		newNodeList(a), newNodeDrain(a), newNodeUndrain(a), newNodeRemove(a), newNodeReplace(a), newStopCheck(a), newNodeWait(a))
 }
 
 func newNodeList(a *app) *cobra.Command {
@@ -53,11 +54,15 @@ func (a *app) showNode(doc *client.Document[protocol.NodeChange], text string) e
 
 func newNodeDrain(a *app) *cobra.Command {
 	var fewerZones, wait bool
-	c := &cobra.Command{Use: "drain NODE", Short: "Move all data off a node while it keeps serving", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "drain NODE",
+		Short: "Move all data off a node while it keeps serving",
+		Args:  cobra.ExactArgs(1),
 		Long: `Move all of a node's data to other nodes. The node keeps serving and no request fails. "node
 undrain" cancels the drain at any time. When the drain is complete, run "node remove".
 
-The drain is refused if the other nodes cannot hold the data or another node is draining.`}
+The drain is refused if the other nodes cannot hold the data or another node is draining.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
 		doc, err := admin.DrainNode(ctx, args[0], protocol.NodeChangeRequest{FewerZones: fewerZones})
 		if err != nil {
@@ -97,10 +102,14 @@ func newNodeUndrain(a *app) *cobra.Command {
 
 func newNodeRemove(a *app) *cobra.Command {
 	var sure bool
-	c := &cobra.Command{Use: "remove NODE", Short: "Permanently remove a drained or lost node from the cluster", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Permanently remove a drained or lost node from the cluster",
+		Args:  cobra.ExactArgs(1),
 		Long: `Permanently remove a node from the cluster. Removing a drained node loses no data, and its
 process exits. A lost node may hold the only copy of acknowledged writes, so removing it
-requires --yes. A running node that still has data must be drained first.`}
+requires --yes. A running node that still has data must be drained first.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
 		doc, err := admin.RemoveNode(ctx, args[0], protocol.NodeChangeRequest{AcceptLoss: sure})
 		if err != nil {
@@ -122,13 +131,17 @@ func removedText(d *protocol.NodeChange) string {
 
 func newNodeReplace(a *app) *cobra.Command {
 	var fewerZones bool
-	c := &cobra.Command{Use: "replace NODE", Short: "Drain a node, wait until it is empty, and remove it", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "replace NODE",
+		Short: "Drain a node, wait until it is empty, and remove it",
+		Args:  cobra.ExactArgs(1),
 		Long: `Retire a node in favour of a new machine. First start the new node under a different name;
 you need not wait for it to fill. The old node's data moves to nodes with spare capacity,
 mostly to the new one.
 
 After Ctrl-C the drain continues. Run this command again, or run "node remove" when the
-drain is complete.`}
+drain is complete.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
 		drain, err := admin.DrainNode(ctx, args[0], protocol.NodeChangeRequest{FewerZones: fewerZones})
 		if err != nil {
@@ -150,10 +163,14 @@ drain is complete.`}
 }
 
 func newStopCheck(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "stop-check NODE...", Short: "Check whether these nodes can be stopped safely", Args: cobra.MinimumNArgs(1),
+	c := &cobra.Command{
+		Use:   "stop-check NODE...",
+		Short: "Check whether these nodes can be stopped safely",
+		Args:  cobra.MinimumNArgs(1),
 		Long: `Check whether all data stays readable and writable if these nodes are stopped together. The
 exit code is 0 if it does. Otherwise it is 4, and the output lists the affected partitions
-and the nodes to wait for.`}
+and the nodes to wait for.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
 		doc, err := admin.SafeToStop(ctx, args...)
 		if err != nil {
@@ -194,7 +211,8 @@ func stopVerdictText(d *protocol.StopVerdict) string {
 		fmt.Fprintf(&b, "  %s\n", why)
 	}
 	if len(d.Until) > 0 {
-		fmt.Fprintf(&b, "wait until %s serves all of its partitions: quorate node wait %s\n", strings.Join(d.Until, ", "), strings.Join(d.Until, " "))
+		fmt.Fprintf(&b, "wait until %s serves all of its partitions: quorate node wait %s\n",
+			strings.Join(d.Until, ", "), strings.Join(d.Until, " "))
 	}
 	return b.String()
 }

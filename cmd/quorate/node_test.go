@@ -14,7 +14,8 @@ import (
 
 const movesDoc = `{"ring_version":9,"paused":false,"operations":[
 	{"id":"moves","kind":"moves","state":"running","left":9,"moving":8,"bytes_left":9437184,"rate_bytes":1048576,"eta_ms":9000},
-	{"id":"drain-n4","kind":"drain","state":"running","node":"n4","left":3,"moving":3,"bytes_left":3145728,"rate_bytes":1048576,"eta_ms":3000}],
+	{"id":"drain-n4","kind":"drain","state":"running","node":"n4","left":3,"moving":3,"bytes_left":3145728,
+		"rate_bytes":1048576,"eta_ms":3000}],
 	"moves":[{"partition":3,"from":"n4","to":"n1","stage":"copy"}]}`
 
 func TestBarOnATerminal(t *testing.T) {
@@ -50,7 +51,8 @@ func TestNodeCommands(t *testing.T) {
 				return
 			}
 			if look%2 == 0 {
-				_, _ = io.WriteString(w, `{"id":"drain-n4","kind":"drain","state":"running","left":12,"moving":8,"bytes_left":10,"rate_bytes":10,"eta_ms":1000}`)
+				_, _ = io.WriteString(w,
+					`{"id":"drain-n4","kind":"drain","state":"running","left":12,"moving":8,"bytes_left":10,"rate_bytes":10,"eta_ms":1000}`)
 				return
 			}
 			_, _ = io.WriteString(w, `{"id":"drain-n4","kind":"drain","state":"done","left":0,"moving":0,"bytes_left":0,"rate_bytes":10}`)
@@ -58,8 +60,12 @@ func TestNodeCommands(t *testing.T) {
 		"POST /v1/operations/moves:pause":       note(jsonReply(movesDoc)),
 		"POST /v1/operations/moves:cancel":      note(jsonReply(movesDoc)),
 		"POST /v1/cluster/plans/7.ab..n4:apply": note(jsonReply(movesDoc)),
-		"GET /v1/cluster/safe-to-stop":          jsonReply(`{"safe":false,"nodes":["n1","n2"],"suffer":1,"partitions":[{"partition":3,"why":"1 of its 3 replicas would be left, it needs 2"}],"why":[],"until":["n5"]}`),
-		"POST /v1/cluster/plans":                note(jsonReply(`{"id":"7.ab..n4","ring_version":7,"moves":[{"partition":1,"from":"n4","to":"n1"}],"bytes":2048,"rate_bytes":1024,"takes_ms":2000,"fewer_zones":0,"exposed":0,"refused":null,"nodes":[{"name":"n4","zone":"","places":1,"places_then":0,"receives_bytes":0,"sends_bytes":2048,"room_worst_bytes":null}]}`)),
+		"GET /v1/cluster/safe-to-stop": jsonReply(`{"safe":false,"nodes":["n1","n2"],"suffer":1,
+			"partitions":[{"partition":3,"why":"1 of its 3 replicas would be left, it needs 2"}],"why":[],"until":["n5"]}`),
+		"POST /v1/cluster/plans": note(jsonReply(`{"id":"7.ab..n4","ring_version":7,"moves":[{"partition":1,
+			"from":"n4","to":"n1"}],"bytes":2048,"rate_bytes":1024,"takes_ms":2000,"fewer_zones":0,"exposed":0,
+			"refused":null,"nodes":[{"name":"n4","zone":"","places":1,"places_then":0,"receives_bytes":0,"sends_bytes":2048,
+			"room_worst_bytes":null}]}`)),
 	})
 	defer srv.Close()
 	for _, c := range []struct {
@@ -89,8 +95,10 @@ func TestNodeCommands(t *testing.T) {
 	}
 	want := []string{`POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:undrain  {}`,
 		`POST /v1/nodes/n4:decommission  {"accept_loss":true}`, `POST /v1/nodes/n1:decommission  {}`,
-		`POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:decommission  {}`, `POST /v1/nodes/n4:drain  {"fewer_zones":true}`, `POST /v1/nodes/n4:decommission  {}`,
-		`POST /v1/operations/moves:pause`, `POST /v1/operations/moves:cancel`, `POST /v1/cluster/plans  {"drain":["n4"]}`, `POST /v1/cluster/plans/7.ab..n4:apply "7"`}
+		`POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:decommission  {}`,
+		`POST /v1/nodes/n4:drain  {"fewer_zones":true}`, `POST /v1/nodes/n4:decommission  {}`,
+		`POST /v1/operations/moves:pause`, `POST /v1/operations/moves:cancel`,
+		`POST /v1/cluster/plans  {"drain":["n4"]}`, `POST /v1/cluster/plans/7.ab..n4:apply "7"`}
 	if got := strings.Join(asked.all(), "\n"); got != strings.Join(want, "\n") {
 		t.Errorf("asked\n%s", got)
 	}

@@ -27,7 +27,9 @@ type nodeWait struct {
 
 func newNodeWait(a *app) *cobra.Command {
 	var w nodeWait
-	c := &cobra.Command{Use: "wait [NODE...]", Short: "Wait until nodes are up, or down",
+	c := &cobra.Command{
+		Use:   "wait [NODE...]",
+		Short: "Wait until nodes are up, or down",
 		Long: `Wait until the named nodes are up: they serve, none of their partitions is
 still being filled, and they have caught up with the writes that they missed.
 A draining node counts as up. Without names, wait until the cluster has formed
@@ -50,9 +52,11 @@ up, and 5 if --timeout passes first.`,
 			return a.withClient(c.Context(), func(ctx context.Context, c *client.Client) error {
 				return w.run(ctx, a, c.Admin())
 			})
-		}}
+		},
+	}
 	f := c.Flags()
-	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(), "API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
+	f.StringSliceVar(&a.addrs, "addrs", a.defaultAddrs(),
+		"API addresses of nodes, tried in this order, failed ones last (env QUORATE_ADDRS)")
 	f.StringVar(&w.state, "for", "up", "up, or down (which includes stopped)")
 	f.DurationVar(&w.limit, "timeout", 5*time.Minute, "how long to wait; 0 means no limit")
 	return c

@@ -12,7 +12,8 @@ func TestNodeWait(t *testing.T) {
 	t.Parallel()
 	type answer = func(http.ResponseWriter, *http.Request)
 	cluster := func(n2 string) answer {
-		return jsonReply(`{"partitions":{"total":8},"nodes":[{"name":"n1","state":"draining","version":"1"},{"name":"n0","state":"retired"}` + n2 + `]}`)
+		return jsonReply(`{"partitions":{"total":8},"nodes":[{"name":"n1","state":"draining","version":"1"},{"name":"n0",
+			"state":"retired"}` + n2 + `]}`)
 	}
 	is := func(state string) answer { return cluster(`,{"name":"n2","version":"1","state":"` + state + `"}`) }
 	silent := cluster(`,{"name":"n2","version":"","state":"up"}`) // gossip has not given it up yet
@@ -23,8 +24,10 @@ func TestNodeWait(t *testing.T) {
 		code    int
 		said    string
 	}{
-		"n2":             {[]answer{problemReply(503, "starting", ""), cluster(""), is("building"), is("building"), is("up")}, exitOK, "waiting: n2 is not in the cluster\nwaiting: n2 is building\n"},
-		"--timeout 0":    {[]answer{jsonReply(`{"waiting":"1 of 3 nodes"}`), is("down"), is("up")}, exitOK, "no ring yet: 1 of 3 nodes\nwaiting: n2 is down; start n2, or give it up with \"quorate node remove n2 --yes\"\n"},
+		"n2": {[]answer{problemReply(503, "starting", ""), cluster(""), is("building"), is("building"), is("up")},
+			exitOK, "waiting: n2 is not in the cluster\nwaiting: n2 is building\n"},
+		"--timeout 0": {[]answer{jsonReply(`{"waiting":"1 of 3 nodes"}`), is("down"), is("up")}, exitOK,
+			"no ring yet: 1 of 3 nodes\nwaiting: n2 is down; start n2, or give it up with \"quorate node remove n2 --yes\"\n"},
 		"n1":             {[]answer{is("down")}, exitOK, ""},
 		"n2 --for up":    {[]answer{silent, is("up")}, exitOK, "waiting: n2 is not answering\n"},
 		"n2 --for down":  {[]answer{is("up"), silent, is("stopped")}, exitOK, "waiting: n2 is up\n"},

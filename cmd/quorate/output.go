@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -27,7 +28,8 @@ var formats = []string{asTable, asJSON, asNDJSON, asRaw}
 
 func (a *app) outputFlag(c *cobra.Command, def string) {
 	c.Flags().StringVarP(&a.output, "output", "o", def, "output format: "+strings.Join(formats, ", "))
-	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)) // cannot fail: the flag exists
+	// cannot fail: the flag exists
+	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 	inner := c.PreRunE
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if !c.Flags().Changed("output") {
@@ -166,8 +168,8 @@ func cells(list []string) table.Row {
 
 // printable escapes control characters, so that keys and values cannot control the terminal.
 func printable(s string) string {
-	clean := func(r rune) bool { return r < ' ' || r == 0x7f || r == '\uFFFD' || (r >= 0x80 && r < 0xa0) }
-	if strings.IndexFunc(s, clean) < 0 {
+	unsafe := func(r rune) bool { return unicode.IsControl(r) || r == utf8.RuneError }
+	if strings.IndexFunc(s, unsafe) < 0 {
 		return s
 	}
 	quoted := fmt.Sprintf("%q", s)

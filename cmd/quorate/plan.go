@@ -128,6 +128,8 @@ func (o *capacityOptions) given(names ...string) bool {
 // check rejects flags that contradict each other or would be ignored.
 func (o *capacityOptions) check() error {
 	sized, rated := o.given("data", "keys"), o.given("ops")
+	described := sized && rated
+	onlyMeasures := o.measure && !sized && !rated
 	switch {
 	case o.measure && o.cluster:
 		return usagef("--measure and --cluster cannot be combined: save the output of --measure -o json, and pass it as --calibration")
@@ -149,7 +151,7 @@ func (o *capacityOptions) check() error {
 		return usagef("--n: a cluster has at most %d replicas", hashring.MaxReplicas)
 	case o.c.Partitions > hashring.MaxPartitions:
 		return usagef("--partitions: a cluster has at most %d partitions", hashring.MaxPartitions)
-	case !o.cluster && !(sized && rated) && (!o.measure || sized || rated):
+	case !o.cluster && !described && !onlyMeasures:
 		return usagef("give --data or --keys, and --ops; or use --cluster")
 	}
 	return nil
@@ -161,11 +163,14 @@ func (o *capacityOptions) make(k capacity.Costs) (*capacity.Plan, error) {
 	c.Machine.RoundTrip = o.rtt.Seconds()
 	switch {
 	case o.given("data") && o.given("keys"):
-		if w.ValueBytes = o.data/w.Keys - w.KeyBytes; w.Keys == 0 || w.ValueBytes < 0 {
-			return nil, usagef("--data: %s cannot be %s keys of %s and their values", decimalBytes(o.data), countText(w.Keys), decimalBytes(w.KeyBytes))
+		w.ValueBytes = o.data/w.Keys - w.KeyBytes
+		if w.Keys == 0 || w.ValueBytes < 0 {
+			return nil, usagef("--data: %s cannot be %s keys of %s and their values",
+				decimalBytes(o.data), countText(w.Keys), decimalBytes(w.KeyBytes))
 		}
 		if w.ValueBytes > protocol.MaxValue {
-			return nil, usagef("--data: %s in %s keys means values of %s, and the limit is 4 MiB", decimalBytes(o.data), countText(w.Keys), decimalBytes(w.ValueBytes))
+			return nil, usagef("--data: %s in %s keys means values of %s, and the limit is 4 MiB",
+				decimalBytes(o.data), countText(w.Keys), decimalBytes(w.ValueBytes))
 		}
 	case o.given("data"):
 		w.Keys = o.data / max(1, w.KeyBytes+w.ValueBytes)
@@ -187,19 +192,22 @@ func (a *app) plan(ctx context.Context, o *capacityOptions) (err error) {
 	}
 	doc := capacityDoc{Costs: capacity.Default()}
 	if o.given("calibration") {
-		if doc.Costs, err = readCosts(o.calibration); err != nil {
+		doc.Costs, err = readCosts(o.calibration)
+		if err != nil {
 			return usagef("--calibration: %w", err)
 		}
 	}
 	var notes []string
 	if o.cluster {
-		if notes, err = a.observe(ctx, o); err != nil {
+		notes, err = a.observe(ctx, o)
+		if err != nil {
 			return err
 		}
 	}
 	if o.cluster || o.given("ops") {
 		// With --measure, this finds a mistake in the flags before the minute of load.
-		if doc.Plan, err = o.make(doc.Costs); err != nil {
+		doc.Plan, err = o.make(doc.Costs)
+		if err != nil {
 			return err
 		}
 		doc.Unknown = append(notes, doc.Unknown...)
@@ -209,7 +217,11 @@ func (a *app) plan(ctx context.Context, o *capacityOptions) (err error) {
 			return err
 		}
 	}
-	return a.show(view{doc: doc, table: func() string { return capacityText(doc) }, raw: func(w io.Writer) error { return doc.grid().raw(w) }})
+	return a.show(view{
+		doc:   doc,
+		table: func() string { return capacityText(doc) },
+		raw:   func(w io.Writer) error { return doc.grid().raw(w) },
+	})
 }
 
 // calibrate replaces the costs in doc, and the plan if it has one.
@@ -218,12 +230,19 @@ func (a *app) calibrate(ctx context.Context, o *capacityOptions, doc *capacityDo
 	if err != nil {
 		return err
 	}
-	c, err := measure.Calibrate(ctx, measure.Options{Command: []string{self}, Env: withoutConfig(a.environ), Dir: o.dir, APIPort: o.apiPort,
-		Duration: cmp.Or(o.duration, 50*time.Second), Progress: a.stderr})
+	c, err := measure.Calibrate(ctx, measure.Options{
+		Command:  []string{self},
+		Env:      withoutConfig(a.environ),
+		Dir:      o.dir,
+		APIPort:  o.apiPort,
+		Duration: cmp.Or(o.duration, 50*time.Second),
+		Progress: a.stderr,
+	})
 	if err != nil {
 		return fmt.Errorf("measuring: %w", err)
 	}
-	if doc.Costs, doc.MeasuredCores = c.Costs, c.Cores; doc.Plan != nil {
+	doc.Costs, doc.MeasuredCores = c.Costs, c.Cores
+	if doc.Plan != nil {
 		doc.Plan, err = o.make(c.Costs)
 	}
 	return err

@@ -42,7 +42,8 @@ func TestGoldenPlans(t *testing.T) {
 	}
 	golden(t, "plan.golden", b.String())
 	// The help says so.
-	if p := planOf(t, strings.TrimPrefix(first, "quorate plan")); p.Fits || !p.Peak.Limit.Fits() || p.Degraded.Limit.Resource != capacity.DiskSpace {
+	if p := planOf(t, strings.TrimPrefix(first,
+		"quorate plan")); p.Fits || !p.Peak.Limit.Fits() || p.Degraded.Limit.Resource != capacity.DiskSpace {
 		t.Errorf("five nodes do not run out of disk space only when one is lost: %+v", p)
 	}
 }
@@ -117,12 +118,18 @@ func TestPlanReadsACluster(t *testing.T) {
 			node := fmt.Sprintf(`{"name":"n1","alive":%v,"api":%q,"disk_bytes":2000000000,"room_bytes":88000000000}`, !down.Load(), r.Host)
 			fmt.Fprintf(w, `{"nodes":[%s,%[1]s,%[1]s,%[1]s]}`, node)
 		},
-		"GET /v1/cluster/ring": jsonReply(`{"partitions":[` + strings.Repeat(`{"replicas":["a","b","c"]},`, 63) + `{"replicas":["a","b","c"]}]}`),
+		"GET /v1/cluster/ring": jsonReply(`{"partitions":[` + strings.Repeat(`{"replicas":["a","b","c"]},`, 63) +
+			`{"replicas":["a","b","c"]}]}`),
 		"GET /metrics": func(w http.ResponseWriter, _ *http.Request) {
 			after := (scrapes.Add(1) - 1) / 4 % 2
 			keys := 3_000_000 - 75*(1-after)
-			for name, v := range map[string]int64{"quorate_keys": keys, "quorate_record_bytes": keys * (500 + capacity.RecordBytes), "go_sched_gomaxprocs_threads": 4,
-				"quorate_coordinator_reads_total": 7 + 300*after, "quorate_coordinator_writes_total": 9 + 100*after} {
+			for name, v := range map[string]int64{
+				"quorate_keys":                     keys,
+				"quorate_record_bytes":             keys * (500 + capacity.RecordBytes),
+				"go_sched_gomaxprocs_threads":      4,
+				"quorate_coordinator_reads_total":  7 + 300*after,
+				"quorate_coordinator_writes_total": 9 + 100*after,
+			} {
 				fmt.Fprintf(w, "# TYPE %s gauge\n%[1]s %d\n", name, v)
 			}
 		},
@@ -131,10 +138,12 @@ func TestPlanReadsACluster(t *testing.T) {
 	args := "--cluster --duration 1s --addrs " + server.URL
 	p := planOf(t, args+" --cores 16")
 	w, c := p.Workload, p.Cluster
-	if w.Keys != 4e6 || w.ValueBytes != 500 || w.Reads != 0.75 || w.Replicas != 3 || w.Days != 0 || w.Rate > 1600 || math.Abs(w.Growth/w.Written()-0.25) > 1e-9 {
+	if w.Keys != 4e6 || w.ValueBytes != 500 || w.Reads != 0.75 || w.Replicas != 3 || w.Days != 0 || w.Rate > 1600 ||
+		math.Abs(w.Growth/w.Written()-0.25) > 1e-9 {
 		t.Errorf("%+v", w)
 	}
-	if c.Nodes != 4 || c.Partitions != 64 || c.Machine.Cores != 16 || math.Abs(c.Machine.Disk-100e9) > 1e9 || p.FullDays == nil || *p.FullDays < 2 {
+	if c.Nodes != 4 || c.Partitions != 64 || c.Machine.Cores != 16 || math.Abs(c.Machine.Disk-100e9) > 1e9 ||
+		p.FullDays == nil || *p.FullDays < 2 {
 		t.Errorf("%+v, full in %v", c, p.FullDays)
 	}
 	down.Store(true)
@@ -150,11 +159,30 @@ func TestUnits(t *testing.T) {
 		text string
 		want float64
 	}{
-		{sizeUnit, "1TB", 1e12}, {sizeUnit, "1.5 gb", 1.5e9}, {sizeUnit, "4KiB", 4096}, {sizeUnit, "300", 300}, {sizeUnit, "1e3B", 1000},
-		{sizeUnit, "", bad}, {sizeUnit, "TB", bad}, {sizeUnit, "-1GB", bad}, {sizeUnit, "1,000", bad}, {sizeUnit, "1e308PB", bad}, {sizeUnit, "NaN", bad},
-		{countUnit, "20k", 20e3}, {countUnit, "20K/s", 20e3}, {countUnit, "2B", 2e9}, {countUnit, "2kB", bad},
-		{percentUnit, "50%", 0.5}, {percentUnit, "25", 0.25}, {growthUnit, "2GB/day", 2e9}, {growthUnit, "2GB/month", bad},
-		{bandwidthUnit, "8Gbit/s", 1e9}, {bandwidthUnit, "8Gbps", 1e9}, {bandwidthUnit, "500MB/s", 5e8}, {bandwidthUnit, "10", bad}, {bandwidthUnit, "8Gb/s", bad},
+		{sizeUnit, "1TB", 1e12},
+		{sizeUnit, "1.5 gb", 1.5e9},
+		{sizeUnit, "4KiB", 4096},
+		{sizeUnit, "300", 300},
+		{sizeUnit, "1e3B", 1000},
+		{sizeUnit, "", bad},
+		{sizeUnit, "TB", bad},
+		{sizeUnit, "-1GB", bad},
+		{sizeUnit, "1,000", bad},
+		{sizeUnit, "1e308PB", bad},
+		{sizeUnit, "NaN", bad},
+		{countUnit, "20k", 20e3},
+		{countUnit, "20K/s", 20e3},
+		{countUnit, "2B", 2e9},
+		{countUnit, "2kB", bad},
+		{percentUnit, "50%", 0.5},
+		{percentUnit, "25", 0.25},
+		{growthUnit, "2GB/day", 2e9},
+		{growthUnit, "2GB/month", bad},
+		{bandwidthUnit, "8Gbit/s", 1e9},
+		{bandwidthUnit, "8Gbps", 1e9},
+		{bandwidthUnit, "500MB/s", 5e8},
+		{bandwidthUnit, "10", bad},
+		{bandwidthUnit, "8Gb/s", bad},
 	} {
 		if got, err := c.unit.parse(c.text); (err != nil) != (c.want == bad) || err == nil && got != c.want {
 			t.Errorf("%s %q: %v, %v", c.unit.name, c.text, got, err)

@@ -49,7 +49,9 @@ func capacityText(d capacityDoc) string {
 }
 
 func inputText(p *capacity.Plan) string {
-	w, c, m := p.Workload, p.Cluster, p.Cluster.Machine
+	w := p.Workload
+	c := p.Cluster
+	m := p.Cluster.Machine
 	data := fmt.Sprintf("%s: %s keys with values of %s", decimalBytes(w.Data()), countText(math.Round(w.Keys)), decimalBytes(w.ValueBytes))
 	if w.Growth > 0 {
 		data += fmt.Sprintf(", growing by %s a day", decimalBytes(w.Growth))
@@ -62,9 +64,12 @@ func inputText(p *capacity.Plan) string {
 		nodes += fmt.Sprintf(" in %d zones", c.Zones)
 	}
 	return paragraph("data      ", data) +
-		paragraph("requests  ", fmt.Sprintf("%s/s, %.0f%% reads (%s), %s bucket with n=%d", countText(w.Rate), 100*w.Reads, w.Consistency, w.Mode, w.Replicas)) +
-		paragraph("nodes     ", fmt.Sprintf("%s, each with %s cores, %s of memory, a %s network and a %s disk (%s IOPS, %s/s)", nodes, countText(m.Cores),
-			decimalBytes(m.Memory), scaled(m.Network*8, " bit/s", " kbit/s", " Mbit/s", " Gbit/s"), decimalBytes(m.Disk), countText(m.IOPS), decimalBytes(m.DiskBandwidth)))
+		paragraph("requests  ", fmt.Sprintf("%s/s, %.0f%% reads (%s), %s bucket with n=%d",
+			countText(w.Rate), 100*w.Reads, w.Consistency, w.Mode, w.Replicas)) +
+		paragraph("nodes     ", fmt.Sprintf("%s, each with %s cores, %s of memory, a %s network and a %s disk (%s IOPS, %s/s)",
+			nodes, countText(m.Cores),
+			decimalBytes(m.Memory), scaled(m.Network*8, " bit/s", " kbit/s", " Mbit/s", " Gbit/s"),
+			decimalBytes(m.Disk), countText(m.IOPS), decimalBytes(m.DiskBandwidth)))
 }
 
 func lostText(p *capacity.Plan) string {

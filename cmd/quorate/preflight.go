@@ -48,12 +48,14 @@ func tryListen(ctx context.Context, l listen) error {
 		var err error
 		if network == "udp" {
 			var c net.PacketConn
-			if c, err = lc.ListenPacket(ctx, network, l.addr); err == nil {
+			c, err = lc.ListenPacket(ctx, network, l.addr)
+			if err == nil {
 				err = c.Close()
 			}
 		} else {
 			var c net.Listener
-			if c, err = lc.Listen(ctx, network, l.addr); err == nil {
+			c, err = lc.Listen(ctx, network, l.addr)
+			if err == nil {
 				err = c.Close()
 			}
 		}

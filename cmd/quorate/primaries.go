@@ -176,7 +176,11 @@ func newMovePrimary(a *app) *cobra.Command {
 	var partition int
 	var to string
 	var wait time.Duration
-	c := &cobra.Command{Use: "move-primary --partition P --to NODE", Short: "Make another member the primary of a partition", Args: cobra.NoArgs}
+	c := &cobra.Command{
+		Use:   "move-primary --partition P --to NODE",
+		Short: "Make another member the primary of a partition",
+		Args:  cobra.NoArgs,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
 		if partition < 0 || to == "" {
 			return usagef("--partition and --to are required")

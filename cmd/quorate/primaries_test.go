@@ -11,17 +11,21 @@ import (
 )
 
 func ringOf(primary string, epoch int, active bool) string {
-	return fmt.Sprintf(`{"ring_version":21,"nodes":[{"name":"n1","state":"up"},{"name":"n2","state":"up"},{"name":"n3","state":"up"},{"name":"old","state":"retired"}],"partitions":[
-		{"id":0,"epoch":4,"primary":"n1","replicas":["n1","n2","n3"],"strong":{"epoch":4,"active":true,"sets":[["n1","n2","n4"],["n1","n2","n3"]],"learners":["n3"]}},
+	return fmt.Sprintf(`{"ring_version":21,"nodes":[{"name":"n1","state":"up"},{"name":"n2","state":"up"},{"name":"n3",
+		"state":"up"},{"name":"old","state":"retired"}],"partitions":[
+		{"id":0,"epoch":4,"primary":"n1","replicas":["n1","n2","n3"],"strong":{"epoch":4,"active":true,
+			"sets":[["n1","n2","n4"],["n1","n2","n3"]],"learners":["n3"]}},
 		{"id":1,"epoch":2,"primary":null,"replicas":["n2"]},
-		{"id":2,"epoch":%d,"primary":%q,"replicas":["n1","n2","n3"],"strong":{"epoch":%d,"active":%v,"sets":[["n1","n2","n3"]]}}]}`, epoch, primary, epoch, active)
+		{"id":2,"epoch":%d,"primary":%q,"replicas":["n1","n2","n3"],"strong":{"epoch":%d,"active":%v,"sets":[["n1","n2","n3"]]}}]}`,
+		epoch, primary, epoch, active)
 }
 
 // The ring shows a dead primary as active until it is replaced. It must not count as active.
 func TestPrimariesGolden(t *testing.T) {
 	srv := httptest.NewServer(canned{"GET /v1/cluster/ring": jsonReply(ringOf("n2", 7, true)),
 		"GET /v1/cluster": jsonReply(`{"ring_version":21,"raft_leader":"n2","nodes":[],"partitions":{"total":3,"ok":3},
-			"strong":{"partitions":2,"active":1,"inactive":[{"id":2,"epoch":7,"primary":"n2","why":"n2 is unreachable"}]},"hints":{},"repair":{}}`)})
+			"strong":{"partitions":2,"active":1,"inactive":[{"id":2,"epoch":7,"primary":"n2","why":"n2 is unreachable"}]},
+				"hints":{},"repair":{}}`)})
 	defer srv.Close()
 	for name, args := range map[string][]string{
 		"primaries.table":      {"ring", "primaries"},
@@ -60,7 +64,8 @@ func TestMovePrimaryWaitsForTheRing(t *testing.T) {
 		}})
 	defer srv.Close()
 	r := invoke(t, "", nil, "ring", "move-primary", "--partition", "2", "--to", "n2", "--addrs", srv.URL)
-	if r.code != 0 || !strings.HasPrefix(r.out, "partition 2: n2 is primary as of epoch 7, after ") || !strings.HasSuffix(r.out, " ms; previously n1\n") {
+	if r.code != 0 || !strings.HasPrefix(r.out, "partition 2: n2 is primary as of epoch 7, after ") ||
+		!strings.HasSuffix(r.out, " ms; previously n1\n") {
 		t.Errorf("%+v", r)
 	}
 	if want := "partition 2: epoch 6, primary n1, active\npartition 2: epoch 7, primary n2, taking over\n"; r.err != want {

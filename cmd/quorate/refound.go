@@ -20,7 +20,8 @@ func (a *app) showRefound(doc *client.Document[protocol.Recovery]) error {
 		g.add(r.Node, r.State, r.RingVersion, r.Keys, bytesText(int64(r.Bytes)), log)
 	}
 	fmt.Fprintln(a.stderr, "the Raft group has lost the majority of its voters")
-	fmt.Fprintf(a.stderr, "possible loss in %d of %d partitions of eventual buckets, and in %d of strong ones: acknowledged writes may be missing, and deleted keys may reappear\n",
+	fmt.Fprintf(a.stderr, "possible loss in %d of %d partitions of eventual buckets, and in %d of strong ones: "+
+		"acknowledged writes may be missing, and deleted keys may reappear\n",
 		len(c.PossibleLoss), c.Partitions, len(c.PossibleLossStrong))
 	switch {
 	case doc.Body.Applied:
@@ -28,7 +29,8 @@ func (a *app) showRefound(doc *client.Document[protocol.Recovery]) error {
 	case c.Refused != "":
 		fmt.Fprintln(a.stderr, "it cannot be recovered now: "+c.Refused)
 	default:
-		fmt.Fprintln(a.stderr, "nothing was changed; --yes applies this plan, which cannot be undone. First start every node that can still be started")
+		fmt.Fprintln(a.stderr,
+			"nothing was changed; --yes applies this plan, which cannot be undone. First start every node that can still be started")
 	}
 	return a.show(view{doc: doc.JSON, rows: rowsAt(doc.JSON, "cluster", "stores"), raw: g.raw, table: g.String})
 }

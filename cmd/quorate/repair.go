@@ -14,7 +14,8 @@ import (
 )
 
 func newRepair(a *app) *cobra.Command {
-	return group("repair", "Show replica differences and pending repair work", newRepairStatus(a), newRepairStart(a), newRepairHints(a), newRepairForceFull(a))
+	return group("repair", "Show replica differences and pending repair work",
+		newRepairStatus(a), newRepairStart(a), newRepairHints(a), newRepairForceFull(a))
 }
 
 func newRepairStatus(a *app) *cobra.Command {
@@ -63,14 +64,18 @@ func ago(ms int64) string {
 }
 
 func repairNodes(nodes []protocol.NodeRepair) *grid {
-	g := &grid{head: []string{"node", "in sync", "debt keys", "behind", "running", "bytes/s", "tombstones", "note"}, nums: []int{3, 4, 5, 6, 7}}
+	g := &grid{
+		head: []string{"node", "in sync", "debt keys", "behind", "running", "bytes/s", "tombstones", "note"},
+		nums: []int{3, 4, 5, 6, 7},
+	}
 	for i := range nodes {
 		n := &nodes[i]
 		if !n.Answered {
 			g.add(n.Node, "-", "-", "-", "-", "-", "-", "did not answer")
 			continue
 		}
-		g.add(n.Node, fmt.Sprintf("%d/%d", n.InSync, n.Partitions), n.DebtKeys, ago(n.BehindMS), n.Running, n.RateBytes, n.Tombstones, omittedRows(n))
+		g.add(n.Node, fmt.Sprintf("%d/%d", n.InSync, n.Partitions), n.DebtKeys, ago(n.BehindMS), n.Running,
+			n.RateBytes, n.Tombstones, omittedRows(n))
 	}
 	return g
 }
@@ -98,7 +103,10 @@ func omittedRows(n *protocol.NodeRepair) string {
 
 // repairRows lists the replica pairs that are not known to be in sync, and any purges.
 func repairRows(nodes []protocol.NodeRepair) string {
-	pairs := grid{head: []string{"node", "peer", "partition", "n", "state", "keys", "behind", "sent", "received", "note"}, nums: []int{3, 4, 6, 7, 8, 9}}
+	pairs := grid{
+		head: []string{"node", "peer", "partition", "n", "state", "keys", "behind", "sent", "received", "note"},
+		nums: []int{3, 4, 6, 7, 8, 9},
+	}
 	purges := grid{head: []string{"node", "partition", "tombstones", "expiring", "purge", "waits for", "since"}, nums: []int{2, 3, 4}}
 	for i := range nodes {
 		n := &nodes[i]

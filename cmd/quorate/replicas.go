@@ -12,10 +12,14 @@ import (
 )
 
 func newReplicas(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "replicas N", Short: "Change how many replicas a partition has", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "replicas N",
+		Short: "Change how many replicas a partition has",
+		Args:  cobra.ExactArgs(1),
 		Long: `Change the number of replicas per partition without interrupting clients. Buckets that use
 all replicas, as strong buckets always do, follow the new number. "ring moves" shows the
-progress.`}
+progress.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
 		n, err := strconv.Atoi(args[0])
 		if err != nil {

@@ -18,7 +18,10 @@ func newRestore(a *app) *cobra.Command {
 	var id string
 	var buckets []string
 	var undelete, verify bool
-	c := &cobra.Command{Use: "restore LOCATION", Short: "Restore a backup into a cluster", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{
+		Use:   "restore LOCATION",
+		Short: "Restore a backup into a cluster",
+		Args:  cobra.ExactArgs(1),
 		Long: `Restore a backup into a cluster of any size. It creates the buckets, or fills empty ones,
 and never overwrites a value. It refuses the bucket that was backed up, and any that has keys,
 because it would bring back what was deleted there; --undelete asks for exactly that.
@@ -62,10 +65,12 @@ another cluster, it restores nothing and lists the backups to choose from with -
 				g.add(m.ID, j.Keys.Load(), strings.Join(names, ","))
 				return a.show(view{doc: map[string]any{"id": m.ID, "keys": j.Keys.Load(), "buckets": names}, table: g.String, raw: g.raw})
 			})
-		}}
+		},
+	}
 	c.Flags().StringVar(&id, "id", "", "the backup to restore (default: the newest complete one, if it replaces all others)")
 	c.Flags().StringSliceVar(&buckets, "bucket", nil, "restore only these buckets; OLD=NEW restores one under another name")
-	c.Flags().BoolVar(&undelete, "undelete", false, "add every key that a bucket lacks, including those deleted on purpose since the backup")
+	c.Flags().BoolVar(&undelete, "undelete", false,
+		"add every key that a bucket lacks, including those deleted on purpose since the backup")
 	c.Flags().BoolVar(&verify, "verify", false, "afterwards, read the buckets and compare them with the backup")
 	a.clientFlags(c, asTable)
 	return c

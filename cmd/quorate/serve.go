@@ -19,7 +19,10 @@ import (
 func newServe(a *app) *cobra.Command {
 	var file string
 	var withStdin bool
-	c := &cobra.Command{Use: "serve", Short: "Run a node", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "serve",
+		Short: "Run a node",
+		Args:  cobra.NoArgs,
 		Long: `Run a node. Without flags, run a single node on loopback with its data in ./quorate-data.
 
 For three nodes, give each its own --name, addresses and --data, and give all of them
@@ -35,7 +38,8 @@ it immediately. SIGHUP reloads the log level and the files in --trust.`,
 				return err
 			}
 			return a.serve(c.Context(), s, l, withStdin)
-		}}
+		},
+	}
 	c.Flags().StringVarP(&file, "config", "c", "", "YAML file")
 	conf.AddFlags(c.Flags())
 	c.Flags().BoolVar(&withStdin, "stop-with-stdin", false, "stop when standard input is closed")

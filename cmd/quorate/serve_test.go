@@ -53,7 +53,8 @@ func TestLogFormats(t *testing.T) {
 		var out bytes.Buffer
 		a := &app{stderr: &out, errTTY: c.tty}
 		a.logger(&node.Config{Name: "n1", LogFormat: c.format, LogLevel: "warn"}, new(slog.LevelVar)).Warn("x", "at_most", 3*time.Second)
-		if got := strings.HasPrefix(out.String(), "{"); got != c.json || !strings.Contains(out.String(), "n1") || !strings.Contains(out.String(), "3s") {
+		if got := strings.HasPrefix(out.String(),
+			"{"); got != c.json || !strings.Contains(out.String(), "n1") || !strings.Contains(out.String(), "3s") {
 			t.Errorf("%+v: %s", c, out.String())
 		}
 	}

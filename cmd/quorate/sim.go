@@ -51,8 +51,10 @@ func newSim(a *app) *cobra.Command {
 	f.IntVar(&o.seeds, "seeds", 1, "number of consecutive seeds to run")
 	f.IntVar(&o.Nodes, "nodes", sim.DefaultNodes, "number of nodes")
 	f.DurationVar(&o.Duration, "duration", sim.DefaultDuration, "virtual time with faults, not counting the recovery afterwards")
-	f.StringSliceVar(&o.Workloads, "workload", nil, "workloads: "+strings.Join(sim.Workloads(), ", ")+" (default: the seed chooses from all)")
-	f.StringSliceVar(&o.Faults, "faults", nil, "fault classes: "+strings.Join(sim.FaultClasses(), ", ")+" (default: the seed chooses from those listed before none)")
+	f.StringSliceVar(&o.Workloads, "workload", nil,
+		"workloads: "+strings.Join(sim.Workloads(), ", ")+" (default: the seed chooses from all)")
+	f.StringSliceVar(&o.Faults, "faults", nil,
+		"fault classes: "+strings.Join(sim.FaultClasses(), ", ")+" (default: the seed chooses from those listed before none)")
 	f.StringVar(&o.keep, "keep", "", "for replays: inject only the faults with these IDs, or none")
 	f.IntVar(&o.MaxOps, "max-ops", 0, "stop the clients after this many operations; 0 means no limit")
 	f.IntVar(&o.shrink, "shrink", 200, "maximum number of runs spent searching for a smaller failing run")
@@ -248,7 +250,8 @@ func simViolations(r *sim.Result, smaller *sim.Shrunk) string {
 	}
 	fmt.Fprintf(&b, "replay:  %s\n", r.Replay)
 	if smaller != nil {
-		fmt.Fprintf(&b, "smaller (%d faults, %d operations, after %d runs):  %s\n", smaller.Result.Faults, smaller.Result.Operations, smaller.Tries, smaller.Result.Replay)
+		fmt.Fprintf(&b, "smaller (%d faults, %d operations, after %d runs):  %s\n",
+			smaller.Result.Faults, smaller.Result.Operations, smaller.Tries, smaller.Result.Replay)
 	}
 	return b.String()
 }
@@ -265,7 +268,9 @@ func (s *simSum) end(ctx context.Context) error {
 		}
 	}
 	if s.o.seeds > 1 {
-		_, _ = fmt.Fprintf(s.app.stderr, "%d seeds from %d: %d operations, %d faults, %.0f virtual s in %.1f s of CPU time; %d with violations; reachable scenarios never reached: %s\n",
+		_, _ = fmt.Fprintf(s.app.stderr,
+			"%d seeds from %d: %d operations, %d faults, %.0f virtual s in %.1f s of CPU time; %d with violations; "+
+				"reachable scenarios never reached: %s\n",
 			s.seeds, s.o.Seed, s.ops, s.faults, s.virtual, s.wall, s.bad, orNone(strings.Join(never, " ")))
 	}
 	switch {

@@ -18,7 +18,8 @@ func TestSimShowsAPlantedBug(t *testing.T) {
 	plant.Set(plant.LWWByDot)
 	defer plant.Set(plant.None)
 	dir := t.TempDir()
-	r := invoke(t, "", nil, "sim", "--seed", "1", "--seeds", "20", "--duration", "1m", "--workload", "register", "--shrink", "40", "--report", dir)
+	r := invoke(t, "", nil, "sim", "--seed", "1", "--seeds", "20", "--duration", "1m", "--workload", "register",
+		"--shrink", "40", "--report", dir)
 	if r.code != exitOther || !strings.Contains(r.out, "replay:") || !strings.Contains(r.out, "smaller (") {
 		t.Fatalf("exit %d: %s %s", r.code, r.out, r.err)
 	}
@@ -40,7 +41,8 @@ func TestSimShowsAndShrinksAFailure(t *testing.T) {
 	plant.Set(plant.AckBeforeSync)
 	defer plant.Set(plant.None)
 	dir := t.TempDir()
-	r := invoke(t, "", nil, "sim", "--seed", "5", "--duration", "20s", "--faults", "kill_all,pause,loss", "-o", "json", "--shrink", "12", "--report", dir)
+	r := invoke(t, "", nil, "sim", "--seed", "5", "--duration", "20s", "--faults", "kill_all,pause,loss", "-o", "json",
+		"--shrink", "12", "--report", dir)
 	docs := simLines(t, r.out)
 	if r.code != exitOther || len(docs) != 1 || len(docs[0].Violations) == 0 {
 		t.Fatalf("exit %d: %s %s", r.code, r.out, r.err)
@@ -53,7 +55,8 @@ func TestSimShowsAndShrinksAFailure(t *testing.T) {
 		} else if command == docs[0].Replay && again[0].TraceHash != docs[0].TraceHash {
 			t.Errorf("%s is another run", command)
 		} else if command == docs[0].Smaller && (again[0].Faults > docs[0].Faults || again[0].Operations > docs[0].Operations) {
-			t.Errorf("%s is no smaller: %d faults and %d operations were %d and %d", command, again[0].Faults, again[0].Operations, docs[0].Faults, docs[0].Operations)
+			t.Errorf("%s is no smaller: %d faults and %d operations were %d and %d",
+				command, again[0].Faults, again[0].Operations, docs[0].Faults, docs[0].Operations)
 		}
 	}
 }
@@ -63,7 +66,8 @@ func TestSimShowsAFailureOnAPage(t *testing.T) {
 	plant.Set(plant.AckBeforeSync)
 	defer plant.Set(plant.None)
 	dir := t.TempDir()
-	args := []string{"sim", "--seed", "5", "--duration", "20s", "--faults", "kill_all,pause,loss", "-o", "json", "--shrink", "12", "--report", dir}
+	args := []string{"sim", "--seed", "5", "--duration", "20s", "--faults", "kill_all,pause,loss", "-o", "json",
+		"--shrink", "12", "--report", dir}
 	r := invoke(t, "", nil, args...)
 	path := filepath.Join(dir, "quorate-sim-5.html")
 	page, err := os.ReadFile(path)
@@ -80,7 +84,8 @@ func TestSimShowsAFailureOnAPage(t *testing.T) {
 		t.Errorf("files %v: nothing here is about a key", left)
 	}
 	args[len(args)-1] = filepath.Join(dir, "missing")
-	if r := invoke(t, "", nil, args...); r.code != exitOther || !strings.Contains(r.err, "cannot write the report") || len(simLines(t, r.out)) != 1 {
+	if r := invoke(t, "", nil, args...); r.code != exitOther || !strings.Contains(r.err, "cannot write the report") ||
+		len(simLines(t, r.out)) != 1 {
 		t.Errorf("without the directory: exit %d, %s", r.code, r.err)
 	}
 }

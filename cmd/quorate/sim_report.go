@@ -88,33 +88,63 @@ func reportOf(r *sim.Result, o sim.Options) report.Input {
 	if o.Duration == 0 {
 		o.Duration = sim.DefaultDuration
 	}
-	in := report.Input{Title: "quorate sim", Seed: r.Seed, TraceHash: r.TraceHash, Replay: r.Replay, VirtualSeconds: r.VirtualSeconds,
-		WallSeconds: r.WallSeconds, History: r.History, Options: drawn(&r.Options)}
+	in := report.Input{
+		Title:          "quorate sim",
+		Seed:           r.Seed,
+		TraceHash:      r.TraceHash,
+		Replay:         r.Replay,
+		VirtualSeconds: r.VirtualSeconds,
+		WallSeconds:    r.WallSeconds,
+		History:        r.History,
+		Options:        drawn(&r.Options),
+	}
 	in.Healed = min(o.Duration, check.Time(r.VirtualSeconds*1e9))
 	out := r.Outcomes
 	for _, c := range []struct {
 		name string
 		n    int
-	}{{"operations", r.Operations}, {"reads answered", out.Reads}, {"reads without an answer", out.ReadsFailed}, {"writes acknowledged", out.Acked},
-		{"writes not applied", out.NotApplied}, {"writes of unknown outcome", out.Unknown}} {
+	}{
+		{"operations", r.Operations},
+		{"reads answered", out.Reads},
+		{"reads without an answer", out.ReadsFailed},
+		{"writes acknowledged", out.Acked},
+		{"writes not applied", out.NotApplied},
+		{"writes of unknown outcome", out.Unknown},
+	} {
 		in.Counts = append(in.Counts, report.Pair{Name: c.name, Value: strconv.Itoa(c.n)})
 	}
 	for _, probe := range slices.Sorted(maps.Keys(r.Probes)) {
-		in.Counts = append(in.Counts, report.Pair{Name: "reached: " + strings.ReplaceAll(probe, "_", " "), Value: strconv.FormatUint(r.Probes[probe], 10)})
+		in.Counts = append(in.Counts, report.Pair{
+			Name:  "reached: " + strings.ReplaceAll(probe, "_", " "),
+			Value: strconv.FormatUint(r.Probes[probe], 10),
+		})
 	}
 	for i := range r.Options.Nodes {
 		in.Nodes = append(in.Nodes, fmt.Sprintf("n%d", i+1))
 	}
 	for _, f := range r.FaultList {
 		amount := f.Params.String()
-		in.Faults = append(in.Faults, report.Fault{ID: f.ID, Class: f.Class, About: sim.AboutFault(f.Class), At: f.At, For: f.For, Nodes: f.Nodes, Amount: amount})
+		in.Faults = append(in.Faults, report.Fault{
+			ID:     f.ID,
+			Class:  f.Class,
+			About:  sim.AboutFault(f.Class),
+			At:     f.At,
+			For:    f.For,
+			Nodes:  f.Nodes,
+			Amount: amount,
+		})
 	}
 	for _, v := range r.Violations {
 		in.Violations = append(in.Violations, report.Violation{At: v.At,
 			Violation: check.Violation{Check: v.Check, Kind: v.Kind, Bucket: v.Bucket, Key: v.Key, Detail: v.Detail, Ops: v.Ops}})
 	}
 	for _, s := range sim.Scenarios() {
-		in.Scenarios = append(in.Scenarios, report.Scenario{ID: s.ID, About: s.About, Later: s.Later, Reached: slices.Contains(r.ScenariosReached, s.ID)})
+		in.Scenarios = append(in.Scenarios, report.Scenario{
+			ID:      s.ID,
+			About:   s.About,
+			Later:   s.Later,
+			Reached: slices.Contains(r.ScenariosReached, s.ID),
+		})
 	}
 	return in
 }

@@ -44,7 +44,8 @@ func TestSimPrintsALineForEachSeed(t *testing.T) {
 		t.Fatalf("%d lines: %s", len(a), one.out)
 	}
 	for i := range a {
-		if a[i].Seed != uint64(11+i) || len(a[i].TraceHash) != 16 || a[i].TraceHash != b[i].TraceHash || a[i].VirtualSeconds < 30 || a[i].WallSeconds <= 0 ||
+		if a[i].Seed != uint64(11+i) || len(a[i].TraceHash) != 16 || a[i].TraceHash != b[i].TraceHash ||
+			a[i].VirtualSeconds < 30 || a[i].WallSeconds <= 0 ||
 			a[i].Operations < 300 || a[i].Violations == nil || a[i].ScenariosReached == nil {
 			t.Errorf("%+v and %+v", a[i], b[i])
 		}
@@ -74,7 +75,8 @@ func TestSimTellsOneSeed(t *testing.T) {
 }
 
 func TestSimRefusesWhatCannotWork(t *testing.T) {
-	for _, args := range []string{"--faults nonsense", "--workload nonsense", "--nodes 0x", "--nodes 65", "--duration 1ms", "--seeds 0", "--keep a", "--max-ops -1", "extra"} {
+	for _, args := range []string{"--faults nonsense", "--workload nonsense", "--nodes 0x", "--nodes 65",
+		"--duration 1ms", "--seeds 0", "--keep a", "--max-ops -1", "extra"} {
 		r := invoke(t, "", nil, append([]string{"sim"}, strings.Fields(args)...)...)
 		if r.code != exitUsage || r.out != "" || r.err == "" {
 			t.Errorf("%s: exit %d, %q %q", args, r.code, r.out, r.err)

@@ -15,7 +15,8 @@ func strongSample(heard *recorder) canned {
 		return func(w http.ResponseWriter, r *http.Request) {
 			sent, _ := io.ReadAll(r.Body)
 			key, _, _ := strings.Cut(r.Header.Get("Idempotency-Key"), "-")
-			heard.add(fmt.Sprintf("%s %s %s match=%s none=%s id=%v", r.Method, r.URL.RequestURI(), sent, r.Header.Get("If-Match"), r.Header.Get("If-None-Match"), key != ""))
+			heard.add(fmt.Sprintf("%s %s %s match=%s none=%s id=%v",
+				r.Method, r.URL.RequestURI(), sent, r.Header.Get("If-Match"), r.Header.Get("If-None-Match"), key != ""))
 			h := w.Header()
 			h.Set("ETag", `"1.7.42"`)
 			h.Set("Quorate-Receipt", "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2")
@@ -46,7 +47,9 @@ func strongSample(heard *recorder) canned {
 		"PUT /v1/kv/s/lost": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/problem+json")
 			w.WriteHeader(412)
-			_, _ = io.WriteString(w, `{"status":412,"code":"precondition_failed","outcome":"not_applied","detail":"the condition does not hold","etag":"\"1.7.43\""}`)
+			_, _ = io.WriteString(w,
+				`{"status":412,"code":"precondition_failed","outcome":"not_applied","detail":"the condition does not hold",
+					"etag":"\"1.7.43\""}`)
 		},
 		"PUT /v1/kv/s/away":      problemReply(503, "primary_unavailable", "not_applied"),
 		"PUT /v1/kv/s/changed":   problemReply(503, "primary_changed", "unknown"),
@@ -105,9 +108,20 @@ func TestStrongExitCodes(t *testing.T) {
 		line string
 		want int
 	}{
-		{"put lost v", 4}, {"put away v", 5}, {"put changed v", 6}, {"put old v", 6}, {"put hot v", 5}, {"put reused v", 2},
-		{"put k v --if-match 1.1.1 --if-none-match *", 2}, {"put k v --if-none-match 1.1.1", 2},
-		{"counter add no", 4}, {"counter add c x", 2}, {"counter add c 1.5", 2}, {"counter get none", 3}, {"counter", 2}, {"counter get", 2},
+		{"put lost v", 4},
+		{"put away v", 5},
+		{"put changed v", 6},
+		{"put old v", 6},
+		{"put hot v", 5},
+		{"put reused v", 2},
+		{"put k v --if-match 1.1.1 --if-none-match *", 2},
+		{"put k v --if-none-match 1.1.1", 2},
+		{"counter add no", 4},
+		{"counter add c x", 2},
+		{"counter add c 1.5", 2},
+		{"counter get none", 3},
+		{"counter", 2},
+		{"counter get", 2},
 	} {
 		args := strings.Fields(c.line)
 		if len(args) > 2 {
@@ -128,8 +142,10 @@ func TestEmptyFlagsAreRefused(t *testing.T) {
 	var heard recorder
 	srv := httptest.NewServer(strongSample(&heard))
 	defer srv.Close()
-	for _, line := range []string{"put k v --if-match=", "put k v --if-none-match=", "put k v --idempotency-key=", "put k v --context=", "put k v --consistency=",
-		"put k v --sloppy=", "delete k --if-match=", "delete k --context=", "get k --consistency=", "get k --read-after=", "counter add c --if-match=", "counter get c --consistency="} {
+	for _, line := range []string{"put k v --if-match=", "put k v --if-none-match=", "put k v --idempotency-key=",
+		"put k v --context=", "put k v --consistency=",
+		"put k v --sloppy=", "delete k --if-match=", "delete k --context=", "get k --consistency=",
+		"get k --read-after=", "counter add c --if-match=", "counter get c --consistency="} {
 		r := invoke(t, "", nil, append(strings.Fields(line), "-b", "s", "--addrs", srv.URL)...)
 		if r.code != exitUsage || !strings.Contains(r.err, "empty") {
 			t.Errorf("%s: exit %d, %s", line, r.code, r.err)
@@ -151,7 +167,8 @@ func TestRefusalSettlesLostAnswers(t *testing.T) {
 	var heard recorder
 	srv := httptest.NewServer(strongSample(&heard))
 	defer srv.Close()
-	if r := invoke(t, "", nil, "put", "lost", "v", "-b", "s", "--if-match", "1.7.41", "--addrs", lost.URL+","+srv.URL); r.code != exitConflict {
+	if r := invoke(t, "", nil, "put", "lost", "v", "-b", "s", "--if-match", "1.7.41", "--addrs",
+		lost.URL+","+srv.URL); r.code != exitConflict {
 		t.Errorf("%+v", r)
 	}
 }

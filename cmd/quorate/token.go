@@ -42,8 +42,13 @@ type tokenOptions struct {
 
 func newTokenCreate(a *app) *cobra.Command {
 	var o tokenOptions
-	c := &cobra.Command{Use: "create NAME", Short: "Create a token and print its secret", Long: tokenCreateHelp, Args: cobra.ExactArgs(1),
-		Example: "  quorate --trust pki/admin token create billing --allow read,write:invoices/2026/ --allow read:rates --expires 90d"}
+	c := &cobra.Command{
+		Use:     "create NAME",
+		Short:   "Create a token and print its secret",
+		Long:    tokenCreateHelp,
+		Args:    cobra.ExactArgs(1),
+		Example: "  quorate --trust pki/admin token create billing --allow read,write:invoices/2026/ --allow read:rates --expires 90d",
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {
 		o.Name = args[0]
 		return a.createToken(ctx, admin, o)

@@ -36,10 +36,14 @@ type trustDoc struct {
 }
 
 func newTrustStatus(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "status", Short: "Show each node's certificate, authorities and gossip keys", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show each node's certificate, authorities and gossip keys",
+		Args:  cobra.NoArgs,
 		Long: `Show what each node has loaded from its trust directory. Certificates and keys appear as
 fingerprints; a node sends with the first of its gossip keys. The warnings below the table name
-nodes that differ from the others, cannot use their files, or expire within 30 days.`}
+nodes that differ from the others, cannot use their files, or expire within 30 days.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
 		status, err := admin.Status(ctx)
 		if err != nil {
@@ -71,7 +75,8 @@ func (d *trustDoc) grid(now time.Time) *grid {
 	g := &grid{head: []string{"node", "certificate", "days left", "issuer", "authorities", "gossip keys"}, nums: []int{3}}
 	for _, n := range d.Nodes {
 		if t := n.Trust; t != nil {
-			g.add(n.Name, t.Certificate, int(math.Floor(t.Expires.Sub(now).Hours()/24)), t.Issuer, strings.Join(t.Authorities, ","), strings.Join(t.GossipKeys, ","))
+			g.add(n.Name, t.Certificate, int(math.Floor(t.Expires.Sub(now).Hours()/24)), t.Issuer,
+				strings.Join(t.Authorities, ","), strings.Join(t.GossipKeys, ","))
 		} else {
 			g.add(n.Name, "-", "-", "-", "-", "-")
 		}
@@ -81,7 +86,9 @@ func (d *trustDoc) grid(now time.Time) *grid {
 
 func (d *trustDoc) warnings(now time.Time) []string {
 	out := []string{}
-	issuers, bundles, keyrings := nodesBy{}, nodesBy{}, nodesBy{}
+	issuers := nodesBy{}
+	bundles := nodesBy{}
+	keyrings := nodesBy{}
 	for _, n := range d.Nodes {
 		t := n.Trust
 		switch {
@@ -126,13 +133,17 @@ func (m nodesBy) differ(what string) []string {
 }
 
 func newTrustRequire(a *app) *cobra.Command {
-	c := &cobra.Command{Use: "require", Short: "Stop accepting plain connections and clients without credentials", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "require",
+		Short: "Stop accepting plain connections and clients without credentials",
+		Args:  cobra.NoArgs,
 		Long: `Make a cluster that began without trust require it, on all ports of all nodes. This cannot be
 undone. It is refused while a node is down or still speaks plain. It does not check clients:
 those without TLS and credentials are refused from then on.
 
 Until then, anybody who reached the peer port could act as a node. The command therefore ends
-by naming the tokens that stay valid. Revoke any that you did not create.`}
+by naming the tokens that stay valid. Revoke any that you did not create.`,
+	}
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, _ []string) error {
 		doc, err := admin.RequireTrust(ctx)
 		if err != nil {

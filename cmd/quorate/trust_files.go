@@ -77,7 +77,10 @@ func parseSubjects(nodes, admins, clients []string) (all []authority.Subject, er
 
 func newTrustCreate(a *app) *cobra.Command {
 	var p pki
-	return p.flags(&cobra.Command{Use: "create NAME=HOST[,HOST]...", Short: "Create a certificate authority and a trust directory for each node", Args: cobra.MinimumNArgs(1),
+	return p.flags(&cobra.Command{
+		Use:   "create NAME=HOST[,HOST]...",
+		Short: "Create a certificate authority and a trust directory for each node",
+		Args:  cobra.MinimumNArgs(1),
 		Long: `Create a certificate authority in ca/, a trust directory for each node, and one for an
 operator in admin/. NAME is the node's --name; the hosts are those by which clients reach it.
 
@@ -94,13 +97,16 @@ keep it offline, because whoever holds it can issue certificates.`,
 				return fmt.Errorf("cannot create a new authority: %w", err)
 			}
 			return p.issue(a, ca, subjects)
-		}})
+		},
+	})
 }
 
 func newTrustAdd(a *app) *cobra.Command {
 	var p pki
 	var admins, clients []string
-	c := &cobra.Command{Use: "add [NAME=HOST[,HOST]...]", Short: "Issue certificates for further nodes, operators or clients",
+	c := &cobra.Command{
+		Use:     "add [NAME=HOST[,HOST]...]",
+		Short:   "Issue certificates for further nodes, operators or clients",
 		Example: "  quorate trust add --out pki n4=10.0.0.4\n  quorate trust add --out pki --client billing --admin alice",
 		RunE: func(_ *cobra.Command, args []string) error {
 			subjects, err := parseSubjects(args, admins, clients)
@@ -115,7 +121,8 @@ func newTrustAdd(a *app) *cobra.Command {
 				return err
 			}
 			return p.issue(a, ca, subjects)
-		}}
+		},
+	}
 	c.Flags().StringSliceVar(&admins, "admin", nil, "name of an operator, who may do everything")
 	c.Flags().StringSliceVar(&clients, "client", nil, "name of an application")
 	return p.flags(c)
@@ -123,7 +130,9 @@ func newTrustAdd(a *app) *cobra.Command {
 
 func newTrustRenew(a *app) *cobra.Command {
 	var p pki
-	return p.flags(&cobra.Command{Use: "renew [NAME...]", Short: "Issue new keys and certificates for the named directories, or for all",
+	return p.flags(&cobra.Command{
+		Use:   "renew [NAME...]",
+		Short: "Issue new keys and certificates for the named directories, or for all",
 		RunE: func(_ *cobra.Command, names []string) error {
 			ca, err := authority.Open(p.out)
 			if err != nil {
@@ -138,13 +147,19 @@ func newTrustRenew(a *app) *cobra.Command {
 					return usagef(`%s holds no certificate; "quorate trust add" issues one`, ca.Dir(name))
 				}
 			}
-			return p.issue(a, ca, slices.DeleteFunc(all, func(s authority.Subject) bool { return len(names) > 0 && !slices.Contains(names, s.Name) }))
-		}})
+			return p.issue(a, ca, slices.DeleteFunc(all, func(s authority.Subject) bool {
+				return len(names) > 0 && !slices.Contains(names, s.Name)
+			}))
+		},
+	})
 }
 
 func newTrustRotate(a *app) *cobra.Command {
 	var p pki
-	return p.flags(&cobra.Command{Use: "rotate ca|gossip add|use|drop", Short: "Replace the certificate authority or the gossip key, in three steps", Args: cobra.ExactArgs(2),
+	return p.flags(&cobra.Command{
+		Use:   "rotate ca|gossip add|use|drop",
+		Short: "Replace the certificate authority or the gossip key, in three steps",
+		Args:  cobra.ExactArgs(2),
 		Long: `Replace the certificate authority or the gossip key while the cluster runs:
 
   add    everybody accepts the new one as well as the old one
@@ -169,8 +184,10 @@ Each step updates the directories in --out. Copy them to where they are used, an
 				err = ca.RotateGossip(step)
 			}
 			if err == nil {
-				fmt.Fprintf(a.stderr, "updated the directories in %s: copy them to all %s, then check \"quorate trust status\"\n", p.out, whom)
+				fmt.Fprintf(a.stderr, "updated the directories in %s: copy them to all %s, then check \"quorate trust status\"\n",
+					p.out, whom)
 			}
 			return err
-		}})
+		},
+	})
 }

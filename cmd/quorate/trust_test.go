@@ -12,8 +12,10 @@ import (
 func TestTrustStatusNamesWhoIsBehind(t *testing.T) {
 	var d trustDoc
 	if err := json.Unmarshal([]byte(`{"nodes":[
-		{"name":"n1","version":"1","trust":{"expires":"2027-12-01T00:00:00Z","issuer":"new","authorities":["old","new"],"gossip_keys":["k2","k1"]}},
-		{"name":"n2","version":"1","trust":{"expires":"2027-01-20T00:00:00Z","issuer":"old","authorities":["new","old"],"gossip_keys":["k1","k2"],"problem":"half a file"}},
+		{"name":"n1","version":"1","trust":{"expires":"2027-12-01T00:00:00Z","issuer":"new","authorities":["old","new"],
+			"gossip_keys":["k2","k1"]}},
+		{"name":"n2","version":"1","trust":{"expires":"2027-01-20T00:00:00Z","issuer":"old","authorities":["new","old"],
+			"gossip_keys":["k1","k2"],"problem":"half a file"}},
 		{"name":"n3","version":"1"}, {"name":"n4"}]}`), &d); err != nil {
 		t.Fatal(err)
 	}
@@ -31,7 +33,8 @@ the gossip keys differ: k1,k2 on n2; k2,k1 on n1`
 
 func TestTrustCommandsRefuseBadArgumentsBeforeTheyWrite(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "pki")
-	for _, args := range []string{"create n1", "create n1=h:7400", "create n1=h N1=h", "create admin=h", "create ca=h", "create n1=h --days 0", "add", "rotate ca next"} {
+	for _, args := range []string{"create n1", "create n1=h:7400", "create n1=h N1=h", "create admin=h", "create ca=h",
+		"create n1=h --days 0", "add", "rotate ca next"} {
 		r := invoke(t, "", nil, append(strings.Fields("trust "+args), "--out", out)...)
 		if _, err := os.Stat(out); r.code != exitUsage || err == nil {
 			t.Errorf("%s: exit %d: %s", args, r.code, r.err)

@@ -41,7 +41,8 @@ func (u unit) parse(text string) (float64, error) {
 	if u.name == percentUnit.name && v > 0 && v < 1 && !strings.Contains(text, "%") { // "bench --hot" takes fractions
 		return 0, fmt.Errorf("%v is ambiguous: write %.6g%% or %[1]v%%", v, 100*v)
 	}
-	if v *= factor; !known || err != nil || !(v >= 0) || math.IsInf(v, 0) {
+	v *= factor
+	if !known || err != nil || !(v >= 0) || math.IsInf(v, 0) {
 		return 0, fmt.Errorf("want a %s such as %s", u.name, u.example)
 	}
 	return v, nil

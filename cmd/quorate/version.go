@@ -18,11 +18,13 @@ func newVersion(a *app) *cobra.Command {
 			Go       string `json:"go"`
 			Platform string `json:"platform"`
 		}{buildinfo.Version, buildinfo.Revision(), runtime.Version(), runtime.GOOS + "/" + runtime.GOARCH}
-		return a.show(view{doc: v,
+		return a.show(view{
+			doc: v,
 			table: func() string {
 				return fmt.Sprintf("quorate %s (%s, %s, %s)\n", v.Version, v.Revision, v.Go, v.Platform)
 			},
-			raw: func(w io.Writer) error { _, err := fmt.Fprintln(w, v.Version); return err }})
+			raw: func(w io.Writer) error { _, err := fmt.Fprintln(w, v.Version); return err },
+		})
 	}}
 	a.outputFlag(c, asTable)
 	return c

@@ -39,7 +39,10 @@ type watchLine struct {
 
 func newWatch(a *app) *cobra.Command {
 	w := watching{a: a}
-	c := &cobra.Command{Use: "watch", Short: "Print changes as they happen", Args: cobra.NoArgs,
+	c := &cobra.Command{
+		Use:   "watch",
+		Short: "Print changes as they happen",
+		Args:  cobra.NoArgs,
 		Long: `Print the changes of a bucket's keys until interrupted, one per line. The command continues at
 another node if one fails or is cut off, and waits if none can serve it. It says on standard error
 when changes are held up. "reset" means that changes were missed. JSON output has one object per
@@ -48,7 +51,8 @@ line, and includes the cursors from which --cursor continues.`,
 			ctx, cancel := interruptible(c.Context())
 			defer cancel()
 			return w.run(ctx)
-		}}
+		},
+	}
 	f := c.Flags()
 	f.StringVarP(&w.bucket, "bucket", "b", "default", "bucket")
 	f.StringVar(&w.options.Prefix, "prefix", "", "watch only keys with this prefix")

@@ -53,8 +53,9 @@ func readAWSSettings(getenv func(string) string) (awsSettings, error) {
 	}
 	s3 := config.Section("services " + setting("services")).Key("s3")
 	return awsSettings{
-		profile:  profile,
-		endpoint: cmp.Or(getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), nestedValue(s3, "endpoint_url"), setting("endpoint_url")),
+		profile: profile,
+		endpoint: cmp.Or(getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), nestedValue(s3, "endpoint_url"),
+			setting("endpoint_url")),
 		region:   cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), setting("region")),
 		caBundle: expand(cmp.Or(getenv("AWS_CA_BUNDLE"), setting("ca_bundle"), getenv("REQUESTS_CA_BUNDLE"))),
 	}, nil

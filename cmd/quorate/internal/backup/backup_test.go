@@ -123,7 +123,8 @@ func (r *rig) create(keys int64) *Manifest {
 	r.Helper()
 	j := r.job()
 	m, err := j.Create(r.ctx, buckets, false)
-	if r.must(err); j.Keys.Load() != keys {
+	r.must(err)
+	if j.Keys.Load() != keys {
 		r.Errorf("%d keys were copied, want %d", j.Keys.Load(), keys)
 	}
 	return m
@@ -141,7 +142,8 @@ func (r *rig) equal(m *Manifest, suffix string) bool {
 	r.Helper()
 	for _, t := range targets(m, suffix) {
 		stored, live, err := r.job().Verify(r.ctx, t)
-		if r.must(err); stored != live || stored.Values == 0 {
+		r.must(err)
+		if stored != live || stored.Values == 0 {
 			return false
 		}
 	}
@@ -206,7 +208,8 @@ func TestIncrementalBackups(t *testing.T) {
 		}
 	}
 	removed, err := r.job().Prune(r.ctx, 2, 0)
-	if r.must(err); len(removed) != fullAtLayers+1 || !r.equal(last, "") {
+	r.must(err)
+	if len(removed) != fullAtLayers+1 || !r.equal(last, "") {
 		t.Errorf("removed %v", removed)
 	}
 	if _, _, err := Find(r.ctx, r.store, first.ID); err == nil {
@@ -232,9 +235,13 @@ func TestLargeValuesAndExpiry(t *testing.T) {
 	src, err := r.job().source(r.ctx)
 	r.must(err)
 	for _, at := range [][2]string{{"e2", "expires"}, {"s2", "expires"}, {"s2", "counter"}} {
-		got, err := r.job().caller(r.ctx, at[0])(snapshot.Read, &snapshot.Message{Bucket: findBucket(src, at[0]).ID, Records: []snapshot.Record{{Key: []byte(at[1])}}})
+		got, err := r.job().caller(r.ctx, at[0])(snapshot.Read, &snapshot.Message{
+			Bucket:  findBucket(src, at[0]).ID,
+			Records: []snapshot.Record{{Key: []byte(at[1])}},
+		})
 		r.must(err)
-		if written := got.Records[0].Values[0].ExpiryMS - time.Hour.Milliseconds(); written < before.UnixMilli()-1000 || written > after.UnixMilli()+1000 {
+		if written := got.Records[0].Values[0].ExpiryMS - time.Hour.Milliseconds(); written < before.UnixMilli()-1000 ||
+			written > after.UnixMilli()+1000 {
 			t.Errorf("%v, written at %v, has become %+v", at, before, got.Records[0])
 		}
 	}
@@ -256,7 +263,8 @@ func TestInterruptedBackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	found, skipped, err := Find(r.ctx, r.store, "")
-	if r.must(err); found.ID != m.ID || len(skipped) != 1 || !r.equal(found, "") {
+	r.must(err)
+	if found.ID != m.ID || len(skipped) != 1 || !r.equal(found, "") {
 		t.Errorf("found %s, skipped %v", found.ID, skipped)
 	}
 }
@@ -275,7 +283,8 @@ func TestRestoreIntoUsedBuckets(t *testing.T) {
 	r.do("PUT", "/v1/kv/used/k", "v")
 	e, s := &m.Buckets[0], &m.Buckets[1]
 	for why, target := range map[string]Target{"backed up": {s, "s"}, "not empty": {e, "used"}, "another mode": {s, "default"}} {
-		if err := r.job().Restore(r.ctx, m, []Target{{e, "fresh"}, target}, false); !errors.Is(err, ErrConflict) || !strings.Contains(err.Error(), why) {
+		if err := r.job().Restore(r.ctx, m, []Target{{e, "fresh"}, target},
+			false); !errors.Is(err, ErrConflict) || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v", why, err)
 		}
 	}
@@ -306,7 +315,8 @@ func TestInterruptedRestore(t *testing.T) {
 	r.do("DELETE", "/v1/kv/e2/k1", "")
 	r.do("PATCH", "/v1/buckets/e2", strings.Replace(r.restoreOf("e2"), `"left":0`, `"left":1`, 1)) // the last progress was lost
 	j = r.job()
-	if r.must(j.Restore(r.ctx, m, targets(m, "2"), false)); j.Done.Load() != 5 {
+	r.must(j.Restore(r.ctx, m, targets(m, "2"), false))
+	if j.Done.Load() != 5 {
 		t.Errorf("%d parts were restored again", j.Done.Load())
 	}
 	r.want("2", "k1", "absent")
@@ -330,7 +340,8 @@ func TestNewIncarnation(t *testing.T) {
 	seen := map[uint64]bool{}
 	for range 10 {
 		next := newIncarnation(b, 0, time.Time{})
-		if seen[next] = true; next < first+incarnationGap {
+		seen[next] = true
+		if next < first+incarnationGap {
 			t.Errorf("%d follows %d", next, first)
 		}
 	}
@@ -355,13 +366,16 @@ func TestDamagedFiles(t *testing.T) {
 		{chunk + dataSuffix, cut, ErrDamaged, "bytes instead of"},
 		{chunk + dataSuffix, nil, ErrDamaged, "is missing"},
 		{chunk + keysSuffix, flip, ErrDamaged, "fails its checksum"},
-		{manifest, func(b []byte) []byte { return bytes.Replace(b, []byte(`"n":3`), []byte(`"n":2`), 1) }, ErrDamaged, "fails its checksum"},
+		{manifest, func(b []byte) []byte {
+			return bytes.Replace(b, []byte(`"n":3`), []byte(`"n":2`), 1)
+		}, ErrDamaged, "fails its checksum"},
 		{manifest, cut, ErrDamaged, "truncated"},
 		{manifest, func([]byte) []byte { return []byte(`{"format":2,"sha256":[]}`) }, ErrNewer, "format 2"},
 		{manifest, nil, ErrIncomplete, manifestName},
 	} {
 		intact, err := r.store.Get(r.ctx, c.file)
-		if r.must(err); c.change == nil {
+		r.must(err)
+		if c.change == nil {
 			r.must(r.store.Remove(r.ctx, c.file))
 		} else {
 			r.must(r.store.Put(r.ctx, c.file, c.change(bytes.Clone(intact))))
@@ -390,7 +404,11 @@ func TestRootLeavesOutWhatExpires(t *testing.T) {
 }
 
 func FuzzDecodeManifest(f *testing.F) {
-	m := &Manifest{ID: "20261225-230000.000", Finished: time.Unix(1, 0), Buckets: []Bucket{{snapshot.Bucket{Name: "b"}, []*Part{{Layers: [][]Chunk{{{Name: "20261225-230000.000/b"}}}}}}}}
+	m := &Manifest{
+		ID:       "20261225-230000.000",
+		Finished: time.Unix(1, 0),
+		Buckets:  []Bucket{{snapshot.Bucket{Name: "b"}, []*Part{{Layers: [][]Chunk{{{Name: "20261225-230000.000/b"}}}}}}},
+	}
 	_, text, _ := bytes.Cut(bytes.TrimSuffix(m.encode(), []byte("}\n")), []byte(`"backup":`))
 	f.Add(text)
 	f.Fuzz(func(t *testing.T, text []byte) {

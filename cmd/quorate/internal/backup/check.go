@@ -133,8 +133,10 @@ const clockMargin = 10 * time.Second
 // expired while it ran. The error is Gaps if other buckets can still be compared.
 func (j *Job) Verify(ctx context.Context, t Target) (inBackup, inCluster Contents, err error) {
 	inBackup, inCluster, err = j.bothContents(ctx, t)
-	_, named := errors.AsType[Gaps](err)
-	if err != nil && !named && (bucketIsGone(err) || j.canGoOn(ctx, err)) {
+	if _, named := errors.AsType[Gaps](err); named || err == nil {
+		return inBackup, inCluster, err
+	}
+	if bucketIsGone(err) || j.canGoOn(ctx, err) {
 		err = Gaps{{t.Name, wholeBucket, err}}
 	}
 	return inBackup, inCluster, err
@@ -162,11 +164,20 @@ func (j *Job) bothContents(ctx context.Context, t Target) (inBackup, inCluster C
 // eachRecord calls f, concurrently, with the records of a bucket in the cluster. Writes that a strong bucket
 // applies meanwhile may be left out. walked reports whether there was any key, even a deleted or expired one
 // in an eventual bucket.
-func (j *Job) eachRecord(ctx context.Context, src *snapshot.Source, b *snapshot.Bucket, f func(snapshot.Record) error) (walked bool, err error) {
+func (j *Job) eachRecord(
+	ctx context.Context,
+	src *snapshot.Source,
+	b *snapshot.Bucket,
+	f func(snapshot.Record) error,
+) (walked bool, err error) {
 	var found atomic.Bool
 	err = eachPart(ctx, b.Name, 0, src.Partitions, func(ctx context.Context, p int) error {
 		call := j.caller(ctx, b.Name)
-		c := snapshot.Copy{Bucket: *b, Partition: uint32(p), Row: f, Log: func(snapshot.Record) error { return nil },
+		c := snapshot.Copy{
+			Bucket:    *b,
+			Partition: uint32(p),
+			Row:       f,
+			Log:       func(snapshot.Record) error { return nil },
 			Call: func(kind snapshot.Call, m *snapshot.Message) (*snapshot.Message, error) {
 				m.Since = step.Cut{} // without the log, a failover cannot void the copy
 				reply, err := call(kind, m)
@@ -174,7 +185,8 @@ func (j *Job) eachRecord(ctx context.Context, src *snapshot.Source, b *snapshot.
 					found.Store(true)
 				}
 				return reply, err
-			}}
+			},
+		}
 		_, err := c.Run()
 		return err
 	})

@@ -371,7 +371,9 @@ func (j *Job) findBase(ctx context.Context, m *Manifest, ids []string) (base *Ma
 // takeParts fills the parts that m lacks from an earlier backup, and returns their number.
 func (m *Manifest) takeParts(old *Manifest) (taken int) {
 	for _, b := range old.Buckets {
-		i := slices.IndexFunc(m.Buckets, func(own Bucket) bool { return own.ID == b.ID && own.Name == b.Name && len(own.Parts) == len(b.Parts) })
+		i := slices.IndexFunc(m.Buckets, func(own Bucket) bool {
+			return own.ID == b.ID && own.Name == b.Name && len(own.Parts) == len(b.Parts)
+		})
 		if i < 0 || old.Cluster != m.Cluster {
 			continue
 		}
@@ -387,12 +389,17 @@ func (m *Manifest) takeParts(old *Manifest) (taken int) {
 // copyPart copies what differs between one partition and base. name returns the name of the next chunk.
 func (j *Job) copyPart(ctx context.Context, name func() string, b snapshot.Bucket, p int, base *Part) (*Part, error) {
 	for attempt := 0; ; attempt++ {
-		rows, log := &layerWriter{store: j.Store, name: name}, &logWriter{store: j.Store, name: name, newest: map[string]snapshot.Record{}}
+		rows := &layerWriter{store: j.Store, name: name}
+		log := &logWriter{store: j.Store, name: name, newest: map[string]snapshot.Record{}}
 		known := readPart(j.Store, base, keysSuffix)
-		c := snapshot.Copy{Bucket: b, Partition: uint32(p), Call: j.caller(ctx, b.Name),
-			Base: func() (*snapshot.Record, error) { return known.next(ctx) },
-			Row:  func(r snapshot.Record) error { j.Keys.Add(1); return rows.add(ctx, r) },
-			Log:  func(r snapshot.Record) error { return log.add(ctx, r) }}
+		c := snapshot.Copy{
+			Bucket:    b,
+			Partition: uint32(p),
+			Call:      j.caller(ctx, b.Name),
+			Base:      func() (*snapshot.Record, error) { return known.next(ctx) },
+			Row:       func(r snapshot.Record) error { j.Keys.Add(1); return rows.add(ctx, r) },
+			Log:       func(r snapshot.Record) error { return log.add(ctx, r) },
+		}
 		cut, err := c.Run()
 		if errors.Is(err, snapshot.ErrRestart) && attempt < restarts {
 			continue
@@ -418,7 +425,8 @@ type logWriter struct {
 
 func (w *logWriter) add(ctx context.Context, r snapshot.Record) error {
 	w.newest[string(r.Key)] = r
-	if w.bytes += r.Size(); w.bytes < logBytes {
+	w.bytes += r.Size()
+	if w.bytes < logBytes {
 		return nil
 	}
 	if len(w.layers) >= maxLogLayers {

@@ -55,7 +55,9 @@ func (w *layerWriter) flush(ctx context.Context) error {
 	}
 	data, keys := compressor().EncodeAll(w.data, nil), compressor().EncodeAll(w.keys, nil)
 	c := Chunk{w.name(), fileOf(data), fileOf(keys)}
-	w.data, w.keys, w.chunks = w.data[:0], w.keys[:0], append(w.chunks, c)
+	w.data = w.data[:0]
+	w.keys = w.keys[:0]
+	w.chunks = append(w.chunks, c)
 	if err := w.store.Put(ctx, c.Name+dataSuffix, data); err != nil {
 		return err
 	}
@@ -79,7 +81,8 @@ func readChunk(ctx context.Context, s Store, c Chunk, suffix string) ([]byte, er
 	case fileOf(data) != want:
 		err = errors.New("fails its checksum")
 	default:
-		if data, err = decompressor().DecodeAll(data, nil); err == nil {
+		data, err = decompressor().DecodeAll(data, nil)
+		if err == nil {
 			return data, nil
 		}
 		err = fmt.Errorf("cannot be decompressed: %w", err)
@@ -156,7 +159,8 @@ func (r *partReader) advance(ctx context.Context, l *layerReader) (err error) {
 	last := l.head
 	l.head, l.rest, err = snapshot.DecodeRecord(l.rest)
 	hasValues := l.head.Fingerprint != 0 && l.values
-	if l.taken = false; err != nil || snapshot.ByKey(last, l.head) >= 0 || hasValues != (len(l.head.Values) > 0) {
+	l.taken = false
+	if err != nil || snapshot.ByKey(last, l.head) >= 0 || hasValues != (len(l.head.Values) > 0) {
 		return fmt.Errorf("%w: %v/%s%s has an invalid record", ErrDamaged, r.store, l.name, r.suffix)
 	}
 	return nil

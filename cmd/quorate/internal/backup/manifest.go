@@ -129,7 +129,8 @@ func (b *Bucket) Chunks() (all []Chunk) {
 func (b *Bucket) Sizes(id string) (all, added int64) {
 	for _, c := range b.Chunks() {
 		n := int64(c.Data.Bytes + c.Keys.Bytes)
-		if all += n; path.Dir(c.Name) == id {
+		all += n
+		if path.Dir(c.Name) == id {
 			added += n
 		}
 	}
@@ -200,7 +201,8 @@ func listTop(ctx context.Context, s Store) (Listing, error) {
 // ids returns the entries that may be backups, oldest first.
 func (l Listing) ids() (ids []string) {
 	for name, e := range l {
-		if isID(name) && (e.Kind == Directory || e.Kind == Link || e.Kind == BrokenLink) {
+		mayBeDirectory := e.Kind == Directory || e.Kind == Link || e.Kind == BrokenLink
+		if isID(name) && mayBeDirectory {
 			ids = append(ids, name)
 		}
 	}
@@ -310,7 +312,8 @@ func Find(ctx context.Context, s Store, id string) (m *Manifest, skipped []strin
 	}
 	switch {
 	case len(skipped) > 0:
-		return nil, nil, fmt.Errorf("%v/%s: %w: it was interrupted, is still running, or has lost its %s", s, skipped[0], ErrIncomplete, manifestName)
+		return nil, nil, fmt.Errorf("%v/%s: %w: it was interrupted, is still running, or has lost its %s",
+			s, skipped[0], ErrIncomplete, manifestName)
 	case id != "":
 		return nil, nil, fmt.Errorf("backup %s was %w in %v", id, ErrNotFound, s)
 	}

@@ -149,7 +149,9 @@ func TestPruneBelievesNoSingleAbsence(t *testing.T) {
 					l := &liar{Store: s, from: from, to: from + length, gets: lie.gets, shown: lie.shown}
 					_, err := (&Job{Store: l, Note: func(string, ...any) {}}).Prune(t.Context(), keep, 0)
 					reads = max(reads, min(l.reads, 60))
-					wantIntact(t, fmt.Sprintf("%s in %d reads after %d, --keep %d, error %v", name, length, from, keep, err), s, max(1, days-keep+1), days)
+					wantIntact(t,
+						fmt.Sprintf("%s in %d reads after %d, --keep %d, error %v", name, length, from, keep, err), s,
+						max(1, days-keep+1), days)
 				}
 			}
 		}
@@ -208,7 +210,8 @@ func TestPruneRemovesOnlyWhatABackupWrote(t *testing.T) {
 		write(s, name, data)
 	}
 	old := idOfDay(1)
-	foreign := []string{old + "/notes.txt", old + "/photos.data.zst", old + "/b.0000.0002.data.zst/inside", "20200102-000000.000", "20200103-000000,000/progress.json"}
+	foreign := []string{old + "/notes.txt", old + "/photos.data.zst", old + "/b.0000.0002.data.zst/inside",
+		"20200102-000000.000", "20200103-000000,000/progress.json"}
 	for _, name := range foreign {
 		write(s, name, nil)
 	}
@@ -224,7 +227,8 @@ func TestPruneRemovesOnlyWhatABackupWrote(t *testing.T) {
 		_, err := os.Stat(s.path(name))
 		must(err)
 	}
-	said.want(t, "removed backup "+old, "removed 3 files of "+old, "left 4 entries of "+old, "removed 2 files of "+idOfDay(2), "it is a link")
+	said.want(t, "removed backup "+old, "removed 3 files of "+old, "left 4 entries of "+old,
+		"removed 2 files of "+idOfDay(2), "it is a link")
 	wantIntact(t, "after the prune", s, 3, 3)
 	if err := s.Remove(t.Context(), "20200101-000000.000/"+progressName); err == nil {
 		t.Error("Remove has followed a link")

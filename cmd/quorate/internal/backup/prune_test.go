@@ -28,7 +28,11 @@ func writeDays(t *testing.T, days []string) Store {
 		for _, w := range words[1:] {
 			b := snapshot.Bucket{Name: w[:1], ID: hashring.BucketID(w[1])}
 			if len(w) > 2 {
-				b.Restore = hashring.Restore{Source: restoreSource(idOfDay(int(w[3]-'0')), w[5:6]), Incarnation: 1, Left: uint32(len(w) - 6)}
+				b.Restore = hashring.Restore{
+					Source:      restoreSource(idOfDay(int(w[3]-'0')), w[5:6]),
+					Incarnation: 1,
+					Left:        uint32(len(w) - 6),
+				}
 			}
 			m.Buckets = append(m.Buckets, Bucket{b, []*Part{{}}})
 		}
@@ -36,7 +40,8 @@ func writeDays(t *testing.T, days []string) Store {
 		if len(words[0]) == 1 {
 			name, m.Finished = manifestName, time.Unix(1, 0)
 		}
-		if err := errors.Join(s.Put(t.Context(), path.Join(m.ID, baseName), m.encode()), s.Put(t.Context(), path.Join(m.ID, name), m.encode())); err != nil {
+		if err := errors.Join(s.Put(t.Context(), path.Join(m.ID, baseName), m.encode()),
+			s.Put(t.Context(), path.Join(m.ID, name), m.encode())); err != nil {
 			t.Fatal(err)
 		}
 	}

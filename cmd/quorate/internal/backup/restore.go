@@ -40,7 +40,8 @@ func (j *Job) Restore(ctx context.Context, m *Manifest, targets []Target, merge 
 	}
 	states := make([]hashring.Restore, len(targets))
 	for i, t := range targets {
-		if states[i], err = j.plan(ctx, src, m, t, merge); err != nil {
+		states[i], err = j.plan(ctx, src, m, t, merge)
+		if err != nil {
 			return err
 		}
 		j.Parts.Add(int64(states[i].Left))
@@ -157,13 +158,15 @@ func (j *Job) plan(ctx context.Context, src *snapshot.Source, m *Manifest, t Tar
 	}
 	state.Incarnation = newIncarnation(t.From, b.Restore.Incarnation, time.Now())
 	refuse := func(why string) (hashring.Restore, error) {
-		return state, fmt.Errorf("bucket %s %s; %w. Restore it under another name with --bucket %s=NAME, or delete it first", t.Name, why, ErrConflict, t.From.Name)
+		return state, fmt.Errorf("bucket %s %s; %w. Restore it under another name with --bucket %s=NAME, or delete it first",
+			t.Name, why, ErrConflict, t.From.Name)
 	}
 	const orMerge = " (--undelete adds the keys that it lacks, including those deleted since the backup)"
 	old := b.Restore
 	begun := old.Source == state.Source && old.Left <= state.Left
+	lacksTags := t.From.Tags && !b.Tags
 	switch {
-	case b.Mode != t.From.Mode || b.Conflict != t.From.Conflict || t.From.Tags && !b.Tags:
+	case b.Mode != t.From.Mode || b.Conflict != t.From.Conflict || lacksTags:
 		return refuse("has another mode, conflict or tags setting than the backup")
 	case merge && (!begun || old.Left == 0):
 		return state, nil
@@ -212,7 +215,8 @@ func (j *Job) begin(ctx context.Context, src *snapshot.Source, t Target, state h
 	change := protocol.BucketSettings{Restore: restoreDocument(state)}
 	switch {
 	case old == nil:
-		if b.N = min(b.N, src.Replicas); b.Mode == hashring.Strong {
+		b.N = min(b.N, src.Replicas)
+		if b.Mode == hashring.Strong {
 			b.N = src.Replicas
 		}
 		b.Name = t.Name
@@ -258,7 +262,8 @@ func (j *Job) fit(b *snapshot.Bucket, from *Bucket, src *snapshot.Source) {
 		}
 	}
 	if b.N != from.N || b.R != from.R || b.W != from.W {
-		j.Note("bucket %s gets n=%d r=%d w=%d in this cluster instead of n=%d r=%d w=%d (0 is a majority)", b.Name, b.N, b.R, b.W, from.N, from.R, from.W)
+		j.Note("bucket %s gets n=%d r=%d w=%d in this cluster instead of n=%d r=%d w=%d (0 is a majority)",
+			b.Name, b.N, b.R, b.W, from.N, from.R, from.W)
 	}
 }
 

@@ -87,11 +87,13 @@ func TestMergeOfStripedCounters(t *testing.T) {
 func TestRestoreKeepsTags(t *testing.T) {
 	r := newRig(t)
 	r.do("POST", "/v1/buckets", `{"name":"t","mode":"strong","tags":true}`)
-	r.do("POST", "/v1/kv/t:batch", `{"atomic":true,"operations":[{"op":"put","key":"{x}a","value":"YQ=="},{"op":"put","key":"{x}b","value":"Yg=="}]}`)
+	r.do("POST", "/v1/kv/t:batch",
+		`{"atomic":true,"operations":[{"op":"put","key":"{x}a","value":"YQ=="},{"op":"put","key":"{x}b","value":"Yg=="}]}`)
 	m, err := r.job().Create(r.ctx, []string{"t"}, false)
 	r.must(err)
 	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
-	if got := r.do("POST", "/v1/kv/t2:get", `{"atomic":true,"keys":["{x}a","{x}b"]}`); !strings.Contains(got, "YQ==") || !strings.Contains(got, "Yg==") {
+	if got := r.do("POST", "/v1/kv/t2:get",
+		`{"atomic":true,"keys":["{x}a","{x}b"]}`); !strings.Contains(got, "YQ==") || !strings.Contains(got, "Yg==") {
 		t.Errorf("the restored bucket has %s", got)
 	}
 	r.do("POST", "/v1/buckets", `{"name":"t3","mode":"strong"}`)

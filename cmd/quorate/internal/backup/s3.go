@@ -44,7 +44,8 @@ func openS3(location string, getenv func(string) string) (Store, error) {
 		return nil, err
 	}
 	endpoint, err := url.Parse(cmp.Or(settings.endpoint, "https://s3.amazonaws.com"))
-	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || strings.Trim(endpoint.Path, "/") != "" {
+	isWeb := err == nil && (endpoint.Scheme == "http" || endpoint.Scheme == "https")
+	if !isWeb || strings.Trim(endpoint.Path, "/") != "" {
 		return nil, errors.New("AWS_ENDPOINT_URL, or the profile's endpoint_url, must be of the form https://HOST[:PORT]")
 	}
 	secure := endpoint.Scheme == "https"
@@ -63,7 +64,12 @@ func openS3(location string, getenv func(string) string) (Store, error) {
 	if id := getenv("AWS_ACCESS_KEY_ID"); id != "" {
 		keys = credentials.NewStaticV4(id, getenv("AWS_SECRET_ACCESS_KEY"), getenv("AWS_SESSION_TOKEN"))
 	}
-	client, err := minio.New(endpoint.Host, &minio.Options{Creds: keys, Secure: secure, Region: settings.region, Transport: onlyS3{transport}})
+	client, err := minio.New(endpoint.Host, &minio.Options{
+		Creds:     keys,
+		Secure:    secure,
+		Region:    settings.region,
+		Transport: onlyS3{transport},
+	})
 	return &s3Store{client, bucket, strings.Trim(prefix, "/")}, err
 }
 

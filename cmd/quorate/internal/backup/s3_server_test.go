@@ -114,7 +114,12 @@ func TestAProxysPageIsNoAnswerOfS3(t *testing.T) {
 		s := (&s3Server{before: func(w http.ResponseWriter, r *http.Request) bool { page(w, r); return true }}).open(t)
 		_, getErr := s.Get(t.Context(), "d/f")
 		_, listErr := s.List(t.Context(), "d")
-		errs := map[string]error{"Get": getErr, "List": listErr, "Put": s.Put(t.Context(), "d/f", []byte("x")), "Remove": s.Remove(t.Context(), "d/f")}
+		errs := map[string]error{
+			"Get":    getErr,
+			"List":   listErr,
+			"Put":    s.Put(t.Context(), "d/f", []byte("x")),
+			"Remove": s.Remove(t.Context(), "d/f"),
+		}
 		for call, err := range errs {
 			if !errors.Is(err, errNotS3) || errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("%s: %s returned %v", name, call, err)
@@ -154,13 +159,16 @@ func TestAListingThatEndsBetweenPagesIsAnError(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	server := &s3Server{objects: writeChain(t, 9)}
-	client, err := minio.New("s3.invalid", &minio.Options{Region: "r", Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
-		recorder := httptest.NewRecorder()
-		server.ServeHTTP(recorder, r)
-		res := recorder.Result()
-		res.Body = cancelOnClose{res.Body, cancel}
-		return res, nil
-	})})
+	client, err := minio.New("s3.invalid", &minio.Options{
+		Region: "r",
+		Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+			recorder := httptest.NewRecorder()
+			server.ServeHTTP(recorder, r)
+			res := recorder.Result()
+			res.Body = cancelOnClose{res.Body, cancel}
+			return res, nil
+		}),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,20 +228,31 @@ func TestPrivateCA(t *testing.T) {
 		env, config string // HOME and URL are replaced in both
 		fails       string
 	}{
-		"no setting":             {env: "AWS_ENDPOINT_URL=URL", fails: "AWS_CA_BUNDLE"},
-		"AWS_CA_BUNDLE":          {env: "AWS_ENDPOINT_URL=URL AWS_CA_BUNDLE=HOME/ca.pem"},
-		"REQUESTS_CA_BUNDLE":     {env: "AWS_ENDPOINT_URL=URL REQUESTS_CA_BUNDLE=HOME/ca.pem"},
-		"the default profile":    {config: "[default]\nca_bundle = ~/ca.pem\nendpoint_url = URL"},
-		"a named profile":        {env: "AWS_PROFILE=p", config: "[default]\nca_bundle = none\n[profile p]\nca_bundle = HOME/ca.pem\nendpoint_url = URL"},
-		"the environment wins":   {env: "AWS_CA_BUNDLE=HOME/ca.pem AWS_ENDPOINT_URL_S3=URL", config: "[default]\nca_bundle = none\nendpoint_url = none"},
+		"no setting":          {env: "AWS_ENDPOINT_URL=URL", fails: "AWS_CA_BUNDLE"},
+		"AWS_CA_BUNDLE":       {env: "AWS_ENDPOINT_URL=URL AWS_CA_BUNDLE=HOME/ca.pem"},
+		"REQUESTS_CA_BUNDLE":  {env: "AWS_ENDPOINT_URL=URL REQUESTS_CA_BUNDLE=HOME/ca.pem"},
+		"the default profile": {config: "[default]\nca_bundle = ~/ca.pem\nendpoint_url = URL"},
+		"a named profile": {
+			env:    "AWS_PROFILE=p",
+			config: "[default]\nca_bundle = none\n[profile p]\nca_bundle = HOME/ca.pem\nendpoint_url = URL",
+		},
+		"the environment wins": {
+			env:    "AWS_CA_BUNDLE=HOME/ca.pem AWS_ENDPOINT_URL_S3=URL",
+			config: "[default]\nca_bundle = none\nendpoint_url = none",
+		},
 		"a section for services": {config: "[default]\nca_bundle = ~/ca.pem\nservices = s\n[services s]\ns3 =\n  endpoint_url = URL"},
-		"another config file":    {env: "AWS_CONFIG_FILE=HOME/none AWS_ENDPOINT_URL=URL", config: "[default]\nca_bundle = ~/ca.pem", fails: "AWS_CA_BUNDLE"},
-		"a missing bundle":       {env: "AWS_ENDPOINT_URL=URL AWS_CA_BUNDLE=HOME/none", fails: "the CA bundle"},
-		"a bundle without PEM":   {env: "AWS_ENDPOINT_URL=URL AWS_CA_BUNDLE=HOME/.aws/config", fails: "no certificate"},
-		"an unknown profile":     {env: "AWS_PROFILE=p AWS_ACCESS_KEY_ID=", fails: `profile "p"`},
+		"another config file": {
+			env:    "AWS_CONFIG_FILE=HOME/none AWS_ENDPOINT_URL=URL",
+			config: "[default]\nca_bundle = ~/ca.pem",
+			fails:  "AWS_CA_BUNDLE",
+		},
+		"a missing bundle":     {env: "AWS_ENDPOINT_URL=URL AWS_CA_BUNDLE=HOME/none", fails: "the CA bundle"},
+		"a bundle without PEM": {env: "AWS_ENDPOINT_URL=URL AWS_CA_BUNDLE=HOME/.aws/config", fails: "no certificate"},
+		"an unknown profile":   {env: "AWS_PROFILE=p AWS_ACCESS_KEY_ID=", fails: `profile "p"`},
 	} {
 		home := Dir(t.TempDir())
-		fill := strings.NewReplacer("=HOME", "="+string(home), "= HOME", "= "+string(home), "=URL", "="+server.URL, "= URL", "= "+server.URL).Replace
+		fill := strings.NewReplacer("=HOME", "="+string(home), "= HOME", "= "+string(home), "=URL", "="+server.URL,
+			"= URL", "= "+server.URL).Replace
 		certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
 		err := errors.Join(
 			os.Mkdir(filepath.Join(string(home), ".aws"), 0o700),

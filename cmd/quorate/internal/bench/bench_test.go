@@ -210,7 +210,10 @@ func TestOpenLoopCountsFromTheDueTime(t *testing.T) {
 	}))
 	defer srv.Close()
 	o := quick([]string{srv.URL})
-	o.Preload, o.ReadPercent, o.Concurrency, o.Rate = false, 0, 1, 100
+	o.Preload = false
+	o.ReadPercent = 0
+	o.Concurrency = 1
+	o.Rate = 100
 	o.Duration, o.Warmup = 600*time.Millisecond, 0
 	r := run(t, o)
 	// Some 30 requests were due during the stall, so half of all waited for it.
@@ -229,7 +232,10 @@ func TestOpenLoopReportsWhatItCouldNotSend(t *testing.T) {
 	}))
 	defer srv.Close()
 	o := quick([]string{srv.URL})
-	o.Preload, o.ReadPercent, o.Concurrency, o.Rate = false, 0, 1, 1000
+	o.Preload = false
+	o.ReadPercent = 0
+	o.Concurrency = 1
+	o.Rate = 1000
 	if r := run(t, o); r.Unserved < 200 {
 		t.Fatalf("unserved %d of 250", r.Unserved)
 	}
@@ -263,7 +269,8 @@ func TestProgressIsPrinted(t *testing.T) {
 	}
 	defer b.Close()
 	r, err := b.Do(t.Context())
-	if all := out.String() + b.recent.take(time.Second); err != nil || !strings.Contains(out.String(), "ops/s") || r.Ops > 0 && !strings.Contains(all, " p99 ") {
+	if all := out.String() +
+		b.recent.take(time.Second); err != nil || !strings.Contains(out.String(), "ops/s") || r.Ops > 0 && !strings.Contains(all, " p99 ") {
 		t.Fatalf("got %q, %v", all, err)
 	}
 }

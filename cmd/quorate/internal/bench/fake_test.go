@@ -175,7 +175,9 @@ func (f *fake) get(w http.ResponseWriter, r *http.Request, p plant) {
 // quick is a run of a fraction of a second.
 func quick(addrs []string) Options {
 	o := Default()
-	o.Addrs, o.Keys, o.Concurrency = addrs, 20, 4
+	o.Addrs = addrs
+	o.Keys = 20
+	o.Concurrency = 4
 	o.Duration, o.Warmup = 250*time.Millisecond, 20*time.Millisecond
 	o.OpTimeout, o.SettleTimeout = 2*time.Second, 600*time.Millisecond
 	o.Seed = 7

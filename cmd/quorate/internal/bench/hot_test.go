@@ -19,7 +19,9 @@ func TestTheHotKeyGetsItsShare(t *testing.T) {
 			return honest
 		}
 		o := quick(addrs)
-		o.Hot, o.Verify, o.Preload = 0.9, verify, false
+		o.Hot = 0.9
+		o.Verify = verify
+		o.Preload = false
 		r := run(t, o)
 		if r.Failed() != nil || r.Writes == 0 || hot < int(r.Ops)*6/10 {
 			t.Errorf("verify %v: %v, %d requests for the hot key, %+v", verify, r.Failed(), hot, r)

@@ -56,9 +56,19 @@ type Options struct {
 // Default returns options that suit a laptop.
 func Default() Options {
 	return Options{
-		Bucket: "default", Prefix: "bench-", Concurrency: 16, Keys: 10_000, Dist: Uniform, ReadPercent: 50, ValueSize: 100,
-		Duration: 10 * time.Second, Warmup: time.Second, Preload: true,
-		AttemptTimeout: 2 * time.Second, OpTimeout: 20 * time.Second, SettleTimeout: time.Minute,
+		Bucket:         "default",
+		Prefix:         "bench-",
+		Concurrency:    16,
+		Keys:           10_000,
+		Dist:           Uniform,
+		ReadPercent:    50,
+		ValueSize:      100,
+		Duration:       10 * time.Second,
+		Warmup:         time.Second,
+		Preload:        true,
+		AttemptTimeout: 2 * time.Second,
+		OpTimeout:      20 * time.Second,
+		SettleTimeout:  time.Minute,
 	}
 }
 

@@ -33,7 +33,8 @@ func (r *recent) take(period time.Duration) string {
 		return "0 ops/s"
 	}
 	s := h.Summary()
-	return fmt.Sprintf("%.0f ops/s  p50 %v  p99 %v  max %v", float64(s.Count)/period.Seconds(), twoDigits(s.P50), twoDigits(s.P99), twoDigits(s.Max))
+	return fmt.Sprintf("%.0f ops/s  p50 %v  p99 %v  max %v",
+		float64(s.Count)/period.Seconds(), twoDigits(s.P50), twoDigits(s.P99), twoDigits(s.Max))
 }
 
 // twoDigits rounds microseconds to two significant digits.

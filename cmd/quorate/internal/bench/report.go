@@ -81,8 +81,7 @@ func (r *Report) Failed() error {
 	if r.Interrupted {
 		return fmt.Errorf("interrupted")
 	}
-	v := r.Verify
-	if v != nil && (v.Lost > 0 || v.Wrong > 0 || v.Unread > 0 || (v.Strict && v.Stale > 0)) {
+	if v := r.Verify; v != nil && v.foundFaults() {
 		stale := uint64(0)
 		if v.Strict {
 			stale = v.Stale
@@ -98,10 +97,26 @@ func (r *Report) Failed() error {
 // report merges the workers' results.
 func (b *Run) report(took time.Duration) *Report {
 	o := b.o
-	r := &Report{Addrs: o.Addrs, Bucket: o.Bucket, Loop: "closed", Concurrency: o.Concurrency, Rate: o.Rate, Keys: o.Keys,
-		Dist: o.Dist, Hot: o.Hot, ReadPercent: o.ReadPercent, ValueSize: o.ValueSize, R: o.R, W: o.W, MeasuredS: took.Seconds(),
-		Errors: b.errors.n.Load(), ErrorsBy: b.errors.snapshot(), Retries: b.nodes.retries.n.Load(), RetriesBy: b.nodes.retries.snapshot(),
-		Unserved: b.schedule.Unserved()}
+	r := &Report{
+		Addrs:       o.Addrs,
+		Bucket:      o.Bucket,
+		Loop:        "closed",
+		Concurrency: o.Concurrency,
+		Rate:        o.Rate,
+		Keys:        o.Keys,
+		Dist:        o.Dist,
+		Hot:         o.Hot,
+		ReadPercent: o.ReadPercent,
+		ValueSize:   o.ValueSize,
+		R:           o.R,
+		W:           o.W,
+		MeasuredS:   took.Seconds(),
+		Errors:      b.errors.n.Load(),
+		ErrorsBy:    b.errors.snapshot(),
+		Retries:     b.nodes.retries.n.Load(),
+		RetriesBy:   b.nodes.retries.snapshot(),
+		Unserved:    b.schedule.Unserved(),
+	}
 	if o.Rate > 0 {
 		r.Loop = "open"
 	}
@@ -131,4 +146,9 @@ func sortFaults(fs []Fault) []Fault {
 		return 1
 	})
 	return fs[:min(len(fs), listMax)]
+}
+
+func (v *Verify) foundFaults() bool {
+	forbiddenStale := v.Strict && v.Stale > 0
+	return v.Lost > 0 || v.Wrong > 0 || v.Unread > 0 || forbiddenStale
 }

@@ -225,13 +225,7 @@ func (b *Run) preload(ctx context.Context) error {
 	for _, w := range b.workers {
 		g.Go(func() error {
 			for i := next.Add(1) - 1; i < int64(b.o.Keys); i = next.Add(1) - 1 {
-				var f *failure
-				for try := 0; try == 0 || f != nil && try < preloadTries && gctx.Err() == nil; try++ {
-					opCtx, cancel := context.WithTimeout(gctx, b.o.OpTimeout)
-					f = w.plainWrite(opCtx, keyName(b.o.Prefix, int(i)))
-					cancel()
-				}
-				if f != nil {
+				if f := w.preloadKey(gctx, keyName(b.o.Prefix, int(i))); f != nil {
 					return fmt.Errorf("preloading keys: %w", f)
 				}
 			}
@@ -239,4 +233,16 @@ func (b *Run) preload(ctx context.Context) error {
 		})
 	}
 	return g.Wait()
+}
+
+func (w *worker) preloadKey(ctx context.Context, key string) (f *failure) {
+	for range preloadTries {
+		opCtx, cancel := context.WithTimeout(ctx, w.b.o.OpTimeout)
+		f = w.plainWrite(opCtx, key)
+		cancel()
+		if f == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return f
 }

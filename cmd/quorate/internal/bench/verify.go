@@ -123,7 +123,9 @@ func (v *Verify) add(p *Verify) {
 }
 
 func (w *worker) verifyAll(ctx context.Context, v *Verify) {
-	v.Acked, v.Unknown, v.Stale = w.acked, w.unknown, w.stale
+	v.Acked = w.acked
+	v.Unknown = w.unknown
+	v.Stale = w.stale
 	for _, f := range w.faults {
 		if f.Kind == "wrong" {
 			v.Wrong++
@@ -181,7 +183,9 @@ func (w *worker) reread(ctx context.Context, f *finding) (siblings int, ok bool)
 	if err == nil && f.keyState.settled(f.keyState.acked, read) {
 		return len(read), true
 	}
-	f.fault.Kind, f.fault.Got, f.fault.Detail = "lost", read, ""
+	f.fault.Kind = "lost"
+	f.fault.Got = read
+	f.fault.Detail = ""
 	if err != nil {
 		f.fault.Kind, f.fault.Detail = "wrong", err.Error()
 	}

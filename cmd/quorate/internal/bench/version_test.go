@@ -123,7 +123,8 @@ func TestVerifyOfAStrongBucket(t *testing.T) {
 	if err := r.Failed(); err != nil {
 		t.Fatalf("%v %+v", err, r.Verify)
 	}
-	if v := r.Verify; v.Acked == 0 || f.repeats == 0 || !v.Strict || f.queries["consistency=quorum"] == 0 || f.queries["consistency=all&sloppy=false"] != 0 {
+	if v := r.Verify; v.Acked == 0 || f.repeats == 0 || !v.Strict || f.queries["consistency=quorum"] == 0 ||
+		f.queries["consistency=all&sloppy=false"] != 0 {
 		t.Fatalf("report %+v, verify %+v, queries %v", r, v, f.queries)
 	}
 }
@@ -137,7 +138,9 @@ func TestVerifyOfAStrongBucketFindsUnknownWrites(t *testing.T) {
 		return honest
 	}
 	o := quick(addrs)
-	o.Verify, o.OpTimeout, o.Duration = true, 400*time.Millisecond, time.Second
+	o.Verify = true
+	o.OpTimeout = 400 * time.Millisecond
+	o.Duration = time.Second
 	r := run(t, o)
 	if v := r.Verify; v.Unknown == 0 || v.Lost+v.Wrong+v.Unread != 0 || v.Stale != 0 || r.ErrorsBy["precondition_failed"] != 0 {
 		t.Fatalf("report %+v, verify %+v", r, v)

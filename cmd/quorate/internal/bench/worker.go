@@ -176,7 +176,10 @@ func (w *worker) settle(c *keyState, a *answer, f *failure) *failure {
 	w.acked++
 	c.acked = c.attempt
 	if a.context == "" {
-		return &failure{reason: "ack_without_context", err: errors.New("an acknowledgement must carry Quorate-Context, and ETag in a strong bucket")}
+		return &failure{
+			reason: "ack_without_context",
+			err:    errors.New("an acknowledgement must carry Quorate-Context, and ETag in a strong bucket"),
+		}
 	}
 	c.context = a.context
 	return nil

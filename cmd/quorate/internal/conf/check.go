@@ -117,7 +117,8 @@ func check(l *Loaded) error {
 	fault("trust-mode", oneOf(c.TrustMode, "accept", "require"))
 	fault("rebalance", oneOf(c.Rebalance, "auto", "manual"))
 	if c.ReplaceAfter != 0 && c.ReplaceAfter < replaceAfterMin {
-		fault("replace-after", fmt.Errorf("%v is neither 0s nor at least %v: a restart must not move data", c.ReplaceAfter, replaceAfterMin))
+		fault("replace-after", fmt.Errorf("%v is neither 0s nor at least %v: a restart must not move data",
+			c.ReplaceAfter, replaceAfterMin))
 	}
 	fault("log-level", oneOf(c.LogLevel, "debug", "info", "warn", "error"))
 	fault("log-format", oneOf(c.LogFormat, "text", "json", "auto"))
@@ -171,7 +172,8 @@ func checkLabel(s string, mayBeEmpty bool) error {
 		return nil
 	}
 	if len(s) > labelMax || !label.MatchString(s) {
-		return fmt.Errorf("%q: want 1 to %d letters, digits, dots, dashes or underscores, starting and ending with a letter or digit", s, labelMax)
+		return fmt.Errorf("%q: want 1 to %d letters, digits, dots, dashes or underscores, starting and ending with a letter or digit",
+			s, labelMax)
 	}
 	return nil
 }
@@ -221,9 +223,14 @@ func samePort(l *Loaded) []error {
 	c := &l.Config
 	seen := map[string]string{}
 	var faults []error
-	for _, a := range []struct{ key, addr string }{{"api", c.API}, {"gossip", c.Gossip}, {"peer", c.Peer}, {"frames", c.Frames}, {"redis", c.Redis}} {
+	for _, a := range []struct{ key, addr string }{{"api", c.API}, {"gossip", c.Gossip}, {"peer", c.Peer},
+		{"frames", c.Frames}, {"redis", c.Redis}} {
 		if first, ok := seen[a.addr]; ok && a.addr != "" && !strings.HasSuffix(a.addr, ":0") {
-			faults = append(faults, &Error{Place: l.Origin[a.key], Key: a.key, Err: fmt.Errorf("%s is already the address of %s", a.addr, first)})
+			faults = append(faults, &Error{
+				Place: l.Origin[a.key],
+				Key:   a.key,
+				Err:   fmt.Errorf("%s is already the address of %s", a.addr, first),
+			})
 		}
 		seen[a.addr] = a.key
 	}

@@ -84,7 +84,8 @@ func TestDefaults(t *testing.T) {
 // Each source overrides the earlier ones, for every value type.
 func TestPrecedence(t *testing.T) {
 	file := write(t, "name: file\nreplicas: 2\nprofile: true\nshutdown-timeout: 1s\njoin: [a:1, b:2]\nzone: file\n")
-	env := []string{"QUORATE_NAME=env", "QUORATE_REPLICAS=4", "QUORATE_PROFILE=false", "QUORATE_SHUTDOWN_TIMEOUT=2s", "QUORATE_JOIN=c:3,d:4", "OTHER=1"}
+	env := []string{"QUORATE_NAME=env", "QUORATE_REPLICAS=4", "QUORATE_PROFILE=false", "QUORATE_SHUTDOWN_TIMEOUT=2s",
+		"QUORATE_JOIN=c:3,d:4", "OTHER=1"}
 	fs := flags(t, "--name", "flag", "--replicas", "5", "--profile", "--shutdown-timeout", "3s", "--join", "e:5,f:6", "--join", "g:7")
 	for _, c := range []struct {
 		step   string
@@ -92,9 +93,26 @@ func TestPrecedence(t *testing.T) {
 		want   node.Config
 		origin string
 	}{
-		{"file", Sources{File: file}, node.Config{Name: "file", Replicas: 2, Profile: true, ShutdownTimeout: time.Second, Join: []string{"a:1", "b:2"}}, file + ":1"},
-		{"env", Sources{File: file, Env: env}, node.Config{Name: "env", Replicas: 4, ShutdownTimeout: 2 * time.Second, Join: []string{"c:3", "d:4"}}, "QUORATE_NAME"},
-		{"flag", Sources{File: file, Env: env, Flags: fs}, node.Config{Name: "flag", Replicas: 5, Profile: true, ShutdownTimeout: 3 * time.Second, Join: []string{"e:5", "f:6", "g:7"}}, "--name"},
+		{"file", Sources{File: file}, node.Config{
+			Name:            "file",
+			Replicas:        2,
+			Profile:         true,
+			ShutdownTimeout: time.Second,
+			Join:            []string{"a:1", "b:2"},
+		}, file + ":1"},
+		{"env", Sources{File: file, Env: env}, node.Config{
+			Name:            "env",
+			Replicas:        4,
+			ShutdownTimeout: 2 * time.Second,
+			Join:            []string{"c:3", "d:4"},
+		}, "QUORATE_NAME"},
+		{"flag", Sources{File: file, Env: env, Flags: fs}, node.Config{
+			Name:            "flag",
+			Replicas:        5,
+			Profile:         true,
+			ShutdownTimeout: 3 * time.Second,
+			Join:            []string{"e:5", "f:6", "g:7"},
+		}, "--name"},
 	} {
 		l, err := Load(c.s)
 		if err != nil {

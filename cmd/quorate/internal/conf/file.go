@@ -120,8 +120,13 @@ func checkType(k Key, v *yaml.Node) error {
 	return fmt.Errorf("want %s, got %s", wants[k.kind], shown)
 }
 
-var wants = [...]string{kindString: "a string (quoted if it looks like another type)", kindInt: "an integer",
-	kindBool: "true or false", kindDuration: `a duration such as 10s`, kindList: "a list of strings"}
+var wants = [...]string{
+	kindString:   "a string (quoted if it looks like another type)",
+	kindInt:      "an integer",
+	kindBool:     "true or false",
+	kindDuration: `a duration such as 10s`,
+	kindList:     "a list of strings",
+}
 
 func allStrings(v *yaml.Node) bool {
 	for _, e := range v.Content {
@@ -139,7 +144,8 @@ func nearest(name string, keys []Key) string {
 	got := strings.ToLower(plain.Replace(name))
 	for _, k := range keys {
 		want := plain.Replace(k.Name)
-		if got == want || (len(got) >= 4 && (strings.HasPrefix(want, got) || strings.HasPrefix(got, want))) {
+		beginAlike := strings.HasPrefix(want, got) || strings.HasPrefix(got, want)
+		if got == want || len(got) >= 4 && beginAlike {
 			return k.Name
 		}
 	}

@@ -55,8 +55,15 @@ func Keys() []Key {
 		if name == "" || name == "-" {
 			continue
 		}
-		keys = append(keys, Key{Name: name, Env: envName(name), Default: f.Tag.Get("default"), Doc: f.Tag.Get("doc"),
-			Hidden: f.Tag.Get("hidden") == "true", kind: kindOf(f.Type), field: i})
+		keys = append(keys, Key{
+			Name:    name,
+			Env:     envName(name),
+			Default: f.Tag.Get("default"),
+			Doc:     f.Tag.Get("doc"),
+			Hidden:  f.Tag.Get("hidden") == "true",
+			kind:    kindOf(f.Type),
+			field:   i,
+		})
 	}
 	return keys
 }
@@ -107,7 +114,8 @@ func (k Key) parse(text string) (any, error) {
 func splitList(text string) []string {
 	out := []string{}
 	for _, s := range strings.Split(text, ",") {
-		if s = strings.TrimSpace(s); s != "" {
+		s = strings.TrimSpace(s)
+		if s != "" {
 			out = append(out, s)
 		}
 	}

@@ -152,8 +152,10 @@ func loadFile(k *koanf.Koanf, name string, keys []Key, origin map[string]string)
 
 func decode(k *koanf.Koanf, into *node.Config) error {
 	return k.UnmarshalWithConf("", into, koanf.UnmarshalConf{Tag: "koanf", FlatPaths: true, DecoderConfig: &mapstructure.DecoderConfig{
-		Result: into, TagName: "koanf", ErrorUnused: true,
-		DecodeHook: mapstructure.ComposeDecodeHookFunc(mapstructure.StringToTimeDurationHookFunc(), commaList),
+		Result:      into,
+		TagName:     "koanf",
+		ErrorUnused: true,
+		DecodeHook:  mapstructure.ComposeDecodeHookFunc(mapstructure.StringToTimeDurationHookFunc(), commaList),
 	}})
 }
 
@@ -176,7 +178,13 @@ func environ(list []string) map[string]string {
 }
 
 // notKeys lists the QUORATE_ variables that are valid but are not configuration keys.
-var notKeys = map[string]bool{"QUORATE_ADDRS": true, "QUORATE_TOKEN": true, "QUORATE_TOKEN_FILE": true, "QUORATE_E2E": true, envTesting: true}
+var notKeys = map[string]bool{
+	"QUORATE_ADDRS":      true,
+	"QUORATE_TOKEN":      true,
+	"QUORATE_TOKEN_FILE": true,
+	"QUORATE_E2E":        true,
+	envTesting:           true,
+}
 
 func unknownEnv(env map[string]string, keys []Key) []string {
 	known := map[string]bool{}

@@ -70,7 +70,8 @@ func Markdown() string {
 		if k.Default != "" {
 			def = "`" + k.Default + "`"
 		}
-		fmt.Fprintf(&b, "| `%s` | %s | %s | `%s` | `--%s` | %s |\n", k.Name, k.Type(), def, k.Env, k.Name, strings.ReplaceAll(k.Doc, "|", "\\|"))
+		fmt.Fprintf(&b, "| `%s` | %s | %s | `%s` | `--%s` | %s |\n",
+			k.Name, k.Type(), def, k.Env, k.Name, strings.ReplaceAll(k.Doc, "|", "\\|"))
 	}
 	b.WriteString(tail)
 	b.WriteString(example)

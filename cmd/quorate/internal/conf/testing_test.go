@@ -21,12 +21,17 @@ func TestTestingSectionNeedsItsVariable(t *testing.T) {
 			t.Errorf("got %v, want %q", err, c.want)
 		}
 	}
-	l, err := Load(Sources{File: file, Env: []string{"QUORATE_TESTING=1", "QUORATE_TESTING_DISK_FULL=true"}, Flags: flags(t, "--testing.raft-paused")})
+	l, err := Load(Sources{
+		File:  file,
+		Env:   []string{"QUORATE_TESTING=1", "QUORATE_TESTING_DISK_FULL=true"},
+		Flags: flags(t, "--testing.raft-paused"),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	g := l.Config
-	if g.TestingClockOffset != 90*time.Second || len(g.TestingPeerVia) != 1 || !g.TestingDiskFull || !g.TestingRaftPaused || g.Name != "a" || len(l.UnknownEnv) != 0 {
+	if g.TestingClockOffset != 90*time.Second || len(g.TestingPeerVia) != 1 || !g.TestingDiskFull ||
+		!g.TestingRaftPaused || g.Name != "a" || len(l.UnknownEnv) != 0 {
 		t.Fatalf("got %+v, strangers %v", g, l.UnknownEnv)
 	}
 }

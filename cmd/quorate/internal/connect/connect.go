@@ -71,7 +71,8 @@ func ParseAddrs(list []string, creds *Credentials) ([]string, error) {
 			a = creds.Scheme() + "://" + a
 		}
 		u, err := url.Parse(a)
-		if err != nil || u.Host == "" || (u.Scheme != "http" && u.Scheme != "https") || strings.Trim(u.Path, "/") != "" {
+		isWeb := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+		if !isWeb || u.Host == "" || strings.Trim(u.Path, "/") != "" {
 			return nil, fmt.Errorf("address %q: want host:port or http://host:port", a)
 		}
 		if u.Scheme == "http" && creds.Scheme() == "https" {

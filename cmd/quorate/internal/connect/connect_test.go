@@ -41,7 +41,9 @@ func TestErrorsAreWordedForAPerson(t *testing.T) {
 		},
 		{answer(502, "<html>"), "http_502 (502) from ADDR: Bad Gateway [outcome unknown]"},
 		{answer(404, ""), "http_404 (404) from ADDR: the answer is not a node's"},
-		{func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, "no answer, the write may or may not have happened: ADDR"},
+		{func(http.ResponseWriter, *http.Request) {
+			panic(http.ErrAbortHandler)
+		}, "no answer, the write may or may not have happened: ADDR"},
 		{nil, "no node answered: ADDR"},
 	} {
 		server := httptest.NewServer(test.node)

@@ -31,7 +31,8 @@ type Credentials struct {
 func NewCredentials(trustDir, tokenFile, token string) (c *Credentials, err error) {
 	c = &Credentials{tokenFile: tokenFile, read: time.Now()}
 	if trustDir != "" {
-		if c.dir, err = trust.Open(trustDir); err != nil {
+		c.dir, err = trust.Open(trustDir)
+		if err != nil {
 			return nil, fmt.Errorf("--trust: %w", err)
 		}
 	}

@@ -99,7 +99,12 @@ func run(ctx context.Context, o Options, stderr io.Writer, use func(*demo) error
 		return err
 	}
 	defer func() { err = errors.Join(err, clean()) }()
-	d := &demo{o: o, plans: o.plan(dir), exits: make(chan exit, NodesMax), console: &console{w: stderr, live: o.Term.Live, colours: o.Term.Colours}}
+	d := &demo{
+		o:       o,
+		plans:   o.plan(dir),
+		exits:   make(chan exit, NodesMax),
+		console: &console{w: stderr, live: o.Term.Live, colours: o.Term.Colours},
+	}
 	if o.Secure {
 		if err := d.secure(dir); err != nil {
 			return err
@@ -197,8 +202,14 @@ func (d *demo) newLoad(ctx context.Context) (*bench.Run, error) {
 	o := bench.Default()
 	o.Addrs = d.urls()
 	o.Creds = d.creds
-	o.Prefix, o.Keys, o.Concurrency, o.Rate, o.ReadPercent = "demo-", loadKeys, loadWorkers, loadRate, loadReads
-	o.Dist, o.Duration, o.Warmup = bench.Zipfian, 0, 0
+	o.Prefix = "demo-"
+	o.Keys = loadKeys
+	o.Concurrency = loadWorkers
+	o.Rate = loadRate
+	o.ReadPercent = loadReads
+	o.Dist = bench.Zipfian
+	o.Duration = 0
+	o.Warmup = 0
 	return bench.New(ctx, o)
 }
 
@@ -232,5 +243,6 @@ func (d *demo) welcome() string {
 // curls returns example requests, each for a different node if there are enough nodes.
 func (d *demo) curls() string {
 	at := func(i int) string { return d.url(d.plans[i%d.o.Nodes].api) }
-	return d.curl("-X PUT --data-binary 'hello'", at(0)+"/keys/greeting") + d.curl(at(1)+"/keys/greeting") + d.curl(at(2)+"/v1/inspect/default/greeting")
+	return d.curl("-X PUT --data-binary 'hello'", at(0)+"/keys/greeting") + d.curl(at(1)+"/keys/greeting") +
+		d.curl(at(2)+"/v1/inspect/default/greeting")
 }

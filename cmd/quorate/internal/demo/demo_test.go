@@ -125,7 +125,8 @@ func TestParseScript(t *testing.T) {
 	if s := fmt.Sprint(got); s != "[5s kill n2 8s start n2 10s pause n3 12.5s resume n3]" {
 		t.Fatalf("got %s", s)
 	}
-	for _, bad := range []string{"5s", "x kill n1", "-1s kill n1", "5s eat n1", "5s kill 1", "5s kill n0", "5s kill n99", "5s kill n1 now", strings.Repeat("1s kill n1;", scriptMax+1)} {
+	for _, bad := range []string{"5s", "x kill n1", "-1s kill n1", "5s eat n1", "5s kill 1", "5s kill n0",
+		"5s kill n99", "5s kill n1 now", strings.Repeat("1s kill n1;", scriptMax+1)} {
 		if _, err := ParseScript(bad); err == nil {
 			t.Errorf("%.30q was taken", bad)
 		}
@@ -180,10 +181,12 @@ func TestPlanPortsAndArguments(t *testing.T) {
 		t.Fatalf("%+v", p[2])
 	}
 	args := strings.Join(p[1].args(p[:3]), " ")
-	if !strings.Contains(args, "--join 127.0.0.1:7401,127.0.0.1:7411,127.0.0.1:7421 --bootstrap-expect 3") || !strings.Contains(args, "--name n2") {
+	if !strings.Contains(args, "--join 127.0.0.1:7401,127.0.0.1:7411,127.0.0.1:7421 --bootstrap-expect 3") ||
+		!strings.Contains(args, "--name n2") {
 		t.Fatal(args)
 	}
-	if next := strings.Join(p[3].args(p[:3]), " "); !strings.Contains(next, "--name n4") || !strings.HasSuffix(next, "--join 127.0.0.1:7401,127.0.0.1:7411,127.0.0.1:7421") {
+	if next := strings.Join(p[3].args(p[:3]), " "); !strings.Contains(next, "--name n4") ||
+		!strings.HasSuffix(next, "--join 127.0.0.1:7401,127.0.0.1:7411,127.0.0.1:7421") {
 		t.Error("one that is added: ", next)
 	}
 	if one := strings.Join(p[0].args(p[:1]), " "); strings.Contains(one, "--join") {
@@ -197,9 +200,21 @@ func TestKeyReader(t *testing.T) {
 		keys  string
 		want  string
 	}{
-		{5, "k2", "[kill 1]"}, {5, "p3c3", "[pause 2 resume 2]"}, {5, "k\n2\n", "[kill 1]"}, {5, "s1q", "[start 0 quit]"},
-		{5, "k9", "[help]"}, {5, "k0", "[]"}, {5, "2", "[]"}, {5, "?", "[help]"}, {5, "i2h2", "[isolate 1 heal 1]"}, {5, "ad3u3", "[add 0 drain 2 undrain 2]"}, {5, "\x03", "[quit]"},
-		{12, "k1 ", "[kill 0]"}, {12, "k12", "[kill 11]"}, {12, "k2", "[kill 1]"}, {12, "k1k3", "[kill 2]"},
+		{5, "k2", "[kill 1]"},
+		{5, "p3c3", "[pause 2 resume 2]"},
+		{5, "k\n2\n", "[kill 1]"},
+		{5, "s1q", "[start 0 quit]"},
+		{5, "k9", "[help]"},
+		{5, "k0", "[]"},
+		{5, "2", "[]"},
+		{5, "?", "[help]"},
+		{5, "i2h2", "[isolate 1 heal 1]"},
+		{5, "ad3u3", "[add 0 drain 2 undrain 2]"},
+		{5, "\x03", "[quit]"},
+		{12, "k1 ", "[kill 0]"},
+		{12, "k12", "[kill 11]"},
+		{12, "k2", "[kill 1]"},
+		{12, "k1k3", "[kill 2]"},
 	} {
 		r := keyReader{nodes: c.nodes}
 		got := []string{}
@@ -249,12 +264,14 @@ func TestScriptedRunEndsCleanly(t *testing.T) {
 	if err := Run(t.Context(), o, &talk); err != nil {
 		t.Fatalf("%v\n%s", err, talk.String())
 	}
-	for _, want := range []string{"kill n2: done", "start n2: done", "n2 is ready again", "pause n3: done", "resume n3: done", "resume n3: n3 is running", "load: "} {
+	for _, want := range []string{"kill n2: done", "start n2: done", "n2 is ready again", "pause n3: done",
+		"resume n3: done", "resume n3: n3 is running", "load: "} {
 		if !strings.Contains(talk.String(), want) {
 			t.Errorf("no %q in:\n%s", want, talk.String())
 		}
 	}
-	if strings.Count(out.String(), "curl ") != 3 || !strings.Contains(out.String(), fmt.Sprintf("http://127.0.0.1:%d/keys/greeting", o.APIPort)) {
+	if strings.Count(out.String(), "curl ") != 3 ||
+		!strings.Contains(out.String(), fmt.Sprintf("http://127.0.0.1:%d/keys/greeting", o.APIPort)) {
 		t.Errorf("welcome:\n%s", out.String())
 	}
 	if !strings.Contains(out.String(), fmt.Sprintf("redis-cli -p %d ", o.APIPort+redisOffset)) {
@@ -345,7 +362,8 @@ func TestChildThatNeverStartsIsReportedWithItsLog(t *testing.T) {
 	o.Dir = t.TempDir()
 	o.Env = append(o.Env, "DEMO_TEST_DIES=n1")
 	err := Run(t.Context(), o, io.Discard)
-	if err == nil || !strings.Contains(err.Error(), "n1 exited before it was ready") || !strings.Contains(err.Error(), "the planted reason") {
+	if err == nil || !strings.Contains(err.Error(), "n1 exited before it was ready") ||
+		!strings.Contains(err.Error(), "the planted reason") {
 		t.Fatalf("got %v", err)
 	}
 }

@@ -2,7 +2,8 @@ package demo
 
 import "github.com/quoratedb/quorate/sim/live"
 
-const linksNote = "The nodes run with QUORATE_TESTING=1, as /v1/cluster shows. Traffic between\nthem passes through this process, so that you can isolate a node."
+const linksNote = "The nodes run with QUORATE_TESTING=1, as /v1/cluster shows. " +
+	"Traffic between\nthem passes through this process, so that you can isolate a node."
 
 // openLinks starts the proxies between the nodes and configures the nodes to use them.
 func (d *demo) openLinks() error {

@@ -54,7 +54,7 @@ func (r *keyReader) feed(b byte) (c command, ok bool) {
 			return r.done()
 		}
 		return c, false
-	case (b == ' ' || b == '\r' || b == '\n') && r.letter != 0 && r.number > 0:
+	case endsNumber(b) && r.letter != 0 && r.number > 0:
 		return r.done()
 	}
 	return c, false
@@ -91,3 +91,5 @@ func readKeys(t Terminal, nodes int, to chan<- command, quit <-chan struct{}) {
 		}
 	}
 }
+
+func endsNumber(b byte) bool { return b == ' ' || b == '\r' || b == '\n' }

@@ -129,7 +129,8 @@ func (d *demo) status(since time.Duration, n bench.Counts) string {
 	}
 	states := make([]string, len(d.children))
 	for i, c := range d.children {
-		if states[i] = c.State().String(); d.isolated[i] && c.State() == process.Running {
+		states[i] = c.State().String()
+		if d.isolated[i] && c.State() == process.Running {
 			states[i] = "isolated"
 		}
 	}

@@ -87,8 +87,10 @@ func (o *Options) Check() error {
 
 // isolates reports whether traffic between nodes must pass through this process.
 func (o *Options) isolates() bool {
-	return (o.Proxied || o.Isolation && o.Term.In != nil) && o.Nodes > 1 && o.Nodes <= live.LinksMax ||
-		slices.ContainsFunc(o.Script, func(e Event) bool { return e.Action == Isolate })
+	wanted := o.Proxied || o.Isolation && o.Term.In != nil
+	possible := o.Nodes > 1 && o.Nodes <= live.LinksMax
+	scripted := slices.ContainsFunc(o.Script, func(e Event) bool { return e.Action == Isolate })
+	return scripted || wanted && possible
 }
 
 // plan returns the initial nodes, followed by the nodes that can be added later.
@@ -98,8 +100,14 @@ func (o *Options) plan(dir string) []nodePlan {
 		port := o.APIPort + portStep*i
 		at := func(p int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(p)) }
 		name := "n" + strconv.Itoa(i+1)
-		plans[i] = nodePlan{name: name, api: at(port), gossip: at(port + 1), peer: at(port + 2),
-			data: filepath.Join(dir, name), log: filepath.Join(dir, name+".log")}
+		plans[i] = nodePlan{
+			name:   name,
+			api:    at(port),
+			gossip: at(port + 1),
+			peer:   at(port + 2),
+			data:   filepath.Join(dir, name),
+			log:    filepath.Join(dir, name+".log"),
+		}
 		if o.redis {
 			plans[i].redis = at(port + redisOffset)
 		}
@@ -128,7 +136,8 @@ func (p nodePlan) args(first []nodePlan) []string {
 		join = append(join, o.gossip)
 		founder = founder || o.name == p.name
 	}
-	if args = append(args, "--join", strings.Join(join, ",")); founder {
+	args = append(args, "--join", strings.Join(join, ","))
+	if founder {
 		args = append(args, "--bootstrap-expect", strconv.Itoa(len(first)))
 	}
 	return args
@@ -149,7 +158,8 @@ func portsFree(ctx context.Context, plans []nodePlan) error {
 			}
 			if err == nil && addr == p.gossip {
 				var c net.PacketConn
-				if c, err = lc.ListenPacket(ctx, "udp", addr); err == nil {
+				c, err = lc.ListenPacket(ctx, "udp", addr)
+				if err == nil {
 					err = c.Close()
 				}
 			}
@@ -159,7 +169,8 @@ func portsFree(ctx context.Context, plans []nodePlan) error {
 		}
 	}
 	if busy != nil {
-		return fmt.Errorf("already in use: %s; stop the other demo or node, or choose other ports with --api-port", strings.Join(busy, ", "))
+		return fmt.Errorf("already in use: %s; stop the other demo or node, or choose other ports with --api-port",
+			strings.Join(busy, ", "))
 	}
 	return nil
 }

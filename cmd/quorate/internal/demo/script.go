@@ -54,7 +54,8 @@ func ParseScript(text string) ([]Event, error) {
 		if err != nil {
 			return nil, fmt.Errorf("script step %q: %w", strings.TrimSpace(step), err)
 		}
-		if out = append(out, e); len(out) > scriptMax {
+		out = append(out, e)
+		if len(out) > scriptMax {
 			return nil, fmt.Errorf("script: more than %d steps", scriptMax)
 		}
 	}
@@ -66,7 +67,8 @@ func parseEvent(f []string) (e Event, err error) {
 	if len(f) != 3 {
 		return e, fmt.Errorf("want a time, an action and a node, such as 5s kill n2")
 	}
-	if e.At, err = time.ParseDuration(f[0]); err != nil || e.At < 0 {
+	e.At, err = time.ParseDuration(f[0])
+	if err != nil || e.At < 0 {
 		return e, fmt.Errorf("%q is not a time since the start, such as 5s", f[0])
 	}
 	e.Action = Action(f[1])

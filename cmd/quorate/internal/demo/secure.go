@@ -35,11 +35,13 @@ func (d *demo) secure(dir string) error {
 	}
 	for i := range d.plans {
 		p := &d.plans[i]
-		if p.trust, err = ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Node, Name: p.name}}, certificateLife); err != nil {
+		p.trust, err = ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Node, Name: p.name}}, certificateLife)
+		if err != nil {
 			return err
 		}
 	}
-	if d.admin, err = ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "admin"}}, certificateLife); err != nil {
+	d.admin, err = ca.Issue(authority.Subject{Identity: trust.Identity{Role: trust.Admin, Name: "admin"}}, certificateLife)
+	if err != nil {
 		return err
 	}
 	d.creds, err = connect.NewCredentials(d.admin, "", "")
@@ -64,7 +66,8 @@ func (d *demo) createToken(ctx context.Context, name string, rules ...string) (s
 // curl returns an example request.
 func (d *demo) curl(args ...string) string {
 	if d.creds != nil {
-		args = append([]string{"--cacert " + shellWord(filepath.Join(d.admin, trust.CAFile)), "-H 'Authorization: Bearer " + d.secret + "'"}, args...)
+		args = append([]string{"--cacert " + shellWord(filepath.Join(d.admin, trust.CAFile)),
+			"-H 'Authorization: Bearer " + d.secret + "'"}, args...)
 	}
 	return term.Command("curl -i", args...)
 }

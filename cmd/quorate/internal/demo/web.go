@@ -51,19 +51,26 @@ func (d *demo) serveConsole(ctx context.Context) (*webConsole, error) {
 		}
 		transport.TLSClientConfig = dir.ClientConfig()
 		transport.TLSClientConfig.GetClientCertificate = nil // or it would lend the admin's rights to every local user
-		if w.secret, err = d.createToken(ctx, "console", "admin"); err != nil {
+		w.secret, err = d.createToken(ctx, "console", "admin")
+		if err != nil {
 			return nil, err
 		}
 	}
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, "tcp", "127.0.0.1:"+strconv.Itoa(d.o.APIPort+consolePort))
 	if err != nil {
-		if l, err = lc.Listen(ctx, "tcp", "127.0.0.1:0"); err != nil {
+		l, err = lc.Listen(ctx, "tcp", "127.0.0.1:0")
+		if err != nil {
 			return nil, fmt.Errorf("the console: %w", err)
 		}
 	}
 	w.addr = l.Addr().String()
-	server := &http.Server{Handler: w.handler(), ReadTimeout: time.Minute, WriteTimeout: time.Minute, BaseContext: func(net.Listener) context.Context { return ctx }}
+	server := &http.Server{
+		Handler:      w.handler(),
+		ReadTimeout:  time.Minute,
+		WriteTimeout: time.Minute,
+		BaseContext:  func(net.Listener) context.Context { return ctx },
+	}
 	d.wg.Go(func() { _ = server.Serve(l) })
 	d.wg.Go(func() {
 		<-ctx.Done()
@@ -91,7 +98,8 @@ func (w *webConsole) handler() http.Handler {
 			http.NotFound(rw, r)
 		}
 	})
-	for _, route := range []string{"GET /v1/overview", "GET /v1/hotkeys", "GET /v1/buckets", "GET /v1/inspect/{bucket}", "GET /v1/kv/{bucket}"} {
+	for _, route := range []string{"GET /v1/overview", "GET /v1/hotkeys", "GET /v1/buckets",
+		"GET /v1/inspect/{bucket}", "GET /v1/kv/{bucket}"} {
 		m.HandleFunc(route, w.forward)
 	}
 	m.HandleFunc("POST /v1/kv/{call}", func(rw http.ResponseWriter, r *http.Request) {
@@ -220,7 +228,8 @@ func (w *webConsole) forward(rw http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		answer, err := io.ReadAll(io.LimitReader(resp.Body, forwardAnswerMax))
-		if resp.Body.Close(); err != nil {
+		resp.Body.Close()
+		if err != nil {
 			continue
 		}
 		w.last.Store(int32(i))

@@ -70,7 +70,8 @@ func TestConsoleControlsAndOutlivesNodes(t *testing.T) {
 		}
 		body, _ := io.ReadAll(resp.Body)
 		resp.Body.Close()
-		if got := string(body) + "by " + resp.Header.Get("Quorate-Served-By"); resp.StatusCode != c.status || !strings.Contains(got, c.want) {
+		if got := string(body) + "by " +
+			resp.Header.Get("Quorate-Served-By"); resp.StatusCode != c.status || !strings.Contains(got, c.want) {
 			t.Fatalf("%+v: status %d: %.200s", c, resp.StatusCode, got)
 		}
 	}

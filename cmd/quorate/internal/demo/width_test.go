@@ -21,7 +21,8 @@ func TestWelcomeFits80Columns(t *testing.T) {
 			d.admin, d.secret = filepath.Join(dir, "pki", "admin"), protocol.NewSecret([32]byte{})
 			d.web.secret = d.secret
 			var err error
-			if d.creds, err = connect.NewCredentials("", "", d.secret); err != nil {
+			d.creds, err = connect.NewCredentials("", "", d.secret)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -60,7 +61,8 @@ func TestConsoleWrapsAndColours(t *testing.T) {
 	if !term.Fits(out.String()) {
 		t.Errorf("too wide:\n%s", &out)
 	}
-	if c.status("n2 killed"); !strings.HasSuffix(out.String(), "n2 \x1b[31mkilled\x1b[0m") {
+	c.status("n2 killed")
+	if !strings.HasSuffix(out.String(), "n2 \x1b[31mkilled\x1b[0m") {
 		t.Errorf("got %q", &out)
 	}
 }

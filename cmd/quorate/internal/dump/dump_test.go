@@ -22,7 +22,8 @@ func fixture(t testing.TB, name string) []byte {
 	data, err := os.ReadFile(filepath.Join("testdata", name))
 	if err == nil && strings.HasSuffix(name, ".gz") {
 		var z *gzip.Reader
-		if z, err = gzip.NewReader(bytes.NewReader(data)); err == nil {
+		z, err = gzip.NewReader(bytes.NewReader(data))
+		if err == nil {
 			data, err = io.ReadAll(z)
 		}
 	}
@@ -62,7 +63,8 @@ func expect(t *testing.T, records []Record, want map[string]string) map[string]V
 	got, values := map[string]string{}, map[string]Value{}
 	for _, r := range records {
 		name := strings.TrimPrefix(r.Bucket+"/"+r.Key, "default/")
-		if got[name] = "(" + r.Unsupported + ")"; r.Unsupported == "" {
+		got[name] = "(" + r.Unsupported + ")"
+		if r.Unsupported == "" {
 			got[name], values[name] = string(r.Values[0].Data), r.Values[0]
 		}
 	}
@@ -77,11 +79,28 @@ var rdbFixtures = []string{"redis-7.0.rdb", "redis-8.8.rdb", "valkey-9.1.rdb"}
 func TestRDBOfRealServers(t *testing.T) {
 	for _, name := range rdbFixtures {
 		t.Run(name, func(t *testing.T) {
-			want := map[string]string{"text": "hello", "empty": "", "bin\xff\x00": "\x00\xfe\n", "lzf": strings.Repeat("abc", 100),
-				"int8": "-7", "int16": "-30000", "int32": "2000000000", "int64": "-9223372036854775808", "padded": "007", "42": "integer key",
-				"later": "soon", "expired": "gone", "db3/text": "three"}
-			for kind, keys := range map[string]string{"list": "list", "set": "set:ints set:small set:large", "sorted set": "zset:small zset:large",
-				"hash": "hash:small hash:large hash:small:ttl hash:large:ttl", "stream": "stream"} {
+			want := map[string]string{
+				"text":        "hello",
+				"empty":       "",
+				"bin\xff\x00": "\x00\xfe\n",
+				"lzf":         strings.Repeat("abc", 100),
+				"int8":        "-7",
+				"int16":       "-30000",
+				"int32":       "2000000000",
+				"int64":       "-9223372036854775808",
+				"padded":      "007",
+				"42":          "integer key",
+				"later":       "soon",
+				"expired":     "gone",
+				"db3/text":    "three",
+			}
+			for kind, keys := range map[string]string{
+				"list":       "list",
+				"set":        "set:ints set:small set:large",
+				"sorted set": "zset:small zset:large",
+				"hash":       "hash:small hash:large hash:small:ttl hash:large:ttl",
+				"stream":     "stream",
+			} {
 				for key := range strings.FieldsSeq(keys) {
 					want[key] = "(Redis " + kind + ")"
 				}
@@ -277,7 +296,8 @@ func TestEtcdSnapshot(t *testing.T) {
 		t.Fatal(err)
 	}
 	values := expect(t, records, map[string]string{"changed": "new", "again": "second", "empty": "", "leased": "held"})
-	if began := values["leased"].ExpiresMS - 3600_000; began < before.UnixMilli() || began > time.Now().UnixMilli() || values["again"].ExpiresMS != 0 {
+	if began := values["leased"].ExpiresMS - 3600_000; began < before.UnixMilli() || began > time.Now().UnixMilli() ||
+		values["again"].ExpiresMS != 0 {
 		t.Errorf("%+v", values)
 	}
 	for _, damaged := range [][]byte{data[:len(data)-32], data[:24], bytes.Replace(data, []byte("second"), []byte("sekond"), -1)} {

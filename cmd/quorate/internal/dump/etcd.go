@@ -77,7 +77,8 @@ func readRevisions(tx *bbolt.Tx, emit func(Record) error) error {
 		}
 		id := sha256.Sum256(kv[fieldKey].bytes)
 		_, old := seen[id]
-		if seen[id] = struct{}{}; old || len(revision) > revisionBytes {
+		seen[id] = struct{}{}
+		if old || len(revision) > revisionBytes {
 			continue
 		}
 		v := Value{Data: append([]byte{}, kv[fieldValue].bytes...)}

@@ -98,7 +98,9 @@ func (w *Writer) Write(r Record) error {
 	case r.Properties != nil:
 		return w.enc.Encode(l)
 	case r.Counter != nil:
-		l.Counter, l.Stripes, l.ExpiresMS = strconv.FormatInt(r.Counter.Value, 10), r.Counter.Stripes, r.Counter.ExpiresMS
+		l.Counter = strconv.FormatInt(r.Counter.Value, 10)
+		l.Stripes = r.Counter.Stripes
+		l.ExpiresMS = r.Counter.ExpiresMS
 	case len(r.Values) == 1:
 		l.Value = r.Values[0]
 	default:
@@ -215,7 +217,8 @@ func (l *line) record() (r Record, err error) {
 		r.Properties = l.Properties
 		return r, nil
 	}
-	if r.Key, err = l.Decode(); err != nil {
+	r.Key, err = l.Decode()
+	if err != nil {
 		return r, err
 	}
 	single := l.Data != nil || l.ContentType != ""

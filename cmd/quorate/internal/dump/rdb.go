@@ -53,7 +53,8 @@ func isAppendOnly(head []byte, file *os.File) bool {
 	return file != nil && strings.HasSuffix(file.Name(), ".base.rdb")
 }
 
-const shardNote = "the dump comes from one node of a Redis or Valkey cluster, and holds only that shard's keys; import the dump of every primary"
+const shardNote = "the dump comes from one node of a Redis or Valkey cluster, and holds only that shard's keys; " +
+	"import the dump of every primary"
 
 // readRDB reads a file of Redis or Valkey. It accepts any version: the formats grow by new types and
 // opcodes, and an unknown one is an error.
@@ -61,7 +62,8 @@ func readRDB(in Input, emit func(Record) error) error {
 	d := &rdbDecoder{in: in.Reader}
 	header := string(d.fixed(9)) // such as REDIS0011 or VALKEY080
 	digits := header[5:]
-	if d.valkey = header[0] == 'V'; d.valkey {
+	d.valkey = header[0] == 'V'
+	if d.valkey {
 		digits = header[6:]
 	}
 	version, err := strconv.ParseUint(digits, 10, 16)

@@ -34,7 +34,9 @@ func (d *rdbDecoder) fail(err error) {
 func (d *rdbDecoder) fill(b []byte) []byte {
 	if d.err == nil {
 		n, err := io.ReadFull(d.in, b)
-		d.offset, d.crc, d.err = d.offset+int64(n), ^crc64.Update(^d.crc, jones, b), truncated(err)
+		d.offset += int64(n)
+		d.crc = ^crc64.Update(^d.crc, jones, b)
+		d.err = truncated(err)
 	}
 	if d.err != nil {
 		clear(b)
@@ -107,8 +109,10 @@ func (d *rdbDecoder) text(limit uint64) (s []byte, fits bool) {
 		d.discard(stored)
 		return nil, false
 	}
-	if s = d.fill(make([]byte, stored)); special {
-		if s, fits = expandLZF(s, int(size)); !fits {
+	s = d.fill(make([]byte, stored))
+	if special {
+		s, fits = expandLZF(s, int(size))
+		if !fits {
 			d.fail(errEncoding)
 		}
 	}
@@ -121,7 +125,8 @@ func expandLZF(in []byte, size int) (out []byte, ok bool) {
 	out = make([]byte, 0, size)
 	for len(in) >= 2 && len(out) < size {
 		n, low := int(in[0]>>5), int(in[0]&0x1f)
-		if in = in[1:]; n == 0 {
+		in = in[1:]
+		if n == 0 {
 			if low >= len(in) {
 				return nil, false
 			}
@@ -135,7 +140,8 @@ func expandLZF(in []byte, size int) (out []byte, ok bool) {
 			n, in = n+int(in[0]), in[1:]
 		}
 		from := len(out) - (low<<8 | int(in[0])) - 1
-		if in = in[1:]; from < 0 {
+		in = in[1:]
+		if from < 0 {
 			return nil, false
 		}
 		for i := range n + 2 { // byte by byte, because the copy may overlap its source

@@ -43,7 +43,8 @@ var (
 )
 
 func (d *rdbDecoder) typeOf(kind byte) (t rdbType, known bool) {
-	if t, known = sharedTypes[kind]; known {
+	t, known = sharedTypes[kind]
+	if known {
 		return t, true
 	}
 	if d.valkey {
@@ -85,7 +86,8 @@ func (d *rdbDecoder) skipList(element string) { d.times(d.length(), func() { d.s
 // layout describes a value that has some fields, and then a list unless element is empty.
 func layout(fields, element string) func(*rdbDecoder) {
 	return func(d *rdbDecoder) {
-		if d.skip(fields); element != "" {
+		d.skip(fields)
+		if element != "" {
 			d.skipList(element)
 		}
 	}
@@ -152,7 +154,8 @@ func (d *rdbDecoder) skipArray() {
 		d.skip("l") // where ARINSERT continues
 	}
 	d.times(elements, func() {
-		switch d.skip("l"); d.length() { // index and tag
+		d.skip("l")
+		switch d.length() { // index and tag
 		case 0, 3:
 			d.skip("s")
 		case 1, 2: // integer, double

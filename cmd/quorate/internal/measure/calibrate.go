@@ -56,7 +56,14 @@ func Calibrate(ctx context.Context, o Options) (c Calibration, err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	r := capacity.Runs{Nodes: nodes, Replicas: replicas, KeyBytes: keyBytes}
-	err = demo.WithNodes(ctx, demo.Options{Nodes: nodes, Dir: dir, APIPort: o.APIPort, Command: o.Command, Env: o.Env}, o.Progress, func(addrs []string) error {
+	cluster := demo.Options{
+		Nodes:   nodes,
+		Dir:     dir,
+		APIPort: o.APIPort,
+		Command: o.Command,
+		Env:     o.Env,
+	}
+	err = demo.WithNodes(ctx, cluster, o.Progress, func(addrs []string) error {
 		l := loader{nodes: connect.Nodes{Addrs: addrs, Timeout: 30 * time.Second}, each: o.Duration / runs, progress: o.Progress}
 		load := bench.Default()
 		load.Addrs = addrs
@@ -74,7 +81,8 @@ func Calibrate(ctx context.Context, o Options) (c Calibration, err error) {
 	}
 	full := r.Eventual.Write.Saturated
 	c = Calibration{capacity.Fit(r), full.CPU / full.Seconds}
-	c.Costs.Source = fmt.Sprintf("measured on %s, %d cores shared by %d nodes", time.Now().Format(time.DateOnly), runtime.GOMAXPROCS(0), nodes)
+	c.Costs.Source = fmt.Sprintf("measured on %s, %d cores shared by %d nodes",
+		time.Now().Format(time.DateOnly), runtime.GOMAXPROCS(0), nodes)
 	return c, nil
 }
 
@@ -99,7 +107,8 @@ func (l loader) all(ctx context.Context, r *capacity.Runs) error {
 	if err != nil {
 		return err
 	}
-	if r.Idle = runOf(idle); idle.end["process_cpu_seconds_total"] == 0 {
+	r.Idle = runOf(idle)
+	if idle.end["process_cpu_seconds_total"] == 0 {
 		return errors.New("nodes do not report their processor time on this system")
 	}
 	return l.mode(ctx, capacity.Strong, &r.Strong)
@@ -120,7 +129,9 @@ func (l loader) mode(ctx context.Context, mode string, r *capacity.ModeRuns) err
 	o.Warmup = 0
 	o.ValueSize, o.Keys = smallValue, max(100, int(1000*l.each.Seconds()))
 	large := o
-	large.Prefix, large.ValueSize, large.Keys = "large-", largeValue, o.Keys/5
+	large.Prefix = "large-"
+	large.ValueSize = largeValue
+	large.Keys = o.Keys / 5
 	// Reads come first in each pair: repair after a burst of writes would disturb them.
 	for _, step := range []func() error{
 		func() error { return l.preload(ctx, o) },
@@ -184,7 +195,9 @@ func (l loader) curve(ctx context.Context, o bench.Options, readPercent int, r *
 
 // run measures reads only or writes only. A rate of 0 saturates the nodes.
 func (l loader) run(ctx context.Context, o bench.Options, readPercent int, rate float64, r *capacity.Run) error {
-	o.ReadPercent, o.Rate, o.Preload = readPercent, rate, false
+	o.ReadPercent = readPercent
+	o.Rate = rate
+	o.Preload = false
 	var report *bench.Report
 	used, err := during(ctx, l.nodes, func() (err error) {
 		report, err = do(ctx, o)
@@ -204,7 +217,8 @@ func (l loader) run(ctx context.Context, o bench.Options, readPercent int, rate 
 	*r = runOf(used)
 	r.ValueBytes, r.Ops = float64(o.ValueSize), float64(report.Ops)
 	r.Latency = capacity.Latency{P50: float64(latency.P50US) / 1e6, P99: float64(latency.P99US) / 1e6}
-	fmt.Fprintf(l.progress, "  %3d%% reads of %5d bytes: %6.0f ops/s, %4.0f us of processor time each\n", readPercent, o.ValueSize, r.Ops/r.Seconds, r.CPU/r.Ops*1e6)
+	fmt.Fprintf(l.progress, "  %3d%% reads of %5d bytes: %6.0f ops/s, %4.0f us of processor time each\n",
+		readPercent, o.ValueSize, r.Ops/r.Seconds, r.CPU/r.Ops*1e6)
 	return nil
 }
 
@@ -222,6 +236,12 @@ func do(ctx context.Context, o bench.Options) (*bench.Report, error) {
 }
 
 func runOf(i interval) capacity.Run {
-	return capacity.Run{Seconds: i.seconds, CPU: i.rise["process_cpu_seconds_total"], PeerBytes: i.rise["peer_sent_bytes_total"],
-		LogBytes: i.rise["store_written_bytes_total"], Syncs: i.rise["store_syncs_total"], SyncTime: i.rise["store_sync_seconds_total"]}
+	return capacity.Run{
+		Seconds:   i.seconds,
+		CPU:       i.rise["process_cpu_seconds_total"],
+		PeerBytes: i.rise["peer_sent_bytes_total"],
+		LogBytes:  i.rise["store_written_bytes_total"],
+		Syncs:     i.rise["store_syncs_total"],
+		SyncTime:  i.rise["store_sync_seconds_total"],
+	}
 }

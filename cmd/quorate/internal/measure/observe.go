@@ -66,11 +66,13 @@ func (o *Observation) requests(label string) float64 {
 
 // Workload returns w with what the cluster shows, and remarks on what it does not show.
 func (o *Observation) Workload(w capacity.Workload) (capacity.Workload, []string) {
-	notes := []string{fmt.Sprintf("Rates and growth are those of %.0f s, and are taken as the daily average. All buckets count as one, with the ring's replicas.", o.seconds)}
+	notes := []string{fmt.Sprintf("Rates and growth are those of %.0f s, and are taken as the daily average. "+
+		"All buckets count as one, with the ring's replicas.", o.seconds)}
 	w.Replicas = max(1, len(o.ring.Partitions[0].Replicas))
 	n := float64(w.Replicas)
 	reads, writes := o.rise["coordinator_reads_total"], o.rise["coordinator_writes_total"]
-	if w.Rate = (reads + writes) / o.seconds; w.Rate > 0 {
+	w.Rate = (reads + writes) / o.seconds
+	if w.Rate > 0 {
 		w.Reads, w.Deletes = reads/(reads+writes), min(1, o.requests("op=delete")/max(1, writes))
 	}
 	if o.requests("mode=strong") > o.requests("mode=eventual") {

@@ -21,7 +21,8 @@ func (w *writer) counter(ctx context.Context, b *bucket, e *entry) error {
 	}
 	delta := new(big.Int).Sub(big.NewInt(e.Counter.Value), big.NewInt(held.value))
 	fate := Written
-	if w.Replace && held.counter && (held.expires || e.Counter.ExpiresMS != 0) { // an increment would keep the old expiry
+	involvesExpiry := held.expires || e.Counter.ExpiresMS != 0
+	if w.Replace && held.counter && involvesExpiry { // an increment would keep the old expiry
 		held = heldCounter{other: true}
 	}
 	switch {

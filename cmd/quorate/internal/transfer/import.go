@@ -279,7 +279,9 @@ func (b *batch) takes(to *target, key string) bool {
 }
 
 func (b *batch) add(to *target, rec dump.Record) {
-	b.to, b.records, b.values = to, append(b.records, rec), b.values+max(1, len(rec.Values))
+	b.to = to
+	b.records = append(b.records, rec)
+	b.values += max(1, len(rec.Values))
 	for _, v := range rec.Values {
 		b.bytes += len(v.Data)
 	}

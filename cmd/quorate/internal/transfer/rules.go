@@ -45,7 +45,9 @@ type Rules struct {
 }
 
 func (r *Rules) selects(rec *dump.Record) bool {
-	return (len(r.From) == 0 || slices.Contains(r.From, rec.Bucket)) && (!rec.IsKey() || strings.HasPrefix(rec.Key, r.Prefix))
+	bucketChosen := len(r.From) == 0 || slices.Contains(r.From, rec.Bucket)
+	keyChosen := !rec.IsKey() || strings.HasPrefix(rec.Key, r.Prefix)
+	return bucketChosen && keyChosen
 }
 
 // adapt changes rec to what b is to hold at time nowMS. It returns undecided unless nothing is to be written.

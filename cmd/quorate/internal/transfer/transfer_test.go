@@ -181,7 +181,13 @@ const (
 
 // sample returns an input with all that a mode can hold, and the contents that it gives.
 func sample(mode string) (input string, want map[string]string) {
-	want = map[string]string{"text": "[x text/plain]", "\xff\x00": "[]", "count": "counter -42/0", "zero": "counter 0/0", "..": "counter 7/4"}
+	want = map[string]string{
+		"text":     "[x text/plain]",
+		"\xff\x00": "[]",
+		"count":    "counter -42/0",
+		"zero":     "counter 0/0",
+		"..":       "counter 7/4",
+	}
 	if mode == strong {
 		return mode + common, want
 	}
@@ -229,7 +235,9 @@ func TestExportThenImport(t *testing.T) {
 
 func TestImportKeepsTagsAndTTL(t *testing.T) {
 	t.Parallel()
-	from, to, want := newName(), newName(), map[string]string{"{t}a": "[x]"}
+	from := newName()
+	to := newName()
+	want := map[string]string{"{t}a": "[x]"}
 	properties := `{"properties":{"mode":"strong","tags":true,"ttl_ms":9000000}}`
 	mustImport(t, Rules{Bucket: from}, properties+"\n"+`{"key":"{t}a","value":"eA=="}`+"\n", nil)
 	mustImport(t, Rules{Bucket: to}, holds(t, from, want), all(want, Written))
@@ -249,17 +257,18 @@ func TestInterruptedAfterEveryWrite(t *testing.T) {
 		input, want := sample(mode)
 		for range 8 {
 			var sent atomic.Int64
-			_, _ = runImport(t, &Import{Rules: Rules{Bucket: name}}, strings.NewReader(input), func(r *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
-				if !isWrite(r) {
-					return send()
-				}
-				if sent.Add(1) == 1 {
-					if resp, err := send(); err == nil {
-						resp.Body.Close()
+			_, _ = runImport(t, &Import{Rules: Rules{Bucket: name}}, strings.NewReader(input),
+				func(r *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
+					if !isWrite(r) {
+						return send()
 					}
-				}
-				return reply(500, `{"code":"internal","outcome":"unknown"}`)
-			})
+					if sent.Add(1) == 1 {
+						if resp, err := send(); err == nil {
+							resp.Body.Close()
+						}
+					}
+					return reply(500, `{"code":"internal","outcome":"unknown"}`)
+				})
 		}
 		mustImport(t, Rules{Bucket: name}, input, nil)
 		holds(t, name, want)
@@ -271,15 +280,17 @@ func TestLostRepliesAreRetried(t *testing.T) {
 		name := newName()
 		input, want := sample(mode)
 		var writes atomic.Int64
-		got, err := runImport(t, &Import{Rules: Rules{Bucket: name}}, strings.NewReader(input), func(r *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
-			resp, err := send()
-			if err == nil && isWrite(r) && (writes.Add(1)%2 == 1 || strings.HasSuffix(r.URL.Path, ":batch")) {
-				resp.Body.Close()
-				return nil, io.ErrUnexpectedEOF
-			}
-			return resp, err
-		})
-		if delete(got, "gone"); err != nil || !maps.Equal(got, all(want, Written)) {
+		got, err := runImport(t, &Import{Rules: Rules{Bucket: name}}, strings.NewReader(input),
+			func(r *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
+				resp, err := send()
+				if err == nil && isWrite(r) && (writes.Add(1)%2 == 1 || strings.HasSuffix(r.URL.Path, ":batch")) {
+					resp.Body.Close()
+					return nil, io.ErrUnexpectedEOF
+				}
+				return resp, err
+			})
+		delete(got, "gone")
+		if err != nil || !maps.Equal(got, all(want, Written)) {
 			t.Fatal(got, err)
 		}
 		holds(t, name, want)
@@ -289,12 +300,14 @@ func TestLostRepliesAreRetried(t *testing.T) {
 // An earlier increment has reached one replica, so only a read of all is sure to see it.
 func TestACounterIsReadFromAllReplicas(t *testing.T) {
 	t.Parallel()
-	got, err := runImport(t, &Import{Rules: Rules{Bucket: newName()}}, strings.NewReader(eventual+`{"key":"n","counter":"5"}`), func(r *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
-		if q := r.URL.Query(); r.Method == http.MethodGet && q.Get("consistency") == "all" && q.Get("sloppy") == "false" {
-			return reply(200, `{"value":5}`)
-		}
-		return send()
-	})
+	got, err := runImport(t, &Import{Rules: Rules{Bucket: newName()}},
+		strings.NewReader(eventual+`{"key":"n","counter":"5"}`),
+		func(r *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
+			if q := r.URL.Query(); r.Method == http.MethodGet && q.Get("consistency") == "all" && q.Get("sloppy") == "false" {
+				return reply(200, `{"value":5}`)
+			}
+			return send()
+		})
 	if err != nil || got["n"] != Unchanged {
 		t.Fatal(got, err)
 	}
@@ -313,14 +326,15 @@ func TestSomeSiblingsAreCompleted(t *testing.T) {
 func TestAConcurrentWriteSurvives(t *testing.T) {
 	inBothModes(t, func(t *testing.T, mode string) {
 		r := Rules{Bucket: newName()}
-		_, err := runImport(t, &Import{Rules: r}, strings.NewReader(mode+`{"key":"k","value":"eA=="}`), func(req *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
-			if strings.HasSuffix(req.URL.Path, ":batch") {
-				if _, err := newClient(t, nil).Bucket(r.Bucket).Put(t.Context(), "k", []byte("y")); err != nil {
-					t.Error(err)
+		_, err := runImport(t, &Import{Rules: r}, strings.NewReader(mode+`{"key":"k","value":"eA=="}`),
+			func(req *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
+				if strings.HasSuffix(req.URL.Path, ":batch") {
+					if _, err := newClient(t, nil).Bucket(r.Bucket).Put(t.Context(), "k", []byte("y")); err != nil {
+						t.Error(err)
+					}
 				}
-			}
-			return send()
-		})
+				return send()
+			})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -336,7 +350,13 @@ func TestKeysThatExist(t *testing.T) {
 {"key":"n","counter":"5"}
 {"key":"far","counter":"-9223372036854775808"}
 {"key":"n-v","counter":"5","stripes":2}`, nil)
-		before := map[string]string{"v": "[x]", "v-n": "[x]", "n": "counter 5/0", "far": "counter -9223372036854775808/0", "n-v": "counter 5/2"}
+		before := map[string]string{
+			"v":   "[x]",
+			"v-n": "[x]",
+			"n":   "counter 5/0",
+			"far": "counter -9223372036854775808/0",
+			"n-v": "counter 5/2",
+		}
 		input := `{"key":"v","value":"eQ=="}
 {"key":"v-n","counter":"3"}
 {"key":"n","counter":"3"}
@@ -344,7 +364,8 @@ func TestKeysThatExist(t *testing.T) {
 {"key":"n-v","value":"eQ=="}`
 		mustImport(t, r, input, all(before, Exists))
 		r.Replace = true
-		if got, err := runImport(t, &Import{Rules: r, DryRun: true}, strings.NewReader(input), refuseWrites(t)); err != nil || !maps.Equal(got, all(before, Written)) {
+		if got, err := runImport(t, &Import{Rules: r, DryRun: true}, strings.NewReader(input),
+			refuseWrites(t)); err != nil || !maps.Equal(got, all(before, Written)) {
 			t.Fatal(got, err)
 		}
 		holds(t, r.Bucket, before)
@@ -366,7 +387,9 @@ func TestWhatAStrongBucketCannotHold(t *testing.T) {
 	t.Parallel()
 	r := Rules{Bucket: newName()}
 	mustImport(t, r, strong+onlyEventual, fates{"soon": Written, "both": HasSiblings, "gone": Expired})
-	r.Newest, r.DropExpiry, r.Replace = true, true, true
+	r.Newest = true
+	r.DropExpiry = true
+	r.Replace = true
 	mustImport(t, r, onlyEventual, fates{"soon": Written, "both": Written, "gone": Expired})
 	holds(t, r.Bucket, map[string]string{"soon": "[x]", "both": "[z a/b]"})
 }
@@ -391,7 +414,8 @@ func TestExpiryInAStrongBucket(t *testing.T) {
 				rec.Values = []dump.Value{{ExpiresMS: rec.Counter.ExpiresMS}}
 			}
 			for _, v := range rec.Values {
-				if got[rec.Key] = v.ExpiresMS != 0; got[rec.Key] && (v.ExpiresMS < later-1000 || v.ExpiresMS > later+60_000) {
+				got[rec.Key] = v.ExpiresMS != 0
+				if got[rec.Key] && (v.ExpiresMS < later-1000 || v.ExpiresMS > later+60_000) {
 					t.Errorf("%s expires at %d", rec.Key, v.ExpiresMS)
 				}
 			}
@@ -409,7 +433,8 @@ func TestConversionsAndRefusals(t *testing.T) {
 	t.Parallel()
 	r := Rules{Bucket: newName(), Prefix: "a", Counters: []string{"an"}, Replace: true}
 	var input string
-	for _, kv := range [][2]string{{"an1", "12"}, {"an2", "012"}, {"a3", "12"}, {"b", "x"}, {"alarge", strings.Repeat("x", 1<<20+1)}, {"atwice", "1"}, {"atwice", "2"}} {
+	for _, kv := range [][2]string{{"an1", "12"}, {"an2", "012"}, {"a3", "12"}, {"b", "x"},
+		{"alarge", strings.Repeat("x", 1<<20+1)}, {"atwice", "1"}, {"atwice", "2"}} {
 		input += fmt.Sprintf(`{"key":%q,"value":%q}`+"\n", kv[0], b64(kv[1]))
 	}
 	mustImport(t, r, eventual+input+`{"key":"an4","value":"MQ==","expires_ms":4102446600000}`,
@@ -431,7 +456,9 @@ func TestTheBucketsTTLDoesNotApply(t *testing.T) {
 
 func TestSeveralPagesAndBatches(t *testing.T) {
 	t.Parallel()
-	name, input, want := newName(), eventual, map[string]string{}
+	name := newName()
+	input := eventual
+	want := map[string]string{}
 	for i := range 1100 {
 		input, want[fmt.Sprint(i)] = input+fmt.Sprintf(`{"key":"%d","value":"eA=="}`+"\n", i), "[x]"
 	}
@@ -456,7 +483,8 @@ func TestLongRepliesAreSplit(t *testing.T) {
 	name := newName()
 	input := eventual + `{"key":"a","value":""}` + "\n" + `{"key":"b","value":""}` + "\n" + `{"key":"c","value":""}`
 	want := map[string]string{"a": "[]", "b": "[]", "c": "[]"}
-	if got, err := runImport(t, &Import{Rules: Rules{Bucket: name}}, strings.NewReader(input), tooLong); err != nil || !maps.Equal(got, all(want, Written)) {
+	if got, err := runImport(t, &Import{Rules: Rules{Bucket: name}}, strings.NewReader(input),
+		tooLong); err != nil || !maps.Equal(got, all(want, Written)) {
 		t.Fatal(got, err)
 	}
 	holds(t, name, want)
@@ -493,8 +521,11 @@ func TestABadFileWritesNothing(t *testing.T) {
 
 func TestExportNeedsCompletePages(t *testing.T) {
 	t.Parallel()
-	const first, incomplete, last = `{"keys":[{"key":"a","value":""}],"cursor":"c","now_ms":1}`,
-		`{"keys":[{"key":"c","value":""}],"complete":false,"now_ms":1}`, `{"keys":[{"key":"b","value":""},{"key":"c","value":""}],"complete":true,"now_ms":1}`
+	const (
+		first      = `{"keys":[{"key":"a","value":""}],"cursor":"c","now_ms":1}`
+		incomplete = `{"keys":[{"key":"c","value":""}],"complete":false,"now_ms":1}`
+		last       = `{"keys":[{"key":"b","value":""},{"key":"c","value":""}],"complete":true,"now_ms":1}`
+	)
 	run := func(timeout time.Duration, pages ...string) (string, error) {
 		c := newClient(t, func(r *http.Request, _ func() (*http.Response, error)) (*http.Response, error) {
 			if strings.HasPrefix(r.URL.Path, "/v1/buckets") {
@@ -509,7 +540,8 @@ func TestExportNeedsCompletePages(t *testing.T) {
 	if text, err := run(time.Millisecond, first, incomplete); !errors.Is(err, ErrIncomplete) || strings.Contains(text, `"end"`) {
 		t.Errorf("an incomplete listing gave %v and %s", err, text)
 	}
-	if text, err := run(time.Minute, first, `{"keys":[{"key":"x","value":""}],"cursor":"d","partial":true,"now_ms":1}`, incomplete, last); err != nil || !strings.Contains(text, `"keys":3`) {
+	if text, err := run(time.Minute, first, `{"keys":[{"key":"x","value":""}],"cursor":"d","partial":true,"now_ms":1}`,
+		incomplete, last); err != nil || !strings.Contains(text, `"keys":3`) {
 		t.Errorf("a listing that recovers gave %v and %s", err, text)
 	}
 }

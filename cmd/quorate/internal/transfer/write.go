@@ -226,7 +226,8 @@ func (e *entry) refused(err error) error {
 		return nil
 	}
 	switch p.Status {
-	case http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong, http.StatusUnprocessableEntity:
+	case http.StatusBadRequest, http.StatusConflict, http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong,
+		http.StatusUnprocessableEntity:
 		e.fate = Fate(connect.Code(err))
 		return nil
 	}
@@ -235,7 +236,10 @@ func (e *entry) refused(err error) error {
 
 // worst returns the error that ends a retry, if either does.
 func worst(a, b error) error {
-	if b != nil && (a == nil || transient(a) && !transient(b)) {
+	if a == nil || b == nil {
+		return cmp.Or(a, b)
+	}
+	if transient(a) && !transient(b) {
 		return b
 	}
 	return a
