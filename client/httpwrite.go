@@ -120,7 +120,7 @@ func appendQuery(b []byte, sep byte, q *protocol.Request) []byte {
 		}
 	}
 	text := func(name, v string) {
-		b = append(append(append(b, sep), name...), v...)
+		b = appendEscaped(append(append(b, sep), name...), v)
 		sep = '&'
 	}
 	if q.Op.Writes() {

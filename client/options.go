@@ -68,16 +68,8 @@ func Majority() Option { return levelOption("quorum") }
 // All waits for every owner.
 func All() Option { return levelOption("all") }
 
-// ParseLevel returns the option for a consistency level as the HTTP API names it: one, quorum or all, and for reads in
-// a strong bucket leader, lease, replica or stale. ok is false for any other name.
-func ParseLevel(name string) (option Option, ok bool) {
-	_, ofStrongBucket := protocol.ParseLevel(name)
-	ofEventualBucket := name == "one" || name == "all"
-	if name == "" || !ofStrongBucket && !ofEventualBucket {
-		return nil, false
-	}
-	return levelOption(name), true
-}
+// Level sets the consistency by the text that the HTTP API takes, such as "all", "2" or "stale". The node judges it.
+func Level(text string) Option { return levelOption(text) }
 
 type sloppyOption protocol.Tri
 

@@ -63,11 +63,7 @@ func (f *kvFlags) quorumOptions() ([]client.Option, error) {
 	}
 	var options []client.Option
 	if f.consistency != "" {
-		level, ok := client.ParseLevel(f.consistency)
-		if !ok {
-			return nil, usagef("--consistency: %q is not %s", f.consistency, consistencyHelp)
-		}
-		options = append(options, level)
+		options = append(options, client.Level(f.consistency))
 	}
 	switch f.sloppy {
 	case "":

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -97,6 +98,22 @@ func TestStrongGoldenOutputs(t *testing.T) {
 			}
 			golden(t, c.name, r.out)
 		})
+	}
+}
+
+// The node judges a level: it may also be a number.
+func TestAnyConsistencyReachesTheNode(t *testing.T) {
+	var heard recorder
+	srv := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		heard.add(r.URL.Query().Get("consistency"))
+	}))
+	defer srv.Close()
+	levels := []string{"2", "all", "one&r=3 \r\n"}
+	for _, level := range levels {
+		invoke(t, "", nil, "get", "k", "--consistency", level, "--addrs", srv.URL)
+	}
+	if !slices.Equal(heard.all(), levels) {
+		t.Errorf("the node heard %q, want %q", heard.all(), levels)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 
@@ -55,7 +56,8 @@ func describe(e *client.Error) string {
 
 // cause says what went wrong with a request that got no usable response.
 func cause(e *client.Error) string {
-	if e.Endpoint == "" {
+	_, namesURL := errors.AsType[*url.Error](e.Err)
+	if namesURL || e.Endpoint == "" {
 		return fmt.Sprint(e.Err)
 	}
 	return fmt.Sprintf("%s: %v", e.Endpoint, e.Err)
