@@ -39,7 +39,9 @@ func (c *client) grow(t *testing.T, n int) {
 func TestSlowestGivesWay(t *testing.T) {
 	now := &clock{time.Unix(1000, 0)}
 	b := New(1000<<10, now.now)
-	silent, slow, steady := open(b), open(b), open(b)
+	silent := open(b)
+	slow := open(b)
+	steady := open(b)
 	for _, c := range []*client{silent, slow, steady} {
 		c.grow(t, 300<<10)
 	}
@@ -65,7 +67,7 @@ func TestSlowestGivesWay(t *testing.T) {
 		c.Close()
 	}
 	if got := b.Stats(); got != (Stats{Limit: 1000 << 10, GaveWay: 2}) {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want an empty budget after two evictions", got)
 	}
 }
 
@@ -73,7 +75,9 @@ func TestSlowestGivesWay(t *testing.T) {
 func TestNobodyGivesWayInVain(t *testing.T) {
 	now := &clock{time.Unix(1000, 0)}
 	b := New(100<<10, now.now)
-	busy, silent, complete := open(b), open(b), open(b)
+	busy := open(b)
+	silent := open(b)
+	complete := open(b)
 	complete.grow(t, 40<<10)
 	complete.Complete()
 	silent.grow(t, 10<<10)
@@ -96,7 +100,7 @@ func TestNobodyGivesWayInVain(t *testing.T) {
 		t.Errorf("gave way: silent %v, busy %v, complete %v", silent.gone, busy.gone, complete.gone)
 	}
 	if got := b.Stats(); got.Used != 100<<10 || got.Refused != 2 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want 100 KiB used and two refusals", got)
 	}
 }
 
@@ -122,7 +126,7 @@ func TestAnswersGiveWayWhileTheyAreTaken(t *testing.T) {
 	answer.Await()
 	answer.Close()
 	if got := b.Stats(); got.Used != 50<<10 {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want 50 KiB used", got)
 	}
 }
 
@@ -134,7 +138,8 @@ func TestExtendFollowsWhatCame(t *testing.T) {
 	var buf []byte
 	var err error
 	for len(buf) < 1<<20 {
-		if buf, err = a.Extend(buf, 1<<20); err != nil {
+		buf, err = a.Extend(buf, 1<<20)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if used := b.Stats().Used; used != int64(cap(buf)) || cap(buf) > max(minCapacity, growth*len(buf)) {

@@ -26,7 +26,8 @@ func TestPace(t *testing.T) {
 	if p.Late(2*time.Hour+time.Second) || !p.Late(2*time.Hour+time.Second+1) {
 		t.Error("a pause has changed the time that was left")
 	}
-	if p.End(); p.Late(2 * time.Hour) {
+	p.End()
+	if p.Late(2 * time.Hour) {
 		t.Error("late after its end")
 	}
 }

@@ -31,7 +31,7 @@ func TestTooManyConnections(t *testing.T) {
 	eventually(t, "both are counted", func() bool { return r.s.port.Stats().Conns == 2 })
 	var no *protocol.RefusedError
 	if _, err := r.tryDial(client.FramesConfig{}); !errors.As(err, &no) || no.Code != protocol.RefusedBusy {
-		t.Error(err)
+		t.Errorf("a client beyond the limit got %v, want the refusal busy", err)
 	}
 	_ = a.Close()
 	eventually(t, "there is room again", func() bool { _, err := r.tryDial(client.FramesConfig{}); return err == nil })
@@ -48,7 +48,7 @@ func TestStrangers(t *testing.T) {
 		defer nc.Close()
 	}
 	if rep := do(t, r.dial(client.FramesConfig{}), put("k", nil)); rep.Status != 204 {
-		t.Errorf("%+v", rep)
+		t.Errorf("a put among strangers got %+v, want 204", rep)
 	}
 	nc, err := net.Dial("tcp", r.addr)
 	if err != nil {

@@ -146,7 +146,7 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 		for id := range uint32(20) {
 			c.large(id, put("k", make([]byte, protocol.MaxValue)))
 			if _, rep := c.reply(); rep.Status != 204 {
-				t.Fatalf("%+v", rep)
+				t.Fatalf("a large put got %+v, want 204", rep)
 			}
 		}
 		time.Sleep(11 * time.Second)
@@ -177,7 +177,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 		c := b.dial()
 		c.large(1, put("k", make([]byte, protocol.MaxValue)))
 		if _, rep := c.reply(); rep.Status != 204 {
-			t.Fatalf("%+v", rep)
+			t.Fatalf("a put that needs the stalled ones' memory got %+v, want 204", rep)
 		}
 		slow.request(100, get("k2"))
 		if id, rep := slow.reply(); id != 100 || rep.Status != 404 {
@@ -197,7 +197,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 			}
 		}
 		if refused < 4 || uint64(refused) != b.s.Gate.Memory().Stats().GaveWay {
-			t.Errorf("%d refused, %+v", refused, b.s.Gate.Memory().Stats())
+			t.Errorf("%d requests were refused, want at least 4, each for an eviction; memory: %+v", refused, b.s.Gate.Memory().Stats())
 		}
 	})
 }
@@ -210,24 +210,24 @@ func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 		c := b.dial()
 		c.large(1, put("big", make([]byte, 1<<20)))
 		if _, rep := c.reply(); rep.Status != 204 {
-			t.Fatalf("%+v", rep)
+			t.Fatalf("the first put got %+v, want 204", rep)
 		}
 		for range 4 {
 			mute := b.dial()
 			for id := range uint32(places) {
 				mute.request(id, get("big"))
 				if mute := answers.Stats(); mute.Used > mute.Limit {
-					t.Fatalf("%+v", mute)
+					t.Fatalf("the budget is overdrawn: %+v", mute)
 				}
 			}
 		}
 		synctest.Wait()
 		if s := b.s.port.Stats(); s.InFlight != 0 {
-			t.Errorf("%d places are held by replies", s.InFlight)
+			t.Errorf("unread replies hold %d slots, want none", s.InFlight)
 		}
 		c.request(2, get("none"))
 		if _, rep := c.reply(); rep.Status != 404 {
-			t.Errorf("%+v", rep)
+			t.Errorf("another client's get got %+v, want 404", rep)
 		}
 		time.Sleep(DefaultStall + time.Second)
 		if s := b.s.port.Stats(); s.Conns != 1 || b.s.cut.Load() != 4 || answers.Stats().Used != 0 {
@@ -244,7 +244,7 @@ func TestWritesAreAnsweredWithoutRoom(t *testing.T) {
 		c := b.dial()
 		c.large(1, put("big", make([]byte, freeUnsent-1024)))
 		if _, rep := c.reply(); rep.Status != 204 {
-			t.Fatalf("%+v", rep)
+			t.Fatalf("the first put got %+v, want 204", rep)
 		}
 		for id := range uint32(8) {
 			c.request(id, get("big")) // takes all that a connection may owe
@@ -298,7 +298,7 @@ func TestIdleClientsMakeRoom(t *testing.T) {
 		idle[0].request(1, get("k"))
 		idle[0].reply()
 		if s := b.s.port.Stats(); s.Conns != 4 {
-			t.Errorf("%+v", s)
+			t.Errorf("got %d connections, want the limit of 4", s.Conns)
 		}
 	})
 }

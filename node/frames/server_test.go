@@ -28,7 +28,7 @@ func TestPutGetDelete(t *testing.T) {
 	c := r.dial(client.FramesConfig{})
 	if i := c.Welcome(); i.Node != "n1" || i.Cluster != testSID(99) || i.Store != testSID(1) ||
 		i.Version != protocol.FramesVersion || i.MaxValue != 1<<20 || i.MaxInFlight != DefaultMaxInFlight {
-		t.Errorf("%+v", i)
+		t.Errorf("the welcome is %+v, want this node and its default limits", i)
 	}
 	w := do(t, c, put("k", []byte("value")))
 	if w.Status != 204 || w.Outcome != protocol.Applied || !w.HasETag || w.Context == "" || w.ServedBy != "n1" || w.RingVersion == 0 ||
@@ -39,29 +39,29 @@ func TestPutGetDelete(t *testing.T) {
 		Owners: 1,
 		Synced: 1,
 	}) || w.RequestID == [16]byte{} {
-		t.Errorf("%+v", w)
+		t.Errorf("a put got %+v, want 204 with an ETag, a context, its place and a receipt", w)
 	}
 	if g := do(t, c, get("k")); g.Status != 200 || string(g.Value) != "value" || g.Size != 5 ||
 		g.ContentType != "application/octet-stream" || g.ETag != w.ETag {
-		t.Errorf("%+v", g)
+		t.Errorf("a get got %+v, want the value with the put's ETag", g)
 	}
 	head := get("k")
 	head.Op = protocol.OpHead
 	if g := do(t, c, head); g.Status != 200 || g.Value != nil || g.Size != 5 {
-		t.Errorf("%+v", g)
+		t.Errorf("a head got %+v, want the size without the value", g)
 	}
 	again := get("k")
 	again.IfNoneMatch = protocol.ETag(w.ETag)
 	if g := do(t, c, again); g.Status != 304 || g.Value != nil || g.ContentType != "" {
-		t.Errorf("%+v", g)
+		t.Errorf("a get of a known version got %+v, want 304 without a value", g)
 	}
 	del := get("k")
 	del.Op = protocol.OpDelete
 	if d := do(t, c, del); d.Status != 204 {
-		t.Errorf("%+v", d)
+		t.Errorf("a delete got %+v, want 204", d)
 	}
 	if g := do(t, c, get("k")); g.Status != 404 || g.Code != "key_not_found" || g.Outcome != protocol.OutcomeNone {
-		t.Errorf("%+v", g)
+		t.Errorf("a get of the deleted key got %+v, want key_not_found without an outcome", g)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestRing(t *testing.T) {
 	}
 	rep = do(t, c, protocol.Request{Op: protocol.OpRing, IfNoneMatch: protocol.RingETag(rep.RingVersion)})
 	if rep.Status != 304 || rep.Value != nil {
-		t.Errorf("%+v", rep)
+		t.Errorf("a request for a known ring got %+v, want 304 without a body", rep)
 	}
 }
 
@@ -93,7 +93,7 @@ func TestPipelining(t *testing.T) {
 	for range n {
 		all.Go(func() {
 			if rep, err := try(c, get("k")); err != nil || string(rep.Value) != "v" {
-				t.Errorf("%+v, %v", rep, err)
+				t.Errorf("a pipelined get got %+v and %v, want the value", rep, err)
 			}
 		})
 	}
@@ -101,7 +101,7 @@ func TestPipelining(t *testing.T) {
 	r.f.release()
 	all.Wait()
 	if c.InFlight() != 0 {
-		t.Errorf("%d in flight", c.InFlight())
+		t.Errorf("the client has %d requests in flight after all replies", c.InFlight())
 	}
 }
 
@@ -190,12 +190,12 @@ func TestRefusals(t *testing.T) {
 	if r.f.refreshed != 2 {
 		t.Errorf("%d ring fetches, want one for each unknown bucket", r.f.refreshed)
 	}
-	if _, err := try(c, put("k",
-		make([]byte, protocol.MaxEncodedRequest+1))); !errors.Is(err, protocol.ErrTooLarge) || !errors.Is(err, client.ErrNotSent) {
-		t.Error(err)
+	_, err := try(c, put("k", make([]byte, protocol.MaxEncodedRequest+1)))
+	if !errors.Is(err, protocol.ErrTooLarge) || !errors.Is(err, client.ErrNotSent) {
+		t.Errorf("a put beyond the largest request got %v, want it refused before it is sent", err)
 	}
 	if rep := do(t, c, put("k", []byte("still served"))); rep.Status != 204 {
-		t.Errorf("%+v", rep)
+		t.Errorf("a put after the refusals got %+v, want 204", rep)
 	}
 }
 
@@ -214,17 +214,17 @@ func TestNewerRing(t *testing.T) {
 	q := put("k", []byte("v"))
 	q.Bucket = "fresh"
 	if rep := do(t, c, q); rep.Status != 204 {
-		t.Errorf("%+v", rep)
+		t.Errorf("a put in the new bucket got %+v, want 204", rep)
 	}
 	q.RingVersion = next.Version
 	do(t, c, q)
 	if r.f.refreshed != 1 {
-		t.Errorf("%d fetches", r.f.refreshed)
+		t.Errorf("got %d fetches, want no second one for a ring that the node has", r.f.refreshed)
 	}
 	q.RingVersion++
 	do(t, c, q)
 	if r.f.refreshed != 2 {
-		t.Errorf("%d fetches", r.f.refreshed)
+		t.Errorf("got %d fetches, want a second one for a newer ring", r.f.refreshed)
 	}
 }
 
@@ -251,13 +251,13 @@ func TestLimits(t *testing.T) {
 		}
 	}
 	if codes["overloaded"] != 2 || codes[""] != 4 {
-		t.Errorf("%v", codes)
+		t.Errorf("got the codes %v, want 4 successes and 2 times overloaded", codes)
 	}
 	if rep := do(t, c, put("k", make([]byte, 300<<10))); rep.Code != "overloaded" {
-		t.Errorf("%+v", rep)
+		t.Errorf("a put larger than the budget got %+v, want overloaded", rep)
 	}
 	if rep := do(t, c, put("k", make([]byte, 100<<10))); rep.Status != 204 {
-		t.Errorf("%+v", rep)
+		t.Errorf("a put within the budget got %+v, want 204", rep)
 	}
 }
 
@@ -286,7 +286,7 @@ func TestDrain(t *testing.T) {
 	<-idle.Done() // it had nothing under way
 	eventually(t, "told to go", func() bool { return !c.Usable() })
 	if _, err := try(c, get("k")); !errors.Is(err, client.ErrGoAway) || !errors.Is(err, client.ErrNotSent) {
-		t.Error(err)
+		t.Errorf("a request after the go-away frame got %v, want it not sent", err)
 	}
 	r.f.release()
 	if err := <-got; err != nil {
@@ -316,7 +316,7 @@ func TestDrainEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if err := r.s.Gate.Shutdown(ctx); !errors.Is(err, context.Canceled) {
-		t.Error(err)
+		t.Errorf("got %v, want the context's error", err)
 	}
 	if err := <-got; err == nil || errors.Is(err, client.ErrNotSent) {
 		t.Errorf("it may have been applied: %v", err)
@@ -415,7 +415,7 @@ func TestPing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if f, _, err := framing.Client.Parse(b); err != nil || f.Kind != framing.KindPong || f.ID != 7 {
-		t.Errorf("%+v, %v", f, err)
+		t.Errorf("a ping got %+v and %v, want a pong with its id", f, err)
 	}
 }
 

@@ -101,7 +101,7 @@ func TestStrongBuckets(t *testing.T) {
 		q.IfMatch = "*"
 	})
 	if got := s.last(); got.Op != protocol.OpIncrement || got.Delta != -5 || got.StrongID != validate.StrongID("7-a") || !got.If.IfPresent {
-		t.Errorf("%+v", got)
+		t.Errorf("the shard got %+v, want the increment with its id and condition", got)
 	}
 
 	value := &strong.Value{Version: v, Data: []byte("x"), ContentType: "text/plain", Sum: protocol.Checksum([]byte("x"))}
@@ -110,19 +110,19 @@ func TestStrongBuckets(t *testing.T) {
 	g := ask(protocol.OpGet, func(q *protocol.Request) { q.Consistency = "stale" })
 	if g.Status != 200 || string(g.Value) != "x" || g.ContentType != "text/plain" || g.Strong != label ||
 		s.last().Level != protocol.LevelStale {
-		t.Errorf("%+v", g)
+		t.Errorf("a stale get got %+v, want the value, labelled as stale", g)
 	}
 	g = ask(protocol.OpHead, nil)
 	if g.Status != 200 || g.Value != nil || g.Size != 1 || g.Strong != label {
-		t.Errorf("%+v", g)
+		t.Errorf("a head got %+v, want the size and the label without the value", g)
 	}
 	g = ask(protocol.OpGet, func(q *protocol.Request) { q.IfNoneMatch = `"1.7.9"` })
 	if g.Status != 304 || g.Value != nil || g.Strong != label {
-		t.Errorf("%+v", g)
+		t.Errorf("a get of a known version got %+v, want 304 with the label", g)
 	}
 	g = ask(protocol.OpGet, func(q *protocol.Request) { q.IfMatch = `"1.7.8"` })
 	if g.Status != 412 || g.Code != "precondition_failed" || g.Strong != label {
-		t.Errorf("%+v", g)
+		t.Errorf("a get of another version got %+v, want 412 with the label", g)
 	}
 	s.answer(protocol.OK, &step.StrongReply{Level: protocol.LevelStale, Applied: 12})
 	g = ask(protocol.OpGet, nil)
@@ -131,17 +131,17 @@ func TestStrongBuckets(t *testing.T) {
 		Stale:   true,
 		Applied: 12,
 	}) {
-		t.Errorf("%+v", g)
+		t.Errorf("a stale get of a missing key got %+v, want 404, labelled as stale", g)
 	}
 	s.answer(protocol.OK, &step.StrongReply{Version: v, Value: &strong.Value{Version: v, Counter: true, Data: []byte("-2")}})
 	g = ask(protocol.OpGet, nil)
 	if string(g.Value) != "-2" || !g.Strong.Counted || g.Strong.Count != -2 || g.Strong.Level != protocol.LevelLeader {
-		t.Errorf("%+v", g)
+		t.Errorf("a get of a counter got %+v, want -2 as text and as a number", g)
 	}
 	s.answer(protocol.PreconditionFailed, &step.StrongReply{Version: v})
 	g = ask(protocol.OpPut, func(q *protocol.Request) { q.IfNoneMatch = "*" })
 	if g.Status != 412 || g.Code != "precondition_failed" || g.Strong.Version != protocol.Version(v) {
-		t.Errorf("%+v", g)
+		t.Errorf("creating a key that exists got %+v, want 412 with its version", g)
 	}
 	for code, change := range map[string]func(*protocol.Request){
 		"400 invalid_argument": func(q *protocol.Request) { q.W = 1 },

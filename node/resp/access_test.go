@@ -107,7 +107,7 @@ func TestTokens(t *testing.T) {
 			SCAN 0 => -NOPERM ...
 			SELECT 1 => -NOPERM ...`)
 		if g.requests() != 0 {
-			t.Errorf("%d requests", g.requests())
+			t.Errorf("%d requests have reached a shard, want none", g.requests())
 		}
 		g.play(c, "SET app:1 v => +OK\nSCAN 0 MATCH app:* => [\"0\" []]")
 		g.play(g.secure(), "AUTH few => +OK\nMGET a b c d => [...\nGET a => -UNAVAILABLE rate_limited...")
@@ -135,7 +135,7 @@ func TestOldConnectionsEndBetweenCommands(t *testing.T) {
 		time.Sleep(gate.SpentAfter - time.Second)
 		g.play(c, "SET k v => +OK\nSET k v => closed")
 		if g.requests() != 1 {
-			t.Errorf("%d requests", g.requests())
+			t.Errorf("%d requests have reached a shard, want only the first", g.requests())
 		}
 	})
 }

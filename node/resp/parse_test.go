@@ -131,6 +131,6 @@ func TestCursorsAreBounded(t *testing.T) {
 		table.add(0, 1, nil)
 	}
 	if known(slow) || len(table.byID) != maxCursors || table.order.Len() != maxCursors {
-		t.Errorf("%d cursors", len(table.byID))
+		t.Errorf("got %d cursors, want %d, without the oldest", len(table.byID), maxCursors)
 	}
 }

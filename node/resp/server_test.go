@@ -37,9 +37,9 @@ func TestWhatCannotBeKeptIsRefused(t *testing.T) {
 			SCAN 12345 => -ERR invalid cursor...
 			QUIT => +OK
 			PING => closed`)
-		if got := r.dial().Do("x\r\n+OK",
-			"PING"); !slices.Equal(got, []string{"-ERR unknown command 'x  +ok'", "+PONG"}) || r.requests() != 0 {
-			t.Errorf("%q, and %d requests", got, r.requests())
+		got := r.dial().Do("x\r\n+OK", "PING")
+		if !slices.Equal(got, []string{"-ERR unknown command 'x  +ok'", "+PONG"}) || r.requests() != 0 {
+			t.Errorf("got %q after %d requests, want one error on one line, a PONG and no request", got, r.requests())
 		}
 	})
 }
@@ -94,13 +94,13 @@ func TestAnUpdateIsRepeatedOnlyAfterARefusal(t *testing.T) {
 		writesGet(&step.Reply{Code: protocol.PrimaryChanged, Outcome: protocol.Unknown})
 		r.play(r.dial(), "APPEND k x => -UNKNOWN ...")
 		if r.requests() != 2 {
-			t.Errorf("%d requests", r.requests())
+			t.Errorf("got %d requests, want one read and one write", r.requests())
 		}
 		writesGet(&step.Reply{Code: protocol.PreconditionFailed, Outcome: protocol.NotApplied})
 		began := time.Now()
 		r.play(r.dial(), "GETDEL k => -UNAVAILABLE hot_key_throttled...")
 		if r.requests() < 10 || time.Since(began) >= 4*time.Second {
-			t.Errorf("%d requests in %v", r.requests(), time.Since(began))
+			t.Errorf("got %d requests in %v, want many attempts within 4 s", r.requests(), time.Since(began))
 		}
 	})
 }
@@ -126,7 +126,7 @@ func TestPipelinesRunInOrder(t *testing.T) {
 			return holds("")
 		})
 		if got := slices.Compact(r.dial().Do(commands...)); len(got) != 1 || !slices.Equal(done, commands) {
-			t.Errorf("%q after %q", got, done)
+			t.Errorf("got the replies %q after the requests %q, want all OK and in order", got, done)
 		}
 	})
 }
@@ -197,7 +197,7 @@ func TestLimitsShedCommandsAndKeepTheConnection(t *testing.T) {
 		r.play(second, "GET a => -UNAVAILABLE overloaded: the limit of concurrent...\nSET a "+
 			strings.Repeat("v", 200<<10)+" => -UNAVAILABLE overloaded: the memory...")
 		if got := r.dial().Reply() + first.Reply(); got != `-ERR max number of clients reached"v"` {
-			t.Error(got)
+			t.Errorf("got %s, want a refusal for the third client and the value for the first", got)
 		}
 		time.Sleep(evictAfter + time.Second)
 		r.play(r.dial(), "PING => +PONG")
@@ -213,7 +213,7 @@ func TestShutdownAnswersWhatItHasRead(t *testing.T) {
 		_, _ = c.Write(resptest.Encode("SET a 1", "SET b 2"))
 		go func() { _ = r.Gate.Shutdown(r.t.Context()) }()
 		if got := c.Reply() + c.Reply() + c.Reply(); got != "+OK+OKclosed" {
-			t.Error(got)
+			t.Errorf("got %s, want both replies before the end of the connection", got)
 		}
 	})
 }
@@ -224,7 +224,7 @@ func TestHTTPIsNotServed(t *testing.T) {
 		c := r.dial()
 		_, _ = c.Write([]byte("POST / HTTP/1.1\r\nHost: localhost\r\n\r\nSET a 1\r\n"))
 		if got := c.Reply() + c.Reply(); got != "-ERR Protocol error: this port speaks the Redis protocolclosed" || r.requests() != 0 {
-			t.Error(got, r.requests())
+			t.Errorf("got %s after %d requests, want a protocol error and none", got, r.requests())
 		}
 	})
 }
