@@ -9,6 +9,7 @@ import (
 	_ "testing/synctest" // sleeps are virtual
 	"time"
 
+	"github.com/quoratedb/quorate/node/gate/validate"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/testswitch"
 	"github.com/quoratedb/quorate/protocol"
@@ -28,7 +29,7 @@ func readStrong(t *testing.T, q protocol.Request, r *protocol.Reply, h http.Head
 	}
 	if word := h.Get("Quorate-Consistency"); word != "" {
 		var f *render.Fault
-		s.Level, f = render.ParseLevel(word)
+		s.Level, f = validate.Level(word)
 		if f != nil {
 			t.Fatal(f)
 		}

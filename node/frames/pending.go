@@ -71,11 +71,11 @@ func (p *pending) admit(size int) *render.Fault {
 		return fault
 	}
 	p.visit.Charge(0, size)
+	if p.op == protocol.OpRing {
+		return p.visit.EnterAdmin()
+	}
 	if fault := p.visit.Enter(); fault != nil {
 		return fault
-	}
-	if p.op == protocol.OpRing {
-		return nil
 	}
 	return p.visit.Check(&p.req)
 }

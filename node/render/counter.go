@@ -5,30 +5,6 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// EventualIncrement completes req if it is an increment in an eventual bucket. idempotencyKey is valid or
-// "".
-func EventualIncrement(req *step.Request, idempotencyKey string) *Fault {
-	switch {
-	case req.Op != protocol.OpIncrement:
-	case req.HasContext:
-		return Refuse(protocol.InvalidArgument, "an increment replaces nothing, so it takes no Quorate-Context")
-	case idempotencyKey != "":
-		req.StrongID = StrongID(idempotencyKey)
-	}
-	return nil
-}
-
-// Stripes validates the stripes that an increment names. One stripe is the counter's own key, and gives 0.
-func Stripes(n int64) (uint8, *Fault) {
-	switch {
-	case n < 1 || n > step.MaxStripes:
-		return 0, Refuse(protocol.InvalidArgument, "stripes must be 1 to "+itoa(step.MaxStripes))
-	case n == 1:
-		return 0, nil
-	}
-	return uint8(n), nil
-}
-
 // CounterOf returns the value of the counter in the successful reply to a read or an increment, in either
 // mode. The fault is a conflict if a read found another kind of value, or a sum beyond 64 bits.
 func CounterOf(rep *step.Reply) (int64, *Fault) {

@@ -2,6 +2,7 @@ package render
 
 import (
 	"math"
+	"strconv"
 	"strings"
 
 	"github.com/quoratedb/quorate/protocol"
@@ -91,7 +92,7 @@ func matchAny(c *strong.Condition, list string) *Fault {
 		case c.IfMatch.IsZero():
 			c.IfMatch = v
 		case len(c.Or) == strong.MaxMatches-1:
-			return Refuse(protocol.InvalidArgument, "If-Match has more than "+itoa(strong.MaxMatches)+" ETags")
+			return Refuse(protocol.InvalidArgument, "If-Match has more than "+strconv.Itoa(strong.MaxMatches)+" ETags")
 		default:
 			c.Or = append(c.Or, v)
 		}

@@ -1,16 +1,13 @@
 package render
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"testing"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
 func TestVersionETags(t *testing.T) {
@@ -66,61 +63,6 @@ func trimmed(list string) (out []byte) {
 		}
 	}
 	return out
-}
-
-// In a strong bucket, parameters mean the same over frames as over HTTP.
-func TestParamsOfStrongBuckets(t *testing.T) {
-	b := &hashring.Bucket{Mode: hashring.Strong}
-	token := version.Context{Bucket: 1, Seen: version.Vector{{Actor: 1, Counter: 2}}}.Token()
-	for _, c := range []struct {
-		p    Params
-		code protocol.Code
-	}{
-		{Params{Op: protocol.OpGet, R: 1}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpGet, Sloppy: protocol.No}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpGet, Consistency: "one"}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpGet, ReadAfter: token}, protocol.ContextInvalid},
-		{Params{Op: protocol.OpPut, W: 1}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpPut, PW: 1}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpPut, Consistency: "leader"}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpPut, TTL: 1}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpDelete, Context: token}, protocol.ContextInvalid},
-		{Params{Op: protocol.OpPut, IfMatch: "*", IfNoneMatch: "*"}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpIncrement, W: 2}, protocol.InvalidArgument},
-		{Params{Op: protocol.OpGet, Consistency: "stale", Context: "not of a read", IdempotencyKey: "not of a read", Newest: true}, protocol.OK},
-		{Params{Op: protocol.OpPut, IfMatch: `"1.2.3"`, IdempotencyKey: "7-a"}, protocol.OK},
-		{Params{Op: protocol.OpPut, TTL: step.Forever, IdempotencyKey: "7-a"}, protocol.OK},
-		{Params{Op: protocol.OpIncrement, Delta: -4, IfNoneMatch: "*"}, protocol.OK},
-	} {
-		c.p.Bucket, c.p.Key = "b", []byte("k")
-		var req step.Request
-		f := c.p.Request(&req, version.RequestID{1})
-		if f == nil {
-			f = c.p.For(&req, b, nil)
-		}
-		if (f == nil) != (c.code == protocol.OK) || f != nil && f.Code != c.code {
-			t.Errorf("%+v: %v", c.p, f)
-		}
-		if f != nil {
-			continue
-		}
-		want := fmt.Sprint(c.p.Delta, c.p.Consistency == "stale", c.p.IfMatch != "", c.p.IfNoneMatch != "", c.p.Op == protocol.OpPut)
-		if got := fmt.Sprint(req.Delta, req.Level == protocol.LevelStale, !req.If.IfMatch.IsZero(), req.If.IfNoneMatch, !req.StrongID.IsZero()); got != want {
-			t.Errorf("%+v: %s, want %s", c.p, got, want)
-		}
-	}
-	p := Params{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), IdempotencyKey: "1700000000000-a"}
-	req := step.Request{Request: protocol.Request{Op: p.Op}}
-	if f := p.For(&req, &hashring.Bucket{Mode: hashring.Eventual}, nil); f != nil || req.StrongID.StampMS != 1700000000000 {
-		t.Error(f, req.StrongID)
-	}
-}
-
-func TestStrongID(t *testing.T) {
-	a, b := StrongID("1700000000000-a"), StrongID("1700000000000-b")
-	if a.StampMS != 1700000000000 || a == b || a != StrongID("1700000000000-a") || StrongID("0-x").IsZero() {
-		t.Errorf("%v %v", a, b)
-	}
 }
 
 func TestLookStrong(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -37,49 +36,6 @@ func TestFault(t *testing.T) {
 	}
 	if FromReply(&step.Reply{}) != nil {
 		t.Error("a success is a fault")
-	}
-}
-
-// Valid parameters become the expected core request. The front ends' shared suite covers refusals.
-func TestRequest(t *testing.T) {
-	token := version.Context{Bucket: 1, Seen: version.Vector{{Actor: 1, Counter: 2}}}.Token()
-	p := Params{Op: protocol.OpPut, Bucket: "b", Key: []byte("k"), Context: token, W: 300, PW: 1, Sloppy: protocol.No, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true, IdempotencyKey: "1-a"}
-	var req step.Request
-	eventual := &hashring.Bucket{Mode: hashring.Eventual}
-	if f := p.Request(&req, version.RequestID{1}); f != nil {
-		t.Fatal(f)
-	}
-	if f := p.For(&req, eventual, nil); f != nil {
-		t.Fatal(f)
-	}
-	if f := PutValue(&req, nil, "", p.IdempotencyKey, 10); f != nil || req.Value == nil || req.ContentType != protocol.TypeOctets {
-		t.Errorf("%v: %+v", f, req)
-	}
-	if req.W != protocol.MaxCount || req.PW != 1 || req.Sloppy != protocol.No || !req.HasContext || req.Context.Token() != token || !req.OwnerOnly || req.ID == HashID("1-a") || req.ID[0] != HashID("1-a")[0] {
-		t.Errorf("%+v", req)
-	}
-	get := Params{Op: protocol.OpGet, Bucket: "b", Key: []byte("k"), ReadAfter: token, Context: "not of a read", IdempotencyKey: "not of a read"}
-	req = step.Request{}
-	if f := get.Request(&req, version.RequestID{1}); f != nil || get.For(&req, eventual, nil) != nil || !req.HasAfter || req.HasContext || req.ID != (version.RequestID{1}) {
-		t.Errorf("%v: %+v", f, req)
-	}
-	for _, bad := range []Params{{Op: protocol.OpList, Bucket: "b", Key: []byte("k")}, {Bucket: "b", Key: []byte("k")}} {
-		if f := bad.Request(&req, version.RequestID{}); f == nil || f.Code != protocol.NotSupported {
-			t.Errorf("op %d: %v", bad.Op, f)
-		}
-	}
-}
-
-func TestBucket(t *testing.T) {
-	if _, retry, f := Bucket(nil, "b"); !retry || f.Code != protocol.Starting {
-		t.Error(f)
-	}
-	ring := hashring.NewRing(&hashring.State{Version: 1, Buckets: map[string]hashring.Bucket{"e": {Name: "e", Mode: hashring.Eventual}, "s": {Name: "s", Mode: hashring.Strong}, "x": {Name: "x", Mode: "other"}}})
-	for name, want := range map[string]protocol.Code{"e": protocol.OK, "s": protocol.OK, "x": protocol.NotSupported, "none": protocol.BucketNotFound} {
-		_, retry, f := Bucket(ring, name)
-		if (f == nil) != (want == protocol.OK) || f != nil && f.Code != want || retry != (want == protocol.BucketNotFound) {
-			t.Errorf("%s: %v, retry %v", name, f, retry)
-		}
 	}
 }
 

@@ -85,3 +85,6 @@ func Counter(v *strong.Value) (n int64, ok bool) {
 func AppendStale(b []byte, s *step.StrongReply) []byte {
 	return strconv.AppendUint(append(b, "applied="...), s.Applied, 10)
 }
+
+// Created reports whether req, if it succeeded, created the key under If-None-Match: *.
+func Created(req *step.Request) bool { return req.Op == protocol.OpPut && req.If.IfNoneMatch }

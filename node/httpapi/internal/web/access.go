@@ -48,7 +48,8 @@ var (
 // because it is load like an application's.
 func (o *Operation) isAdministration() bool {
 	forOperators := o.Needs.verbs == access.Admin || o.Needs.verbs == access.Metrics
-	return forOperators && o.Label != LabelBackup
+	describesCluster := o.Label == LabelBuckets || o.Label == LabelRing // operators' commands begin with these
+	return describesCluster || forOperators && o.Label != LabelBackup
 }
 
 // authorize identifies the caller and checks what can be checked before the request is parsed.
