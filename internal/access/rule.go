@@ -1,4 +1,4 @@
-// Package access defines what a client may do: verbs, rules, tokens and their limits. It is pure; node/guard
+// Package access defines what a client may do: verbs, rules, tokens and their limits. It is pure; node/gate
 // applies it to connections and requests. docs/SECURITY.md describes it for operators.
 package access
 
