@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	_ "testing/synctest" // sleeps are virtual
 	"time"
 
 	"github.com/quoratedb/quorate/client"
