@@ -191,7 +191,7 @@ func TestBubbleWatchStream(t *testing.T) {
 		s := n.watch("s", "")
 		s.expect("synced")
 		ask(204, "PUT", "/v1/kv/s/k?ttl=200s", "v") // longer than any timeout of the server
-		s.expect(`put {"key":"k",.*"value":"dg==","expires_ms":\d+,"etag":.*,"partition":\d,"index":\d+}`, `delete {"key":"k","etag":`)
+		s.expect(`put {"key":"k","etag":.*"value":"dg==","expires_ms":\d+,"partition":\d,"index":\d+}`, `delete {"key":"k","etag":`)
 		ask(200, "POST", "/v1/kv/s:batch",
 			`{"atomic":true,"operations":[{"op":"put","key":"{t}1","value":"MQ=="},{"op":"put","key":"{t}2","value":"Mg=="}]}`)
 		s.expect(`put {"key":"{t}1"`, `put {"key":"{t}2"`)

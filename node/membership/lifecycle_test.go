@@ -31,6 +31,16 @@ func TestLifeSingleNodeWithoutFlags(t *testing.T) {
 	}
 }
 
+func TestLifeAFounderRegistersItsCapacity(t *testing.T) {
+	nodes := lifeCluster(t, 1, 0)
+	nodes[0].change = func(c *Config) { c.Capacity = 200 }
+	startAll(nodes)
+	awaitRing(t, nodes, 1, 1)
+	if st, _ := nodes[0].life.Ring().Store(nodes[0].sid); st.Capacity != 200 {
+		t.Errorf("the first start registered a capacity of %d hundredths, want 200", st.Capacity)
+	}
+}
+
 func TestLifeThreeNodesProposeAnywhere(t *testing.T) {
 	nodes := lifeCluster(t, 3, 3)
 	startAll(nodes)
