@@ -221,7 +221,7 @@ func TestBubbleWatchStream(t *testing.T) {
 		ask(204, "PUT", "/v1/kv/s/after", "2")
 		ask(400, "GET", "/v1/watch/s?prefix=other&cursor="+s.cursor, "")
 		again := n.watch("s?values=false&cursor=overridden", s.cursor)
-		again.expect(`put {"key":"after","content_type":"[^"]*","etag":`, "synced")
+		again.expect(`put {"key":"after","etag":"[^,]*","content_type":"[^"]*","partition":`, "synced")
 
 		ask(204, "DELETE", "/v1/buckets/s", "")
 		again.expect(`end {.*"code":"bucket_not_found"`)
