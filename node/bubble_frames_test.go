@@ -720,7 +720,7 @@ func TestBubbleBothWaysInTrouble(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		full := oneCase{name: "full disk", q: Q{Op: put, Value: []byte("v")}, status: 507, code: "insufficient_storage"}
 		full.run(w, n)
-		n.node.router.tell(step.Event{Drain: true})
+		n.node.router.tell(step.Drain{})
 		for _, c := range []oneCase{
 			{name: "draining", q: Q{Op: get}, status: 503, code: "draining", sameKey: true},
 			{name: "draining a write", q: Q{Op: put}, status: 503, code: "draining", sameKey: true},

@@ -75,9 +75,9 @@ func (n *Node) peerConfig() peer.Config {
 		Down: func(sid hashring.SID) {
 			n.ready.settle(sid)
 			n.clock.meet()
-			n.router.tell(step.Event{Down: sid})
+			n.router.tell(step.PeerDown(sid))
 		},
-		Up:     func(h peer.Hello) { n.router.tell(step.Event{Up: h.SID}) },
+		Up:     func(h peer.Hello) { n.router.tell(step.PeerUp(h.SID)) },
 		Clocks: n.readClocks,
 		Clocked: func(sid hashring.SID) {
 			n.ready.settle(sid)
@@ -130,7 +130,7 @@ func (n *Node) onView(v *gossip.View) {
 	n.clock.meet()                       // a member may have been found down
 	if !maps.Equal(alive, n.lastAlive) { // otherwise only metadata has changed
 		n.lastAlive = alive
-		n.router.tell(step.Event{View: &step.View{Alive: alive}})
+		n.router.tell(&step.View{Alive: alive})
 	}
 	n.membership.OnView(v)
 }
@@ -156,7 +156,7 @@ func (n *Node) onRing(ring *hashring.Ring) {
 // tellRing gives the shards the ring, which lets them serve, provided the cluster time has settled.
 func (n *Node) tellRing() {
 	if n.clock.settled.Load() {
-		n.router.tell(step.Event{Ring: n.ring.Load()})
+		n.router.tell(step.RingChanged{Ring: n.ring.Load()})
 	}
 }
 
@@ -165,5 +165,5 @@ func (n *Node) onConfirmed() {
 	n.ready.mu.Lock()
 	n.ready.confirmed = true
 	n.ready.mu.Unlock()
-	n.router.tell(step.Event{Confirmed: true})
+	n.router.tell(step.Confirmed{})
 }

@@ -129,7 +129,7 @@ func (c *committer) release() {
 	for i := range c.turn {
 		t := &c.turn[i]
 		l := &c.lanes[t.Shard]
-		l.mailbox.put(step.Event{Synced: t.Batches[len(t.Batches)-1].Seq}, 0)
+		l.mailbox.put(step.Synced{Batch: t.Batches[len(t.Batches)-1]}, 0)
 		clear(t.Batches)
 		l.spare = t.Batches[:0]
 	}

@@ -33,7 +33,7 @@ type heard struct {
 	replies []int
 }
 
-func (h *heard) message(*step.Message) {}
+func (h *heard) message(step.Message) {}
 func (h *heard) reply(waiter any, _ *step.Reply) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -123,7 +123,7 @@ func TestCommitterJoinsShards(t *testing.T) {
 	var synced []uint64
 	for i, box := range c.boxes {
 		for _, e := range box.take(nil) {
-			synced = append(synced, uint64(i)*100+e.Synced)
+			synced = append(synced, uint64(i)*100+e.(step.Synced).Batch.Seq)
 		}
 	}
 	if !slices.Equal(synced, []uint64{1, 2, 102}) {

@@ -24,8 +24,8 @@ func newMailbox() *queue[step.Event] {
 	q := newQueue[step.Event]()
 	q.crowded = func(events []step.Event) bool {
 		requests := 0
-		for i := range events {
-			if events[i].Request != nil {
+		for _, e := range events {
+			if _, ok := e.(*step.Request); ok {
 				requests++
 			}
 		}

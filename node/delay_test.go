@@ -79,7 +79,7 @@ func TestFewSlowRequestsAreNotShed(t *testing.T) {
 			for range 3 {
 				q.putAll(make([]step.Event, 100), maxMailbox) // from peers
 				for range requests {
-					q.put(step.Event{Request: &step.Request{}}, 0)
+					q.put(&step.Request{}, 0)
 				}
 				time.Sleep(2 * delayInterval)
 				q.take(nil)

@@ -40,7 +40,7 @@ func TestSubmitTogether(t *testing.T) {
 		t.Errorf("%d requests and %v", n, got)
 	}
 	for range maxMailbox - 2 {
-		r.shards[0].mailbox.put(step.Event{}, 0)
+		r.shards[0].mailbox.put(step.Confirmed{}, 0)
 	}
 	b.Submit(nil, requests(5, &got))
 	if len(got) != 3 || got[0] != protocol.Overloaded || len(r.shards[0].mailbox.take(nil)) != maxMailbox {

@@ -150,7 +150,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	if n.stopping.Swap(true) {
 		return nil
 	}
-	n.router.tell(step.Event{Drain: true})
+	n.router.tell(step.Drain{})
 	n.handOver(ctx)
 	drained := n.clients.Shutdown(ctx)
 	return errors.Join(drained, n.undo())

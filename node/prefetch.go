@@ -99,9 +99,9 @@ func (p *prefetcher) read(stop <-chan struct{}) {
 // filter returns the events for the next step: held events whose rows have been read, then the new events
 // that need not wait. The result is valid until the next call.
 func (p *prefetcher) filter(events []step.Event) []step.Event {
-	for i := range events {
-		if r := events[i].Ring; r != nil && r.HasRing() {
-			p.ring = r
+	for _, e := range events {
+		if changed, ok := e.(step.RingChanged); ok && changed.Ring.HasRing() {
+			p.ring = changed.Ring
 		}
 	}
 	if !p.engine.cold && len(p.fetches) == 0 {
@@ -116,7 +116,7 @@ func (p *prefetcher) filter(events []step.Event) []step.Event {
 	}
 	p.expire(now)
 	for _, e := range events {
-		if e.Drain { // requests that came before it must still be served
+		if _, ok := e.(step.Drain); ok { // requests that came before it must still be served
 			for _, f := range p.fetches {
 				p.release(f, now)
 			}
@@ -130,7 +130,7 @@ func (p *prefetcher) filter(events []step.Event) []step.Event {
 
 // hold reports whether e must wait for the disk. It keeps such an event, or refuses it.
 func (p *prefetcher) hold(e step.Event, now time.Time) bool {
-	row, ok := p.rowOf(&e)
+	row, ok := p.rowOf(e)
 	if !ok {
 		return false
 	}
@@ -139,14 +139,15 @@ func (p *prefetcher) hold(e step.Event, now time.Time) bool {
 		return false
 	}
 	size, share := 0, 1
-	if e.Request != nil {
-		size, share = len(e.Request.Key)+len(e.Request.Value), 2
+	req, fromClient := e.(*step.Request)
+	if fromClient {
+		size, share = len(req.Key)+len(req.Value), 2
 	} else {
-		size = wire.SizeHint(e.Message)
+		size = wire.SizeHint(e.(step.Message))
 	}
 	if max(p.held, len(p.fetches)) >= maxHeld/share || p.bytes >= maxHeldBytes/share {
-		if e.Request != nil { // a message is dropped, as by a full mailbox
-			p.refuse(e.Request, "too many requests are waiting for this node's disk")
+		if fromClient { // a message is dropped, as by a full mailbox
+			p.refuse(req, "too many requests are waiting for this node's disk")
 		}
 		return true
 	}
@@ -171,10 +172,10 @@ func (p *prefetcher) needsDisk(row *rowRef) bool {
 func (p *prefetcher) release(f *fetch, now time.Time) {
 	for _, e := range f.events {
 		p.held, p.bytes = p.held-1, p.bytes-e.size
-		if e.Request != nil {
-			r := *e.Request // copied because the front end may still read the original
-			r.Timeout = max(p.left(&e, now), time.Millisecond)
-			e.Request = &r
+		if req, ok := e.Event.(*step.Request); ok {
+			r := *req // copied because the front end may still read the original
+			r.Timeout = max(p.left(req, now.Sub(e.since)), time.Millisecond)
+			e.Event = &r
 		}
 		p.ready = append(p.ready, e.Event)
 	}
@@ -189,11 +190,12 @@ func (p *prefetcher) expire(now time.Time) {
 	p.expired = now
 	for _, f := range p.fetches {
 		f.events = slices.DeleteFunc(f.events, func(e heldEvent) bool {
-			if e.Request == nil || p.left(&e, now) > 0 {
+			req, ok := e.Event.(*step.Request)
+			if !ok || p.left(req, now.Sub(e.since)) > 0 {
 				return false
 			}
 			p.held, p.bytes = p.held-1, p.bytes-e.size
-			p.refuse(e.Request, "this node's disk did not deliver the key before the deadline")
+			p.refuse(req, "this node's disk did not deliver the key before the deadline")
 			return true
 		})
 	}
@@ -205,11 +207,11 @@ func (p *prefetcher) refuse(r *step.Request, why string) {
 	p.out.reply(r.Waiter, reply)
 }
 
-// left returns the time until the request's deadline.
-func (p *prefetcher) left(e *heldEvent, now time.Time) time.Duration {
-	timeout := e.Request.Timeout
+// left returns the time until the deadline of a request that has been held for so long.
+func (p *prefetcher) left(req *step.Request, held time.Duration) time.Duration {
+	timeout := req.Timeout
 	if timeout <= 0 {
 		timeout = step.DeadlineAt(p.roundTrip())
 	}
-	return min(timeout, protocol.MaxDeadline) - now.Sub(e.since)
+	return min(timeout, protocol.MaxDeadline) - held
 }

@@ -22,21 +22,18 @@ type rowRef struct {
 
 // rowOf returns the row that e names, if any. Messages between strong replicas name
 // none here: they must keep their order.
-func (p *prefetcher) rowOf(e *step.Event) (rowRef, bool) {
-	switch m := e.Message; {
-	case e.Request != nil:
+func (p *prefetcher) rowOf(e step.Event) (rowRef, bool) {
+	switch e := e.(type) {
+	case *step.Request:
+		return p.rowOfRequest(e)
+	case *step.Forward:
 		return p.rowOfRequest(e.Request)
-	case m == nil:
-	case m.Kind == step.MsgForward:
-		return p.rowOfRequest(m.Request)
-	case m.Kind == step.MsgWrite, m.Kind == step.MsgRead && !m.Fallback:
-		return rowRef{
-			partition: m.Partition,
-			bucket:    m.Bucket,
-			key:       m.Key,
-			summary:   m.Kind == step.MsgWrite || m.Unless != 0,
-			local:     true,
-		}, true
+	case *step.Write:
+		return rowRef{partition: e.Partition, bucket: e.Bucket, key: e.Key, summary: true, local: true}, true
+	case *step.Read:
+		if !e.Fallback {
+			return rowRef{partition: e.Partition, bucket: e.Bucket, key: e.Key, summary: e.KnownVersion != 0, local: true}, true
+		}
 	}
 	return rowRef{}, false
 }

@@ -57,7 +57,7 @@ func TestABusyProcessorIsNoColdDisk(t *testing.T) {
 type coldShard struct {
 	*shard
 	open func() // the gate
-	sent chan *step.Message
+	sent chan step.Message
 }
 
 func prefetchRing(owner hashring.SID) *hashring.State {
@@ -77,10 +77,10 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 		disk := coldDisk{st, make(chan struct{})}
 		self := hashring.SID{1}
 		began := time.Now()
-		c := &coldShard{open: sync.OnceFunc(func() { close(disk.gate) }), sent: make(chan *step.Message, 2*maxHeld)}
+		c := &coldShard{open: sync.OnceFunc(func() { close(disk.gate) }), sent: make(chan step.Message, 2*maxHeld)}
 		n, err := newNode(seams{}, Config{}, nil)
 		must(t, err)
-		n.store, n.router = st, &router{self: self, send: func(m *step.Message) { c.sent <- m }}
+		n.store, n.router = st, &router{self: self, send: func(m step.Message) { c.sent <- m }}
 		n.commit = newCommitter(1, disk, n.router, func(err error) { t.Error(err) })
 		clock := func() step.Now {
 			return step.Now{Mono: time.Second + time.Since(began), WallMS: time.Now().UnixMilli()}
@@ -99,8 +99,8 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 			}
 			<-time.After(time.Minute) // goleveldb ends a goroutine by a timer
 		}()
-		c.tell(step.Event{Ring: hashring.NewRing(prefetchRing(self))})
-		c.tell(step.Event{Confirmed: true})
+		c.tell(step.RingChanged{Ring: hashring.NewRing(prefetchRing(self))})
+		c.tell(step.Confirmed{})
 		wantCode(t, c.request(protocol.OpPut, "hot", nil), protocol.OK)
 		for range coldScore / slowWeight {
 			await(t, c.request(protocol.OpGet, "slow", nil))
@@ -111,12 +111,12 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 
 func (c *coldShard) request(op protocol.Op, key string, value []byte) <-chan *step.Reply {
 	w := &waiting{make(chan *step.Reply, 1)}
-	c.tell(step.Event{Request: &step.Request{Request: protocol.Request{Op: op, Bucket: "b", Key: []byte(key), Value: value}, Waiter: w}})
+	c.tell(&step.Request{Request: protocol.Request{Op: op, Bucket: "b", Key: []byte(key), Value: value}, Waiter: w})
 	return w.ch
 }
 
 func (c *coldShard) peerReads(key string) {
-	c.tell(step.Event{Message: &step.Message{Kind: step.MsgRead, From: hashring.SID{2}, Epoch: 1, ID: 1, Bucket: 2, Key: []byte(key)}})
+	c.tell(&step.Read{Header: step.Header{From: hashring.SID{2}, Epoch: 1, ID: 1}, Bucket: 2, Key: []byte(key)})
 }
 
 func wantCode(t *testing.T, from <-chan *step.Reply, want protocol.Code) *step.Reply {
@@ -196,7 +196,7 @@ func TestColdRequestsEndAtTheirDeadline(t *testing.T) {
 func TestColdRequestsSurviveADrain(t *testing.T) {
 	withColdShard(t, func(t *testing.T, c *coldShard) {
 		put := c.request(protocol.OpPut, "slow", nil)
-		c.tell(step.Event{Drain: true})
+		c.tell(step.Drain{})
 		wantCode(t, put, protocol.OK)
 	})
 }
@@ -262,8 +262,8 @@ func TestColdRowsOfOwnersAndPrimaries(t *testing.T) {
 			p.engine.add(coldScore)
 			_, _ = p.engine.StrongValue(0, 7, 3, []byte("other"))
 			now, r := time.Now(), &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: bucket, Key: []byte("k")}}
-			held := p.hold(step.Event{Request: r}, now)
-			forward := p.hold(step.Event{Message: &step.Message{Kind: step.MsgForward, Request: r}}, now)
+			held := p.hold(r, now)
+			forward := p.hold(&step.Forward{Request: r}, now)
 			if held != (self == owner) || forward != held {
 				t.Fatalf("bucket %s at %v: held %v, its forward %v", bucket, self, held, forward)
 			}
@@ -272,7 +272,7 @@ func TestColdRowsOfOwnersAndPrimaries(t *testing.T) {
 			}
 			f := <-p.todo
 			p.release(f, now.Add(time.Second))
-			if left := p.ready[0].Request.Timeout; left != protocol.DefaultDeadline-time.Second ||
+			if left := p.ready[0].(*step.Request).Timeout; left != protocol.DefaultDeadline-time.Second ||
 				f.row.strong != (bucket == "s") || f.row.generation != 7 {
 				t.Errorf("%+v with %v left", f.row, left)
 			}

@@ -16,39 +16,39 @@ import (
 type router struct {
 	self   hashring.SID
 	shards []*shard
-	send   func(*step.Message) // to peers
-	idle   sync.Pool           // *waiting
+	send   func(step.Message) // to peers
+	idle   sync.Pool          // *waiting
 	// striped makes several requests of one for a striped counter. Frames give it a goroutine per request.
 	striped stripes.Counters
 }
 
 // message sends m: shards of this node talk to each other through their mailboxes.
-func (r *router) message(m *step.Message) {
-	if m.To != r.self {
+func (r *router) message(m step.Message) {
+	if m.Head().To != r.self {
 		r.send(m)
 		return
 	}
-	m.From = r.self
+	m.Head().From = r.self
 	r.deliver(m)
 }
 
 // deliver passes an incoming message to its shard. An overloaded shard drops it, which the sender handles
 // like network loss.
-func (r *router) deliver(m *step.Message) {
-	if m.Kind == step.MsgBeats {
+func (r *router) deliver(m step.Message) {
+	if beats, ok := m.(*step.Beats); ok {
 		for i, s := range r.shards {
-			if m.IsFor(i, len(r.shards)) {
-				s.offer(step.Event{Message: m})
+			if beats.IsFor(i, len(r.shards)) {
+				s.offer(m)
 			}
 		}
 		return
 	}
-	i := int(m.Partition) % len(r.shards)
-	if m.Kind.IsReply() {
-		i = step.ShardOf(m.ID)
+	i := int(m.Head().Partition) % len(r.shards)
+	if m.Kind().IsReply() {
+		i = step.ShardOf(m.Head().ID)
 	}
 	if i < len(r.shards) {
-		r.shards[i].offer(step.Event{Message: m})
+		r.shards[i].offer(m)
 	}
 }
 
@@ -62,7 +62,7 @@ func (r *router) tell(e step.Event) {
 // decided reports a proposal's outcome to the shard that issued the token.
 func (r *router) decided(d step.Decided) {
 	if i := step.ShardOf(d.Token); i < len(r.shards) {
-		r.shards[i].tell(step.Event{Decided: &d})
+		r.shards[i].tell(&d)
 	}
 }
 
@@ -104,7 +104,7 @@ func (r *router) waiter() *waiting {
 func (r *router) do(ctx context.Context, ring *hashring.Ring, req *step.Request) *step.Reply {
 	w := r.waiter()
 	req.Waiter = w
-	if s := r.shards[r.shardOf(ring, req)]; s.mailbox.late() || !s.offer(step.Event{Request: req}) {
+	if s := r.shards[r.shardOf(ring, req)]; s.mailbox.late() || !s.offer(req) {
 		r.idle.Put(w)
 		return busy(req)
 	}
@@ -162,7 +162,7 @@ func (r *router) submit(ring *hashring.Ring, reqs []*step.Request) {
 		events := buf[:0]
 		for k, req := range reqs {
 			if at[k] == i {
-				events = append(events, step.Event{Request: req})
+				events = append(events, req)
 			}
 		}
 		if len(events) == 0 {
@@ -170,12 +170,14 @@ func (r *router) submit(ring *hashring.Ring, reqs []*step.Request) {
 		}
 		if s.mailbox.late() { // queueing more would only raise the latency of all requests
 			for _, e := range events {
-				r.reply(e.Request.Waiter, late(e.Request))
+				req := e.(*step.Request)
+				r.reply(req.Waiter, late(req))
 			}
 			continue
 		}
 		for _, e := range events[s.mailbox.putAll(events, maxMailbox):] {
-			r.reply(e.Request.Waiter, busy(e.Request))
+			req := e.(*step.Request)
+			r.reply(req.Waiter, busy(req))
 		}
 	}
 }

@@ -55,7 +55,7 @@ type shard struct {
 
 // outlet receives the shards' messages and replies.
 type outlet interface {
-	message(m *step.Message)
+	message(m step.Message)
 	reply(waiter any, r *step.Reply)
 }
 
@@ -181,7 +181,7 @@ func (s *shard) load(store backing, stop <-chan struct{}) {
 		todo = s.loads.take(todo)
 		for i := range todo {
 			loaded := store.Load(todo[i])
-			s.tell(step.Event{Loaded: &loaded})
+			s.tell(&loaded)
 		}
 		clear(todo)
 	}

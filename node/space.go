@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
 )
 
 // spaceEvery is how often free space is checked.
@@ -54,13 +53,13 @@ func (n *Node) watchSpace() {
 	if wasLow == low {
 		return
 	}
-	state := protocol.Yes
+	state := step.DiskRecovered
 	if low {
-		state = protocol.No
+		state = step.DiskLow
 	}
 	n.log.Warn("free disk space crossed the reserve",
 		"free_bytes", free, "kept_bytes", held, "reserve_bytes", reserve, "new_values_refused", low)
-	n.router.tell(step.Event{Space: state})
+	n.router.tell(state)
 }
 
 // clientsSlow reports whether the clients' p99 in the last second exceeded the operator's target on any shard.

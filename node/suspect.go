@@ -175,7 +175,7 @@ func (s *suspect) membershipConfig(p ports) membership.Config {
 func (s *suspect) peerConfig() peer.Config {
 	cfg := s.n.peerConfig()
 	cfg.Control = s.control
-	cfg.Deliver = func(*step.Message) {}
+	cfg.Deliver = func(step.Message) {}
 	cfg.Up = func(peer.Hello) {}
 	cfg.Down = func(hashring.SID) {}
 	return cfg

@@ -102,7 +102,7 @@ func (op *operator) send(n *node, r step.Request, then func(*step.Reply)) {
 	n.calls = append(n.calls, c)
 	r.Timeout = cmp.Or(r.Timeout, step.DeadlineAt(n.farthest))
 	w.after(r.Timeout+replyGrace, event{kind: evGiveUp, p: c})
-	n.shards[int(n.ring.Locate(r.Bucket, r.Key))%len(n.shards)].take(step.Event{Request: &r})
+	n.shards[int(n.ring.Locate(r.Bucket, r.Key))%len(n.shards)].take(&r)
 }
 
 // shards is the snapshot.Shards of node n.

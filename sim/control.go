@@ -200,7 +200,7 @@ func (n *node) learn(version uint64) {
 	}
 	if n.ring != nil && n.ring.Version >= version { // out of order: the core must ignore it
 		n.w.probe.hit(pRingOvertaken)
-		n.tell(step.Event{Ring: r})
+		n.tell(step.RingChanged{Ring: r})
 		return
 	}
 	if old := n.ring; old != nil && n.w.ctlRand.IntN(5) == 0 { // deliver an older state after this one
@@ -209,7 +209,7 @@ func (n *node) learn(version uint64) {
 	n.w.note("%s learns ring %d", n.name, version)
 	n.ring = r
 	n.eng.ring = version
-	n.tell(step.Event{Ring: r})
+	n.tell(step.RingChanged{Ring: r})
 }
 
 // fetchRing gets a newer state from a peer that knows it.
@@ -331,7 +331,7 @@ func (n *node) confirm() {
 	}
 	n.confirmed = true
 	n.w.note("%s is confirmed", n.name)
-	n.tell(step.Event{Confirmed: true})
+	n.tell(step.Confirmed{})
 }
 
 // viewOf is one node's liveness view.
@@ -378,7 +378,7 @@ func (n *node) gossip() {
 			w.note("%s sees alive: %s", n.name, w.formatView(next))
 		}
 		v.alive = next
-		n.tell(step.Event{View: &step.View{Alive: next}})
+		n.tell(&step.View{Alive: next})
 	}
 	n.later(evGossip, gossipTick)
 }

@@ -26,22 +26,22 @@ func (w *World) formatView(alive map[hashring.SID]bool) string {
 	return strings.Join(names, " ")
 }
 
-func (w *World) logEvent(n *node, e *step.Event) {
-	switch {
-	case e.Message != nil:
-		m := e.Message
-		w.note("%s <- %s %s p%d #%x %v%s", n.name, w.name(m.From), m.Kind, m.Partition, m.ID&0xffff, m.Reason, formatStrong(m))
-	case !e.Down.IsZero():
-		w.note("%s loses its connection to %s", n.name, w.name(e.Down))
-	case e.Synced != 0:
-		w.note("%s has synced batch %d", n.name, e.Synced)
-	case e.Loaded != nil:
-		w.note("%s has loaded %d rows", n.name, len(e.Loaded.Rows))
+func (w *World) logEvent(n *node, e step.Event) {
+	switch e := e.(type) {
+	case step.Message:
+		h := e.Head()
+		w.note("%s <- %s %s p%d #%x %v%s", n.name, w.name(h.From), e.Kind(), h.Partition, h.ID&0xffff, step.RefusalOf(e), formatStrong(e))
+	case step.PeerDown:
+		w.note("%s loses its connection to %s", n.name, w.name(hashring.SID(e)))
+	case step.Synced:
+		w.note("%s has synced batch %d", n.name, e.Batch.Seq)
+	case *step.Loaded:
+		w.note("%s has loaded %d rows", n.name, len(e.Rows))
 	}
 }
 
-func formatStrong(m *step.Message) (out string) {
-	for _, sm := range m.Strong {
+func formatStrong(m step.Message) (out string) {
+	for _, sm := range step.StrongOf(m) {
 		out += fmt.Sprintf("; %v", sm)
 	}
 	return out

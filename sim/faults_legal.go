@@ -66,8 +66,8 @@ var legalFaults = []class{
 func drawDuration(f *Fault, r *rand.Rand, _ *Draw) { f.For = lasting(r, 8*time.Second, 30*time.Second) }
 
 // thin reports whether to drop m. It drops a third of replicated writes, rarely two copies of one.
-func (w *World) thin(to *node, m *step.Message) bool {
-	if w.wire.sparse == 0 || m.Kind != step.MsgWrite || (m.ID+uint64(to.idx))%3 != 0 {
+func (w *World) thin(to *node, m step.Message) bool {
+	if w.wire.sparse == 0 || m.Kind() != step.MsgWrite || (m.Head().ID+uint64(to.idx))%3 != 0 {
 		return false
 	}
 	w.probe.hit(pSparse)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
 )
 
 // classes lists all fault classes. Changing the list changes what every seed does.
@@ -185,9 +184,9 @@ func (n *node) space(by int) {
 	switch is := n.disk.full > 0; {
 	case is == was || !n.up:
 	case is:
-		n.tell(step.Event{Space: protocol.No})
+		n.tell(step.DiskLow)
 	default:
-		n.tell(step.Event{Space: protocol.Yes})
+		n.tell(step.DiskRecovered)
 	}
 }
 

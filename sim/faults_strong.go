@@ -111,22 +111,13 @@ func (w *World) intrude(r *rand.Rand, from, to *node) {
 		Context:  version.Vector{dot},
 		Siblings: []version.Sibling{{Dot: dot, Value: []byte("intruder"), HLC: version.HLC(uint64(w.now.Milliseconds()+epochMS) << 16)}},
 	}
-	m := &step.Message{
-		Kind:        step.MsgWrite,
-		From:        from.sid,
-		To:          to.sid,
-		ID:          r.Uint64() >> 16,
-		Partition:   p,
-		Bucket:      w.strong.bucket,
-		Key:         key,
-		Object:      o,
-		Epoch:       from.ring.Partitions[p].PlanEpoch(),
-		RingVersion: from.ring.Version,
-	}
+	h := step.Header{From: from.sid, To: to.sid, ID: r.Uint64() >> 16, Partition: p, Epoch: from.ring.Partitions[p].PlanEpoch(), RingVersion: from.ring.Version}
 	if r.IntN(2) == 0 {
-		m.Kind, m.Target = step.MsgHint, w.nodes[r.IntN(len(w.nodes))].sid
+		target := w.nodes[r.IntN(len(w.nodes))].sid
+		w.send(from, &step.Hint{Header: h, Bucket: w.strong.bucket, Key: key, Object: o, Target: target})
+		return
 	}
-	w.send(from, m)
+	w.send(from, &step.Write{Header: h, Bucket: w.strong.bucket, Key: key, Object: o})
 }
 
 // intruded reports a violation if any store holds an eventual object for a strong key.

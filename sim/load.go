@@ -383,7 +383,7 @@ func (l *load) send(w *World, c *call) {
 	case c.req.Op == protocol.OpAtomic:
 		shard = n.shards[int(n.ring.Locate(c.req.Bucket, c.req.Key))%len(n.shards)]
 	}
-	shard.take(step.Event{Request: l.carry(w, c)})
+	shard.take(l.carry(w, c))
 }
 
 // replied handles a node's reply, which may be lost on its way to the client.

@@ -88,18 +88,18 @@ func (p *pair) other(n *node) *node {
 }
 
 // send transmits a message from n to another node.
-func (w *World) send(n *node, m *step.Message) {
-	to := w.holder(m.To)
+func (w *World) send(n *node, m step.Message) {
+	to := w.holder(m.Head().To)
 	if to == nil {
 		return
 	}
 	if w.onSend != nil {
 		switch w.onSend(n, to, m) {
 		case drop:
-			w.note("%s -> %s %s lost%s", n.name, to.name, m.Kind, formatStrong(m))
+			w.note("%s -> %s %s lost%s", n.name, to.name, m.Kind(), formatStrong(m))
 			return
 		case hold:
-			w.note("%s -> %s %s held%s", n.name, to.name, m.Kind, formatStrong(m))
+			w.note("%s -> %s %s held%s", n.name, to.name, m.Kind(), formatStrong(m))
 			return
 		}
 	}
@@ -110,7 +110,7 @@ func (w *World) send(n *node, m *step.Message) {
 	b := append(make([]byte, 0, len(w.buf)), w.buf...)
 	if w.logging() {
 		w.note("%s -> %s %s p%d #%x %v%s",
-			n.name, to.name, m.Kind, m.Partition, m.ID&0xffff, m.Reason, formatObject(m.Object)+formatStrong(m))
+			n.name, to.name, m.Kind(), m.Head().Partition, m.Head().ID&0xffff, step.RefusalOf(m), formatObject(step.ObjectOf(m))+formatStrong(m))
 	}
 	p := w.link(n, to)
 	d := p.dir(n)
@@ -196,9 +196,9 @@ func (w *World) arrive(n *node, c *packet) {
 		w.violate(Violation{Check: "codec", Kind: "MALFORMED", Detail: "cannot decode a message that a node encoded: " + err.Error()})
 		return
 	}
-	m.From, m.To = c.from, n.sid
+	m.Head().From, m.Head().To = c.from, n.sid
 	w.mixBytes(c.bytes)
-	n.deliver(&m)
+	n.deliver(m)
 }
 
 // breakPair closes a connection, drops the messages in flight and notifies both ends.
@@ -261,8 +261,8 @@ func (w *World) onDial(p *pair) {
 func (w *World) connect(p *pair) {
 	p.up, p.tries = true, 0
 	p.epoch++
-	p.lo.tell(step.Event{Up: p.hi.sid})
-	p.hi.tell(step.Event{Up: p.lo.sid})
+	p.lo.tell(step.PeerUp(p.hi.sid))
+	p.hi.tell(step.PeerUp(p.lo.sid))
 	w.flush(p)
 }
 

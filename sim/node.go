@@ -10,7 +10,6 @@ import (
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
 )
 
 // node is one machine with its disk and, while up, one process with its shards.
@@ -143,10 +142,10 @@ func (n *node) start() {
 	w.probe.hitIf(waiting >= manyHints, pManyHints)
 	if r := w.auth.ringAt(n.eng.ring); r != nil {
 		n.ring = r
-		n.tell(step.Event{Ring: r})
+		n.tell(step.RingChanged{Ring: r})
 	}
 	if n.disk.full > 0 {
-		n.tell(step.Event{Space: protocol.No})
+		n.tell(step.DiskLow)
 	}
 	n.later(evGossip, between(w.ctlRand, 100*time.Millisecond, time.Second))
 	n.boot()
@@ -284,25 +283,25 @@ func (n *node) linksChanged() {
 }
 
 // deliver routes a peer's message to its shard.
-func (n *node) deliver(m *step.Message) {
-	if m.Kind == step.MsgBeats {
+func (n *node) deliver(m step.Message) {
+	if beats, ok := m.(*step.Beats); ok {
 		n.w.probe.comes(n, m)
 		n.w.truth.delivered(n, m)
 		for i, s := range n.shards {
-			if m.IsFor(i, len(n.shards)) && len(s.inbox) < maxMailbox {
-				s.take(step.Event{Message: m})
+			if beats.IsFor(i, len(n.shards)) && len(s.inbox) < maxMailbox {
+				s.take(m)
 			}
 		}
 		return
 	}
-	i := int(m.Partition) % len(n.shards)
-	if m.Kind.IsReply() {
-		i = step.ShardOf(m.ID)
+	i := int(m.Head().Partition) % len(n.shards)
+	if m.Kind().IsReply() {
+		i = step.ShardOf(m.Head().ID)
 	}
 	if i < len(n.shards) && len(n.shards[i].inbox) < maxMailbox {
 		n.w.probe.comes(n, m)
 		n.w.truth.delivered(n, m)
-		n.shards[i].take(step.Event{Message: m})
+		n.shards[i].take(m)
 	}
 }
 
@@ -313,4 +312,4 @@ func (n *node) tell(e step.Event) {
 	}
 }
 
-func (n *node) onDown(of *node) { n.tell(step.Event{Down: of.sid}) }
+func (n *node) onDown(of *node) { n.tell(step.PeerDown(of.sid)) }

@@ -262,8 +262,8 @@ func (p *probes) handedOff(n *node, partition uint32) {
 }
 
 // refused updates the probes for a replica's refusal.
-func (p *probes) refused(m *step.Message) {
-	switch m.Reason {
+func (p *probes) refused(m step.Message) {
+	switch step.RefusalOf(m) {
 	case quorum.ReasonStarting:
 		p.hit(pRefusedStarting)
 	case quorum.ReasonStaleEpoch:

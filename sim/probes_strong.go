@@ -48,13 +48,10 @@ func (p *probes) dies(n *node) {
 }
 
 // comes updates the probes for an incoming message.
-func (p *probes) comes(n *node, m *step.Message) {
-	if len(m.Strong) == 0 {
-		return
-	}
-	for _, s := range m.Strong {
-		id := m.Partition
-		if m.Kind == step.MsgBeats {
+func (p *probes) comes(n *node, m step.Message) {
+	for _, s := range step.StrongOf(m) {
+		id := m.Head().Partition
+		if m.Kind() == step.MsgBeats {
 			id = s.Partition
 		}
 		r := n.eng.parts[id].strong

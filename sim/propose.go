@@ -18,7 +18,7 @@ func (s *shard) propose(p step.Proposal) {
 	answer := func(applied bool) {
 		w.do(w.toMajority(n)/2+between(w.ctlRand, time.Millisecond, 50*time.Millisecond), func() {
 			if n.inc == inc {
-				s.take(step.Event{Decided: &step.Decided{Token: p.Token, Applied: applied}})
+				s.take(&step.Decided{Token: p.Token, Applied: applied})
 			}
 		})
 	}

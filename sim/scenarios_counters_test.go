@@ -80,8 +80,8 @@ var counterScenarios = []scenario{
 		about: "only a dead node has it: the retry is unknown, also after that node's restart, and new increments go on",
 		bugs:  []plant.Bug{plant.CounterUnclaimed},
 		steps: func(s *script) {
-			s.w.onSend = func(from, _ *node, m *step.Message) verdict {
-				if from == s.a && m.Object.Counter().Exists() {
+			s.w.onSend = func(from, _ *node, m step.Message) verdict {
+				if from == s.a && step.ObjectOf(m).Counter().Exists() {
 					return drop
 				}
 				return deliver

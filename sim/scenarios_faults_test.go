@@ -121,8 +121,8 @@ var faultScenarios = []scenario{
 		bugs:  []plant.Bug{plant.DeadlineForgotten},
 		steps: func(s *script) {
 			s.run(10 * time.Second)
-			s.w.onSend = func(_, _ *node, m *step.Message) verdict {
-				if m.Kind == step.MsgRead {
+			s.w.onSend = func(_, _ *node, m step.Message) verdict {
+				if m.Kind() == step.MsgRead {
 					return drop
 				}
 				return deliver

@@ -179,12 +179,12 @@ var hotReads = []scenario{
 		bugs: []plant.Bug{plant.CacheFilledLate}, steps: func(s *script) {
 			s.acked(s.a, "one", "v1", wOf(3))
 			s.heat("one", s.x)
-			s.w.onSend = func(from, _ *node, m *step.Message) verdict {
-				if m.Kind != step.MsgReadReply {
+			s.w.onSend = func(from, _ *node, m step.Message) verdict {
+				if m.Kind() != step.MsgReadReply {
 					return deliver
 				}
-				if c := *m; len(s.kept) == 0 {
-					s.kept = append(s.kept, kept{from, &c})
+				if c := step.Clone(m); len(s.kept) == 0 {
+					s.kept = append(s.kept, kept{from, c})
 				}
 				return hold
 			}

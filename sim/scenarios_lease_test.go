@@ -82,7 +82,7 @@ var strongLeases = []scenario{
 			old.ringBlocked++
 			away.ringBlocked++
 			for _, sh := range old.shards { // as in a clean shutdown
-				sh.take(step.Event{Drain: true})
+				sh.take(step.Drain{})
 			}
 			s.run(20 * time.Millisecond)
 			for _, n := range next {

@@ -14,10 +14,10 @@ import (
 func (s *script) copyOf(from, to *node, k step.Kind) *kept {
 	out := &kept{}
 	before := s.w.onSend
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
-		if out.m == nil && a == from && b == to && m.Kind == k {
-			c := *m
-			out.from, out.m = a, &c
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
+		if out.m == nil && a == from && b == to && m.Kind() == k {
+			c := step.Clone(m)
+			out.from, out.m = a, c
 		}
 		if before != nil {
 			return before(a, b, m)

@@ -24,9 +24,9 @@ func (s *script) wipe(n *node) {
 // block adds a rule that drops one kind of message between two nodes, in both directions.
 func (s *script) block(a, b *node, kinds ...step.Kind) (undo func()) {
 	before := s.w.onSend
-	s.w.onSend = func(from, to *node, m *step.Message) verdict {
+	s.w.onSend = func(from, to *node, m step.Message) verdict {
 		for _, k := range kinds {
-			if m.Kind == k && (from == a && to == b || from == b && to == a) {
+			if m.Kind() == k && (from == a && to == b || from == b && to == a) {
 				return drop
 			}
 		}
@@ -41,8 +41,8 @@ func (s *script) block(a, b *node, kinds ...step.Kind) (undo func()) {
 // hush drops background traffic: exchanges, purge rounds and marks.
 func (s *script) hush() {
 	before := s.w.onSend
-	s.w.onSend = func(from, to *node, m *step.Message) verdict {
-		switch m.Kind {
+	s.w.onSend = func(from, to *node, m step.Message) verdict {
+		switch m.Kind() {
 		case step.MsgExchange, step.MsgRoundAsk, step.MsgRoundAnswer, step.MsgMark, step.MsgMarkMet:
 			return drop
 		}

@@ -216,20 +216,10 @@ var strongClients = []scenario{
 			s.made(s.lead(), "v1")
 			o := object(1, "v2")
 			b := s.follow()[0]
-			for _, k := range []step.Kind{step.MsgWrite, step.MsgHint} {
-				s.w.send(s.away(), &step.Message{
-					Kind:        k,
-					From:        s.away().sid,
-					To:          b.sid,
-					ID:          1,
-					Bucket:      s.w.strong.bucket,
-					Key:         []byte("k"),
-					Object:      o,
-					Target:      b.sid,
-					Epoch:       s.w.auth.state.Partitions[0].PlanEpoch(),
-					RingVersion: s.w.auth.state.Version,
-				})
-			}
+			ring := s.w.auth.state
+			h := step.Header{From: s.away().sid, To: b.sid, ID: 1, Epoch: ring.Partitions[0].PlanEpoch(), RingVersion: ring.Version}
+			s.w.send(s.away(), &step.Write{Header: h, Bucket: s.w.strong.bucket, Key: []byte("k"), Object: o})
+			s.w.send(s.away(), &step.Hint{Header: h, Bucket: s.w.strong.bucket, Key: []byte("k"), Object: o, Target: b.sid})
 			s.run(time.Second)
 			for _, n := range s.w.nodes {
 				if rows := &n.eng.parts[0]; len(rows.hints) > 0 || rows.records[recordKey{s.w.strong.bucket, "k"}] != nil {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -49,7 +50,7 @@ var strongLogs = []scenario{
 			s.strongCopied(p, has)
 			s.made(p, "v2")
 			s.kept = slices.DeleteFunc(s.kept, func(k kept) bool {
-				return !slices.ContainsFunc(k.m.Strong, func(m *strong.Message) bool { return len(m.Entries) > 0 })
+				return !slices.ContainsFunc(step.StrongOf(k.m), func(m *strong.Message) bool { return len(m.Entries) > 0 })
 			})
 			s.strongLostAfter(p, has)
 			s.made(p, "v3")

@@ -157,7 +157,7 @@ var strongMoves = []scenario{
 			s.made(s.lead(), v, onKey("k"+string(rune('a'+i))))
 		}
 		slices := 0
-		s.w.onSend = func(_, b *node, m *step.Message) verdict {
+		s.w.onSend = func(_, b *node, m step.Message) verdict {
 			if b == lag && holdsKind(m, []strong.MessageKind{strong.MsgSnapReply}) {
 				slices++
 			}

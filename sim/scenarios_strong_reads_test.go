@@ -19,7 +19,7 @@ var strongReads = []scenario{
 			s.run(time.Second)
 			s.strongLost(p, strong.MsgAppend)
 			lost := s.w.onSend
-			s.w.onSend = func(a, b *node, m *step.Message) verdict {
+			s.w.onSend = func(a, b *node, m step.Message) verdict {
 				if b != lag {
 					return deliver
 				}
@@ -103,7 +103,7 @@ var strongReads = []scenario{
 			s.strongKeptTo(old, strong.MsgConfirmAck, strong.MsgAppendAck)
 			one := s.ask(old, protocol.OpGet, strongBucket, "", within(3*time.Second))
 			s.run(20 * time.Millisecond)
-			s.w.onSend = func(a, b *node, _ *step.Message) verdict {
+			s.w.onSend = func(a, b *node, _ step.Message) verdict {
 				if a == old || b == old {
 					return drop
 				}
@@ -215,7 +215,7 @@ func (s *script) oldIndex(restart bool) {
 	one := s.ask(lag, protocol.OpGet, strongBucket, "", at(protocol.LevelReplica), within(2*time.Second))
 	s.run(5 * time.Millisecond)
 	kept := s.w.onSend
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
 		if a == p && b == lag && holdsKind(m, []strong.MessageKind{strong.MsgAppend}) {
 			return drop
 		}
@@ -232,7 +232,7 @@ func (s *script) oldIndex(restart bool) {
 		s.w.onSend = nil
 		s.strongLost(p, strong.MsgAppend, strong.MsgReadIndexReply)
 		lost := s.w.onSend
-		s.w.onSend = func(a, b *node, m *step.Message) verdict {
+		s.w.onSend = func(a, b *node, m step.Message) verdict {
 			if b != lag {
 				return deliver
 			}

@@ -125,10 +125,10 @@ var basicScenarios = []scenario{
 	},
 	{name: "F72 one ack heard twice", about: "acks are counted per store", bugs: []plant.Bug{plant.AckTwice}, steps: func(s *script) {
 		s.hang(1900*time.Millisecond, s.c)
-		s.w.onSend = func(a, _ *node, m *step.Message) verdict {
-			if a == s.b && m.Kind == step.MsgWriteAck {
-				c := *m
-				s.w.do(20*time.Millisecond, func() { s.w.send(s.b, &c) })
+		s.w.onSend = func(a, _ *node, m step.Message) verdict {
+			if a == s.b && m.Kind() == step.MsgWriteAck {
+				c := step.Clone(m)
+				s.w.do(20*time.Millisecond, func() { s.w.send(s.b, c) })
 			}
 			return deliver
 		}
@@ -209,7 +209,7 @@ var basicScenarios = []scenario{
 			s.a.ringBlocked++
 			s.w.auth.moveEpoch(0)
 			s.run(100 * time.Millisecond)
-			s.b.tell(step.Event{Ring: old})
+			s.b.tell(step.RingChanged{Ring: old})
 			s.run(time.Millisecond)
 			s.put(s.a, "sloppy", "v1")
 		},

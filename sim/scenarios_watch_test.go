@@ -161,8 +161,8 @@ var watchScenarios = []scenario{
 			s.cutOff(s.a)
 			s.run(10 * time.Second)
 			s.acked(s.b, "strict", "v1")
-			s.w.onSend = func(_, to *node, m *step.Message) verdict { // repair is slow
-				if to == s.a && slices.Contains([]step.Kind{step.MsgExchange, step.MsgHintNotice, step.MsgWrite}, m.Kind) {
+			s.w.onSend = func(_, to *node, m step.Message) verdict { // repair is slow
+				if to == s.a && slices.Contains([]step.Kind{step.MsgExchange, step.MsgHintNotice, step.MsgWrite}, m.Kind()) {
 					return drop
 				}
 				return deliver
@@ -299,12 +299,12 @@ var watchScenarios = []scenario{
 			s.made(s.lead(), "v1")
 			x := s.w.newWatcher(stream(1, forWatchers), strongBucket, "")
 			x.req.Initial = true
-			s.w.onSend = func(a, _ *node, m *step.Message) verdict {
-				if m.Kind != step.MsgPoll || m.Poll != step.PollScan {
+			s.w.onSend = func(a, _ *node, m step.Message) verdict {
+				if m.Kind() != step.MsgPoll || m.(*step.Poll).Purpose != step.PollScan {
 					return deliver
 				}
-				c := *m
-				s.kept = append(s.kept, kept{a, &c})
+				c := step.Clone(m)
+				s.kept = append(s.kept, kept{a, c})
 				return hold
 			}
 			x.connect(s.away())
@@ -349,8 +349,8 @@ var watchScenarios = []scenario{
 			s.acked(s.a, "strict", "v1", wOf(3))
 			s.acked(s.a, "strict", "other", wOf(3), onKey("gone"))
 			x := s.watching(s.x, "strict")
-			s.w.onSend = func(_, to *node, m *step.Message) verdict { // b stays behind until a read repairs it
-				if to == s.b && (m.Kind == step.MsgExchange || m.Kind == step.MsgHintNotice || m.Kind == step.MsgWrite && s.a.up) {
+			s.w.onSend = func(_, to *node, m step.Message) verdict { // b stays behind until a read repairs it
+				if to == s.b && (m.Kind() == step.MsgExchange || m.Kind() == step.MsgHintNotice || m.Kind() == step.MsgWrite && s.a.up) {
 					return drop
 				}
 				return deliver
@@ -461,8 +461,8 @@ var watchScenarios = []scenario{
 		draw:  strongly,
 		steps: func(s *script) {
 			x, polls := s.watching(s.away(), strongBucket), 0
-			s.w.onSend = func(from, _ *node, m *step.Message) verdict {
-				if m.Kind == step.MsgPoll && from == x.node {
+			s.w.onSend = func(from, _ *node, m step.Message) verdict {
+				if m.Kind() == step.MsgPoll && from == x.node {
 					polls++
 				}
 				return deliver

@@ -135,7 +135,7 @@ func (s *script) divergent(by int, nodes []*node) {
 
 // strongLost drops one node's outgoing strong messages of the given kinds.
 func (s *script) strongLost(from *node, kinds ...strong.MessageKind) {
-	s.w.onSend = func(a, _ *node, m *step.Message) verdict {
+	s.w.onSend = func(a, _ *node, m step.Message) verdict {
 		if a == from && holdsKind(m, kinds) {
 			return drop
 		}
@@ -145,19 +145,19 @@ func (s *script) strongLost(from *node, kinds ...strong.MessageKind) {
 
 // strongEdited replaces each strong message with f's result; nil drops it.
 func (s *script) strongEdited(f func(a, b *node, m *strong.Message) *strong.Message) {
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
-		if len(m.Strong) == 0 {
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
+		if len(step.StrongOf(m)) == 0 {
 			return deliver
 		}
 		var out []*strong.Message
-		for _, sm := range m.Strong {
+		for _, sm := range step.StrongOf(m) {
 			sm = f(a, b, sm)
 			if sm != nil {
 				out = append(out, sm)
 			}
 		}
-		m.Strong = out
-		if len(out) == 0 && m.Kind >= step.MsgStrong {
+		setStrong(m, out)
+		if len(out) == 0 && m.Kind() >= step.MsgStrong {
 			return drop
 		}
 		return deliver
@@ -174,10 +174,10 @@ func (s *script) untold(old *node) {
 		return m
 	})
 	edited := s.w.onSend
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
 		if b == old {
-			m.RingVersion = 0 // so that it does not fetch a newer ring
-			if m.Kind < step.MsgStrong {
+			m.Head().RingVersion = 0 // so that it does not fetch a newer ring
+			if m.Kind() < step.MsgStrong {
 				return drop
 			}
 		}
@@ -190,7 +190,7 @@ func (s *script) untold(old *node) {
 func (s *script) strongCopied(from, to *node) {
 	s.strongKept(from, to, strong.MsgAppend)
 	held := s.w.onSend
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
 		held(a, b, m)
 		return deliver
 	}
@@ -198,32 +198,42 @@ func (s *script) strongCopied(from, to *node) {
 
 // strongKept holds them back until letGo.
 func (s *script) strongKept(from, to *node, kinds ...strong.MessageKind) {
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
 		if a != from || to != nil && b != to || !holdsKind(m, kinds) {
 			return deliver
 		}
-		c := *m
-		c.Strong = slices.Clone(m.Strong)
-		s.kept = append(s.kept, kept{a, &c})
+		c := step.Clone(m)
+		setStrong(c, slices.Clone(step.StrongOf(m)))
+		s.kept = append(s.kept, kept{a, c})
 		return hold
 	}
 }
 
 // strongKeptTo holds back what comes to one node.
 func (s *script) strongKeptTo(to *node, kinds ...strong.MessageKind) {
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
 		if b != to || !holdsKind(m, kinds) {
 			return deliver
 		}
-		c := *m
-		c.Strong = slices.Clone(m.Strong)
-		s.kept = append(s.kept, kept{a, &c})
+		c := step.Clone(m)
+		setStrong(c, slices.Clone(step.StrongOf(m)))
+		s.kept = append(s.kept, kept{a, c})
 		return hold
 	}
 }
 
-func holdsKind(m *step.Message, kinds []strong.MessageKind) bool {
-	return slices.ContainsFunc(m.Strong, func(sm *strong.Message) bool { return slices.Contains(kinds, sm.Kind) })
+// setStrong replaces the messages of strong replicas that m carries.
+func setStrong(m step.Message, messages []*strong.Message) {
+	switch m := m.(type) {
+	case *step.StrongParcel:
+		m.Messages = messages
+	case *step.Beats:
+		m.Messages = messages
+	}
+}
+
+func holdsKind(m step.Message, kinds []strong.MessageKind) bool {
+	return slices.ContainsFunc(step.StrongOf(m), func(sm *strong.Message) bool { return slices.Contains(kinds, sm.Kind) })
 }
 
 // shows reads at every level through some node, and expects one value.
@@ -260,14 +270,14 @@ func (s *script) value() string {
 // nothing.
 func (s *script) strongLostAfter(from, to *node) {
 	passed := false
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
 		if a != from || b != to || !holdsKind(m, []strong.MessageKind{strong.MsgAppend}) {
 			return deliver
 		}
 		if passed {
 			return drop
 		}
-		passed = slices.ContainsFunc(m.Strong, func(sm *strong.Message) bool { return len(sm.Entries) > 0 })
+		passed = slices.ContainsFunc(step.StrongOf(m), func(sm *strong.Message) bool { return len(sm.Entries) > 0 })
 		return deliver
 	}
 }

@@ -26,7 +26,7 @@ type script struct {
 
 type kept struct {
 	from *node
-	m    *step.Message
+	m    step.Message
 }
 
 // quiet returns the default configuration of scenarios.
@@ -242,19 +242,19 @@ func (s *script) hang(d time.Duration, nodes ...*node) {
 
 // keep holds back messages of a kind between two nodes until letGo; lose drops them.
 func (s *script) keep(from, to *node, k step.Kind) {
-	s.w.onSend = func(a, b *node, m *step.Message) verdict {
-		if a != from || b != to || m.Kind != k {
+	s.w.onSend = func(a, b *node, m step.Message) verdict {
+		if a != from || b != to || m.Kind() != k {
 			return deliver
 		}
-		c := *m
-		s.kept = append(s.kept, kept{a, &c})
+		c := step.Clone(m)
+		s.kept = append(s.kept, kept{a, c})
 		return hold
 	}
 }
 
 func (s *script) lose(from *node, kinds ...step.Kind) {
-	s.w.onSend = func(a, _ *node, m *step.Message) verdict {
-		if a == from && slices.Contains(kinds, m.Kind) {
+	s.w.onSend = func(a, _ *node, m step.Message) verdict {
+		if a == from && slices.Contains(kinds, m.Kind()) {
 			return drop
 		}
 		return deliver

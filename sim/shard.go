@@ -94,7 +94,7 @@ func (s *shard) step(events []step.Event) {
 	now := n.time()
 	if w.logging() {
 		for i := range events {
-			w.logEvent(n, &events[i])
+			w.logEvent(n, events[i])
 		}
 	}
 	w.guard(n.name, func() { r = s.core.Step(now, events) })
@@ -228,12 +228,13 @@ func (s *shard) onSynced() {
 		}
 	}
 	s.onDisk = false
-	s.durable = s.inFlight[len(s.inFlight)-1].Seq
+	last := s.inFlight[len(s.inFlight)-1]
+	s.durable = last.Seq
 	w.mix(s.durable)
 	clear(s.inFlight)
 	s.inFlight = s.inFlight[:0]
 	s.syncing = false
-	s.take(step.Event{Synced: s.durable})
+	s.take(step.Synced{Batch: last})
 	kept := s.gated[:0]
 	for i := range s.gated {
 		if g := &s.gated[i]; g.Seq <= s.durable {
@@ -260,11 +261,10 @@ func (s *shard) emit(o *step.Out) {
 		return
 	}
 	m := o.Message
-	m.From = n.sid
+	m.Head().From = n.sid
 	w.truth.sent(n, m)
-	if m.To == n.sid {
-		c := *m
-		n.deliver(&c)
+	if m.Head().To == n.sid {
+		n.deliver(step.Clone(m))
 		return
 	}
 	w.send(n, m)
@@ -276,5 +276,5 @@ func (s *shard) onLoaded(l *step.Load) {
 		return
 	}
 	loaded := s.n.eng.load(l)
-	s.take(step.Event{Loaded: &loaded})
+	s.take(&loaded)
 }

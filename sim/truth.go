@@ -261,12 +261,22 @@ func (t *truth) lookMessages(s *shard, r *step.Ready, only *keyTruth) {
 	}
 }
 
-func (t *truth) lookMessage(s *shard, m *step.Message, only *keyTruth) {
-	if m == nil || m.Object == nil || m.Object == t.last || m.Kind != step.MsgWrite && m.Kind != step.MsgHint {
+func (t *truth) lookMessage(s *shard, m step.Message, only *keyTruth) {
+	var key []byte
+	switch m := m.(type) {
+	case *step.Write:
+		key = m.Key
+	case *step.Hint:
+		key = m.Key
+	default:
 		return
 	}
-	if kt := t.keys[truthKey{m.Bucket, string(m.Key)}]; kt != nil && (only == nil || kt == only) {
-		t.look(s, kt, m.Object, m.Kind == step.MsgWrite)
+	o := step.ObjectOf(m)
+	if o == nil || o == t.last {
+		return
+	}
+	if kt := t.keys[truthKey{step.BucketOf(m), string(key)}]; kt != nil && (only == nil || kt == only) {
+		t.look(s, kt, o, m.Kind() == step.MsgWrite)
 	}
 }
 

@@ -13,24 +13,25 @@ import (
 )
 
 // delivered records requests planned under an older epoch than n knows. n must refuse them.
-func (t *truth) delivered(n *node, m *step.Message) {
+func (t *truth) delivered(n *node, m step.Message) {
+	h := m.Head()
+	old := n.ring != nil && int(h.Partition) < len(n.ring.Partitions) && h.Epoch < n.ring.Partitions[h.Partition].PlanEpoch()
 	var reply step.Kind
-	switch m.Kind {
-	case step.MsgExchange:
-		old := n.ring != nil && int(m.Partition) < len(n.ring.Partitions) && m.Epoch < n.ring.Partitions[m.Partition].PlanEpoch()
+	switch m := m.(type) {
+	case *step.Exchange:
 		t.w.probe.hitIf(old, pOldExchange)
 		t.w.probe.hitIf(t.w.load.boost > 1, pExchangeBusy)
 		return
-	case step.MsgWrite, step.MsgHint:
+	case *step.Write, *step.Hint:
 		reply = step.MsgWriteAck
-	case step.MsgRead:
+	case *step.Read:
 		reply = step.MsgReadReply
-	case step.MsgForward:
-		if m.Request != nil && t.w.auth.state.Buckets[m.Request.Bucket].Mode == hashring.Strong {
+	case *step.Forward:
+		if t.w.auth.state.Buckets[m.Request.Bucket].Mode == hashring.Strong {
 			return // strong partitions have their own epochs
 		}
 		reply = step.MsgForwarded
-	case step.MsgScan:
+	case *step.Scan:
 		if m.Bucket == t.w.strong.bucket {
 			return // likewise
 		}
@@ -38,14 +39,13 @@ func (t *truth) delivered(n *node, m *step.Message) {
 	default:
 		return
 	}
-	k := staleKey{n.idx, t.w.bySID[m.From].idx, m.Partition, m.ID, reply, m.Target}
-	if m.ID == 0 {
+	k := staleKey{n.idx, t.w.bySID[h.From].idx, h.Partition, h.ID, reply, targetOf(m)}
+	if h.ID == 0 {
 		return
 	}
 	if len(t.stale) >= maxStale {
 		t.stale, t.older = map[staleKey]bool{}, t.stale
 	}
-	old := n.ring != nil && int(m.Partition) < len(n.ring.Partitions) && m.Epoch < n.ring.Partitions[m.Partition].PlanEpoch()
 	t.w.probe.hitIf(old, pOldEpoch)
 	if was, known := t.planned(k); !known || was {
 		t.stale[k] = old
@@ -66,30 +66,33 @@ func (t *truth) planned(k staleKey) (old, known bool) {
 const maxStale = 1 << 14
 
 // sent checks that n is entitled to send a successful reply.
-func (t *truth) sent(n *node, m *step.Message) {
-	if !m.Kind.IsReply() || m.Reason != quorum.ReasonNone {
-		if m.Kind.IsReply() {
+func (t *truth) sent(n *node, m step.Message) {
+	if !m.Kind().IsReply() || step.RefusalOf(m) != quorum.ReasonNone {
+		if m.Kind().IsReply() {
 			t.w.probe.refused(m)
 		}
 		return
 	}
+	h := m.Head()
 	if len(t.stale) > 0 {
-		k := staleKey{n.idx, t.w.bySID[m.To].idx, m.Partition, m.ID, m.Kind, m.Target}
+		k := staleKey{n.idx, t.w.bySID[h.To].idx, h.Partition, h.ID, m.Kind(), targetOf(m)}
 		if old, _ := t.planned(k); old {
 			t.w.violate(Violation{
 				Check:  "epoch",
 				Kind:   "OLD_EPOCH",
-				Detail: fmt.Sprintf("%s serves a %s that was planned under an older epoch than it knows", n.name, m.Kind),
+				Detail: fmt.Sprintf("%s serves a %s that was planned under an older epoch than it knows", n.name, m.Kind()),
 			})
 		}
 	}
-	asOwner := m.Kind == step.MsgWriteAck && m.Target.IsZero() || m.Kind == step.MsgReadReply && !m.Fallback
-	if m.Kind == step.MsgReadReply && !m.Fallback && n.ring != nil {
-		if role, ok := n.ring.Role(m.Partition, n.sid); ok && role != hashring.Full && role != hashring.Joining {
+	read, isRead := m.(*step.ReadReply)
+	readsAsOwner := isRead && !read.Fallback
+	asOwner := readsAsOwner || m.Kind() == step.MsgWriteAck && targetOf(m).IsZero()
+	if readsAsOwner && n.ring != nil {
+		if role, ok := n.ring.Role(h.Partition, n.sid); ok && role != hashring.Full && role != hashring.Joining {
 			t.w.violate(Violation{
 				Check:  "owner",
 				Kind:   "NOT_FULL",
-				Detail: fmt.Sprintf("%s answers a read of p%d, where it is %v", n.name, m.Partition, role),
+				Detail: fmt.Sprintf("%s answers a read of p%d, where it is %v", n.name, h.Partition, role),
 			})
 		}
 	}
@@ -97,7 +100,7 @@ func (t *truth) sent(n *node, m *step.Message) {
 		t.w.violate(Violation{
 			Check:  "owner",
 			Kind:   "UNCONFIRMED",
-			Detail: fmt.Sprintf("%s replies as an owner (%s) before its start is confirmed", n.name, m.Kind),
+			Detail: fmt.Sprintf("%s replies as an owner (%s) before its start is confirmed", n.name, m.Kind()),
 		})
 	}
 }
@@ -186,4 +189,15 @@ func (t *truth) onDisk(a *attempt, r *step.Reply, began time.Duration) {
 	if len(a.mints) == 1 {
 		kt.ackedSeen = kt.ackedSeen.With(best.dot)
 	}
+}
+
+// targetOf returns the owner for which a hint, or the ack of a hint, is meant. It is zero for other messages.
+func targetOf(m step.Message) hashring.SID {
+	switch m := m.(type) {
+	case *step.Hint:
+		return m.Target
+	case *step.WriteAck:
+		return m.Target
+	}
+	return hashring.SID{}
 }

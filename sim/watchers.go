@@ -126,11 +126,11 @@ func (x *watcher) next() {
 		}
 	})
 	if n := x.node; n.up {
-		n.shards[req.ID%uint64(len(n.shards))].take(step.Event{Request: &step.Request{
+		n.shards[req.ID%uint64(len(n.shards))].take(&step.Request{
 			Request: protocol.Request{Op: protocol.OpWatch, Bucket: x.bucket.Name},
 			Watch:   &req,
 			Waiter:  pull,
-		}})
+		})
 	}
 }
 

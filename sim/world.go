@@ -51,7 +51,7 @@ type World struct {
 	buf        []byte
 
 	// onSend lets a scenario deliver, drop or hold each message between nodes.
-	onSend func(from, to *node, m *step.Message) verdict
+	onSend func(from, to *node, m step.Message) verdict
 }
 
 // newWorld creates the nodes without starting them.

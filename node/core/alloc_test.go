@@ -24,6 +24,7 @@ const (
 
 // bare is one core whose peers are played by the test.
 type bare struct {
+	durable  step.Batch
 	core     *Core
 	disk     *disk
 	now      step.Now
@@ -39,8 +40,8 @@ type bare struct {
 func newBare() *bare {
 	b := &bare{disk: newDisk(), now: step.Now{Mono: time.Second, WallMS: epochMS}, key: []byte("a-key-of-usual-length")}
 	b.core = New(step.Config{Self: sidOf("a"), Shards: 1, Rand: rand.New(rand.NewPCG(1, 2))}, b.disk)
-	b.step(step.Event{Ring: hashring.NewRing(ringState("abc", 1, 3))})
-	b.step(step.Event{Confirmed: true})
+	b.step(step.RingChanged{Ring: hashring.NewRing(ringState("abc", 1, 3))})
+	b.step(step.Confirmed{})
 	b.other, b.count = []byte("another-key"), 1
 	b.theirs = version.Write(nil, nil, version.Sibling{Dot: version.Dot{Actor: 9, Counter: 1}, Value: b.key})
 	return b
@@ -52,82 +53,76 @@ func (b *bare) step(e step.Event) *step.Ready {
 	return b.core.Step(b.now, b.ev[:])
 }
 
+// synced reuses one batch, so that only the shard's allocations are counted.
+func (b *bare) synced(seq uint64) step.Synced {
+	b.durable.Seq = seq
+	return step.Synced{Batch: &b.durable}
+}
+
 // expireTimers drops old timers after every 100th request. That includes a tick, which allocates.
 func (b *bare) expireTimers() {
 	b.requests++
 	if b.requests%100 == 0 {
 		b.now.Mono += kernel.FinishFor
-		b.step(step.Event{})
+		b.core.Step(b.now, nil)
 	}
 }
 
 // put is a whole write: two peers answer after the own sync.
 func (b *bare) put(value []byte) {
-	r := b.step(step.Event{Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: b.key, Value: value}}})
+	r := b.step(&step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: b.key, Value: value}})
 	var id uint64
 	var seq uint64
 	for _, o := range r.Now {
-		id = o.Message.ID
+		id = o.Message.Head().ID
 	}
 	for _, g := range r.AfterSync {
-		id = g.Out.Message.ID
+		id = g.Out.Message.Head().ID
 	}
 	if r.Batch != nil {
 		seq = r.Batch.Seq
 		b.disk.records[rowKey{bucket: 3, key: string(b.key)}] = r.Batch.Records[0].Object
 	}
-	b.step(step.Event{Synced: seq})
+	b.step(b.synced(seq))
 	for _, peer := range "bc" {
-		b.step(step.Event{Message: &step.Message{Kind: step.MsgWriteAck, From: sidOf(string(peer)), ID: id, RingVersion: 10, Epoch: 5}})
+		b.step(&step.WriteAck{Header: step.Header{From: sidOf(string(peer)), ID: id, RingVersion: 10, Epoch: 5}})
 	}
 	b.expireTimers()
 }
 
 func (b *bare) get(need protocol.Count) {
-	r := b.step(step.Event{Request: &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: b.key, R: need}}})
+	r := b.step(&step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: b.key, R: need}})
 	if need == 1 {
 		return
 	}
-	id := r.Now[0].Message.ID
-	b.step(step.Event{Message: &step.Message{
-		Kind:        step.MsgReadReply,
-		From:        sidOf("b"),
-		ID:          id,
-		RingVersion: 10,
-		Epoch:       5,
-		Object:      b.disk.records[rowKey{bucket: 3, key: string(b.key)}],
-	}})
+	id := r.Now[0].Message.Head().ID
+	b.step(&step.ReadReply{
+		Header: step.Header{From: sidOf("b"), ID: id, RingVersion: 10, Epoch: 5},
+		Object: b.disk.records[rowKey{bucket: 3, key: string(b.key)}],
+	})
 	b.expireTimers()
 }
 
 // merge is a write that another node coordinates, from its message to its ack.
 func (b *bare) merge() {
-	b.step(step.Event{Message: &step.Message{
-		Kind:        step.MsgWrite,
-		From:        sidOf("b"),
-		ID:          1,
-		RingVersion: 10,
-		Epoch:       5,
-		Bucket:      3,
-		Key:         b.other,
-		Hash:        7,
-		Object:      b.theirs,
-	}})
+	b.step(&step.Write{
+		Header: step.Header{From: sidOf("b"), ID: 1, RingVersion: 10, Epoch: 5},
+		Bucket: 3,
+		Key:    b.other,
+		Hash:   7,
+		Object: b.theirs,
+	})
 	b.count++
 	b.theirs = version.Write(b.theirs, b.theirs.Context, version.Sibling{Dot: version.Dot{Actor: 9, Counter: b.count}, Value: b.key})
-	b.step(step.Event{Synced: b.core.kernel.LastSeq()})
+	b.step(b.synced(b.core.kernel.LastSeq()))
 }
 
 func (b *bare) read() {
-	b.step(step.Event{Message: &step.Message{
-		Kind:        step.MsgRead,
-		From:        sidOf("b"),
-		ID:          1,
-		RingVersion: 10,
-		Epoch:       5,
-		Bucket:      3,
-		Key:         b.key,
-	}})
+	b.step(&step.Read{
+		Header: step.Header{From: sidOf("b"), ID: 1, RingVersion: 10, Epoch: 5},
+		Bucket: 3,
+		Key:    b.key,
+	})
 }
 
 func TestAllocations(t *testing.T) {

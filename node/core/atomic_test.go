@@ -149,10 +149,9 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 	plain, _ := c.kernel.Ring().Bucket("t")
 	for _, req := range onKeys(8, step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "s"}}) {
 		for p := range uint32(8) {
-			if got, want := c.meansSameBucket(&step.Message{
-				RingVersion: w.ring.Version,
-				Request:     &req,
-				Partition:   p,
+			if got, want := c.meansSameBucket(&step.Forward{
+				Header:  step.Header{RingVersion: w.ring.Version, Partition: p},
+				Request: &req,
 			}, tagged), p == w.partition("s", "t"); got != want {
 				t.Errorf("%s in partition %d: %v", req.Key, p, got)
 			}
@@ -160,7 +159,8 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 	}
 	r := &step.Request{Request: protocol.Request{Bucket: "t"}}
 	r.Atomic(onKeys(2, step.Request{Request: protocol.Request{Op: protocol.OpPut}}))
-	if c.meansSameBucket(&step.Message{RingVersion: w.ring.Version, Request: r, Partition: w.partition("t", "{t}0")}, plain) {
+	h := step.Header{RingVersion: w.ring.Version, Partition: w.partition("t", "{t}0")}
+	if c.meansSameBucket(&step.Forward{Header: h, Request: r}, plain) {
 		t.Error("a batch is accepted in a bucket without tags")
 	}
 }

@@ -53,8 +53,8 @@ func newListWorld(t *testing.T) *world {
 }
 
 // noRepair keeps replicas from catching up, and from being told that they must.
-func noRepair(_, _ *wnode, m *step.Message) fate {
-	if m.Kind == step.MsgExchange || m.Kind == step.MsgMark {
+func noRepair(_, _ *wnode, m step.Message) fate {
+	if m.Kind() == step.MsgExchange || m.Kind() == step.MsgMark {
 		return drop
 	}
 	return deliver
@@ -77,15 +77,15 @@ var absences = map[string]func(w *world, during func()){
 		w.step(c)
 	},
 	"cut": func(w *world, during func()) {
-		w.fate = func(from, to *wnode, _ *step.Message) fate {
+		w.fate = func(from, to *wnode, _ step.Message) fate {
 			if from.name == "c" || to.name == "c" {
 				return drop
 			}
 			return deliver
 		}
-		w.step(w.node("c"), step.Event{Down: sidOf("a")}, step.Event{Down: sidOf("b")})
+		w.step(w.node("c"), step.PeerDown(sidOf("a")), step.PeerDown(sidOf("b")))
 		during()
-		w.step(w.node("c"), step.Event{Up: sidOf("a")}, step.Event{Up: sidOf("b")})
+		w.step(w.node("c"), step.PeerUp(sidOf("a")), step.PeerUp(sidOf("b")))
 	},
 }
 
@@ -122,7 +122,7 @@ func TestAReturnedReplicaIsNotListedOrInSync(t *testing.T) {
 func TestAMarkPutsAReplicaBehind(t *testing.T) {
 	w := newListWorld(t)
 	w.putOld("strict", 10)
-	w.deaf = func(_, _ *wnode, _ *step.Message) bool { return true }
+	w.deaf = func(_, _ *wnode, _ step.Message) bool { return true }
 	w.fate = cut(drop, "a", "c")
 	keys := w.rename("strict", 10)
 	w.run(10 * time.Second)
@@ -157,7 +157,7 @@ func TestReplicasThatAreAllBehindAreListedTogether(t *testing.T) {
 func TestAReplicaCatchesUpWithEveryOwnerInContact(t *testing.T) {
 	w := newListWorld(t)
 	w.putOld("strict", 5)
-	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from.name == "a" || to.name == "a" }
+	w.deaf = func(from, to *wnode, _ step.Message) bool { return from.name == "a" || to.name == "a" }
 	for _, name := range []string{"b", "c"} {
 		w.crash(w.node(name), false)
 		w.start(w.node(name), true)

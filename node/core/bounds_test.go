@@ -39,16 +39,16 @@ func TestMaxLoads(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	a := w.node("a")
 	c := a.core
-	scan := step.Message{Kind: step.MsgScan, From: sidOf("b"), To: a.sid, RingVersion: w.ring.Version, Epoch: 5, Bucket: 2, Limit: 1}
+	scan := &step.Scan{Header: step.Header{From: sidOf("b"), To: a.sid, RingVersion: w.ring.Version, Epoch: 5}, Bucket: 2, Limit: 1}
 	events := make([]step.Event, kernel.MaxLoads)
 	for i := range events {
-		events[i].Message = &scan
+		events[i] = scan
 	}
 	if r := c.Step(step.Now{Mono: w.now}, events); len(r.Loads) != kernel.MaxLoads || len(r.Now) != 0 {
 		t.Fatalf("%d loads, %d answers", len(r.Loads), len(r.Now))
 	}
-	r := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &scan}})
-	if len(r.Loads) != 0 || len(r.Now) != 1 || r.Now[0].Message.Reason != quorum.ReasonOverloaded {
+	r := c.Step(step.Now{Mono: w.now}, []step.Event{scan})
+	if len(r.Loads) != 0 || len(r.Now) != 1 || step.RefusalOf(r.Now[0].Message) != quorum.ReasonOverloaded {
 		t.Errorf("one more: %d loads, %+v", len(r.Loads), r.Now)
 	}
 }

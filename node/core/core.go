@@ -12,7 +12,6 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
 	"github.com/quoratedb/quorate/node/core/internal/watch"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/protocol"
 )
 
 // Core is one shard. It wires the components together and passes each event to them in a fixed order.
@@ -53,8 +52,8 @@ func (c *Core) Step(now step.Now, events []step.Event) *step.Ready {
 	if paused {
 		c.converge.FallBehindEverywhere()
 	}
-	for i := range events {
-		c.onEvent(&events[i])
+	for _, e := range events {
+		c.onEvent(e)
 	}
 	c.kernel.FireTimers(c.onTimer)
 	c.kernel.StartWaitingReads(c.route)
@@ -94,39 +93,39 @@ func (c *Core) runBackground() {
 	}
 }
 
-func (c *Core) onEvent(e *step.Event) {
-	switch {
-	case e.Message != nil:
-		c.onMessage(e.Message)
-	case e.Request != nil:
-		c.onClient(e.Request)
-	case e.Synced != 0:
-		c.onSynced(e.Synced)
-	case e.Loaded != nil:
-		c.kernel.OnLoaded(e.Loaded)
-	case !e.Down.IsZero():
-		c.onDown(e.Down)
-	case !e.Up.IsZero():
-		c.kernel.MarkHeard(e.Up)
-		c.converge.OnHeard(e.Up)
-	case e.Ring != nil:
+func (c *Core) onEvent(e step.Event) {
+	switch e := e.(type) {
+	case step.Message:
+		c.onMessage(e)
+	case *step.Request:
+		c.onClient(e)
+	case step.Synced:
+		c.onSynced(e.Batch.Seq)
+	case *step.Loaded:
+		c.kernel.OnLoaded(e)
+	case step.PeerDown:
+		c.onDown(hashring.SID(e))
+	case step.PeerUp:
+		c.kernel.MarkHeard(hashring.SID(e))
+		c.converge.OnHeard(hashring.SID(e))
+	case step.RingChanged:
 		c.onRing(e.Ring)
-	case e.View != nil:
-		c.kernel.SetView(e.View)
+	case *step.View:
+		c.kernel.SetView(e)
 		c.converge.OnView()
 		c.watches.OnView()
-	case e.Confirmed:
+	case step.Confirmed:
 		c.kernel.Confirm()
 		c.converge.OnConfirmed()
 		c.strong.OnRing(nil)
-	case e.Space != protocol.Unset:
-		c.kernel.SetLowSpace(e.Space == protocol.No)
-	case e.Drain:
+	case step.DiskEvent:
+		c.kernel.SetLowSpace(e == step.DiskLow)
+	case step.Drain:
 		c.kernel.BeginDraining()
 		c.strong.Drain()
 		c.watches.Drain()
-	case e.Decided != nil:
-		c.converge.OnDecided(e.Decided)
+	case *step.Decided:
+		c.converge.OnDecided(e)
 	}
 }
 

@@ -38,8 +38,8 @@ func stamped(ms int64, nonce byte) opt {
 	return func(r *step.Request) { r.StrongID = strong.RequestID{StampMS: ms}; r.StrongID.Nonce[0] = nonce }
 }
 
-func isolate(name string) func(from, to *wnode, m *step.Message) fate {
-	return func(from, to *wnode, _ *step.Message) fate {
+func isolate(name string) func(from, to *wnode, m step.Message) fate {
+	return func(from, to *wnode, _ step.Message) fate {
 		if (from.name == name) != (to.name == name) {
 			return drop
 		}
@@ -128,7 +128,7 @@ func TestIDsOfIncrements(t *testing.T) {
 // E14b: a claim holds only after its read.
 func TestTwoOwnersClaimOneID(t *testing.T) {
 	w := counterWorld(t)
-	w.fate = func(from, to *wnode, _ *step.Message) fate {
+	w.fate = func(from, to *wnode, _ step.Message) fate {
 		if names := from.name + to.name; names == "ab" || names == "ba" {
 			return drop
 		}

@@ -44,8 +44,8 @@ func newFillWorld(t testing.TB, names string, partitions, n int) *fillWorld {
 	for _, n := range w.nodes {
 		w.start(n, true)
 	}
-	w.deaf = func(from, to *wnode, m *step.Message) bool {
-		if m.Exchange.Kind == antientropy.MsgOpen && m.Exchange.Thorough {
+	w.deaf = func(from, to *wnode, m step.Message) bool {
+		if m.(*step.Exchange).Body.Kind == antientropy.MsgOpen && m.(*step.Exchange).Body.Thorough {
 			w.passes = append(w.passes, from.name+to.name)
 		}
 		return w.apart[from.name+to.name] || w.apart[to.name+from.name]
@@ -90,7 +90,7 @@ func (w *fillWorld) onPropose(n *wnode, p step.Proposal) {
 		}
 		w.at(w.now+5*time.Millisecond, func() {
 			if n.boot == boot {
-				w.step(n, step.Event{Decided: &step.Decided{Token: p.Token, Applied: applied && v == asItIs}})
+				w.step(n, &step.Decided{Token: p.Token, Applied: applied && v == asItIs})
 			}
 		})
 	})
@@ -105,10 +105,10 @@ func (w *fillWorld) command(c hashring.Command) error {
 	ring := w.ring
 	for _, n := range w.nodes {
 		if w.lag == nil {
-			w.step(n, step.Event{Ring: ring})
+			w.step(n, step.RingChanged{Ring: ring})
 			continue
 		}
-		w.at(w.now+w.lag(), func() { w.step(n, step.Event{Ring: ring}) })
+		w.at(w.now+w.lag(), func() { w.step(n, step.RingChanged{Ring: ring}) })
 	}
 	return nil
 }
@@ -314,7 +314,7 @@ func TestWhenNothingIsFilled(t *testing.T) {
 	if w.settled() {
 		t.Fatal("filled by a start that nobody has confirmed")
 	}
-	w.step(w.node("a"), step.Event{Confirmed: true})
+	w.step(w.node("a"), step.Confirmed{})
 	w.until("full", w.settled)
 }
 
@@ -331,7 +331,7 @@ func TestTheSourceOwnsWhatItFills(t *testing.T) {
 	}
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 	w.edit(func(s *hashring.State) {
 		s.Stores = slices.Clone(s.Stores)

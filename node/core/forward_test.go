@@ -18,7 +18,7 @@ func TestForwardGoesOnWhenTheOwnerIsDown(t *testing.T) {
 	w.fate = cut(hold, "d", "a", step.MsgForward)
 	c := w.startPut("d", "sloppy", "k", "v")
 	w.run(10 * time.Millisecond)
-	w.step(w.node("d"), step.Event{Down: sidOf("a")})
+	w.step(w.node("d"), step.PeerDown(sidOf("a")))
 	w.expect("put", w.show(w.wait(c)), "applied")
 	if by := w.bySID(c.reply.ServedBy).name; by != "b" {
 		t.Errorf("coordinated by %s", by)
@@ -69,8 +69,8 @@ func TestALateForwardUndoesNothing(t *testing.T) {
 func TestAForwardProvesItsAge(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	sent := 0
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgForward {
+	w.fate = func(_, _ *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgForward {
 			sent++
 		}
 		return deliver
@@ -89,11 +89,11 @@ func TestAForwardProvesItsAge(t *testing.T) {
 // The first try's decline comes twice: it says nothing of the second try.
 func TestADeclineCountsForItsTry(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
-	w.fate = func(from, to *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgForwarded && m.Reply != nil {
+	w.fate = func(from, to *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgForwarded && m.(*step.Forwarded).Reply != nil {
 			return drop
 		}
-		if m.Kind == step.MsgForwarded {
+		if m.Kind() == step.MsgForwarded {
 			w.carry(from, to, m)
 		}
 		return deliver
@@ -150,15 +150,15 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 	t.Run("others decline", func(t *testing.T) {
 		w := newWorld(t, "abcde", 1)
 		silence(w)
-		w.step(w.node("b"), step.Event{Drain: true})
-		w.step(w.node("c"), step.Event{Drain: true})
+		w.step(w.node("b"), step.Drain{})
+		w.step(w.node("c"), step.Drain{})
 		// a might still have said so
 		w.expect("put", w.show(w.put("d", "strict", "k", "v", in(5*time.Second))), "write_quorum_timeout unknown")
 	})
 	t.Run("another owner refuses", func(t *testing.T) {
 		w := newWorld(t, "abcde", 1)
 		silence(w)
-		w.step(w.node("b"), step.Event{Space: protocol.No})
+		w.step(w.node("b"), step.DiskLow)
 		r := w.put("d", "sloppy", "k", "v", in(5*time.Second))
 		w.expect("put", r.Outcome.String(), "unknown")
 	})
@@ -172,18 +172,18 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 		w.heard("d")
 		c := w.startPut("d", "sloppy", "k", "v2", in(5*time.Second), wOf(2))
 		w.run(10 * time.Millisecond)
-		w.step(w.node("d"), step.Event{Down: sidOf("a")})
+		w.step(w.node("d"), step.PeerDown(sidOf("a")))
 		w.expect("put, then down", w.show(w.wait(c)), "replica_failure unknown")
 		w.expect("it was applied", w.has("a", "sloppy", "k"), "v2")
 	})
 	t.Run("the fallback has no space", func(t *testing.T) {
 		w := newWorld(t, "abcde", 1)
 		silence(w)
-		w.step(w.node("d"), step.Event{Space: protocol.No})
+		w.step(w.node("d"), step.DiskLow)
 		w.view("d", "ade")
 		c := w.startPut("d", "sloppy", "k", "v", in(5*time.Second), wOf(1))
 		w.run(10 * time.Millisecond)
-		w.step(w.node("d"), step.Event{Down: sidOf("a")})
+		w.step(w.node("d"), step.PeerDown(sidOf("a")))
 		w.expect("put", w.wait(c).Outcome.String(), "unknown")
 	})
 	t.Run("the deadline", func(t *testing.T) {
@@ -200,7 +200,7 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 func TestDeclinesAreDefinite(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	for _, n := range "abc" {
-		w.step(w.node(string(n)), step.Event{Drain: true})
+		w.step(w.node(string(n)), step.Drain{})
 	}
 	r := w.put("d", "sloppy", "k", "v", strictly)
 	w.expect("put", w.show(r), "quorum_unavailable not_applied")
@@ -312,7 +312,7 @@ func TestALateReplyToThePreviousProcessIsNobodys(t *testing.T) {
 	c := w.startPut("a", "strict", "new", "v", in(time.Second))
 	g := w.startGet("a", "strict", "new", rOf(protocol.All), in(time.Second))
 	for _, p := range late {
-		w.carry(w.bySID(p.m.From), p.to, p.m)
+		w.carry(w.bySID(p.m.Head().From), p.to, p.m)
 	}
 	w.expect("put", w.show(w.wait(c)), "write_quorum_timeout unknown")
 	w.expect("get", w.show(w.wait(g)), "read_quorum_timeout")
@@ -326,22 +326,18 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 	forward := func(timeout time.Duration, e step.Echo) string {
 		id++
 		r := step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte{id}, Value: []byte("v")}, ID: [16]byte{id}}
-		m := step.Message{
-			Kind:        step.MsgForward,
-			From:        sidOf("d"),
-			ID:          uint64(id),
-			RingVersion: w.ring.Version,
-			Epoch:       5,
-			Request:     &r,
-			Timeout:     timeout,
-			Echo:        e,
+		m := &step.Forward{
+			Header:  step.Header{From: sidOf("d"), ID: uint64(id), RingVersion: w.ring.Version, Epoch: 5},
+			Request: &r,
+			Timeout: timeout,
+			Echo:    e,
 		}
-		for _, out := range c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}}).Now {
-			if out.Message.Kind == step.MsgForwarded && out.Message.ID == uint64(id) && out.Message.Reply == nil {
-				if out.Message.Echo != (step.Echo{c.kernel.Config().Boot, w.now}) {
-					t.Errorf("echoes %v", out.Message.Echo)
+		for _, out := range c.Step(step.Now{Mono: w.now}, []step.Event{m}).Now {
+			if out.Message.Kind() == step.MsgForwarded && out.Message.Head().ID == uint64(id) && out.Message.(*step.Forwarded).Reply == nil {
+				if out.Message.(*step.Forwarded).Echo != (step.Echo{c.kernel.Config().Boot, w.now}) {
+					t.Errorf("echoes %v", out.Message.(*step.Forwarded).Echo)
 				}
-				return out.Message.Reason.String()
+				return step.RefusalOf(out.Message).String()
 			}
 		}
 		return "taken"
@@ -371,11 +367,11 @@ func (w *world) heard(name string) {
 func TestALateOwnerIsAskedTwice(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	sent := map[string]int{}
-	w.fate = func(_, to *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgForward {
+	w.fate = func(_, to *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgForward {
 			sent[to.name]++
 			if to.name == "a" {
-				m.Echo = step.Echo{}
+				m.(*step.Forward).Echo = step.Echo{}
 			}
 		}
 		return deliver
@@ -392,18 +388,14 @@ func TestAForwardedDeleteHasAContext(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.put("a", "strict", "k", "v", wOf(3))
 	c := w.node("a").core
-	m := step.Message{
-		Kind:        step.MsgForward,
-		From:        sidOf("d"),
-		ID:          1,
-		RingVersion: w.ring.Version,
-		Epoch:       5,
-		Timeout:     time.Second,
-		Echo:        step.Echo{c.kernel.Config().Boot, w.now},
-		Request:     &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("k")}, ID: [16]byte{1}},
+	m := &step.Forward{
+		Header:  step.Header{From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5},
+		Timeout: time.Second,
+		Echo:    step.Echo{c.kernel.Config().Boot, w.now},
+		Request: &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("k")}, ID: [16]byte{1}},
 	}
-	out := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}})
-	if len(out.Now) != 1 || out.Now[0].Message.Reply != nil || out.Batch != nil {
+	out := c.Step(step.Now{Mono: w.now}, []step.Event{m})
+	if len(out.Now) != 1 || out.Now[0].Message.(*step.Forwarded).Reply != nil || out.Batch != nil {
 		t.Errorf("it was taken: %+v", out)
 	}
 }
@@ -412,9 +404,9 @@ func TestAForwardedDeleteHasAContext(t *testing.T) {
 func TestEchoesAreBoundByTheRing(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	var echo step.Echo
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgForward {
-			echo = m.Echo
+	w.fate = func(_, _ *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgForward {
+			echo = m.(*step.Forward).Echo
 		}
 		return deliver
 	}
@@ -426,7 +418,7 @@ func TestEchoesAreBoundByTheRing(t *testing.T) {
 
 	next := *w.ring.State
 	next.Version++
-	w.step(w.node("d"), step.Event{Ring: hashring.NewRing(&next)})
+	w.step(w.node("d"), step.RingChanged{Ring: hashring.NewRing(&next)})
 	w.startPut("d", "strict", "k", "v")
 	if echo != (step.Echo{}) {
 		t.Errorf("the owner's clock is still remembered: %+v", echo)

@@ -67,17 +67,17 @@ func TestStrictReadsNeverGoBackwards(t *testing.T) {
 func TestAWriteBackWithoutQuorum(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.onlyAt("a", "strict", "k", "v", "bc")
-	w.step(w.node("b"), step.Event{Space: protocol.No})
-	w.step(w.node("c"), step.Event{Space: protocol.No})
+	w.step(w.node("b"), step.DiskLow)
+	w.step(w.node("c"), step.DiskLow)
 	w.expect("refused", w.show(w.get("a", "strict", "k")), "quorum_unavailable")
-	w.step(w.node("b"), step.Event{Space: protocol.Yes})
-	w.step(w.node("c"), step.Event{Space: protocol.Yes})
+	w.step(w.node("b"), step.DiskRecovered)
+	w.step(w.node("c"), step.DiskRecovered)
 	w.fate = cut(drop, "a", "bc", step.MsgWrite)
 	w.expect("lost", w.show(w.get("a", "strict", "k")), "read_quorum_timeout")
 	c := w.startGet("a", "strict", "k")
 	w.run(10 * time.Millisecond)
-	w.step(w.node("a"), step.Event{Down: sidOf("b")})
-	w.step(w.node("a"), step.Event{Down: sidOf("c")})
+	w.step(w.node("a"), step.PeerDown(sidOf("b")))
+	w.step(w.node("a"), step.PeerDown(sidOf("c")))
 	w.expect("down", w.show(c.reply), "quorum_unavailable")
 }
 
@@ -103,7 +103,7 @@ func TestTheOwnCopyCountsInAWriteBackAfterItsSync(t *testing.T) {
 	}
 	a.disk.apply(first) // the older copy becomes durable, the joined one does not
 	a.pending = a.pending[1:]
-	w.step(a, step.Event{Synced: first[0].Seq})
+	w.step(a, step.Synced{Batch: first[0]})
 	w.run(30 * time.Millisecond)
 	if c.reply != nil {
 		t.Fatalf("the joined object is on no second disk: %s", w.show(c.reply))

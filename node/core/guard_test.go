@@ -36,7 +36,7 @@ func (w *world) purge() {
 	}
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 	for _, n := range w.nodes {
 		for k, o := range n.disk.records { // order-free: each by itself
@@ -54,10 +54,10 @@ func (w *world) purge() {
 func (w *world) late(to, bucket, key string, o *version.Object) quorum.Reason {
 	w.t.Helper()
 	b, _ := w.ring.Bucket(bucket)
-	var got *step.Message
+	var got step.Message
 	was := w.fate
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgWriteAck && m.ID == 77 {
+	w.fate = func(_, _ *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgWriteAck && m.Head().ID == 77 {
 			got = m
 			return drop
 		}
@@ -67,21 +67,16 @@ func (w *world) late(to, bucket, key string, o *version.Object) quorum.Reason {
 	if to == "a" {
 		from = sidOf("b")
 	}
-	w.step(w.node(to), step.Event{Message: &step.Message{
-		Kind:        step.MsgWrite,
-		From:        from,
-		To:          sidOf(to),
-		ID:          77,
-		RingVersion: w.ring.Version,
-		Epoch:       w.ring.Partitions[0].Epoch,
-		Bucket:      b.ID,
-		Key:         []byte(key),
-		Hash:        hash,
-		Object:      o,
-	}})
+	w.step(w.node(to), &step.Write{
+		Header: step.Header{From: from, To: sidOf(to), ID: 77, RingVersion: w.ring.Version, Epoch: w.ring.Partitions[0].Epoch},
+		Bucket: b.ID,
+		Key:    []byte(key),
+		Hash:   hash,
+		Object: o,
+	})
 	w.until("an ack", func() bool { return got != nil })
 	w.fate = was
-	return got.Reason
+	return step.RefusalOf(got)
 }
 
 // stored is what a node's disk has of a key.
@@ -128,17 +123,14 @@ func TestALateHintStaysDead(t *testing.T) {
 	old := w.stored("a", "sloppy", "k")
 	w.del("a", "sloppy", "k", wOf(3), rOf(3))
 	w.purge()
-	w.step(w.node("d"), step.Event{Message: &step.Message{
-		Kind:        step.MsgHint,
-		From:        sidOf("a"),
-		RingVersion: w.ring.Version,
-		Epoch:       5,
-		Bucket:      2,
-		Key:         []byte("k"),
-		Hash:        protocol.Hash("sloppy", []byte("k")),
-		Target:      sidOf("b"),
-		Object:      old,
-	}})
+	w.step(w.node("d"), &step.Hint{
+		Header: step.Header{From: sidOf("a"), RingVersion: w.ring.Version, Epoch: 5},
+		Bucket: 2,
+		Key:    []byte("k"),
+		Hash:   protocol.Hash("sloppy", []byte("k")),
+		Target: sidOf("b"),
+		Object: old,
+	})
 	w.run(100 * time.Millisecond)
 	w.expect("d keeps it", w.keeps("d"), "b=v")
 	w.view("", "d")

@@ -43,10 +43,10 @@ type sent struct {
 
 func (w *world) count(from, to string, kind step.Kind) *sent {
 	s, next := &sent{}, w.fate
-	w.fate = func(a, b *wnode, m *step.Message) fate {
-		if a.name == from && b.name == to && m.Kind == kind {
+	w.fate = func(a, b *wnode, m step.Message) fate {
+		if a.name == from && b.name == to && m.Kind() == kind {
 			s.n++
-			s.last = *m
+			s.last = step.Clone(m)
 		}
 		if next != nil {
 			return next(a, b, m)
@@ -106,21 +106,18 @@ func TestAMarkIsClearedByItsOwnGenerationOnly(t *testing.T) {
 	told := w.count("a", "c", step.MsgMark)
 	w.view("", "abc")
 	w.until("told", func() bool { return told.n > 0 })
-	first := told.last.Gen
+	first := told.last.(*step.Mark).Gen
 	w.expect("k2", w.show(w.put("a", "sloppy", "k2", "v")), "applied")
 	w.run(kernel.FinishFor + 2*time.Second)
 	second := w.line("a", "c").Dirty
-	if first == 0 || second <= first || told.last.Gen != second {
-		t.Fatalf("told of mark %d; after another miss it is %d, told of %d", first, second, told.last.Gen)
+	if first == 0 || second <= first || told.last.(*step.Mark).Gen != second {
+		t.Fatalf("told of mark %d; after another miss it is %d, told of %d", first, second, told.last.(*step.Mark).Gen)
 	}
 	met := func(from string, gen uint64) {
-		w.step(w.node("a"), step.Event{Message: &step.Message{
-			Kind:        step.MsgMarkMet,
-			From:        sidOf(from),
-			RingVersion: 10,
-			Epoch:       5,
-			Gen:         gen,
-		}})
+		w.step(w.node("a"), &step.MarkMet{
+			Header: step.Header{From: sidOf(from), RingVersion: 10, Epoch: 5},
+			Gen:    gen,
+		})
 		w.run(100 * time.Millisecond)
 	}
 	for _, late := range []struct {
@@ -168,7 +165,7 @@ func TestWhoIsToldOfMarks(t *testing.T) {
 			}
 			w.ring = hashring.NewRing(s)
 			for _, n := range w.nodes {
-				w.step(n, step.Event{Ring: w.ring})
+				w.step(n, step.RingChanged{Ring: w.ring})
 			}
 			told := w.count("a", "c", step.MsgMark)
 			w.view("", c.alive)

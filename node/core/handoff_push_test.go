@@ -56,8 +56,8 @@ func TestTheOldestHintsGoUnderAMark(t *testing.T) {
 	w.run(3 * time.Second)
 	w.expect("d keeps the others", w.keys("d"), "k1 k2 k3")
 	w.expect("marks", w.marks(), "d>c")
-	if toA.n != 1 || toB.n != 1 || string(toB.last.Key) != "k0" {
-		t.Errorf("given to a %d times, to b %d times, at last %q", toA.n, toB.n, toB.last.Key)
+	if toA.n != 1 || toB.n != 1 || string(toB.last.(*step.Write).Key) != "k0" {
+		t.Errorf("given to a %d times, to b %d times, at last %q", toA.n, toB.n, toB.last.(*step.Write).Key)
 	}
 	if s := w.node("d").core.Stats(); bare || s.HintsDropped != 1 || s.HintsRefused != 0 {
 		t.Errorf("a hint went without a mark: %v; %+v", bare, s)
@@ -135,7 +135,7 @@ func replaced(names string, successor bool) *hashring.Ring {
 func (w *world) turn(r *hashring.Ring) {
 	w.ring = r
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: r})
+		w.step(n, step.RingChanged{Ring: r})
 	}
 }
 

@@ -72,9 +72,9 @@ func TestSlowStoreIsAskedLast(t *testing.T) {
 	b, c := w.node("b"), w.node("c")
 	asked, lag := map[*wnode]int{}, time.Duration(0)
 	next := time.Duration(0)
-	w.fate = func(_, to *wnode, m *step.Message) fate {
+	w.fate = func(_, to *wnode, m step.Message) fate {
 		next = time.Millisecond
-		if m.Kind == step.MsgRead {
+		if m.Kind() == step.MsgRead {
 			asked[to]++
 			if to == b {
 				next += lag

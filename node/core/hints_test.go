@@ -69,7 +69,7 @@ func TestARewrittenHintIsNotDropped(t *testing.T) {
 	held := w.held
 	w.held = nil
 	for _, p := range held {
-		w.carry(w.bySID(p.m.From), p.to, p.m)
+		w.carry(w.bySID(p.m.Head().From), p.to, p.m)
 	}
 	w.run(100 * time.Millisecond)
 	w.expect("the old delivery drops nothing", w.keeps("d"), "c=v2")
@@ -109,22 +109,16 @@ func TestNobodyElseDropsAHint(t *testing.T) {
 		gen = h.gen
 	}
 	row := step.Row{Bucket: 2, Key: []byte("k"), Target: sidOf("c"), Gen: gen}
-	w.step(d, step.Event{Message: &step.Message{
-		Kind:        step.MsgHintDone,
-		From:        sidOf("b"),
-		RingVersion: 10,
-		Epoch:       5,
-		Rows:        []step.Row{row},
-	}})
+	w.step(d, &step.HintDone{
+		Header: step.Header{From: sidOf("b"), RingVersion: 10, Epoch: 5},
+		Rows:   []step.Row{row},
+	})
 	w.run(100 * time.Millisecond)
 	w.expect("d keeps", w.keeps("d"), "c=v")
-	w.step(d, step.Event{Message: &step.Message{
-		Kind:        step.MsgHintDone,
-		From:        sidOf("c"),
-		RingVersion: 10,
-		Epoch:       5,
-		Rows:        []step.Row{row, row},
-	}})
+	w.step(d, &step.HintDone{
+		Header: step.Header{From: sidOf("c"), RingVersion: 10, Epoch: 5},
+		Rows:   []step.Row{row, row},
+	})
 	w.run(100 * time.Millisecond)
 	w.expect("until c says so", w.keeps("d"), "")
 	d.disk.checkCounters(t, "d")
@@ -179,7 +173,7 @@ func TestPullsEndAndAreBounded(t *testing.T) {
 		})
 	})
 	for _, h := range "abd" {
-		w.step(c, step.Event{Down: sidOf(string(h))})
+		w.step(c, step.PeerDown(sidOf(string(h))))
 	}
 	if c.core.converge.Backlog().Pulls != 0 || c.core.Stats().Ops != 0 || c.core.converge.Backlog().QueuedPulls != 0 {
 		t.Errorf("%d pulls from holders that are gone", c.core.converge.Backlog().Pulls)
@@ -294,7 +288,7 @@ func TestHintsOfADeletedBucketGo(t *testing.T) {
 	delete(s.Buckets, "sloppy")
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 	w.view("", "abcd")
 	w.run(5 * time.Second)
@@ -309,28 +303,26 @@ func TestRolesAreChecked(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	object := w.put("a", "sloppy", "k", "v").Object
 	ask := func(to string, m step.Message) quorum.Reason {
-		m.From = sidOf("b")
-		m.To = sidOf(to)
-		m.ID = 1
-		m.RingVersion = 10
-		m.Epoch = 5
-		m.Bucket = 2
-		m.Key = []byte("q")
-		m.Object = object
+		m.Head().From = sidOf("b")
+		m.Head().To = sidOf(to)
+		m.Head().ID = 1
+		m.Head().RingVersion = 10
+		m.Head().Epoch = 5
+		aimAt(m, 2, "q")
 		var got quorum.Reason = 255
-		w.fate = func(_, _ *wnode, r *step.Message) fate { got = r.Reason; return drop }
-		w.step(w.node(to), step.Event{Message: &m})
+		w.fate = func(_, _ *wnode, r step.Message) fate { got = step.RefusalOf(r); return drop }
+		w.step(w.node(to), m)
 		w.run(10 * time.Millisecond)
 		w.fate = nil
 		return got
 	}
 	for what, c := range map[string]struct{ got, want quorum.Reason }{
-		"write to a fallback":         {ask("d", step.Message{Kind: step.MsgWrite}), quorum.ReasonNotOwner},
-		"hint to an owner":            {ask("c", step.Message{Kind: step.MsgHint, Target: sidOf("a")}), quorum.ReasonNotOwner},
-		"read of a fallback as owner": {ask("d", step.Message{Kind: step.MsgRead}), quorum.ReasonNotOwner},
-		"read of an owner's hints":    {ask("c", step.Message{Kind: step.MsgRead, Fallback: true}), quorum.ReasonNotOwner},
-		"write to an owner":           {ask("c", step.Message{Kind: step.MsgWrite}), quorum.ReasonNone},
-		"hint to a fallback":          {ask("d", step.Message{Kind: step.MsgHint, Target: sidOf("a")}), quorum.ReasonNone},
+		"write to a fallback":         {ask("d", &step.Write{Object: object}), quorum.ReasonNotOwner},
+		"hint to an owner":            {ask("c", &step.Hint{Object: object, Target: sidOf("a")}), quorum.ReasonNotOwner},
+		"read of a fallback as owner": {ask("d", &step.Read{}), quorum.ReasonNotOwner},
+		"read of an owner's hints":    {ask("c", &step.Read{Fallback: true}), quorum.ReasonNotOwner},
+		"write to an owner":           {ask("c", &step.Write{Object: object}), quorum.ReasonNone},
+		"hint to a fallback":          {ask("d", &step.Hint{Object: object, Target: sidOf("a")}), quorum.ReasonNone},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: %v", what, c.got)
@@ -346,16 +338,18 @@ func TestAHintOfABucketNotKnownYetIsKept(t *testing.T) {
 	w.run(100 * time.Millisecond)
 	c := w.node("a").core
 	answer := func(bucket hashring.BucketID) string {
-		notice := &step.Message{Kind: step.MsgHintNotice, From: sidOf("d"), RingVersion: 10, Epoch: 5}
-		out := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: notice}}).Now
-		if len(out) != 1 || out[0].Message.Kind != step.MsgHintPull {
+		notice := &step.HintNotice{Header: step.Header{From: sidOf("d"), RingVersion: 10, Epoch: 5}}
+		out := c.Step(step.Now{Mono: w.now}, []step.Event{notice}).Now
+		if len(out) != 1 || out[0].Message.Kind() != step.MsgHintPull {
 			t.Fatalf("no pull: %v", out)
 		}
-		page := &step.Message{Kind: step.MsgHintPage, From: sidOf("d"), ID: out[0].Message.ID, RingVersion: 10, Epoch: 5,
-			Rows: []step.Row{{Bucket: bucket, Key: []byte("k"), Gen: 1, Object: &version.Object{}}}}
-		read := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: page}}).Loads
-		for _, o := range c.Step(step.Now{Mono: w.now}, []step.Event{{Loaded: &step.Loaded{Token: read[0].Token}}}).Now {
-			if o.Message.Kind == step.MsgHintDone {
+		page := &step.HintPage{
+			Header: step.Header{From: sidOf("d"), ID: out[0].Message.Head().ID, RingVersion: 10, Epoch: 5},
+			Rows:   []step.Row{{Bucket: bucket, Key: []byte("k"), Gen: 1, Object: &version.Object{}}},
+		}
+		read := c.Step(step.Now{Mono: w.now}, []step.Event{page}).Loads
+		for _, o := range c.Step(step.Now{Mono: w.now}, []step.Event{&step.Loaded{Token: read[0].Token}}).Now {
+			if o.Message.Kind() == step.MsgHintDone {
 				return "dropped"
 			}
 		}
@@ -428,7 +422,7 @@ func TestAHintWhoseTargetHasAnotherPlace(t *testing.T) {
 		s.Partitions = []hashring.Partition{p}
 		w.ring = hashring.NewRing(&s)
 		for _, n := range w.nodes {
-			w.step(n, step.Event{Ring: w.ring})
+			w.step(n, step.RingChanged{Ring: w.ring})
 		}
 	}
 	order("abc")

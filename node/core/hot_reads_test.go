@@ -31,7 +31,7 @@ func (w *world) changeBuckets(change func(s *hashring.State)) {
 	change(&s)
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 }
 
@@ -46,8 +46,8 @@ func (w *world) allowCache(bucket string, age time.Duration, writes int) {
 // countSent counts the messages of a kind from now on, and gives them a fate.
 func (w *world) countSent(kind step.Kind, f fate) *int {
 	n := new(int)
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if m.Kind != kind {
+	w.fate = func(_, _ *wnode, m step.Message) fate {
+		if m.Kind() != kind {
 			return deliver
 		}
 		*n++

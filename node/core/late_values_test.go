@@ -25,12 +25,17 @@ func TestARepeatStandsForTheKeptForward(t *testing.T) {
 		ID: [16]byte{1},
 	}
 	send := func(r *step.Request, isRepeat bool, echoAge time.Duration) string {
-		m := step.Message{Kind: step.MsgForward, From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5, Same: isRepeat, Request: r,
-			Timeout: protocol.DefaultDeadline, Echo: step.Echo{c.kernel.Config().Boot, w.now - echoAge}}
-		ready := c.Step(step.Now{Mono: w.now}, []step.Event{{Message: &m}})
+		m := &step.Forward{
+			Header:  step.Header{From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5},
+			Repeat:  isRepeat,
+			Request: r,
+			Timeout: protocol.DefaultDeadline,
+			Echo:    step.Echo{c.kernel.Config().Boot, w.now - echoAge},
+		}
+		ready := c.Step(step.Now{Mono: w.now}, []step.Event{m})
 		for _, out := range ready.Now {
-			if out.Message.Kind == step.MsgForwarded {
-				return out.Message.Reason.String()
+			if out.Message.Kind() == step.MsgForwarded {
+				return step.RefusalOf(out.Message).String()
 			}
 		}
 		return "taken"

@@ -130,7 +130,7 @@ func TestListsAreNarrowed(t *testing.T) {
 func TestListsWithOwnersDown(t *testing.T) {
 	w := newWorld(t, "abcde", 5)
 	keys := w.manyKeys("strict")
-	w.step(w.node("b"), step.Event{Drain: true}) // still answers its peers
+	w.step(w.node("b"), step.Drain{}) // still answers its peers
 	w.crash(w.node("c"), false)
 	w.start(w.node("c"), false) // not confirmed: refuses
 	w.view("", "abce")          // d is known to be down
@@ -164,7 +164,7 @@ func TestListsGoOnWhenAnOwnerGoesDown(t *testing.T) {
 	w.fate = cut(drop, "a", "e", step.MsgScanReply)
 	c := w.ask(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: listed}})
 	w.run(20 * time.Millisecond)
-	w.step(w.node("e"), step.Event{Down: sidOf("a")})
+	w.step(w.node("e"), step.PeerDown(sidOf("a")))
 	r := w.wait(c)
 	if len(r.List.Rows) != len(keys) || !r.List.Complete {
 		t.Errorf("%d rows, complete %v", len(r.List.Rows), r.List.Complete)
@@ -259,7 +259,7 @@ func TestInspect(t *testing.T) {
 	}
 	c := w.ask(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")}})
 	w.run(10 * time.Millisecond)
-	w.step(w.node("e"), step.Event{Down: sidOf("a")})
+	w.step(w.node("e"), step.PeerDown(sidOf("a")))
 	if c.reply == nil {
 		t.Error("a connection that is lost did not end the wait")
 	}
@@ -283,8 +283,8 @@ func TestListsJumpOverStripes(t *testing.T) {
 		w.put("a", "strict", fmt.Sprint(step.StripePrefix, "\x01", i), "v", wOf(protocol.All))
 	}
 	scans := 0
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgScan {
+	w.fate = func(_, _ *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgScan {
 			scans++
 		}
 		return deliver
@@ -354,14 +354,16 @@ func TestListsIgnoreRepeatedSlices(t *testing.T) {
 	w := newWorld(t, "abcx", 1)
 	keys := w.manyKeys("strict")
 	for _, reverse := range []bool{false, true} {
-		var first *step.Message
+		var first step.Message
 		scans := 0
-		w.fate = func(_, _ *wnode, m *step.Message) fate {
-			if m.Kind == step.MsgScanReply {
+		w.fate = func(_, _ *wnode, m step.Message) fate {
+			if reply, ok := m.(*step.ScanReply); ok {
 				scans++
 				if scans == 1 { // make it a short slice, so that another is needed
-					m.Rows, m.Cursor, m.More = m.Rows[:2], m.Rows[1].Key, true
-					first = new(*m)
+					reply.Last = reply.Rows[1].Key
+					reply.Rows = reply.Rows[:2]
+					reply.More = true
+					first = step.Clone(m)
 				} else {
 					return drop
 				}
@@ -371,8 +373,8 @@ func TestListsIgnoreRepeatedSlices(t *testing.T) {
 		c := w.ask(w.node("x"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: 4, Reverse: reverse}})
 		w.run(50 * time.Millisecond)
 		w.fate = nil
-		again := *first
-		w.step(w.node("x"), step.Event{Message: &again})
+		again := step.Clone(first)
+		w.step(w.node("x"), again)
 		var got []string
 		for _, row := range w.wait(c).List.Rows {
 			got = append(got, string(row.Key))

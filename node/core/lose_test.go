@@ -95,7 +95,7 @@ func newLosing(seed uint64, logs bool) *losing {
 	}
 	w.beginConverging()
 	w.ring = hashring.NewRing(ringState(names, 1, 3))
-	w.fate = func(_, _ *wnode, _ *step.Message) fate {
+	w.fate = func(_, _ *wnode, _ step.Message) fate {
 		if l.lossy > 0 && w.rng.Float64() < l.lossy {
 			return drop
 		}

@@ -129,12 +129,12 @@ func (w *miniFills) begin(names string, n int, m *mini) {
 	}
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 	w.lag = func() time.Duration { return time.Duration(w.rng.IntN(300)) * time.Millisecond }
 	deaf := []float64{0, 0, 0.3, 0.6}[w.rng.IntN(4)]
-	w.deaf = func(_, to *wnode, m *step.Message) bool { // filling is slower than agreeing, now and then
-		_, building := w.ring.Building(m.Partition, to.sid)
+	w.deaf = func(_, to *wnode, m step.Message) bool { // filling is slower than agreeing, now and then
+		_, building := w.ring.Building(m.Head().Partition, to.sid)
 		return building && w.rng.Float64() < deaf
 	}
 	w.propose = w.onPropose
@@ -218,7 +218,7 @@ func (w *miniFills) heal() {
 		if n.core == nil {
 			w.start(n, true)
 		}
-		w.step(n, step.Event{Confirmed: true}, step.Event{Space: protocol.Yes}, step.Event{Ring: w.ring})
+		w.step(n, step.Confirmed{}, step.DiskRecovered, step.RingChanged{Ring: w.ring})
 		w.release(n)
 	}
 	alive := ""

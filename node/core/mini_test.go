@@ -196,7 +196,7 @@ func (m *mini) set(names string, seed uint64) {
 	}
 }
 
-func (m *mini) fateOf(from, to *wnode, _ *step.Message) fate {
+func (m *mini) fateOf(from, to *wnode, _ step.Message) fate {
 	if f, ok := m.blocked[[2]*wnode{from, to}]; ok {
 		return f
 	}
@@ -242,7 +242,7 @@ func (m *mini) act() {
 		if n.core == nil {
 			w.start(n, r.IntN(2) == 0)
 		} else {
-			w.step(n, step.Event{Confirmed: true})
+			w.step(n, step.Confirmed{})
 		}
 	case k < 89: // gossip says anything
 		alive, owners := "", r.IntN(3) > 0 // or that no owner of partition 0 is
@@ -253,7 +253,7 @@ func (m *mini) act() {
 		}
 		w.view(n.name, alive)
 	case k < 90:
-		w.step(n, step.Event{Space: protocol.Tri(1 + r.IntN(2))})
+		w.step(n, step.DiskLow+step.DiskEvent(r.IntN(2)))
 	case k < 94:
 		if o := m.anyNode(); o != n {
 			m.blocked[[2]*wnode{n, o}] = fate(1 + r.IntN(2))
@@ -270,7 +270,7 @@ func (m *mini) act() {
 		w.held = nil
 		r.Shuffle(len(held), func(i, j int) { held[i], held[j] = held[j], held[i] })
 		for _, p := range held {
-			w.carry(w.bySID(p.m.From), p.to, p.m)
+			w.carry(w.bySID(p.m.Head().From), p.to, p.m)
 		}
 	}
 }
@@ -331,7 +331,7 @@ func (m *mini) write(n *wnode, req *step.Request, key, holder string, with *toke
 	}
 	m.writes = append(m.writes, a)
 	m.w.note("%s is asked %v %s %s", n.name, req.Op, key, req.Value)
-	m.w.step(n, step.Event{Request: req})
+	m.w.step(n, req)
 }
 
 func (m *mini) fail(err error) {
@@ -378,7 +378,7 @@ func (m *mini) end() error {
 		if n.core == nil {
 			w.start(n, true)
 		}
-		w.step(n, step.Event{Confirmed: true}, step.Event{Space: protocol.Yes})
+		w.step(n, step.Confirmed{}, step.DiskRecovered)
 		w.release(n)
 	}
 	alive := ""

@@ -37,11 +37,11 @@ func TestAMoveGoesOnWhereItWasCutOff(t *testing.T) {
 			sent := map[string]int{}
 			most := 0
 			all := 0
-			w.deaf = func(_, to *wnode, m *step.Message) bool {
-				if to.name == "d" && m.Exchange.Kind == antientropy.MsgPush {
-					most = max(most, len(m.Exchange.Rows))
-					for i := range m.Exchange.Rows {
-						sent[string(m.Exchange.Rows[i].Key)]++
+			w.deaf = func(_, to *wnode, m step.Message) bool {
+				if to.name == "d" && m.(*step.Exchange).Body.Kind == antientropy.MsgPush {
+					most = max(most, len(m.(*step.Exchange).Body.Rows))
+					for i := range m.(*step.Exchange).Body.Rows {
+						sent[string(m.(*step.Exchange).Body.Rows[i].Key)]++
 						all++
 					}
 				}

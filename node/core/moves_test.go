@@ -80,7 +80,7 @@ func (w *fillWorld) edit(change func(s *hashring.State)) {
 	change(&s)
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 }
 
@@ -259,7 +259,7 @@ func leavesUnconfirmed(w *fillWorld) {
 	w.start(w.node("a"), false)
 	w.run(time.Minute)
 	w.expect("a, "+fmt.Sprint(w.steps), w.has("a", "strict", "k"), "v")
-	w.step(w.node("a"), step.Event{Confirmed: true})
+	w.step(w.node("a"), step.Confirmed{})
 	w.until("a has dropped all", w.settled)
 	w.expect("a", w.has("a", "strict", "k"), "-")
 }

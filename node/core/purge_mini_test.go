@@ -99,8 +99,8 @@ func playPurge(seed uint64, logs bool) (w *purgeWorld, before int, err error) {
 		m.keys = append(m.keys, fmt.Sprint("l", i))
 	}
 	late := r.Float64() / 4
-	w.fate = func(from, to *wnode, msg *step.Message) fate {
-		if (msg.Kind == step.MsgWrite || msg.Kind == step.MsgHint) && r.Float64() < late {
+	w.fate = func(from, to *wnode, msg step.Message) fate {
+		if (msg.Kind() == step.MsgWrite || msg.Kind() == step.MsgHint) && r.Float64() < late {
 			return hold
 		}
 		return m.fateOf(from, to, msg)
@@ -143,7 +143,7 @@ func (w *purgeWorld) heal(m *mini) {
 		if n.core == nil {
 			w.start(n, w.rng.IntN(2) == 0)
 		}
-		w.step(n, step.Event{Space: protocol.Yes})
+		w.step(n, step.DiskRecovered)
 		w.release(n)
 	}
 	w.view("", everybody)
@@ -173,6 +173,6 @@ func (w *purgeWorld) lateOne() {
 		i := w.rng.IntN(n)
 		p := w.held[i]
 		w.held = slices.Delete(w.held, i, i+1)
-		w.carry(w.bySID(p.m.From), p.to, p.m)
+		w.carry(w.bySID(p.m.Head().From), p.to, p.m)
 	}
 }

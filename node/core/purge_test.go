@@ -101,7 +101,7 @@ func TestPurgeOvertakesAReadUnheard(t *testing.T) {
 	if read.reply != nil {
 		t.Fatalf("answered by an old ring: %s", w.show(read.reply))
 	}
-	w.step(w.node("a"), step.Event{Ring: w.ring})
+	w.step(w.node("a"), step.RingChanged{Ring: w.ring})
 	w.expect("the read", w.show(w.wait(read)), "key_not_found")
 	if pending := w.node("a").core.eventual.Pending(); pending != nil {
 		t.Errorf("after the answer: %v", pending)
@@ -395,16 +395,13 @@ func TestPurgeConvertsASibling(t *testing.T) {
 	}
 	w.expect("read", w.show(w.get("a", "sloppy", "k")), "long")
 	late := version.Join(before, version.Write(before, nil, version.Sibling{Dot: version.Dot{Actor: 1, Counter: 1}, Value: []byte("late")}))
-	w.step(w.node("b"), step.Event{Message: &step.Message{
-		Kind:        step.MsgWrite,
-		From:        sidOf("c"),
-		RingVersion: w.ring.Version,
-		Epoch:       5,
-		Bucket:      2,
-		Key:         []byte("k"),
-		Hash:        protocol.Hash("sloppy", []byte("k")),
-		Object:      late,
-	}})
+	w.step(w.node("b"), &step.Write{
+		Header: step.Header{From: sidOf("c"), RingVersion: w.ring.Version, Epoch: 5},
+		Bucket: 2,
+		Key:    []byte("k"),
+		Hash:   protocol.Hash("sloppy", []byte("k")),
+		Object: late,
+	})
 	w.run(time.Second)
 	if n := w.node("b").core.Stats().Expiring; n != 0 {
 		t.Errorf("a late copy has brought back what had expired: %v", w.node("b").disk.records[rowKey{partition: 0, bucket: 2, key: "k"}])
@@ -422,14 +419,14 @@ func reportsWaitForTheirSync(t testing.TB) {
 	w.put("a", "sloppy", "k", "v", wOf(1))
 	w.run(10 * time.Millisecond)
 	var words int
-	w.fate = func(from, _ *wnode, m *step.Message) fate {
-		if from == b && m.Kind == step.MsgRoundAnswer {
+	w.fate = func(from, _ *wnode, m step.Message) fate {
+		if from == b && m.Kind() == step.MsgRoundAnswer {
 			words++
 		}
 		return deliver
 	}
 	for _, ask := range []*step.RoundMessage{{Report: &antientropy.Report{Ask: 1}}, {Confirmation: &antientropy.Confirmation{Ask: 2}}} {
-		w.step(b, step.Event{Message: &step.Message{Kind: step.MsgRoundAsk, From: sidOf("a"), RingVersion: 10, Epoch: 5, Round: ask}})
+		w.step(b, &step.RoundAsk{Header: step.Header{From: sidOf("a"), RingVersion: 10, Epoch: 5}, Round: ask})
 	}
 	w.run(time.Second)
 	if words != 0 {
@@ -448,23 +445,20 @@ func TestAnswersWaitForTheNewestRing(t *testing.T) {
 	b := w.node("b")
 	ring := w.ring
 	w.ring = nil // nobody can be asked for one
-	w.step(b, step.Event{Message: &step.Message{Kind: step.MsgWriteAck, From: sidOf("d"), RingVersion: 11, Epoch: 5}})
-	var words []*step.Message
-	w.fate = func(from, _ *wnode, m *step.Message) fate { words = append(words, m); return drop }
-	w.step(b, step.Event{Message: &step.Message{
-		Kind:        step.MsgRoundAsk,
-		From:        sidOf("a"),
-		RingVersion: 10,
-		Epoch:       5,
-		Round:       &step.RoundMessage{Report: &antientropy.Report{Ask: 1}},
-	}})
+	w.step(b, &step.WriteAck{Header: step.Header{From: sidOf("d"), RingVersion: 11, Epoch: 5}})
+	var words []step.Message
+	w.fate = func(from, _ *wnode, m step.Message) fate { words = append(words, m); return drop }
+	w.step(b, &step.RoundAsk{
+		Header: step.Header{From: sidOf("a"), RingVersion: 10, Epoch: 5},
+		Round:  &step.RoundMessage{Report: &antientropy.Report{Ask: 1}},
+	})
 	if len(words) != 0 {
 		t.Fatal("it answered under the old one")
 	}
 	s := *ring.State
 	s.Version = 11
-	w.step(b, step.Event{Ring: hashring.NewRing(&s)})
-	if len(words) != 1 || words[0].RingVersion != 11 || words[0].Round.Report == nil {
+	w.step(b, step.RingChanged{Ring: hashring.NewRing(&s)})
+	if len(words) != 1 || words[0].Head().RingVersion != 11 || words[0].(*step.RoundAnswer).Round.Report == nil {
 		t.Errorf("%v", words)
 	}
 }

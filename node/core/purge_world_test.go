@@ -52,7 +52,7 @@ func emptyPurgeWorld(t testing.TB, names string, partitions int, seed uint64) *p
 	w.ring = hashring.NewRing(s)
 	w.propose = w.onPropose
 	w.onStart = w.started
-	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from.name == w.stall || to.name == w.stall }
+	w.deaf = func(from, to *wnode, _ step.Message) bool { return from.name == w.stall || to.name == w.stall }
 	return w
 }
 
@@ -70,7 +70,7 @@ func (w *purgeWorld) publish(s *hashring.State) {
 	ring := w.ring
 	for _, n := range w.nodes {
 		if !w.deafTo[n] {
-			w.at(w.now+w.ringDelay(), func() { w.step(n, step.Event{Ring: ring}) })
+			w.at(w.now+w.ringDelay(), func() { w.step(n, step.RingChanged{Ring: ring}) })
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (w *purgeWorld) onPropose(n *wnode, p step.Proposal) {
 		}
 		w.at(w.now+w.ringDelay(), func() {
 			if n.boot == boot {
-				w.step(n, step.Event{Decided: &step.Decided{Token: p.Token, Applied: applied && v == asItIs}})
+				w.step(n, &step.Decided{Token: p.Token, Applied: applied && v == asItIs})
 			}
 		})
 	})
@@ -119,7 +119,7 @@ func (w *purgeWorld) started(n *wnode, confirmed bool) {
 	w.at(w.now+time.Duration(w.rng.IntN(2000))*time.Millisecond, func() {
 		if st, _ := w.ring.Store(n.sid); n.core != nil && n.boot == boot && st.Boot != uint64(boot) {
 			w.register(n, boot)
-			w.step(n, step.Event{Ring: w.ring}, step.Event{Confirmed: true})
+			w.step(n, step.RingChanged{Ring: w.ring}, step.Confirmed{})
 		}
 	})
 }

@@ -50,8 +50,8 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 		w := newStrongWorld(t, "abcd", 1)
 		w.put(c.at, c.bucket, "other", "v")
 		messages := 0
-		w.fate = func(_, _ *wnode, m *step.Message) fate {
-			if m.Kind == step.MsgWrite {
+		w.fate = func(_, _ *wnode, m step.Message) fate {
+			if m.Kind() == step.MsgWrite {
 				messages++
 			}
 			return deliver
@@ -109,7 +109,7 @@ func TestHeldMessagesLeave(t *testing.T) {
 		"before the ring changes": func(w *world) {
 			s := *w.ring.State
 			s.Version++
-			w.step(w.node("a"), step.Event{Ring: hashring.NewRing(&s)})
+			w.step(w.node("a"), step.RingChanged{Ring: hashring.NewRing(&s)})
 		},
 	} {
 		w := newWorld(t, "abc", 1)
@@ -118,7 +118,7 @@ func TestHeldMessagesLeave(t *testing.T) {
 		w.writeBurst("a", protocol.OpPut, "strict", eventual.ShareFrom+3)
 		before := len(w.held)
 		then(w)
-		if len(w.held) != before+2 || w.held[before].m.RingVersion != w.ring.Version {
+		if len(w.held) != before+2 || w.held[before].m.Head().RingVersion != w.ring.Version {
 			t.Errorf("%s: %d messages, then %d", name, before, len(w.held))
 		}
 	}
@@ -141,8 +141,8 @@ func TestStrongWritesOfOneKeyPipeline(t *testing.T) {
 	w.active()
 	w.count("a", "s", "k", by(0))
 	appends := 0
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if slices.ContainsFunc(m.Strong, func(s *strong.Message) bool { return len(s.Entries) > 0 }) {
+	w.fate = func(_, _ *wnode, m step.Message) fate {
+		if slices.ContainsFunc(step.StrongOf(m), func(s *strong.Message) bool { return len(s.Entries) > 0 }) {
 			appends++
 		}
 		return deliver
@@ -150,7 +150,8 @@ func TestStrongWritesOfOneKeyPipeline(t *testing.T) {
 	calls, events := make([]*call, 256), make([]step.Event, 256)
 	for i := range calls {
 		calls[i] = &call{req: w.request(protocol.OpIncrement, "s", "k", "", []opt{by(1)}), began: w.now}
-		calls[i].req.Waiter, events[i].Request = calls[i], calls[i].req
+		calls[i].req.Waiter = calls[i]
+		events[i] = calls[i].req
 	}
 	w.step(w.node("a"), events...)
 	for i, c := range calls {

@@ -196,12 +196,12 @@ func TestLostAfterTheMintIsUnknown(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.fate = cut(hold, "a", "bc", step.MsgWrite)
 	c := w.startPut("a", "strict", "k", "v")
-	w.step(w.node("a"), step.Event{Down: sidOf("b")})
+	w.step(w.node("a"), step.PeerDown(sidOf("b")))
 	w.run(10 * time.Millisecond)
 	if c.reply != nil {
 		t.Fatal("two of three can still have it")
 	}
-	w.step(w.node("a"), step.Event{Down: sidOf("c")})
+	w.step(w.node("a"), step.PeerDown(sidOf("c")))
 	w.expect("put", w.show(c.reply), "replica_failure unknown")
 	if got := w.show(w.wait(w.startPut("a", "strict", "k", "v2", in(time.Second)))); got != "quorum_unavailable not_applied" {
 		t.Errorf("with both suspected: %s", got)
@@ -214,8 +214,8 @@ func TestDownMovesTheSlotAtOnce(t *testing.T) {
 	w := newWorld(t, "abcde", 1)
 	w.fate = cut(drop, "a", "bc")
 	c := w.startPut("a", "sloppy", "k", "v", wOf(3))
-	w.step(w.node("a"), step.Event{Down: sidOf("b")})
-	w.step(w.node("a"), step.Event{Down: sidOf("c")})
+	w.step(w.node("a"), step.PeerDown(sidOf("b")))
+	w.step(w.node("a"), step.PeerDown(sidOf("c")))
 	r := w.wait(c)
 	w.expect("receipt", r.Receipt.String(), "n=3, need=3, acks=3, owners=1, fallbacks=2, synced=3")
 	if w.now > time.Second+20*time.Millisecond {

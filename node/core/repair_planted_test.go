@@ -63,11 +63,11 @@ func cutOffCounts(t *testing.T) bool {
 	w := newRepairWorld(t, "abc", ringState("abc", 1, 3), nil)
 	w.run(time.Second)
 	a, c := w.node("a"), w.node("c")
-	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from == c || to == c }
+	w.deaf = func(from, to *wnode, _ step.Message) bool { return from == c || to == c }
 	a.core.CompareNow(0)
 	w.step(a)
 	w.run(500 * time.Millisecond)
-	w.step(a, step.Event{Down: c.sid})
+	w.step(a, step.PeerDown(c.sid))
 	return a.hasCompared(0, c)
 }
 
@@ -88,7 +88,7 @@ func servesWhatIsWrong(t *testing.T) bool {
 	old := valueOf(3, 1, "something else")
 	w := damagedWorld(t, 10*time.Second, func(d *disk, k rowKey) { d.records[k] = old })
 	a := w.node("a")
-	w.deaf = func(_, _ *wnode, _ *step.Message) bool { return true }
+	w.deaf = func(_, _ *wnode, _ step.Message) bool { return true }
 	w.fate = cut(drop, "bc", "a", step.MsgReadReply)
 	w.run(30 * time.Second)
 	r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1}})
@@ -105,7 +105,7 @@ func comparedAcrossPurges(t *testing.T) bool {
 	s.Version++
 	s.Partitions = slices.Clone(s.Partitions)
 	s.Partitions[0].Purge = &hashring.Purge{Generation: 1, TimeMS: 1}
-	w.step(c, step.Event{Ring: hashring.NewRing(&s)})
+	w.step(c, step.RingChanged{Ring: hashring.NewRing(&s)})
 	a.core.CompareNow(0)
 	w.step(a)
 	w.run(5 * time.Second)

@@ -114,13 +114,13 @@ func (w *world) countExchange() map[antientropy.Kind]int {
 	seen := map[antientropy.Kind]int{}
 	w.onStep = func(_ *wnode, r *step.Ready) {
 		for _, o := range r.Now {
-			if o.Message != nil && o.Message.Kind == step.MsgExchange {
-				seen[o.Message.Exchange.Kind]++
+			if o.Message != nil && o.Message.Kind() == step.MsgExchange {
+				seen[o.Message.(*step.Exchange).Body.Kind]++
 			}
 		}
 		for _, g := range r.AfterSync {
-			if m := g.Out.Message; m != nil && m.Kind == step.MsgExchange {
-				seen[m.Exchange.Kind]++
+			if m := g.Out.Message; m != nil && m.Kind() == step.MsgExchange {
+				seen[m.(*step.Exchange).Body.Kind]++
 			}
 		}
 	}
@@ -128,8 +128,8 @@ func (w *world) countExchange() map[antientropy.Kind]int {
 }
 
 // noExchange is a fate: nothing is compared.
-func noExchange(_, _ *wnode, m *step.Message) fate {
-	if m.Kind == step.MsgExchange {
+func noExchange(_, _ *wnode, m step.Message) fate {
+	if m.Kind() == step.MsgExchange {
 		return drop
 	}
 	return deliver
@@ -339,7 +339,7 @@ func TestRepairOff(t *testing.T) {
 	s.Version++
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 	w.run(30 * time.Second)
 	w.converge(time.Second)
@@ -362,7 +362,7 @@ func TestExchangeDroppedBucket(t *testing.T) {
 	delete(s.Buckets, "sloppy")
 	w.ring = hashring.NewRing(s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 	w.converge(30 * time.Second)
 	w.run(20 * time.Second)
@@ -383,7 +383,7 @@ func TestASilentPeerDelaysLittle(t *testing.T) {
 		w.keep(w.node("b"), "strict", "key", valueOf(7, 1, "v"))
 	})
 	silent := w.node("c")
-	w.deaf = func(from, to *wnode, _ *step.Message) bool { return from == silent || to == silent }
+	w.deaf = func(from, to *wnode, _ step.Message) bool { return from == silent || to == silent }
 	began := w.now
 	w.until("a has it", func() bool { return len(w.node("a").disk.records) > 0 })
 	if took := w.now - began; took > 12*time.Second {

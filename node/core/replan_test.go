@@ -38,12 +38,12 @@ func TestARequestIsPlannedAnew(t *testing.T) {
 					behind := w.node(string(at))
 					for _, n := range w.nodes {
 						if n != behind {
-							w.step(n, step.Event{Ring: full})
+							w.step(n, step.RingChanged{Ring: full})
 						}
 					}
 					w.ring, w.deafTo = full, map[*wnode]bool{behind: late > 0}
 					if late > 0 {
-						w.at(w.now+late, func() { w.step(behind, step.Event{Ring: full}) })
+						w.at(w.now+late, func() { w.step(behind, step.RingChanged{Ring: full}) })
 					}
 					req := *r
 					req.Bucket, req.Key = "strict", []byte("k")
@@ -77,11 +77,11 @@ func TestAWriteBackIsPlannedAnew(t *testing.T) {
 	w.put("a", "strict", "k", "v2")
 	newer := w.nextRing(true)
 	told := false
-	w.fate = func(_, to *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgWrite && !told {
+	w.fate = func(_, to *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgWrite && !told {
 			told, w.ring = true, newer
 			for _, n := range []*wnode{w.node("b"), w.node("c")} {
-				w.at(w.now, func() { w.step(n, step.Event{Ring: newer}) })
+				w.at(w.now, func() { w.step(n, step.RingChanged{Ring: newer}) })
 			}
 		}
 		return deliver

@@ -132,9 +132,9 @@ func treesMerge(w *fillWorld) {
 func treesSplit(w *fillWorld) {
 	w.put("a", "strict", "k", "v", wOf(protocol.All))
 	blockedFrom, passBegun := uint8(3), false
-	w.deaf = func(_, to *wnode, m *step.Message) bool {
-		passBegun = passBegun || to.name == "z" && m.Exchange.Thorough
-		return to.name == "z" && m.N >= blockedFrom
+	w.deaf = func(_, to *wnode, m step.Message) bool {
+		passBegun = passBegun || to.name == "z" && m.(*step.Exchange).Body.Thorough
+		return to.name == "z" && m.(*step.Exchange).N >= blockedFrom
 	}
 	w.setN("sloppy", 2)
 	w.replace("c") // so that bucket stays at 3 while z is building

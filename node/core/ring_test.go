@@ -31,7 +31,7 @@ func TestStaleEpochIsRefused(t *testing.T) {
 	w.put("a", "strict", "k", "v")
 	newer := w.nextRing(true)
 	for _, n := range "bcd" {
-		w.step(w.node(string(n)), step.Event{Ring: newer})
+		w.step(w.node(string(n)), step.RingChanged{Ring: newer})
 	}
 	began := w.now
 	r := w.put("a", "strict", "k", "v2", in(10*time.Second)) // it waits for that ring, which nobody gives it
@@ -60,27 +60,26 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 	object := w.put("a", "sloppy", "k", "v").Object
 	w.ring = w.nextRing(true)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 	for _, m := range []step.Message{
-		{Kind: step.MsgWrite, To: sidOf("b"), Object: object},
-		{Kind: step.MsgHint, To: sidOf("d"), Object: object, Target: sidOf("b")},
-		{Kind: step.MsgRead, To: sidOf("b")},
-		{Kind: step.MsgRead, To: sidOf("d"), Fallback: true},
-		{Kind: step.MsgScan, To: sidOf("b"), Limit: 10},
-		{Kind: step.MsgForward, To: sidOf("b"), Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k")}}},
+		&step.Write{Header: step.Header{To: sidOf("b")}, Object: object},
+		&step.Hint{Header: step.Header{To: sidOf("d")}, Object: object, Target: sidOf("b")},
+		&step.Read{Header: step.Header{To: sidOf("b")}},
+		&step.Read{Header: step.Header{To: sidOf("d")}, Fallback: true},
+		&step.Scan{Header: step.Header{To: sidOf("b")}, Limit: 10},
+		&step.Forward{Header: step.Header{To: sidOf("b")}, Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k")}}},
 	} {
-		m.From = sidOf("a")
-		m.ID = 9
-		m.RingVersion = 10
-		m.Epoch = 5
-		m.Bucket = 2
-		m.Key = []byte("k")
-		var got []*step.Message
-		w.fate = func(_, _ *wnode, r *step.Message) fate { got = append(got, r); return drop }
-		w.step(w.bySID(m.To), step.Event{Message: &m})
-		if len(got) != 1 || got[0].Reason != quorum.ReasonStaleEpoch || got[0].RingVersion != 11 || got[0].Epoch != 6 || got[0].ID != 9 {
-			t.Errorf("%v: answered %+v", m.Kind, got)
+		m.Head().From = sidOf("a")
+		m.Head().ID = 9
+		m.Head().RingVersion = 10
+		m.Head().Epoch = 5
+		aimAt(m, 2, "k")
+		var got []step.Message
+		w.fate = func(_, _ *wnode, r step.Message) fate { got = append(got, r); return drop }
+		w.step(w.bySID(m.Head().To), m)
+		if len(got) != 1 || step.RefusalOf(got[0]) != quorum.ReasonStaleEpoch || got[0].Head().RingVersion != 11 || got[0].Head().Epoch != 6 || got[0].Head().ID != 9 {
+			t.Errorf("%v: answered %+v", m.Kind(), got)
 		}
 	}
 }
@@ -89,8 +88,8 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 func TestMessagesOfANewerRingWait(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	newer := w.nextRing(true)
-	w.step(w.node("a"), step.Event{Ring: newer})
-	w.step(w.node("b"), step.Event{Ring: newer})
+	w.step(w.node("a"), step.RingChanged{Ring: newer})
+	w.step(w.node("b"), step.RingChanged{Ring: newer})
 	var wanted uint64
 	var from hashring.SID
 	w.onStep = func(n *wnode, r *step.Ready) {
@@ -106,7 +105,7 @@ func TestMessagesOfANewerRingWait(t *testing.T) {
 	if wanted != newer.Version || from != sidOf("a") {
 		t.Errorf("asked %s for ring %d", from.Short(), wanted)
 	}
-	w.step(w.node("c"), step.Event{Ring: newer})
+	w.step(w.node("c"), step.RingChanged{Ring: newer})
 	w.expect("put", w.show(w.wait(c)), "applied")
 	if s := w.node("c").core.Stats(); s.Parked != 0 {
 		t.Errorf("%d messages wait still", s.Parked)
@@ -120,8 +119,8 @@ func TestOnlyWhatChangedWaits(t *testing.T) {
 	newer := w.nextRing(false)
 	newer.Buckets["fresh"] = hashring.Bucket{ID: 11, Name: "fresh", Mode: hashring.Eventual, Conflict: hashring.Siblings, N: 3}
 	newer = hashring.NewRing(newer.State)
-	w.step(w.node("a"), step.Event{Ring: newer})
-	w.step(w.node("d"), step.Event{Ring: newer})
+	w.step(w.node("a"), step.RingChanged{Ring: newer})
+	w.step(w.node("d"), step.RingChanged{Ring: newer})
 	held := w.ring
 	w.ring = nil // nobody can fetch
 	ask := func(at, bucket string) *call {
@@ -144,7 +143,7 @@ func TestOnlyWhatChangedWaits(t *testing.T) {
 		t.Error("a bucket that is unknown there did not wait")
 	}
 	for _, n := range "bc" {
-		w.step(w.node(string(n)), step.Event{Ring: newer})
+		w.step(w.node(string(n)), step.RingChanged{Ring: newer})
 	}
 	if r := w.wait(c); r.Code != protocol.OK {
 		t.Errorf("then: %v", r.Code)
@@ -158,15 +157,11 @@ func TestParkedMessagesAreBounded(t *testing.T) {
 	w.ring = nil // the newer one cannot be had
 	c := w.node("c")
 	for i := range kernel.MaxParked + 10 {
-		w.step(c, step.Event{Message: &step.Message{
-			Kind:        step.MsgRead,
-			From:        sidOf("a"),
-			ID:          uint64(i),
-			RingVersion: 11,
-			Epoch:       6,
-			Bucket:      2,
-			Key:         []byte("k"),
-		}})
+		w.step(c, &step.Read{
+			Header: step.Header{From: sidOf("a"), ID: uint64(i), RingVersion: 11, Epoch: 6},
+			Bucket: 2,
+			Key:    []byte("k"),
+		})
 	}
 	if s := c.core.Stats(); s.Parked != kernel.MaxParked || s.ParkedDropped != 10 {
 		t.Errorf("%+v", s)
@@ -181,8 +176,8 @@ func TestParkedMessagesAreBounded(t *testing.T) {
 func TestAnOlderRingIsIgnored(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	old := w.ring
-	w.step(w.node("a"), step.Event{Ring: w.nextRing(true)})
-	w.step(w.node("a"), step.Event{Ring: old})
+	w.step(w.node("a"), step.RingChanged{Ring: w.nextRing(true)})
+	w.step(w.node("a"), step.RingChanged{Ring: old})
 	if v := w.node("a").core.kernel.Ring().Version; v != 11 {
 		t.Errorf("ring %d", v)
 	}
@@ -203,16 +198,16 @@ func TestStarting(t *testing.T) {
 	}
 	p := w.ask(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), W: 3, Timeout: 5 * time.Second}})
 	w.run(20 * time.Millisecond)
-	w.step(c, step.Event{Ring: hashring.NewRing(&hashring.State{Version: 3})}) // known, and empty
+	w.step(c, step.RingChanged{Ring: hashring.NewRing(&hashring.State{Version: 3})}) // known, and empty
 	if r := w.do(c, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}}); r.Code != protocol.Starting {
 		t.Errorf("with an empty ring: %v", r.Code)
 	}
 	w.ring = ring
-	w.step(c, step.Event{Ring: ring})
+	w.step(c, step.RingChanged{Ring: ring})
 	if r := w.wait(p); r.Code != protocol.OK || r.Receipt.Acks != 3 {
 		t.Errorf("what waited: %v %v", r.Code, r.Receipt)
 	}
-	w.step(c, step.Event{Drain: true})
+	w.step(c, step.Drain{})
 	if r := w.do(c, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}}); r.Code != protocol.Draining {
 		t.Errorf("draining: %v", r.Code)
 	}
@@ -243,7 +238,7 @@ func TestAnUnconfirmedStoreIsNoOwner(t *testing.T) {
 	w.expect("r=3", w.show(w.get("b", "strict", "k", rOf(3))), "quorum_unavailable")
 	rows := w.do(w.node("b"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}}).Inspect
 	w.expect("inspected", rows[0].State.String(), "unreachable")
-	w.step(a, step.Event{Confirmed: true})
+	w.step(a, step.Confirmed{})
 	w.expect("confirmed, w=3", w.show(w.put("a", "strict", "k", "v5", wOf(3))), "applied")
 	w.expect("r=3", w.show(w.get("b", "strict", "k", rOf(3))), "v4 v5") // v4 had not reached it
 	w.expect("hints come after", w.settle("sloppy", "k"), "v")
@@ -260,7 +255,7 @@ func TestAnUnconfirmedStorePullsNothing(t *testing.T) {
 	w.view("", "abcd")
 	w.run(5 * time.Second)
 	w.expect("before", w.keeps("d")+w.has("c", "sloppy", "k"), "c=v-")
-	w.step(c, step.Event{Confirmed: true})
+	w.step(c, step.Confirmed{})
 	w.run(5 * time.Second)
 	w.expect("after", w.keeps("d")+w.has("c", "sloppy", "k"), "v")
 }
@@ -270,7 +265,7 @@ func TestAnUnconfirmedStorePullsNothing(t *testing.T) {
 func TestLowSpace(t *testing.T) {
 	w := newWorld(t, "abcd", 1)
 	old := w.put("a", "strict", "k", "v", wOf(3))
-	w.step(w.node("a"), step.Event{Space: protocol.No})
+	w.step(w.node("a"), step.DiskLow)
 	w.expect("put at it", w.show(w.put("a", "strict", "k", "v2")), "insufficient_storage not_applied")
 	w.expect("put forwarded to it", w.show(w.put("d", "strict", "k", "v2")), "insufficient_storage not_applied")
 	r := w.put("b", "strict", "k", "v2", wOf(3))
@@ -282,9 +277,9 @@ func TestLowSpace(t *testing.T) {
 		"n=3, need=3, acks=3, owners=2, fallbacks=1, synced=3")
 	w.expect("delete with a context", w.show(w.del("a", "strict", "k", having(old))), "applied")
 	w.expect("reads", w.show(w.get("a", "strict", "k", rOf(1))), "key_not_found")
-	w.step(w.node("d"), step.Event{Space: protocol.No})
+	w.step(w.node("d"), step.DiskLow)
 	w.expect("no room for hints", w.show(w.put("b", "sloppy", "k", "v2", wOf(3))), "replica_failure unknown")
-	w.step(w.node("a"), step.Event{Space: protocol.Yes})
-	w.step(w.node("d"), step.Event{Space: protocol.Yes})
+	w.step(w.node("a"), step.DiskRecovered)
+	w.step(w.node("d"), step.DiskRecovered)
 	w.expect("again", w.show(w.put("a", "strict", "k", "v3", wOf(3))), "applied")
 }

@@ -31,7 +31,7 @@ func (w *world) reshape(edit func(*hashring.State)) {
 	}
 	w.ring = hashring.NewRing(&s)
 	for _, n := range w.nodes {
-		w.step(n, step.Event{Ring: w.ring})
+		w.step(n, step.RingChanged{Ring: w.ring})
 	}
 }
 
@@ -124,33 +124,31 @@ func TestWhatIsAskedOfAStoreThatDoesNotCount(t *testing.T) {
 		object := w.put("a", "strict", "k", "v", wOf(3)).Object
 		w.reshape(edit)
 		for _, m := range []step.Message{
-			{Kind: step.MsgRead},
-			{Kind: step.MsgScan, Limit: 10},
-			{
-				Kind:    step.MsgForward,
+			&step.Read{},
+			&step.Scan{Limit: 10},
+			&step.Forward{
 				Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k")}, HasContext: true},
 				Timeout: time.Second,
 				Echo:    w.echoOf(w.node("c")),
 			},
-			{Kind: step.MsgWrite, Object: object},
+			&step.Write{Object: object},
 		} {
 			want := role
-			if m.Kind == step.MsgWrite && role == quorum.ReasonBuilding {
+			if m.Kind() == step.MsgWrite && role == quorum.ReasonBuilding {
 				want = quorum.ReasonNone
 			}
-			m.From = sidOf("a")
-			m.To = sidOf("c")
-			m.ID = 9
-			m.RingVersion = w.ring.Version
-			m.Epoch = 6
-			m.Bucket = 3
-			m.Key = []byte("k")
-			var got []*step.Message
-			w.fate = func(_, _ *wnode, r *step.Message) fate { got = append(got, r); return drop }
-			w.step(w.node("c"), step.Event{Message: &m})
+			m.Head().From = sidOf("a")
+			m.Head().To = sidOf("c")
+			m.Head().ID = 9
+			m.Head().RingVersion = w.ring.Version
+			m.Head().Epoch = 6
+			aimAt(m, 3, "k")
+			var got []step.Message
+			w.fate = func(_, _ *wnode, r step.Message) fate { got = append(got, r); return drop }
+			w.step(w.node("c"), m)
 			w.run(10 * time.Millisecond)
-			if len(got) != 1 || got[0].Reason != want || got[0].Object != nil || got[0].Reply != nil {
-				t.Errorf("%v to a store that is %v: answered %+v", m.Kind, role, got)
+			if len(got) != 1 || step.RefusalOf(got[0]) != want || carriesData(got[0]) {
+				t.Errorf("%v to a store that is %v: answered %+v", m.Kind(), role, got)
 			}
 		}
 	}
@@ -165,8 +163,8 @@ func TestReadsAskFullOwners(t *testing.T) {
 	w.fate = nil
 	w.reshape(building("c"))
 	asked := map[string]int{}
-	w.fate = func(_, to *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgRead || m.Kind == step.MsgScan {
+	w.fate = func(_, to *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgRead || m.Kind() == step.MsgScan {
 			asked[to.name]++
 		}
 		return deliver
@@ -227,8 +225,8 @@ func TestASuspectStoreIsLeftOut(t *testing.T) {
 	w.put("a", "sloppy", "k", "v", wOf(3))
 	w.reshape(state("c", hashring.StoreSuspect))
 	told := 0
-	w.fate = func(_, to *wnode, m *step.Message) fate {
-		if to.name == "c" && m.Kind != step.MsgHintNotice && m.Kind != step.MsgHintPage && m.Kind != step.MsgForwarded {
+	w.fate = func(_, to *wnode, m step.Message) fate {
+		if to.name == "c" && m.Kind() != step.MsgHintNotice && m.Kind() != step.MsgHintPage && m.Kind() != step.MsgForwarded {
 			told++
 		}
 		return deliver
@@ -305,4 +303,9 @@ func TestAStandInMintsAnewWhenTheOwnersChange(t *testing.T) {
 			t.Errorf("%v: %v", k.target.Short(), h.object)
 		}
 	}
+}
+
+func carriesData(m step.Message) bool {
+	forwarded, ok := m.(*step.Forwarded)
+	return ok && forwarded.Reply != nil || step.ObjectOf(m) != nil
 }

@@ -101,7 +101,7 @@ func (c *Core) meantForAnotherBucket(r *step.Request, bucket *hashring.Bucket) b
 }
 
 // routeForward is like route, for a request that another node could not coordinate itself.
-func (c *Core) routeForward(m *step.Message) {
+func (c *Core) routeForward(m *step.Forward) {
 	bucket, ok := c.kernel.Ring().Bucket(m.Request.Bucket)
 	switch {
 	case !ok:
@@ -117,12 +117,12 @@ func (c *Core) routeForward(m *step.Message) {
 
 // meansSameBucket reports whether the sender of a forward means this bucket. An earlier one of the same name may have
 // had another mode, or other tags.
-func (c *Core) meansSameBucket(m *step.Message, bucket *hashring.Bucket) bool {
+func (c *Core) meansSameBucket(m *step.Forward, bucket *hashring.Bucket) bool {
 	r := m.Request
 	if kernel.PredatesBucket(m, bucket.ID) {
 		return false
 	}
-	if bucket.Mode == hashring.Strong && eventual.IsRepeat(m) {
+	if bucket.Mode == hashring.Strong && m.Repeat {
 		return false // it lacks its value, so it must not pass for a write
 	}
 	if r.Op == protocol.OpAtomic {
@@ -134,52 +134,57 @@ func (c *Core) meansSameBucket(m *step.Message, bucket *hashring.Bucket) bool {
 }
 
 // onMessage checks the header that all messages share, then routes the message.
-func (c *Core) onMessage(m *step.Message) {
+func (c *Core) onMessage(m step.Message) {
+	h := m.Head()
 	k := c.kernel
-	k.MarkHeard(m.From)
-	c.strong.OnHeard(m.From)
-	c.converge.OnHeard(m.From)
+	k.MarkHeard(h.From)
+	c.strong.OnHeard(h.From)
+	c.converge.OnHeard(h.From)
 	k.NoteRingOf(m)
-	switch {
-	case m.Kind == step.MsgStrong:
-		c.strong.OnMessage(m)
-	case m.Kind == step.MsgBeats:
+	switch m := m.(type) {
+	case *step.StrongParcel:
+		c.strong.OnParcel(m)
+		return
+	case *step.Beats:
 		c.strong.OnBeats(m)
-	case m.Kind.IsReply():
-		if o := k.Ops.Get(m.ID); o != nil {
+		return
+	}
+	switch {
+	case m.Kind().IsReply():
+		if o := k.Ops.Get(h.ID); o != nil {
 			o.OnMessage(m)
 		}
 	case !k.HasPartitions() || k.IsAhead(m):
 		k.Park(m)
-	case int(m.Partition) < len(k.Ring().Partitions):
+	case int(h.Partition) < len(k.Ring().Partitions):
 		c.dispatch(m)
 	}
 }
 
 // dispatch passes a request of another shard, whose ring is no newer in what matters, to its component.
-func (c *Core) dispatch(m *step.Message) {
-	switch m.Kind {
-	case step.MsgWrite:
+func (c *Core) dispatch(m step.Message) {
+	switch m := m.(type) {
+	case *step.Write:
 		c.eventual.OnWrite(m)
-	case step.MsgHint:
+	case *step.Hint:
 		c.eventual.OnHint(m)
-	case step.MsgRead:
+	case *step.Read:
 		c.eventual.OnRead(m)
-	case step.MsgForward:
+	case *step.Forward:
 		c.routeForward(m)
-	case step.MsgScan:
+	case *step.Scan:
 		if c.kernel.Ring().IsStrong(m.Bucket) {
 			c.strong.OnScan(m)
 		} else {
 			c.eventual.OnScan(m)
 		}
-	case step.MsgSlice:
+	case *step.SliceRead:
 		if c.kernel.Ring().IsStrong(m.Bucket) {
 			c.strong.OnSlice(m)
 		} else {
 			c.eventual.OnSlice(m)
 		}
-	case step.MsgPoll:
+	case *step.Poll:
 		c.routePoll(m)
 	default:
 		c.converge.OnMessage(m)
@@ -187,8 +192,8 @@ func (c *Core) dispatch(m *step.Message) {
 }
 
 // routePoll separates the pings between owners from the polls of watches.
-func (c *Core) routePoll(m *step.Message) {
-	switch m.Poll {
+func (c *Core) routePoll(m *step.Poll) {
+	switch m.Purpose {
 	case step.PollPing:
 		c.sources.OnPing(m)
 	case step.PollPong, step.PollPongLowSpace:

@@ -136,9 +136,9 @@ func (w *world) expect(what, got, want string) {
 }
 
 // cut drops or holds the messages that match the given kinds, senders and receivers.
-func cut(f fate, from, to string, kinds ...step.Kind) func(a, b *wnode, m *step.Message) fate {
-	return func(a, b *wnode, m *step.Message) fate {
-		if strings.Contains(from, a.name) && strings.Contains(to, b.name) && (len(kinds) == 0 || slices.Contains(kinds, m.Kind)) {
+func cut(f fate, from, to string, kinds ...step.Kind) func(a, b *wnode, m step.Message) fate {
+	return func(a, b *wnode, m step.Message) fate {
+		if strings.Contains(from, a.name) && strings.Contains(to, b.name) && (len(kinds) == 0 || slices.Contains(kinds, m.Kind())) {
 			return f
 		}
 		return deliver
@@ -146,8 +146,8 @@ func cut(f fate, from, to string, kinds ...step.Kind) func(a, b *wnode, m *step.
 }
 
 // all combines filters. The first that does not deliver decides.
-func all(fs ...func(a, b *wnode, m *step.Message) fate) func(a, b *wnode, m *step.Message) fate {
-	return func(a, b *wnode, m *step.Message) fate {
+func all(fs ...func(a, b *wnode, m step.Message) fate) func(a, b *wnode, m step.Message) fate {
+	return func(a, b *wnode, m step.Message) fate {
 		for _, f := range fs {
 			if v := f(a, b, m); v != deliver {
 				return v

@@ -25,25 +25,19 @@ func TestStrongNoOfOneCopy(t *testing.T) {
 			w.active()
 			d := w.node("d")
 			call, id := w.holdForward(maybe)
-			w.step(d, step.Event{Message: &step.Message{
-				Kind:        step.MsgForwarded,
-				From:        sidOf("a"),
-				RingVersion: w.ring.Version,
-				ID:          id,
-				Reply:       &step.Reply{Code: code, Outcome: protocol.NotApplied},
-			}})
+			w.step(d, &step.Forwarded{
+				Header: step.Header{From: sidOf("a"), RingVersion: w.ring.Version, ID: id},
+				Reply:  &step.Reply{Code: code, Outcome: protocol.NotApplied},
+			})
 			if maybe {
 				w.expect("told after an earlier copy", strongShow(call.reply), want)
 			} else {
 				w.expect("told", strongShow(call.reply), code.String()+" not_applied")
 			}
-			w.step(d, step.Event{Message: &step.Message{
-				Kind:        step.MsgForwarded,
-				From:        sidOf("a"),
-				RingVersion: w.ring.Version,
-				ID:          id,
-				Reply:       &step.Reply{Outcome: protocol.Applied},
-			}}) // nobody waits for it
+			w.step(d, &step.Forwarded{
+				Header: step.Header{From: sidOf("a"), RingVersion: w.ring.Version, ID: id},
+				Reply:  &step.Reply{Outcome: protocol.Applied},
+			}) // nobody waits for it
 			w.fate = nil
 			w.run(3e9)
 			w.atRest()
@@ -96,8 +90,8 @@ func (w *strongWorld) holdForward(afterLoss bool) (*call, uint64) {
 	w.fate = cut(hold, "d", "a", step.MsgForward)
 	c := w.startPut("d", "s", "k", "v", w.key(1))
 	if afterLoss {
-		w.step(d, step.Event{Down: sidOf("a")}, step.Event{Up: sidOf("a")})
+		w.step(d, step.PeerDown(sidOf("a")), step.PeerUp(sidOf("a")))
 		w.until("the write is sent again", func() bool { return len(w.held) == 2 })
 	}
-	return c, w.held[len(w.held)-1].m.ID
+	return c, w.held[len(w.held)-1].m.Head().ID
 }

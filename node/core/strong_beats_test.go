@@ -17,9 +17,9 @@ func TestStrongBeatsGoByPair(t *testing.T) {
 	w.run(3e9)
 	epochs := w.ring.Version
 	sent := map[[2]*wnode]int{}
-	w.fate = func(from, to *wnode, m *step.Message) fate {
+	w.fate = func(from, to *wnode, m step.Message) fate {
 
-		if m.Kind == step.MsgBeats || m.Kind == step.MsgStrong {
+		if m.Kind() == step.MsgBeats || m.Kind() == step.MsgStrong {
 			sent[[2]*wnode{from, to}]++
 		}
 		return deliver

@@ -40,7 +40,7 @@ func newStrongTrio(tb testing.TB) *strongTrio {
 			disk: d,
 		}
 		t.nodes[i] = n
-		n.inbox = append(n.inbox, step.Event{Ring: w.ring}, step.Event{Confirmed: true})
+		n.inbox = append(n.inbox, step.RingChanged{Ring: w.ring}, step.Confirmed{})
 	}
 	for i := range 100 {
 		t.keys = append(t.keys, fmt.Appendf(nil, "key%04d", i))
@@ -78,7 +78,7 @@ func (t *strongTrio) step(i int, n *trioNode) {
 	for j := range n.gated {
 		t.emit(i, &n.gated[j].Out)
 	}
-	n.inbox = append(n.inbox, step.Event{Synced: r.Batch.Seq})
+	n.inbox = append(n.inbox, step.Synced{Batch: r.Batch})
 }
 
 func (t *strongTrio) emit(from int, o *step.Out) {
@@ -88,10 +88,10 @@ func (t *strongTrio) emit(from int, o *step.Out) {
 		}
 		return
 	}
-	o.Message.From = t.nodes[from].core.kernel.Self()
+	o.Message.Head().From = t.nodes[from].core.kernel.Self()
 	for _, n := range t.nodes {
-		if n.core.kernel.Self() == o.Message.To {
-			n.inbox = append(n.inbox, step.Event{Message: o.Message})
+		if n.core.kernel.Self() == o.Message.Head().To {
+			n.inbox = append(n.inbox, o.Message)
 		}
 	}
 }
@@ -101,14 +101,14 @@ func (t *strongTrio) put(tb testing.TB, n int, value []byte) {
 	t.replies = 0
 	for range n {
 		t.n++
-		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{
+		t.nodes[0].inbox = append(t.nodes[0].inbox, &step.Request{
 			Request: protocol.Request{
 				Op:     protocol.OpPut,
 				Bucket: "s",
 				Key:    t.keys[t.n%len(t.keys)],
 				Value:  value,
 			},
-		}})
+		})
 	}
 	t.run()
 	if t.replies != n {
@@ -120,10 +120,10 @@ func (t *strongTrio) get(tb testing.TB, n int, level protocol.Level) {
 	t.replies = 0
 	for range n {
 		t.n++
-		t.nodes[0].inbox = append(t.nodes[0].inbox, step.Event{Request: &step.Request{
+		t.nodes[0].inbox = append(t.nodes[0].inbox, &step.Request{
 			Request: protocol.Request{Op: protocol.OpGet, Bucket: "s", Key: t.keys[t.n%len(t.keys)]},
 			Level:   level,
-		}})
+		})
 	}
 	t.run()
 	if t.replies != n {
@@ -163,12 +163,10 @@ func TestStrongStepTouchesFew(t *testing.T) {
 		w.run(3 * time.Millisecond)
 		peek := &strong.Message{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}
 
-		r := a.core.Step(step.Now{Mono: w.now, WallMS: w.wall()}, []step.Event{{Message: &step.Message{
-			Kind:      step.MsgStrong,
-			From:      sidOf("b"),
-			Partition: 7,
-			Strong:    []*strong.Message{peek},
-		}}})
+		r := a.core.Step(step.Now{Mono: w.now, WallMS: w.wall()}, []step.Event{&step.StrongParcel{
+			Header:   step.Header{From: sidOf("b"), Partition: 7},
+			Messages: []*strong.Message{peek},
+		}})
 		if a.core.strong.Stepping() || len(r.Now) > 5 {
 			t.Fatalf("%d messages left for one question", len(r.Now))
 		}

@@ -188,8 +188,11 @@ func TestPartitionsThatCannotCommitDoNotStopOtherSweeps(t *testing.T) {
 	const keys = 200 // several slices
 	w := newTaggedWorld(t, 3*(strongdriver.MaxSweeps+2))
 	w.expireTogether(keys)
-	w.fate = func(_, _ *wnode, m *step.Message) fate { // only partition 0 gets entries through
-		m.Strong = slices.DeleteFunc(slices.Clone(m.Strong), func(s *strong.Message) bool { return s.Partition != 0 && len(s.Entries) > 0 })
+	w.fate = func(_, _ *wnode, m step.Message) fate { // only partition 0 gets entries through
+		held := func(s *strong.Message) bool { return s.Partition != 0 && len(s.Entries) > 0 }
+		if parcel, ok := m.(*step.StrongParcel); ok {
+			parcel.Messages = slices.DeleteFunc(slices.Clone(parcel.Messages), held)
+		}
 		return deliver
 	}
 	before := w.node("a").commits()[0]

@@ -23,7 +23,7 @@ func TestStrongLease(t *testing.T) {
 	} {
 		t.Run(c.about, func(t *testing.T) {
 			w := newLeaseWorld(t, "abcde", 4, c.lease)
-			var seen []*step.Message
+			var seen []step.Message
 			w.onStep = func(_ *wnode, r *step.Ready) {
 				for i := range r.Now {
 					seen = append(seen, r.Now[i].Message)
@@ -47,7 +47,7 @@ func TestStrongLease(t *testing.T) {
 					continue
 				}
 
-				for _, s := range m.Strong {
+				for _, s := range step.StrongOf(m) {
 					if s.Asked != 0 || s.Lease != 0 || s.Kind == strong.MsgRelease {
 						t.Fatalf("%v asks for a lease", s)
 					}

@@ -105,11 +105,11 @@ func TestStrongLowSpace(t *testing.T) {
 	w := newStrongWorld(t, "abc", 1)
 	w.active()
 	w.put("a", "s", "k", "v")
-	w.step(w.node("a"), step.Event{Space: protocol.No})
+	w.step(w.node("a"), step.DiskLow)
 	w.expect("a value", strongShow(w.put("b", "s", "k", "w")), "insufficient_storage not_applied")
 	w.expect("a delete", strongShow(w.del("b", "s", "k")), "applied")
-	w.step(w.node("a"), step.Event{Space: protocol.Yes})
-	w.step(w.node("c"), step.Event{Space: protocol.No})
+	w.step(w.node("a"), step.DiskRecovered)
+	w.step(w.node("c"), step.DiskLow)
 	for i := range 10 {
 		w.expect("with the others", strongShow(w.put("b", "s", fmt.Sprint("k", i), "w")), "applied")
 	}
@@ -117,7 +117,7 @@ func TestStrongLowSpace(t *testing.T) {
 	if n := w.node("c").core.Stats().Strong.NoRoom; n == 0 || part0(w).Strong.Epoch != 6 {
 		t.Errorf("%d messages not taken, epoch %d", n, part0(w).Strong.Epoch)
 	}
-	w.step(w.node("c"), step.Event{Space: protocol.Yes})
+	w.step(w.node("c"), step.DiskRecovered)
 	w.run(5 * time.Second)
 	w.checkStrong()
 }

@@ -42,13 +42,10 @@ func deniesACopy(t *testing.T) bool {
 	w := newStrongWorld(t, "abcd", 1)
 	w.active()
 	c, id := w.holdForward(true)
-	w.step(w.node("d"), step.Event{Message: &step.Message{
-		Kind:        step.MsgForwarded,
-		From:        sidOf("a"),
-		RingVersion: w.ring.Version,
-		ID:          id,
-		Reply:       &step.Reply{Code: protocol.Overloaded, Outcome: protocol.NotApplied},
-	}})
+	w.step(w.node("d"), &step.Forwarded{
+		Header: step.Header{From: sidOf("a"), RingVersion: w.ring.Version, ID: id},
+		Reply:  &step.Reply{Code: protocol.Overloaded, Outcome: protocol.NotApplied},
+	})
 	said := c.reply.Outcome
 	w.letGo()
 	w.run(time.Second)
@@ -61,23 +58,19 @@ func takesEventual(t *testing.T) bool {
 	w.active()
 	object := w.put("a", "sloppy", "k", "v").Object
 	var why quorum.Reason
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgWriteAck && m.ID == 9 {
-			why = m.Reason
+	w.fate = func(_, _ *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgWriteAck && m.Head().ID == 9 {
+			why = step.RefusalOf(m)
 		}
 		return deliver
 	}
-	w.step(w.node("a"), step.Event{Message: &step.Message{
-		Kind:        step.MsgWrite,
-		From:        sidOf("b"),
-		ID:          9,
-		RingVersion: w.ring.Version,
-		Epoch:       w.ring.Partitions[0].PlanEpoch(),
-		Bucket:      5,
-		Key:         []byte("k"),
-		Hash:        protocol.Hash("s", []byte("k")),
-		Object:      object,
-	}})
+	w.step(w.node("a"), &step.Write{
+		Header: step.Header{From: sidOf("b"), ID: 9, RingVersion: w.ring.Version, Epoch: w.ring.Partitions[0].PlanEpoch()},
+		Bucket: 5,
+		Key:    []byte("k"),
+		Hash:   protocol.Hash("s", []byte("k")),
+		Object: object,
+	})
 	w.run(time.Second)
 	return why != quorum.ReasonNotOwner
 }

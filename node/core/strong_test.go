@@ -307,18 +307,24 @@ func TestStrongTakesNoEventualMessages(t *testing.T) {
 	object := w.put("a", "sloppy", "k", "v").Object
 	p := w.partition("s", "k")
 	for _, m := range []step.Message{
-		{Kind: step.MsgWrite, To: sidOf("a"), Object: object},
-		{Kind: step.MsgHint, To: sidOf("d"), Object: object, Target: sidOf("a")},
-		{Kind: step.MsgRead, To: sidOf("a")},
+		&step.Write{Header: step.Header{To: sidOf("a")}, Object: object},
+		&step.Hint{Header: step.Header{To: sidOf("d")}, Object: object, Target: sidOf("a")},
+		&step.Read{Header: step.Header{To: sidOf("a")}},
 	} {
-		m.From, m.ID, m.RingVersion, m.Epoch, m.Bucket, m.Key, m.Partition = sidOf("b"), 9, w.ring.Version, w.ring.Partitions[p].PlanEpoch(), 5, []byte("k"), p
-		before := w.bySID(m.To).core.Stats().Strong.Refused
+		h := m.Head()
+		h.From = sidOf("b")
+		h.ID = 9
+		h.RingVersion = w.ring.Version
+		h.Epoch = w.ring.Partitions[p].PlanEpoch()
+		h.Partition = p
+		aimAt(m, 5, "k")
+		before := w.bySID(m.Head().To).core.Stats().Strong.Refused
 		var why []string
-		w.fate = func(_, _ *wnode, r *step.Message) fate { why = append(why, r.Reason.String()); return drop }
-		w.step(w.bySID(m.To), step.Event{Message: &m})
+		w.fate = func(_, _ *wnode, r step.Message) fate { why = append(why, step.RefusalOf(r).String()); return drop }
+		w.step(w.bySID(m.Head().To), m)
 		w.fate = nil
-		if n := w.bySID(m.To).core; n.Stats().Strong.Refused != before+1 || !slices.Contains(why, "not_owner") {
-			t.Errorf("%v: %v, %d refused", m.Kind, why, n.Stats().Strong.Refused)
+		if n := w.bySID(m.Head().To).core; n.Stats().Strong.Refused != before+1 || !slices.Contains(why, "not_owner") {
+			t.Errorf("%v: %v, %d refused", m.Kind(), why, n.Stats().Strong.Refused)
 		}
 	}
 	w.run(time.Second)
@@ -383,13 +389,13 @@ func TestStrongInspect(t *testing.T) {
 	w.put("d", "s", "k", "value")
 	w.run(time.Second)
 	questions := 0
-	w.fate = func(from, to *wnode, m *step.Message) fate { // c hears nobody, a never hears that b has it
-		for _, s := range m.Strong {
+	w.fate = func(from, to *wnode, m step.Message) fate { // c hears nobody, a never hears that b has it
+		for _, s := range step.StrongOf(m) {
 			if s.Kind == strong.MsgPeek {
 				questions++
 			}
 		}
-		if to.name == "c" || from.name == "b" && to.name == "a" && m.Kind == step.MsgStrong {
+		if to.name == "c" || from.name == "b" && to.name == "a" && m.Kind() == step.MsgStrong {
 			return drop
 		}
 		return deliver
@@ -408,7 +414,7 @@ func TestStrongInspect(t *testing.T) {
 func TestStrongDrain(t *testing.T) {
 	w := newStrongWorld(t, "abcd", 6)
 	w.active()
-	w.step(w.node("a"), step.Event{Drain: true})
+	w.step(w.node("a"), step.Drain{})
 	w.until("another primary everywhere", func() bool {
 		return !slices.ContainsFunc(w.ring.Partitions, func(p hashring.Partition) bool {
 			return p.Primary == sidOf("a") || !p.Strong.Activated

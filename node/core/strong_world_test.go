@@ -68,7 +68,7 @@ func (w *strongWorld) push() {
 	ring := w.ring
 	for _, n := range w.nodes {
 		if !w.deafTo[n] {
-			w.at(w.now+w.delay(), func() { w.step(n, step.Event{Ring: ring}) })
+			w.at(w.now+w.delay(), func() { w.step(n, step.RingChanged{Ring: ring}) })
 		}
 	}
 }
@@ -138,19 +138,17 @@ func TestStrongActivates(t *testing.T) {
 	w.onStep = func(n *wnode, r *step.Ready) {
 		steps++
 		for _, o := range r.Now {
-			if o.Message != nil && o.Message.Kind == step.MsgStrong {
+			if o.Message != nil && o.Message.Kind() == step.MsgStrong {
 				touched++
 			}
 		}
 	}
 	a := w.node("a")
-	m := &step.Message{
-		Kind:      step.MsgStrong,
-		From:      sidOf("b"),
-		Partition: 7,
-		Strong:    []*strong.Message{{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}},
+	m := &step.StrongParcel{
+		Header:   step.Header{From: sidOf("b"), Partition: 7},
+		Messages: []*strong.Message{{Kind: strong.MsgPeek, Epoch: 6, ID: 1, Bucket: 5, Key: []byte("k")}},
 	}
-	w.step(a, step.Event{Message: m})
+	w.step(a, m)
 	if steps != 1 || touched > 1 {
 		t.Errorf("one question made %d messages in %d steps", touched, steps)
 	}

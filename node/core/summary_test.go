@@ -64,8 +64,8 @@ func TestWritesReadOnlyTheValuesThatTheyKeep(t *testing.T) {
 func TestOwnersThatAgreeDoNotSendTheValue(t *testing.T) {
 	w, _ := largeWorld(t)
 	sent := 0
-	w.fate = func(_, _ *wnode, m *step.Message) fate {
-		if slices.Contains([]step.Kind{step.MsgReadReply, step.MsgWrite}, m.Kind) && m.Object != nil {
+	w.fate = func(_, _ *wnode, m step.Message) fate {
+		if slices.Contains([]step.Kind{step.MsgReadReply, step.MsgWrite}, m.Kind()) && step.ObjectOf(m) != nil {
 			sent++
 		}
 		return deliver

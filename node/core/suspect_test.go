@@ -61,13 +61,13 @@ func TestSlowOwnersRefuseNothing(t *testing.T) {
 // As soon as there is a connection again it is asked.
 func TestAConnectionThatReturnsEndsTheSuspicion(t *testing.T) {
 	w := newWorld(t, "abc", 1)
-	w.step(w.node("a"), step.Event{Down: sidOf("b")}, step.Event{Down: sidOf("c")})
+	w.step(w.node("a"), step.PeerDown(sidOf("b")), step.PeerDown(sidOf("c")))
 	began := w.now
 	w.expect("while both are gone", w.show(w.put("a", "strict", "k", "v")), "quorum_unavailable not_applied")
 	if w.now != began {
 		t.Errorf("refused after %v", w.now-began)
 	}
-	w.step(w.node("a"), step.Event{Up: sidOf("b")})
+	w.step(w.node("a"), step.PeerUp(sidOf("b")))
 	w.expect("with one again", w.show(w.put("a", "strict", "k", "v")), "applied")
 }
 
@@ -79,8 +79,8 @@ func TestLateStoresAreLeftAloneWhereOthersSuffice(t *testing.T) {
 	w.expect("first", w.show(w.put("a", "strict", "k", "v")), "applied")
 	w.run(kernel.LateAfter + 10*time.Millisecond)
 	asked := 0
-	w.fate = func(from, to *wnode, m *step.Message) fate {
-		if m.Kind == step.MsgWrite && m.To == sidOf("c") {
+	w.fate = func(from, to *wnode, m step.Message) fate {
+		if m.Kind() == step.MsgWrite && m.Head().To == sidOf("c") {
 			asked++
 		}
 		return cut(drop, "c", "a")(from, to, m)

@@ -89,14 +89,10 @@ func (t *truth) watch(n *wnode, r *step.Ready) {
 		}
 	}
 	for _, o := range r.Now {
-		if m := o.Message; m != nil && (m.Kind == step.MsgWrite || m.Kind == step.MsgHint) {
-			t.look(n, m.Partition, m.Bucket, string(m.Key), m.Object)
-		}
+		t.lookAtMessage(n, o.Message)
 	}
 	for _, g := range r.AfterSync {
-		if m := g.Out.Message; m != nil && (m.Kind == step.MsgWrite || m.Kind == step.MsgHint) {
-			t.look(n, m.Partition, m.Bucket, string(m.Key), m.Object)
-		}
+		t.lookAtMessage(n, g.Out.Message)
 	}
 }
 
@@ -340,4 +336,13 @@ func (t *truth) strictRead(c *call, key string) error {
 	}
 	t.reads = append(t.reads, seenRead{key, c.ended, c.reply.Context.Seen})
 	return nil
+}
+
+func (t *truth) lookAtMessage(n *wnode, m step.Message) {
+	switch m := m.(type) {
+	case *step.Write:
+		t.look(n, m.Partition, m.Bucket, string(m.Key), m.Object)
+	case *step.Hint:
+		t.look(n, m.Partition, m.Bucket, string(m.Key), m.Object)
+	}
 }

@@ -11,8 +11,8 @@ import (
 )
 
 // holdReads keeps back what replicas answer to reads of others.
-func holdReads(_, _ *wnode, m *step.Message) fate {
-	if m.Kind == step.MsgReadReply {
+func holdReads(_, _ *wnode, m step.Message) fate {
+	if m.Kind() == step.MsgReadReply {
 		return hold
 	}
 	return deliver
@@ -70,7 +70,7 @@ func TestLargeReadsOfOneStep(t *testing.T) {
 	for range 200 {
 		c := &call{req: w.request(protocol.OpGet, "strict", "k", "", []opt{rOf(1)}), node: a}
 		c.req.Waiter = c
-		calls, events = append(calls, c), append(events, step.Event{Request: c.req})
+		calls, events = append(calls, c), append(events, c.req)
 	}
 	w.step(a, events...)
 	for _, c := range calls {
@@ -149,9 +149,9 @@ func TestListingsOfLargeValues(t *testing.T) {
 		for _, out := range r.Now {
 			switch {
 			case out.Message == nil:
-			case out.Message.Kind == step.MsgScan:
+			case out.Message.Kind() == step.MsgScan:
 				open++
-			case out.Message.Kind == step.MsgScanReply:
+			case out.Message.Kind() == step.MsgScanReply:
 				open--
 			}
 		}
@@ -180,8 +180,8 @@ func TestLostRepliesAreAskedForAgain(t *testing.T) {
 	w.put("b", "strict", "k", "v", wOf(3))
 	for _, r := range []protocol.Count{2, 3} {
 		lost := map[*wnode]int{}
-		w.fate = func(from, _ *wnode, m *step.Message) fate {
-			if m.Kind == step.MsgReadReply && lost[from] < 2 {
+		w.fate = func(from, _ *wnode, m step.Message) fate {
+			if m.Kind() == step.MsgReadReply && lost[from] < 2 {
 				lost[from]++
 				return drop
 			}

@@ -57,7 +57,7 @@ func TestAPollThatMayNotWaitIsRepeated(t *testing.T) {
 	refused := 0
 	w.onStep = func(_ *wnode, r *step.Ready) {
 		for _, out := range r.Now {
-			if m := out.Message; m != nil && m.Kind == step.MsgPollReply && m.Reason == quorum.ReasonOverloaded {
+			if m := out.Message; m != nil && m.Kind() == step.MsgPollReply && step.RefusalOf(m) == quorum.ReasonOverloaded {
 				refused++
 			}
 		}

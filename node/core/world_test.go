@@ -33,7 +33,7 @@ type world struct {
 	links map[[2]*wnode]time.Duration // last delivery, for the order
 
 	// fate decides what happens to each message between two nodes; nil delivers all.
-	fate  func(from, to *wnode, m *step.Message) fate
+	fate  func(from, to *wnode, m step.Message) fate
 	held  []parcel
 	delay func() time.Duration // of one message or sync
 	// onStep sees every Ready before it is carried out.
@@ -41,7 +41,7 @@ type world struct {
 	// onSync sees what has just become durable.
 	onSync func(n *wnode, b []*step.Batch)
 	// deaf sees each message of an exchange first; true: it is lost, whatever its fate.
-	deaf func(from, to *wnode, m *step.Message) bool
+	deaf func(from, to *wnode, m step.Message) bool
 	// propose takes what a node wants committed to the ring.
 	propose func(n *wnode, p step.Proposal)
 	// words takes what a node says of strong partitions.
@@ -73,7 +73,7 @@ const (
 
 type parcel struct {
 	to *wnode
-	m  *step.Message
+	m  step.Message
 }
 
 // wnode is one node with one shard.
@@ -212,10 +212,10 @@ func (w *world) start(n *wnode, confirmed bool) {
 	w.note("%s starts, confirmed %v", n.name, confirmed)
 	events := []step.Event{}
 	if w.ring != nil {
-		events = append(events, step.Event{Ring: w.ring})
+		events = append(events, step.RingChanged{Ring: w.ring})
 	}
 	if confirmed {
-		events = append(events, step.Event{Confirmed: true})
+		events = append(events, step.Confirmed{})
 	}
 	w.step(n, events...)
 }
@@ -266,7 +266,7 @@ func (w *world) crash(n *wnode, survived bool) {
 func (w *world) tellDown(n *wnode) {
 	for _, o := range w.nodes {
 		if o != n {
-			w.at(w.now, func() { w.step(o, step.Event{Down: n.sid}) })
+			w.at(w.now, func() { w.step(o, step.PeerDown(n.sid)) })
 		}
 	}
 }
@@ -279,7 +279,7 @@ func (w *world) view(at, alive string) {
 	}
 	for _, n := range w.nodes {
 		if at == "" || at == n.name {
-			w.step(n, step.Event{View: v})
+			w.step(n, v)
 		}
 	}
 }
@@ -321,7 +321,7 @@ func (w *world) step(n *wnode, events ...step.Event) {
 				if w.failsLoad != nil && w.failsLoad(n, &l) {
 					loaded = step.Loaded{Token: l.Token, Err: errors.New("the disk does not answer")}
 				}
-				w.step(n, step.Event{Loaded: &loaded})
+				w.step(n, &loaded)
 			}
 		})
 	}
@@ -336,7 +336,7 @@ func (w *world) step(n *wnode, events ...step.Event) {
 		}
 	}
 	if r.WantRing != 0 && w.ring != nil && !w.deafTo[n] {
-		w.at(w.now+w.delay(), func() { w.step(n, step.Event{Ring: w.ring}) })
+		w.at(w.now+w.delay(), func() { w.step(n, step.RingChanged{Ring: w.ring}) })
 	}
 	n.deadline = r.Deadline
 	w.sync(n)
@@ -362,7 +362,7 @@ func (w *world) sync(n *wnode) {
 		}
 		w.apply(n)
 		n.durable, n.inFlight = n.inFlight[len(n.inFlight)-1].Seq, nil
-		w.step(n, step.Event{Synced: n.durable})
+		w.step(n, step.Synced{Batch: &step.Batch{Seq: n.durable}})
 		kept := n.gated[:0]
 		for _, g := range n.gated {
 			if g.Seq <= n.durable {
@@ -385,22 +385,36 @@ func (w *world) apply(n *wnode) {
 
 func (w *world) release(n *wnode) { n.holdSync = false; w.sync(n) }
 
+// aimAt makes a request between peers name a key. A forward names its own.
+func aimAt(m step.Message, bucket hashring.BucketID, key string) {
+	switch m := m.(type) {
+	case *step.Write:
+		m.Bucket, m.Key = bucket, []byte(key)
+	case *step.Hint:
+		m.Bucket, m.Key = bucket, []byte(key)
+	case *step.Read:
+		m.Bucket, m.Key = bucket, []byte(key)
+	case *step.Scan:
+		m.Bucket, m.Start = bucket, []byte(key)
+	}
+}
+
 func (w *world) emit(n *wnode, o step.Out) {
 	if o.Message == nil {
 		w.answered(n, o.Waiter.(*call), o.Reply)
 		return
 	}
-	m := *o.Message
-	m.From = n.sid
-	if m.Kind == step.MsgForward && m.Echo == (step.Echo{}) {
-		m.Echo = n.echoes[m.To]
+	m := step.Clone(o.Message)
+	m.Head().From = n.sid
+	if forward, ok := m.(*step.Forward); ok && forward.Echo == (step.Echo{}) {
+		forward.Echo = n.echoes[m.Head().To]
 	}
-	to := w.bySID(m.To)
+	to := w.bySID(m.Head().To)
 	if to == n {
 		boot := n.boot
 		w.at(w.now, func() {
 			if n.boot == boot {
-				w.step(n, step.Event{Message: &m})
+				w.step(n, m)
 			}
 		})
 		return
@@ -410,27 +424,27 @@ func (w *world) emit(n *wnode, o step.Out) {
 	}
 	f := deliver
 	if w.fate != nil {
-		f = w.fate(n, to, &m)
+		f = w.fate(n, to, m)
 	}
-	if m.Kind == step.MsgExchange && w.deaf != nil && w.deaf(n, to, &m) {
+	if m.Kind() == step.MsgExchange && w.deaf != nil && w.deaf(n, to, m) {
 		f = drop
 	}
-	w.note("%s>%s %v %d/%d %v %v", n.name, to.name, m.Kind, m.Epoch, m.ID&0xff, m.Object, f)
+	w.note("%s>%s %v %d/%d %v %v", n.name, to.name, m.Kind(), m.Head().Epoch, m.Head().ID&0xff, step.ObjectOf(m), f)
 	switch f {
 	case deliver:
-		w.carry(n, to, &m)
+		w.carry(n, to, m)
 	case hold:
-		w.held = append(w.held, parcel{to, &m})
+		w.held = append(w.held, parcel{to, m})
 	}
 }
 
 // carry delivers later, in order per link; a process that was restarted meanwhile
 // gets what was meant for the one before it, as over a new connection.
-func (w *world) carry(from, to *wnode, m *step.Message) {
+func (w *world) carry(from, to *wnode, m step.Message) {
 	link := [2]*wnode{from, to}
 	at := max(w.now+w.delay()+to.hearsFor, w.links[link])
 	w.links[link] = at
-	w.at(at, func() { w.step(to, step.Event{Message: m}) })
+	w.at(at, func() { w.step(to, m) })
 }
 
 // letGo delivers what was held, and stops holding.
@@ -438,7 +452,7 @@ func (w *world) letGo() {
 	held := w.held
 	w.held, w.fate = nil, nil
 	for _, p := range held {
-		w.carry(w.bySID(p.m.From), p.to, p.m)
+		w.carry(w.bySID(p.m.Head().From), p.to, p.m)
 	}
 }
 
@@ -465,7 +479,7 @@ func (w *world) ask(n *wnode, r *step.Request) *call {
 	r.Waiter = c
 	n.calls = append(n.calls, c)
 	w.note("%s is asked %v %s", n.name, r.Op, r.Key)
-	w.step(n, step.Event{Request: r})
+	w.step(n, r)
 	return c
 }
 

@@ -42,10 +42,10 @@ func newChangeNode(b *testing.B, name string) *changeNode {
 			Rand:   rand.New(rand.NewPCG(1, uint64(i))),
 			Starts: 1,
 		}, s))
-		n.step(step.Event{Confirmed: true})
+		n.step(step.Confirmed{})
 	}
 	n.life = New(Config{Name: name, Peer: name, Store: s, Feature: hashring.FeatureMax, Log: slog.New(slog.DiscardHandler),
-		OnFatal: func(err error) { b.Error(err) }, OnRing: func(r *hashring.Ring) { n.step(step.Event{Ring: r}) }})
+		OnFatal: func(err error) { b.Error(err) }, OnRing: func(r *hashring.Ring) { n.step(step.RingChanged{Ring: r}) }})
 	return n
 }
 

@@ -38,7 +38,7 @@ func TestReceiveAllocs(t *testing.T) {
 		wire, _ = appendFrame(wire, write(sid(2), uint64(i), 80))
 	}
 	got := 0
-	tr := &Transport{cfg: Config{Deliver: func(*step.Message) { got++ }}}
+	tr := &Transport{cfg: Config{Deliver: func(step.Message) { got++ }}}
 	c := &conn{link: &link{p: &peer{t: tr}}}
 	var chunks assembly
 	var src bytes.Reader

@@ -25,12 +25,12 @@ func benchCall(b *testing.B, callers int) {
 		waiting[i] = make(chan struct{}, 1)
 	}
 	client := start(b, 1, func(c *Config) {
-		c.Deliver = func(m *step.Message) { waiting[m.ID] <- struct{}{} }
+		c.Deliver = func(m step.Message) { waiting[m.Head().ID] <- struct{}{} }
 	})
 	var srv atomic.Pointer[station]
 	server := start(b, 2, func(c *Config) {
-		c.Deliver = func(m *step.Message) {
-			srv.Load().Send(&step.Message{Kind: step.MsgWriteAck, To: m.From, ID: m.ID, RingVersion: 7, Epoch: 1})
+		c.Deliver = func(m step.Message) {
+			srv.Load().Send(&step.WriteAck{Header: step.Header{To: m.Head().From, ID: m.Head().ID, RingVersion: 7, Epoch: 1}})
 		}
 	})
 	srv.Store(server)
@@ -61,7 +61,7 @@ func benchCall(b *testing.B, callers int) {
 
 // BenchmarkSend is what a message costs the goroutine that sends it.
 func BenchmarkSend(b *testing.B) {
-	server := start(b, 2, func(c *Config) { c.Deliver = func(*step.Message) {} })
+	server := start(b, 2, func(c *Config) { c.Deliver = func(step.Message) {} })
 	client := start(b, 1)
 	client.SetPeers(map[hashring.SID]string{server.sid: server.Addr().String()})
 	client.waitUp(server.sid)

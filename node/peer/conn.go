@@ -12,7 +12,6 @@ import (
 
 	"github.com/quoratedb/quorate/internal/framing"
 	"github.com/quoratedb/quorate/internal/intake"
-	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -154,15 +153,14 @@ func (c *conn) frames(in *framing.Reader, chunks *assembly) error {
 // intact frame is a bug in the sender; it is dropped and the connection stays open.
 func (c *conn) deliver(b []byte) {
 	t := c.link.p.t
-	m := new(step.Message)
-	var err error
-	*m, err = wire.DecodeMessage(b)
+	m, err := wire.DecodeMessage(b)
 	if err != nil {
 		t.count.malformed.Add(1)
 		t.log.Warn("codec "+c.hello.SID.String(), "peer message dropped", "store", c.hello.SID.Short(), "other", c.hello.Node, "error", err)
 		return
 	}
-	m.From, m.To = c.hello.SID, t.self
+	h := m.Head()
+	h.From, h.To = c.hello.SID, t.self
 	t.cfg.Deliver(m)
 }
 

@@ -18,7 +18,7 @@ const (
 var codec = framing.Format{MaxKind: frameNext}
 
 // appendFrame appends m as one frame. If m does not fit, it returns dst unchanged and false.
-func appendFrame(dst []byte, m *step.Message) ([]byte, bool) {
+func appendFrame(dst []byte, m step.Message) ([]byte, bool) {
 	at := len(dst)
 	dst = wire.AppendMessage(codec.Begin(dst, 0), m)
 	if len(dst)-at-codec.HeaderSize() > framing.MaxPayload {

@@ -30,7 +30,7 @@ type station struct {
 	*Transport
 	t        testing.TB
 	sid      hashring.SID
-	messages chan *step.Message
+	messages chan step.Message
 	ups      chan Hello
 	downs    chan hashring.SID
 	logs     *lines
@@ -54,14 +54,14 @@ func startOn(t testing.TB, ln net.Listener, n byte, change ...func(*Config)) *st
 	s := &station{
 		t:        t,
 		sid:      sid(n),
-		messages: make(chan *step.Message, 1<<16),
+		messages: make(chan step.Message, 1<<16),
 		ups:      make(chan Hello, 1<<10),
 		downs:    make(chan hashring.SID, 1<<10),
 		logs:     &lines{},
 	}
 	cfg := Config{
 		Self:    func() Hello { return hello(n) },
-		Deliver: func(m *step.Message) { s.messages <- m },
+		Deliver: func(m step.Message) { s.messages <- m },
 		Up:      func(h Hello) { s.ups <- h },
 		Down:    func(d hashring.SID) { s.downs <- d },
 		Log:     slog.New(slog.NewTextHandler(s.logs, nil)),
@@ -94,9 +94,9 @@ func (s *station) waitDown(want hashring.SID) {
 	await(s.t, "down", s.downs, func(d hashring.SID) bool { return d == want })
 }
 
-func (s *station) waitMessage() *step.Message {
+func (s *station) waitMessage() step.Message {
 	s.t.Helper()
-	return await(s.t, "message", s.messages, func(*step.Message) bool { return true })
+	return await(s.t, "message", s.messages, func(step.Message) bool { return true })
 }
 
 func await[T any](t testing.TB, what string, c <-chan T, ok func(T) bool) (x T) {
@@ -129,19 +129,24 @@ func eventually(t testing.TB, what string, ok func() bool) {
 	}
 }
 
-func ping(to hashring.SID, id uint64) *step.Message {
-	return &step.Message{Kind: step.MsgHintNotice, To: to, ID: id}
+func ping(to hashring.SID, id uint64) step.Message {
+	return &step.HintNotice{Header: step.Header{To: to, ID: id}}
 }
 
 // write is a message with a value of size bytes.
-func write(to hashring.SID, id uint64, size int) *step.Message {
+func write(to hashring.SID, id uint64, size int) *step.Write {
 	value := make([]byte, size)
 	for i := range value {
 		value[i] = byte(i * 7)
 	}
 	dot := version.Dot{Actor: 5, Counter: 1}
-	return &step.Message{Kind: step.MsgWrite, To: to, ID: id, Key: []byte("key"), Bucket: 3, Object: &version.Object{
-		Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: value}}}}
+	return &step.Write{
+		Header: step.Header{To: to, ID: id},
+		Key:    []byte("key"),
+		Bucket: 3,
+		Object: &version.Object{
+			Context: version.Vector{dot}, Siblings: []version.Sibling{{Dot: dot, Value: value}}},
+	}
 }
 
 // lines keeps log lines.

@@ -106,8 +106,8 @@ func TestAnnouncedBytesCostNothing(t *testing.T) {
 			t.Errorf("%d peers are left, and %d bytes", len(s.Peers), held.Used)
 		}
 		a.Send(write(b.sid, 7, 1<<20))
-		if got := b.waitMessage(); got.ID != 7 {
-			t.Errorf("message %d", got.ID)
+		if got := b.waitMessage(); got.Head().ID != 7 {
+			t.Errorf("message %d", got.Head().ID)
 		}
 		if s := a.Stats(); !s.Peers[0].Connected {
 			t.Error("the member has been disconnected")
@@ -135,8 +135,8 @@ func TestHalfMessagesGiveWay(t *testing.T) {
 		}
 		time.Sleep(2 * time.Second)
 		b.Send(write(a.sid, 7, 3<<20))
-		if got := a.waitMessage(); got.ID != 7 {
-			t.Errorf("message %d", got.ID)
+		if got := a.waitMessage(); got.Head().ID != 7 {
+			t.Errorf("message %d", got.Head().ID)
 		}
 		began := time.Now()
 		for _, g := range gone {

@@ -85,7 +85,7 @@ const (
 )
 
 // put appends m to the outbox as a frame.
-func (l *link) put(m *step.Message) putResult {
+func (l *link) put(m step.Message) putResult {
 	l.mu.Lock()
 	if v, ok := l.mayPut(len(l.buf) >= outboxBytes); !ok {
 		l.mu.Unlock()
@@ -123,7 +123,7 @@ func (l *link) mayPut(isFull bool) (putResult, bool) {
 
 // putLarge encodes m on the caller's goroutine, outside the lock, and queues it.
 // Its large values are not copied.
-func (l *link) putLarge(m *step.Message) putResult {
+func (l *link) putLarge(m step.Message) putResult {
 	size := wire.SizeHint(m)
 	l.mu.Lock()
 	v, ok := l.mayPut(l.queued > 0 && l.queued+size > bulkBytes)

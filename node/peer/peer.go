@@ -58,7 +58,7 @@ func (p *peer) link(k kind) *link {
 }
 
 // send queues m on the link for its size. It returns false if p is gone and must be re-created.
-func (p *peer) send(m *step.Message) bool {
+func (p *peer) send(m step.Message) bool {
 	if wire.SizeHint(m) <= framing.MaxPayload {
 		if v := p.small.put(m); v != tooLong {
 			return v == done

@@ -138,8 +138,8 @@ func TestGarbage(t *testing.T) {
 	}
 	t.Cleanup(func() {
 		a.Send(ping(b.sid, 9))
-		if m := b.waitMessage(); m.ID != 9 {
-			t.Errorf("message %d", m.ID)
+		if m := b.waitMessage(); m.Head().ID != 9 {
+			t.Errorf("message %d", m.Head().ID)
 		}
 		if s := b.Stats(); s.Garbage < 6 || s.Malformed < 2 {
 			t.Errorf("%d stray connections, %d malformed", s.Garbage, s.Malformed)

@@ -42,7 +42,7 @@ type Config struct {
 	Check func(Hello) error
 	// Deliver is called on the connection's goroutine and must not block. It takes ownership of the
 	// message and its bytes.
-	Deliver func(*step.Message)
+	Deliver func(step.Message)
 	// Member reports whether a store is a known member of the cluster. Only a few others may connect, and
 	// only briefly. If nil, every store is a member.
 	Member func(hashring.SID) bool
@@ -177,11 +177,12 @@ func (t *Transport) Reach(sid hashring.SID) (connected bool, refused string) {
 // Send queues m for the store m.To and never blocks on the network. A message that does not fit or cannot
 // be delivered is dropped and counted; the caller finds out through its own deadline or Down. Large values
 // are not copied and must not be modified afterwards.
-func (t *Transport) Send(m *step.Message) {
-	if p := (*t.peers.Load())[m.To]; p != nil && p.send(m) {
+func (t *Transport) Send(m step.Message) {
+	to := m.Head().To
+	if p := (*t.peers.Load())[to]; p != nil && p.send(m) {
 		return
 	}
-	if p := t.peer(m.To); p == nil || !p.send(m) {
+	if p := t.peer(to); p == nil || !p.send(m) {
 		t.count.dropped.Add(1)
 	}
 }

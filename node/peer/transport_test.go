@@ -25,10 +25,10 @@ func TestMessagesArriveInOrderBothWays(t *testing.T) {
 	for i := range uint64(n) {
 		m := b.waitMessage()
 		want := write(b.sid, i, int(i))
-		if m.ID != i || m.From != a.sid || m.To != b.sid || !bytes.Equal(m.Object.Siblings[0].Value, want.Object.Siblings[0].Value) {
+		if m.Head().ID != i || m.Head().From != a.sid || m.Head().To != b.sid || !bytes.Equal(m.(*step.Write).Object.Siblings[0].Value, want.Object.Siblings[0].Value) {
 			t.Fatalf("message %d: %+v", i, m)
 		}
-		if m := a.waitMessage(); m.ID != i || m.From != b.sid || m.Kind != step.MsgHintNotice {
+		if m := a.waitMessage(); m.Head().ID != i || m.Head().From != b.sid || m.Kind() != step.MsgHintNotice {
 			t.Fatalf("message %d back: %+v", i, m)
 		}
 	}
@@ -119,9 +119,9 @@ func TestKilledPeerIsDownAtOnceAndComesBack(t *testing.T) {
 		t.Errorf("hello of boot %d", h.Boot)
 	}
 	a.Send(ping(b.sid, 2))
-	for m := b2.waitMessage(); m.ID != 2; m = b2.waitMessage() {
-		if m.ID != 1 {
-			t.Fatalf("message %d", m.ID)
+	for m := b2.waitMessage(); m.Head().ID != 2; m = b2.waitMessage() {
+		if m.Head().ID != 1 {
+			t.Fatalf("message %d", m.Head().ID)
 		}
 	}
 }
@@ -132,8 +132,8 @@ func TestAnAcceptedConnectionIsUsedForSending(t *testing.T) {
 	b.SetPeers(map[hashring.SID]string{a.sid: a.Addr().String()})
 	a.waitUp(b.sid)
 	a.Send(ping(b.sid, 7))
-	if m := b.waitMessage(); m.ID != 7 {
-		t.Errorf("message %d", m.ID)
+	if m := b.waitMessage(); m.Head().ID != 7 {
+		t.Errorf("message %d", m.Head().ID)
 	}
 	a.Send(write(b.sid, 8, 200<<10)) // b dialled no bulk connection, and a knows no address
 	eventually(t, "the large one is dropped", func() bool { return a.Stats().Dropped == 1 })
@@ -172,20 +172,20 @@ func TestLargeValueGoesInChunksBesideSmallOnes(t *testing.T) {
 	}
 	seen := uint64(100)
 	for range 51 {
-		switch m := b.waitMessage(); m.ID {
+		switch m := b.waitMessage(); m.Head().ID {
 		case 1:
-			if !bytes.Equal(m.Object.Siblings[0].Value, big.Object.Siblings[0].Value) {
+			if !bytes.Equal(m.(*step.Write).Object.Siblings[0].Value, big.Object.Siblings[0].Value) {
 				t.Error("the value has changed")
 			}
 		case seen:
 			seen++
 		default:
-			t.Fatalf("message %d", m.ID)
+			t.Fatalf("message %d", m.Head().ID)
 		}
 	}
 	b.Send(write(a.sid, 2, 70<<10)) // back on the same bulk connection
-	if m := a.waitMessage(); m.ID != 2 {
-		t.Errorf("message %d", m.ID)
+	if m := a.waitMessage(); m.Head().ID != 2 {
+		t.Errorf("message %d", m.Head().ID)
 	}
 	if n := a.Stats().Accepted + b.Stats().Accepted; n > 3 {
 		t.Errorf("%d connections for a pair", n)
@@ -220,8 +220,8 @@ func TestLaterBootReplacesConnections(t *testing.T) {
 		t.Errorf("boot %d", h.Boot)
 	}
 	a.Send(ping(old.sid, 3))
-	if m := anew.waitMessage(); m.ID != 3 {
-		t.Errorf("message %d", m.ID)
+	if m := anew.waitMessage(); m.Head().ID != 3 {
+		t.Errorf("message %d", m.Head().ID)
 	}
 }
 

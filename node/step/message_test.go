@@ -9,7 +9,7 @@ import (
 // Heartbeats from a store with another number of shards reach each shard that has one of
 // their partitions, and that takes no others.
 func TestStrongBeatsOfOtherShards(t *testing.T) {
-	m := &Message{Kind: MsgBeats, Strong: []*strong.Message{{Partition: 4}, {Partition: 7}, {Partition: 13}}}
+	m := &Beats{Messages: []*strong.Message{{Partition: 4}, {Partition: 7}, {Partition: 13}}}
 	for shard, want := range []bool{false, true, false} {
 		if m.IsFor(shard, 3) != want {
 			t.Errorf("shard %d of 3: %t", shard, !want)

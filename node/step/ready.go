@@ -6,7 +6,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/clustertime"
 	"github.com/quoratedb/quorate/internal/distance"
-	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -20,27 +19,6 @@ type Now struct {
 	Boot    time.Duration // for leases: keeps running during suspend; 0 without leases
 	// RoundTrip is the time to the farthest peer and back. Timeouts grow with it, and no safety rests on it (G1).
 	RoundTrip distance.RoundTrip
-}
-
-// Event is one input to a step. Exactly one field is set.
-type Event struct {
-	Request *Request
-	Message *Message
-	Ring    *hashring.Ring
-	View    *View
-	Down    hashring.SID // the transport lost or could not make its connection to this store
-	Up      hashring.SID // the transport has a connection to this store again
-	Loaded  *Loaded
-	Synced  uint64 // the batches up to this Seq are durable
-	// Confirmed means that this start is registered through Raft, or that the peers know of no later one.
-	// From then on the store answers as an owner (D6).
-	Confirmed bool
-	// Space is set when free space crossed the reserve (D3).
-	Space protocol.Tri // No: below the reserve; Yes: above it again
-	// Drain makes the shard refuse new client requests.
-	Drain bool
-	// Decided is the result of a Proposal.
-	Decided *Decided
 }
 
 // Proposal asks the driver to commit a ring change through Raft. Exactly one of Filled, Purge and Place is
@@ -58,11 +36,6 @@ type Proposal struct {
 type Decided struct {
 	Token   uint64
 	Applied bool
-}
-
-// View is gossip's liveness view. It omits stores that gossip has not seen, and is immutable.
-type View struct {
-	Alive map[hashring.SID]bool
 }
 
 // Ready is the output of a step. Its slices are valid until the next Step.
@@ -93,7 +66,7 @@ type Ready struct {
 
 // Out is a message to a peer or a reply to a client of this node.
 type Out struct {
-	Message *Message // To is set
+	Message Message // To is set
 	Reply   *Reply
 	Waiter  any // with Reply
 }

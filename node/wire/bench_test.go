@@ -14,21 +14,25 @@ import (
 var dataPath = []struct {
 	name   string
 	m      step.Message
-	allocs float64
+	allocs float64 // of decoding, the message itself included
 }{
-	{"write", step.Message{Kind: step.MsgWrite, RingVersion: 9, Epoch: 3, ID: 5, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Object: sample(80), Timeout: time.Second}, 1},
-	{"write_ack", step.Message{Kind: step.MsgWriteAck, RingVersion: 9, Epoch: 3, ID: 5}, 0},
-	{"read", step.Message{Kind: step.MsgRead, RingVersion: 9, Epoch: 3, ID: 5, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Timeout: time.Second}, 0},
-	{"read_reply", step.Message{Kind: step.MsgReadReply, RingVersion: 9, Epoch: 3, ID: 5, Object: sample(80)}, 1},
-	{"forward", step.Message{Kind: step.MsgForward, RingVersion: 9, Epoch: 3, ID: 5, Timeout: time.Second, Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("user:0000012345"), Value: make([]byte, 80)}}}, 2}, // request, bucket name
-	{"strong_append", step.Message{Kind: step.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{appendOf(8, 80)}}, 4},                                                                                                                            // entries, two lists, message
-	{"strong_ack", step.Message{Kind: step.MsgStrong, RingVersion: 9, Partition: 3, Strong: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, Full: true}}}, 2},
+	{"write", &step.Write{Header: step.Header{RingVersion: 9, Epoch: 3, ID: 5}, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Object: sample(80), Timeout: time.Second}, 2},
+	{"write_ack", &step.WriteAck{Header: step.Header{RingVersion: 9, Epoch: 3, ID: 5}}, 1},
+	{"read", &step.Read{Header: step.Header{RingVersion: 9, Epoch: 3, ID: 5}, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Timeout: time.Second}, 1},
+	{"read_reply", &step.ReadReply{Header: step.Header{RingVersion: 9, Epoch: 3, ID: 5}, Object: sample(80)}, 2},
+	{"forward", &step.Forward{
+		Header:  step.Header{RingVersion: 9, Epoch: 3, ID: 5},
+		Timeout: time.Second,
+		Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("user:0000012345"), Value: make([]byte, 80)}},
+	}, 3}, // request, bucket name
+	{"strong_append", &step.StrongParcel{Header: step.Header{RingVersion: 9, Partition: 3}, Messages: []*strong.Message{appendOf(8, 80)}}, 5}, // entries, two lists, message
+	{"strong_ack", &step.StrongParcel{Header: step.Header{RingVersion: 9, Partition: 3}, Messages: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, Full: true}}}, 3},
 }
 
 func TestAllocations(t *testing.T) {
 	for _, c := range dataPath {
-		buf := AppendMessage(nil, &c.m)
-		if got := testing.AllocsPerRun(100, func() { buf = AppendMessage(buf[:0], &c.m) }); got != 0 {
+		buf := AppendMessage(nil, c.m)
+		if got := testing.AllocsPerRun(100, func() { buf = AppendMessage(buf[:0], c.m) }); got != 0 {
 			t.Errorf("encoding a %s allocates %v times", c.name, got)
 		}
 		var err error
@@ -53,7 +57,7 @@ func BenchmarkEncode(b *testing.B) {
 			var buf []byte
 			b.ReportAllocs()
 			for b.Loop() {
-				buf = AppendMessage(buf[:0], &c.m)
+				buf = AppendMessage(buf[:0], c.m)
 			}
 			b.SetBytes(int64(len(buf)))
 		})
@@ -63,7 +67,7 @@ func BenchmarkEncode(b *testing.B) {
 func BenchmarkDecode(b *testing.B) {
 	for _, c := range dataPath {
 		b.Run(c.name, func(b *testing.B) {
-			buf := AppendMessage(nil, &c.m)
+			buf := AppendMessage(nil, c.m)
 			b.ReportAllocs()
 			b.SetBytes(int64(len(buf)))
 			for b.Loop() {

@@ -14,7 +14,7 @@ import (
 
 func FuzzDecodeMessage(f *testing.F) {
 	for _, m := range goldenMessages() {
-		f.Add(AppendMessage(nil, &m))
+		f.Add(AppendMessage(nil, m))
 	}
 	f.Add([]byte{})
 	f.Add([]byte{1, byte(step.MsgScanReply), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0x07})
@@ -23,10 +23,10 @@ func FuzzDecodeMessage(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if m.Kind == step.MsgForwarded && m.Reply != nil && clip(m.Reply.Detail) != m.Reply.Detail {
+		if r, ok := m.(*step.Forwarded); ok && r.Reply != nil && clip(r.Reply.Detail) != r.Reply.Detail {
 			t.Fatal("a detail of a length that is never sent")
 		}
-		if again := AppendMessage(nil, &m); !bytes.Equal(again, b) || !bytes.Equal(bytes.Join(MessageParts(&m), nil), b) {
+		if again := AppendMessage(nil, m); !bytes.Equal(again, b) || !bytes.Equal(bytes.Join(MessageParts(m), nil), b) {
 			t.Fatalf("%x decodes to %+v, which is %x", b, m, again)
 		}
 	})

@@ -7,12 +7,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
-	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -210,113 +208,6 @@ func genRows(t *rapid.T, objects bool) (rows []step.Row) {
 		rows = append(rows, r)
 	}
 	return rows
-}
-
-// genMessage draws a message of kind k with all fields that message.go gives it.
-func genMessage(t *rapid.T, k step.Kind) step.Message {
-	m := step.Message{Kind: k, RingVersion: rapid.Uint64().Draw(t, "ring"), Epoch: rapid.Uint64().Draw(t, "epoch"),
-		Partition: rapid.Uint32().Draw(t, "partition"), ID: rapid.Uint64().Draw(t, "id")}
-	if k.IsReply() {
-		m.Reason = genReason(t)
-	}
-	switch k {
-	case step.MsgWrite, step.MsgHint, step.MsgRead:
-		m.Bucket, m.Key = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), bytesOf(t, "key", 1, 40)
-		m.Hash = rapid.Uint64().Draw(t, "hash")
-	case step.MsgScan:
-		m.Bucket, m.Values = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Bool().Draw(t, "values")
-		m.Prefix, m.Key = bytesOf(t, "prefix", 0, 20), bytesOf(t, "start", 0, 20)
-		m.End, m.Reverse = bytesOf(t, "end", 0, 20), rapid.Bool().Draw(t, "reverse")
-	case step.MsgWriteAck:
-		m.Target = genSID(t, "target")
-	case step.MsgForward:
-		m.Echo = step.Echo{Boot: rapid.Uint64().Draw(t, "boot"), At: time.Duration(rapid.Int64().Draw(t, "at"))}
-		m.Request = genRequest(t)
-		if o := maybeObject(t); o != nil && len(o.Siblings) > 0 {
-			m.Request.Restore = &step.Restore{Incarnation: rapid.Uint64().Draw(t, "incarnation"), Merge: rapid.Bool().Draw(t, "merge"), Values: o}
-		}
-	case step.MsgSlice:
-		m.Bucket, m.Values = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Bool().Draw(t, "values")
-		m.Scan = &step.ScanRequest{Partition: m.Partition, After: bytesOf(t, "after", 0, 20), Limit: rapid.IntRange(0, protocol.MaxListLimit).Draw(t, "limit"),
-			Known: append([]uint64(nil), rapid.SliceOfN(rapid.Uint64(), 0, 5).Draw(t, "known")...), Since: rapid.Make[step.Cut]().Draw(t, "since")}
-	case step.MsgPoll:
-		m.Bucket, m.Gen, m.Prefix = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), rapid.Uint64().Draw(t, "gen"), bytesOf(t, "prefix", 0, 20)
-		m.Poll, m.Position = step.PollKind(rapid.ByteMax(byte(step.PollPongLowSpace)).Draw(t, "poll")), genWatchPosition(t)
-		m.Limit, m.SinceMS = rapid.Uint32().Draw(t, "limit"), rapid.Int64().Draw(t, "since")
-		m.Timeout = time.Duration(rapid.Int64().Draw(t, "wait"))
-	case step.MsgPollReply:
-		m.Gen, m.More = rapid.Uint64().Draw(t, "gen"), rapid.Bool().Draw(t, "more")
-		m.Behind = rapid.Bool().Draw(t, "behind")
-		if rapid.Bool().Draw(t, "position there") {
-			m.Position, m.Rows = genWatchPosition(t), append(genRows(t, true), step.Row{Key: []byte("k"), Strong: genStrongValue(t)})
-		}
-	case step.MsgSliceReply:
-		if rapid.Bool().Draw(t, "slice there") {
-			m.Slice = &step.Slice{Rows: genRows(t, true), End: bytesOf(t, "end", 0, 20), More: rapid.Bool().Draw(t, "more"), Behind: rapid.Bool().Draw(t, "behind"),
-				Missing: append([]uint32(nil), rapid.SliceOfN(rapid.Uint32Max(protocol.MaxListLimit-1), 0, 5).Draw(t, "missing")...), Cut: rapid.Make[step.Cut]().Draw(t, "cut"),
-				Walked: rapid.IntRange(0, protocol.MaxListLimit).Draw(t, "walked"), Log: []step.Row{{Key: []byte("k"), Strong: genStrongValue(t)}}}
-		}
-	case step.MsgForwarded:
-		m.Echo = step.Echo{Boot: rapid.Uint64().Draw(t, "boot"), At: time.Duration(rapid.Int64().Draw(t, "at"))}
-		if rapid.Bool().Draw(t, "reply there") {
-			m.Reply = genReply(t)
-		}
-	case step.MsgScanReply, step.MsgHintPage:
-		if k == step.MsgScanReply {
-			m.Cursor = bytesOf(t, "last", 0, 30)
-			m.Behind = rapid.Bool().Draw(t, "behind")
-		}
-		if m.Behind {
-			m.Gen = rapid.Uint64().Draw(t, "applied")
-		}
-		m.Rows, m.More = genRows(t, true), rapid.Bool().Draw(t, "more")
-		for i := range m.Rows {
-			if k == step.MsgScanReply && rapid.Bool().Draw(t, "strong row") {
-				m.Rows[i].Strong = genStrongValue(t)
-			}
-		}
-	case step.MsgHintDone:
-		m.Rows = genRows(t, false)
-	}
-	switch k {
-	case step.MsgWrite, step.MsgRead, step.MsgScan, step.MsgForward:
-		m.Timeout = duration(t, "timeout")
-	}
-	switch k {
-	case step.MsgWrite:
-		m.Object = genObject(t)
-	case step.MsgHint:
-		m.Object, m.Target = genObject(t), genSID(t, "target")
-	case step.MsgReadReply:
-		m.Object = maybeObject(t)
-	}
-	switch k {
-	case step.MsgExchange:
-		m.N, m.Exchange = rapid.Byte().Draw(t, "n"), genExchange(t, antientropy.Kind(rapid.IntRange(0, int(antientropy.KindCount)-1).Draw(t, "exchange kind")))
-	case step.MsgRoundAsk, step.MsgRoundAnswer:
-		m.Round = genRound(t, k == step.MsgRoundAnswer)
-	case step.MsgMark, step.MsgMarkMet:
-		m.Gen = rapid.Uint64().Draw(t, "generation")
-	case step.MsgStrong, step.MsgBeats:
-		for range rapid.IntRange(1, 3).Draw(t, "strong messages") {
-			m.Strong = append(m.Strong, genStrong(t, strong.MessageKind(rapid.IntRange(1, int(strong.MessageKindCount)-1).Draw(t, "strong kind"))))
-			if k == step.MsgBeats {
-				s := m.Strong[len(m.Strong)-1]
-				s.Calm, s.Partition = true, rapid.Uint32().Draw(t, "partition")
-			}
-		}
-	}
-	if k == step.MsgRead || k == step.MsgReadReply {
-		m.Fallback = rapid.Bool().Draw(t, "fallback")
-	}
-	if k == step.MsgRead {
-		m.Unless = rapid.Uint64().Draw(t, "unless")
-	}
-	m.Same = (k == step.MsgForward || k == step.MsgReadReply && m.Object == nil) && rapid.Bool().Draw(t, "same")
-	if k == step.MsgScan || k == step.MsgHintPull {
-		m.Cursor, m.Limit = bytesOf(t, "cursor", 0, 30), uint32(rapid.IntRange(0, MaxRows).Draw(t, "limit"))
-	}
-	return m
 }
 
 // sample is a full object of fixed content for golden files, seeds and benchmarks.

@@ -33,16 +33,16 @@ func TestGoldenBytes(t *testing.T) {
 	fmt.Fprintf(&out, "hard row %s\n", hex.EncodeToString(AppendHard(nil, &strong.Hard{Promised: 9, Base: strong.Position{Epoch: 8, Index: 200}, Commit: 400, Applied: 399, LogTimeMS: 1_700_000_000_000, Generation: 7, Sum: 5, Diverged: true})))
 	fmt.Fprintf(&out, "hard row of a lender %s\n", hex.EncodeToString(AppendHard(nil, &strong.Hard{Promised: 9, Lease: time.Second})))
 	for _, m := range goldenMessages() {
-		b := AppendMessage(nil, &m)
+		b := AppendMessage(nil, m)
 		if _, err := DecodeMessage(b); err != nil {
-			t.Errorf("%s: %v", m.Kind, err)
+			t.Errorf("%s: %v", m.Kind(), err)
 		}
-		fmt.Fprintf(&out, "%s %s\n", m.Kind, hex.EncodeToString(b))
+		fmt.Fprintf(&out, "%s %s\n", m.Kind(), hex.EncodeToString(b))
 	}
 	fmt.Fprintf(&out, "summary %x\n", AppendSummary(nil, AppendRecord(nil, sample(500))))
-	fmt.Fprintf(&out, "scan in reverse %x\n", AppendMessage(nil, &step.Message{Kind: step.MsgScan, ID: 5, Bucket: 4, Limit: 9, End: []byte("end"), Reverse: true}))
-	fmt.Fprintf(&out, "read unless %x\n", AppendMessage(nil, &step.Message{Kind: step.MsgRead, ID: 5, Bucket: 4, Key: []byte("k"), Unless: 7}))
-	fmt.Fprintf(&out, "read reply same %x\n", AppendMessage(nil, &step.Message{Kind: step.MsgReadReply, ID: 5, Same: true}))
+	fmt.Fprintf(&out, "scan in reverse %x\n", AppendMessage(nil, &step.Scan{Header: step.Header{ID: 5}, Bucket: 4, Limit: 9, End: []byte("end"), Reverse: true}))
+	fmt.Fprintf(&out, "read unless %x\n", AppendMessage(nil, &step.Read{Header: step.Header{ID: 5}, Bucket: 4, Key: []byte("k"), KnownVersion: 7}))
+	fmt.Fprintf(&out, "read reply same %x\n", AppendMessage(nil, &step.ReadReply{Header: step.Header{ID: 5}, Same: true}))
 	path := filepath.Join("testdata", "format1.hex")
 	if *rewrite {
 		if err := os.MkdirAll("testdata", 0o755); err != nil {
@@ -69,42 +69,70 @@ func tombstone() *version.Object {
 
 func goldenMessages() (all []step.Message) {
 	sid := func(b byte) hashring.SID { return hashring.SID{0: b, 15: 0xff} }
-	for _, k := range kinds() {
-		m := step.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, ID: 0x0100000000000007}
-		m.Bucket, m.Key, m.Hash, m.Target = 12, []byte("key"), 0xdeadbeefcafef00d, sid(1)
-		m.Object, m.Timeout, m.Fallback = sample(3), 2*time.Second, true
-		m.Prefix, m.Cursor, m.Limit, m.Values, m.More = []byte("pre"), []byte("cur"), 100, true, true
-		m.Reason = quorum.ReasonStaleEpoch
-		m.Rows = []step.Row{{Bucket: 12, Key: []byte("row"), Object: tombstone(), Target: sid(2), Gen: 9, Cursor: []byte("c")}, {Key: []byte("x")}}
-		m.Request = &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("key"), Value: []byte("value"), ContentType: "text/plain", R: protocol.All, W: 2, PW: 1, Sloppy: protocol.Yes, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true}, ID: version.RequestID{7}, Sum: 99, HasContext: true, Context: version.Context{Bucket: 12, KeyHash: 13, HLC: 14, Seen: sample(0).Context}, HasAfter: true, Hops: 1}
-		m.Reply = goldenReply(sid)
-		m.N, m.Gen, m.Exchange = 3, 77, goldenExchange(antientropy.MsgOpenReply)
-		m.Round = &step.RoundMessage{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
-		m.Strong = goldenStrong()
-		m.SinceMS = 1_700_000_000_000
-		m.Poll, m.Position = step.PollScan, &step.Position{Open: true, Era: 2, Index: 300, Store: sid(5), Boot: 7, Purged: 3, Scan: step.ScanChanged, After: []byte("after")}
-		m.Scan = &step.ScanRequest{After: []byte("after"), Limit: 300, Known: []uint64{7, 0xfeed}, Since: step.Cut{Incarnation: 2, Index: 300}}
-		m.Slice = &step.Slice{Rows: m.Rows, Missing: []uint32{1, 300}, End: []byte("end"), More: true, Walked: 300, Cut: m.Scan.Since, Behind: true,
-			Log: []step.Row{{Key: []byte("row"), Strong: goldenEntry(300).Value}}}
-		all = append(all, m)
-	}
-	all = append(all, step.Message{Kind: step.MsgStrong, Strong: goldenLease()})
+	all = goldenOfEachKind(sid)
+	all = append(all, &step.StrongParcel{Messages: goldenLease()})
 	for k := range antientropy.KindCount {
-		all = append(all, step.Message{Kind: step.MsgExchange, RingVersion: 300, Epoch: 4, Partition: 129, N: 3, Exchange: goldenExchange(k)})
+		all = append(all, &step.Exchange{Header: step.Header{RingVersion: 300, Epoch: 4, Partition: 129}, N: 3, Body: goldenExchange(k)})
 	}
-	for _, k := range []step.Kind{step.MsgRoundAsk, step.MsgRoundAnswer} {
-		all = append(all, step.Message{Kind: k, RingVersion: 300, Epoch: 4, Partition: 129, Round: &step.RoundMessage{Survey: true,
-			Confirmation: &antientropy.Confirmation{Ask: 9, Boot: 7, Epoch: 4, Generation: 2, Seen: sample(0).Context}}})
+	h := step.Header{RingVersion: 300, Epoch: 4, Partition: 129}
+	survey := &step.RoundMessage{
+		Survey:       true,
+		Confirmation: &antientropy.Confirmation{Ask: 9, Boot: 7, Epoch: 4, Generation: 2, Seen: sample(0).Context},
 	}
-	list := step.Message{Kind: step.MsgForward, Request: &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "b"}, List: step.ListRequest{Prefix: []byte("p"), Start: []byte("s"), After: []byte("a"), Limit: 10, Values: true}}}
+	all = append(all, &step.RoundAsk{Header: h, Round: survey}, &step.RoundAnswer{Header: h, Round: survey})
+	list := &step.Forward{
+		Request: &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "b"}, List: step.ListRequest{Prefix: []byte("p"), Start: []byte("s"), After: []byte("a"), Limit: 10, Values: true}},
+	}
 	strongest := &step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Bucket: "b", Key: []byte("k"), Delta: -5}, Level: protocol.LevelQuorum, StrongID: strong.RequestID{StampMS: 1_700_000_000_000, Nonce: [16]byte{7}}, If: strong.Condition{IfMatch: strong.Version{Incarnation: 1, Epoch: 8, Index: 300}, Or: []strong.Version{{Incarnation: 1, Epoch: 8, Index: 301}}, IfPresent: true, IfNoneMatch: true}}
 	value := goldenEntry(300).Value
 	reply := goldenReply(sid)
 	reply.Code, reply.Inspect[0].Version, reply.List.Rows[1].Strong = protocol.PrimaryChanged, value.Version, value
 	reply.Strong = &step.StrongReply{Version: value.Version, Value: value, Count: -7, Level: protocol.LevelStale, Applied: 300, Again: true}
-	return append(all, list, step.Message{Kind: step.MsgForward, Request: strongest}, step.Message{Kind: step.MsgForwarded, Reply: reply},
-		step.Message{Kind: step.MsgScanReply, Rows: []step.Row{{Bucket: 12, Key: []byte("row"), Strong: value}}},
-		step.Message{Kind: step.MsgForward, Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "b", Key: []byte("k")}, Restore: &step.Restore{Incarnation: 300, Merge: true, Values: sample(3)}}})
+	return append(all, list, &step.Forward{Request: strongest}, &step.Forwarded{Reply: reply},
+		&step.ScanReply{Rows: []step.Row{{Bucket: 12, Key: []byte("row"), Strong: value}}},
+		&step.Forward{Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "b", Key: []byte("k")}, Restore: &step.Restore{Incarnation: 300, Merge: true, Values: sample(3)}}})
+}
+
+// goldenOfEachKind returns one message of each kind, in the order of the kinds.
+func goldenOfEachKind(sid func(byte) hashring.SID) []step.Message {
+	const hash, timeout, why = 0xdeadbeefcafef00d, 2 * time.Second, quorum.ReasonStaleEpoch
+	h := step.Header{RingVersion: 300, Epoch: 4, Partition: 129, ID: 0x0100000000000007}
+	key := []byte("key")
+	prefix := []byte("pre")
+	cursor := []byte("cur")
+	rows := []step.Row{{Bucket: 12, Key: []byte("row"), Object: tombstone(), Target: sid(2), Gen: 9, Cursor: []byte("c")}, {Key: []byte("x")}}
+	request := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("key"), Value: []byte("value"), ContentType: "text/plain", R: protocol.All, W: 2, PW: 1, Sloppy: protocol.Yes, TTL: time.Hour, Timeout: time.Second, OwnerOnly: true}, ID: version.RequestID{7}, Sum: 99, HasContext: true, Context: version.Context{Bucket: 12, KeyHash: 13, HLC: 14, Seen: sample(0).Context}, HasAfter: true, Hops: 1}
+	round := &step.RoundMessage{Report: &antientropy.Report{Ask: 8, Boot: 7, Epoch: 4, Generation: 2, Hints: 1, Marks: 300, Cut: sample(0).Context, WallMS: 1_700_000_000_000}}
+	position := &step.Position{Open: true, Era: 2, Index: 300, Store: sid(5), Boot: 7, Purged: 3, Scan: step.ScanChanged, After: []byte("after")}
+	scan := &step.ScanRequest{After: []byte("after"), Limit: 300, Known: []uint64{7, 0xfeed}, Since: step.Cut{Incarnation: 2, Index: 300}}
+	slice := &step.Slice{Rows: rows, Missing: []uint32{1, 300}, End: []byte("end"), More: true, Walked: 300, Cut: scan.Since, Behind: true,
+		Log: []step.Row{{Key: []byte("row"), Strong: goldenEntry(300).Value}}}
+	return []step.Message{
+		&step.Write{Header: h, Bucket: 12, Key: key, Hash: hash, Object: sample(3), Timeout: timeout},
+		&step.Hint{Header: h, Bucket: 12, Key: key, Hash: hash, Object: sample(3), Target: sid(1)},
+		&step.WriteAck{Header: h, Reason: why, Target: sid(1)},
+		&step.Read{Header: h, Bucket: 12, Key: key, Hash: hash, Fallback: true, Timeout: timeout},
+		&step.ReadReply{Header: h, Reason: why, Object: sample(3), Fallback: true},
+		&step.Forward{Header: h, Request: request, Timeout: timeout},
+		&step.Forwarded{Header: h, Reason: why, Reply: goldenReply(sid)},
+		&step.Scan{Header: h, Bucket: 12, Prefix: prefix, Start: key, After: cursor, Limit: 100, Values: true, Timeout: timeout},
+		&step.ScanReply{Header: h, Reason: why, Rows: rows, More: true, Last: cursor},
+		&step.HintNotice{Header: h},
+		&step.HintPull{Header: h, Cursor: cursor, Limit: 100},
+		&step.HintPage{Header: h, Reason: why, Rows: rows, More: true},
+		&step.HintDone{Header: h, Rows: rows},
+		&step.Exchange{Header: h, N: 3, Body: goldenExchange(antientropy.MsgOpenReply)},
+		&step.RoundAsk{Header: h, Round: round},
+		&step.RoundAnswer{Header: h, Round: round},
+		&step.Mark{Header: h, Gen: 77},
+		&step.MarkMet{Header: h, Gen: 77},
+		&step.StrongParcel{Header: h, Messages: goldenStrong()},
+		&step.Beats{Header: h, Messages: goldenStrong()},
+		&step.SliceRead{Header: h, Bucket: 12, Scan: scan, Values: true},
+		&step.SliceReply{Header: h, Reason: why, Slice: slice},
+		&step.Poll{Header: h, Purpose: step.PollScan, Seq: 77, Bucket: 12, Prefix: prefix, Position: position, SinceMS: 1_700_000_000_000, MaxBytes: 100, Wait: timeout},
+		&step.PollReply{Header: h, Reason: why, Seq: 77, Rows: rows, More: true, Position: position},
+	}
 }
 
 // goldenExchange has every field set; a kind takes those that it carries.

@@ -1,11 +1,3 @@
-// Package wire encodes everything that leaves a shard's memory: stored records and messages. It is pure,
-// hand-written and canonical: re-encoding any accepted input gives the same bytes.
-//
-// Numbers that are usually small are uvarints in their shortest form. Ids, hashes and timestamps are
-// fixed-width and big-endian. Byte strings are length-prefixed; empty and nil are equivalent. Optional
-// fields are announced by a flags byte. Decoders reject unknown flags and flags set for empty fields.
-//
-// Decoded values alias the input, so the caller must not reuse the buffer.
 package wire
 
 import (
@@ -14,7 +6,6 @@ import (
 
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const (
@@ -64,66 +55,3 @@ type VersionError struct {
 func (e *VersionError) Error() string {
 	return fmt.Sprintf("%s version %d is not supported (supported: %d)", e.What, e.Got, e.Want)
 }
-
-// SizeHint estimates the encoded size of m in bytes; the result is never less than its payload. It lets a
-// sender choose a connection before encoding.
-func SizeHint(m *step.Message) int {
-	n := 64 + len(m.Key) + len(m.Prefix) + len(m.Cursor) + len(m.End) + m.Object.Size() + rowsSize(m.Rows)
-	if q := m.Scan; q != nil {
-		n += 32 + len(q.After) + 8*len(q.Known)
-	}
-	if s := m.Slice; s != nil {
-		n += 32 + len(s.End) + 2*len(s.Missing) + rowsSize(s.Rows) + rowsSize(s.Log)
-	}
-	if p := m.Position; p != nil {
-		n += 96 + len(p.After)
-	}
-	if x := m.Exchange; x != nil {
-		n += int(x.Size())
-	}
-	if w := m.Round; w != nil {
-		n += roundSize(w)
-	}
-	for _, s := range m.Strong {
-		n += s.Size()
-	}
-	if q := m.Request; q != nil {
-		n += 128 + len(q.Bucket) + len(q.Key) + len(q.Value) + len(q.ContentType) + vectorSize(q.Context.Seen) + vectorSize(q.After.Seen) +
-			len(q.List.Prefix) + len(q.List.Start) + len(q.List.After) + 30*len(q.If.Or) + q.Context.Counter.Size() + q.After.Counter.Size()
-		n += q.Earlier.Size()
-		for i := range q.Steps {
-			n += SizeHint(&step.Message{Request: &q.Steps[i]})
-		}
-		if q.Restore != nil {
-			n += 16 + q.Restore.Values.Size()
-		}
-	}
-	if r := m.Reply; r != nil {
-		n += 128 + len(r.Detail) + r.Object.Size() + vectorSize(r.Context.Seen) + 17*len(r.Failed) + 16*len(r.Owners) + r.Context.Counter.Size()
-		for i := range r.Inspect {
-			n += 56 + vectorSize(version.Vector(r.Inspect[i].Dots))
-		}
-		if r.Strong != nil {
-			n += 64 + r.Strong.Value.Size()
-			for _, v := range r.Strong.Values {
-				n += 1 + v.Size()
-			}
-		}
-		if r.List != nil {
-			n += 16 + len(r.List.Next)
-			for i := range r.List.Rows {
-				n += 16 + len(r.List.Rows[i].Key) + r.List.Rows[i].Object.Size() + r.List.Rows[i].Strong.Size()
-			}
-		}
-	}
-	return n
-}
-
-func roundSize(w *step.RoundMessage) int {
-	if w.Report != nil {
-		return 64 + vectorSize(w.Report.Cut)
-	}
-	return 64 + vectorSize(w.Confirmation.Seen)
-}
-
-func vectorSize(v version.Vector) int { return 8 + 18*len(v) }

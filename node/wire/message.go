@@ -11,159 +11,183 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// Flags of a message's body.
+// Flags of a message's body. Each kind allows only some, and a kind without any has no flags byte.
 const (
 	msgObject byte = 1 << iota
 	msgFallback
 	msgValues
 	msgMore
-	msgUnless
-	msgSame
+	msgKnownVersion
+	msgSame // in a forward: Repeat
 	msgEnd
 	msgReverse
 )
 
-// messageFlags are the flags each kind may set; index by kind. A kind whose mask
-// is 0 has no flags byte.
-var messageFlags = [step.KindCount]byte{
-	step.MsgRead:      msgFallback | msgUnless,
-	step.MsgReadReply: msgObject | msgFallback | msgSame,
-	step.MsgForward:   msgSame,
-	step.MsgScan:      msgValues | msgEnd | msgReverse,
-	step.MsgScanReply: msgMore,
-	step.MsgHintPage:  msgMore,
-	step.MsgSlice:     msgValues,
-	step.MsgPollReply: msgMore,
-}
+// AppendMessage appends m as a frame payload: format, kind, header, the reason if it is a reply, and then the fields
+// of its kind. From, To and Request.Waiter are not encoded. m must be valid.
+func AppendMessage(dst []byte, m step.Message) []byte { return unsplit.appendMessage(dst, m) }
 
-// AppendMessage appends m as a frame payload: version, kind, the common header, then the fields of its
-// kind. From, To and Request.Waiter are not encoded. m must be valid and of a known kind.
-func AppendMessage(dst []byte, m *step.Message) []byte { return unsplit.appendMessage(dst, m) }
-
-func (sp *splitter) appendMessage(dst []byte, m *step.Message) []byte {
-	dst = append(dst, MessageFormat, byte(m.Kind))
-	dst = binary.AppendUvarint(dst, m.RingVersion)
-	dst = binary.AppendUvarint(dst, m.Epoch)
-	dst = binary.AppendUvarint(dst, uint64(m.Partition))
-	dst = binary.BigEndian.AppendUint64(dst, m.ID)
-	if m.Kind.IsReply() {
-		dst = append(dst, byte(m.Reason))
-	}
-	if known := messageFlags[m.Kind]; known != 0 {
-		dst = append(dst, known&(bitIf(m.Object != nil, msgObject)|bitIf(m.Fallback, msgFallback)|
-			bitIf(m.Values, msgValues)|bitIf(m.More, msgMore)|bitIf(m.Unless != 0, msgUnless)|bitIf(m.Same, msgSame)|
-			bitIf(len(m.End) > 0, msgEnd)|bitIf(m.Reverse, msgReverse)))
+func (sp *splitter) appendMessage(dst []byte, m step.Message) []byte {
+	kind, h := m.Kind(), m.Head()
+	dst = append(dst, MessageFormat, byte(kind))
+	dst = binary.AppendUvarint(dst, h.RingVersion)
+	dst = binary.AppendUvarint(dst, h.Epoch)
+	dst = binary.AppendUvarint(dst, uint64(h.Partition))
+	dst = binary.BigEndian.AppendUint64(dst, h.ID)
+	if kind.IsReply() {
+		dst = append(dst, byte(step.RefusalOf(m)))
 	}
 	return sp.appendBody(dst, m)
 }
 
-func (sp *splitter) appendBody(dst []byte, m *step.Message) []byte {
-	switch m.Kind {
-	case step.MsgWrite:
-		return sp.appendObject(appendDuration(appendKey(dst, m), m.Timeout), m.Object)
-	case step.MsgHint:
-		dst = append(appendKey(dst, m), m.Target[:]...)
+func (sp *splitter) appendBody(dst []byte, m step.Message) []byte {
+	switch m := m.(type) {
+	case *step.Write:
+		dst = appendKey(dst, m.Bucket, m.Hash, m.Key)
+		dst = appendDuration(dst, m.Timeout)
 		return sp.appendObject(dst, m.Object)
-	case step.MsgRead:
-		dst = appendDuration(appendKey(dst, m), m.Timeout)
-		if m.Unless != 0 {
-			return binary.BigEndian.AppendUint64(dst, m.Unless)
-		}
-	case step.MsgReadReply:
-		if m.Object != nil {
-			return sp.appendObject(dst, m.Object)
-		}
-	case step.MsgForward:
-		return sp.appendRequest(appendEcho(appendDuration(dst, m.Timeout), m.Echo), m.Request)
-	case step.MsgForwarded:
-		dst = appendEcho(dst, m.Echo)
-		if m.Reply != nil {
-			return sp.appendReply(append(dst, 1), m.Reply)
-		}
-		return append(dst, 0)
-	case step.MsgScan:
-		dst = appendDuration(binary.AppendUvarint(dst, uint64(m.Bucket)), m.Timeout)
-		dst = binary.AppendUvarint(dst, uint64(m.Limit))
-		dst = appendBytes(appendBytes(appendBytes(dst, m.Prefix), m.Key), m.Cursor)
-		if len(m.End) > 0 {
-			return appendBytes(dst, m.End)
-		}
-	case step.MsgHintPull:
-		return appendBytes(binary.AppendUvarint(dst, uint64(m.Limit)), m.Cursor)
-	case step.MsgWriteAck:
+	case *step.Hint:
+		dst = appendKey(dst, m.Bucket, m.Hash, m.Key)
+		dst = append(dst, m.Target[:]...)
+		return sp.appendObject(dst, m.Object)
+	case *step.WriteAck:
 		return append(dst, m.Target[:]...)
-	case step.MsgScanReply:
-		dst = append(dst, bitIf(m.Behind, 1))
-		if m.Behind {
-			dst = binary.AppendUvarint(dst, m.Gen)
-		}
-		return sp.appendRows(appendBytes(dst, m.Cursor), m.Rows, true)
-	case step.MsgHintPage:
+	case *step.Read:
+		return appendRead(dst, m)
+	case *step.ReadReply:
+		return sp.appendReadReply(dst, m)
+	case *step.Forward:
+		return sp.appendForward(dst, m)
+	case *step.Forwarded:
+		return sp.appendForwarded(dst, m)
+	case *step.Scan:
+		return appendScan(dst, m)
+	case *step.ScanReply:
+		return sp.appendScanReply(dst, m)
+	case *step.HintPull:
+		dst = binary.AppendUvarint(dst, uint64(m.Limit))
+		return appendBytes(dst, m.Cursor)
+	case *step.HintPage:
+		dst = append(dst, bitIf(m.More, msgMore))
 		return sp.appendRows(dst, m.Rows, true)
-	case step.MsgHintDone:
+	case *step.HintDone:
 		return sp.appendRows(dst, m.Rows, false)
-	case step.MsgExchange:
-		return sp.appendExchange(dst, m.N, m.Exchange)
-	case step.MsgRoundAsk, step.MsgRoundAnswer:
-		return appendRound(dst, m.Round, m.Kind == step.MsgRoundAnswer)
-	case step.MsgMark, step.MsgMarkMet:
+	case *step.Exchange:
+		return sp.appendExchange(dst, m.N, m.Body)
+	case *step.RoundAsk:
+		return appendRound(dst, m.Round, false)
+	case *step.RoundAnswer:
+		return appendRound(dst, m.Round, true)
+	case *step.Mark:
 		return binary.AppendUvarint(dst, m.Gen)
-	case step.MsgStrong, step.MsgBeats:
-		return sp.appendStrong(dst, m.Strong, m.Kind == step.MsgBeats)
-	case step.MsgSlice:
-		return appendScan(binary.AppendUvarint(dst, uint64(m.Bucket)), m.Scan)
-	case step.MsgSliceReply:
+	case *step.MarkMet:
+		return binary.AppendUvarint(dst, m.Gen)
+	case *step.StrongParcel:
+		return sp.appendStrong(dst, m.Messages, false)
+	case *step.Beats:
+		return sp.appendStrong(dst, m.Messages, true)
+	case *step.SliceRead:
+		return appendSliceRead(dst, m)
+	case *step.SliceReply:
 		return sp.appendSlice(dst, m.Slice)
-	case step.MsgPoll:
+	case *step.Poll:
 		return appendPoll(dst, m)
-	case step.MsgPollReply:
+	case *step.PollReply:
 		return sp.appendPollReply(dst, m)
 	}
 	return dst // a hint notice has no body
-}
-
-func appendEcho(dst []byte, e step.Echo) []byte {
-	return appendDuration(binary.BigEndian.AppendUint64(dst, e.Boot), e.At)
-}
-
-func (d *decoder) echo() step.Echo { return step.Echo{Boot: d.u64(), At: d.duration()} }
-
-func appendKey(dst []byte, m *step.Message) []byte {
-	dst = binary.AppendUvarint(dst, uint64(m.Bucket))
-	dst = binary.BigEndian.AppendUint64(dst, m.Hash)
-	return appendBytes(dst, m.Key)
 }
 
 // DecodeMessage decodes a frame payload. Keys and values alias b. It returns ErrMalformed or a
 // *VersionError on failure.
 func DecodeMessage(b []byte) (step.Message, error) {
 	if len(b) < 2 || len(b) > MaxMessage {
-		return step.Message{}, fmt.Errorf("%w: message of %d bytes", ErrMalformed, len(b))
+		return nil, fmt.Errorf("%w: message of %d bytes", ErrMalformed, len(b))
 	}
 	if b[0] != MessageFormat {
-		return step.Message{}, &VersionError{What: "message", Got: b[0], Want: MessageFormat}
+		return nil, &VersionError{What: "message", Got: b[0], Want: MessageFormat}
 	}
+	kind := step.Kind(b[1])
 	d := decoder{b: b[2:]}
-	m := step.Message{Kind: step.Kind(b[1])}
-	if m.Kind == 0 || m.Kind >= step.KindCount {
-		return step.Message{}, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
+	h := step.Header{
+		RingVersion: d.uvarint(),
+		Epoch:       d.uvarint(),
+		Partition:   uint32(d.uvarintTo(math.MaxUint32)),
+		ID:          d.u64(),
 	}
-	d.head(&m)
-	d.body(&m)
+	m := d.body(kind, h)
+	if m == nil {
+		return nil, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
+	}
 	if !d.done() {
-		return step.Message{}, fmt.Errorf("%w: %s message of %d bytes", ErrMalformed, m.Kind, len(b))
+		return nil, fmt.Errorf("%w: %s message of %d bytes", ErrMalformed, kind, len(b))
 	}
 	return m, nil
 }
 
-func (d *decoder) head(m *step.Message) {
-	m.RingVersion = d.uvarint()
-	m.Epoch = d.uvarint()
-	m.Partition = uint32(d.uvarintTo(math.MaxUint32))
-	m.ID = d.u64()
-	if m.Kind.IsReply() {
-		m.Reason = d.reason()
+// body reads what follows the header. It returns nil for an unknown kind.
+func (d *decoder) body(kind step.Kind, h step.Header) step.Message {
+	switch kind {
+	case step.MsgWrite:
+		m := &step.Write{Header: h}
+		m.Bucket, m.Hash, m.Key = d.key()
+		m.Timeout = d.duration()
+		m.Object = d.object()
+		return m
+	case step.MsgHint:
+		m := &step.Hint{Header: h}
+		m.Bucket, m.Hash, m.Key = d.key()
+		m.Target = d.sid()
+		m.Object = d.object()
+		return m
+	case step.MsgWriteAck:
+		return &step.WriteAck{Header: h, Reason: d.reason(), Target: d.sid()}
+	case step.MsgRead:
+		return d.read(h)
+	case step.MsgReadReply:
+		return d.readReply(h)
+	case step.MsgForward:
+		return d.forward(h)
+	case step.MsgForwarded:
+		return d.forwarded(h)
+	case step.MsgScan:
+		return d.scan(h)
+	case step.MsgScanReply:
+		return d.scanReply(h)
+	case step.MsgHintNotice:
+		return &step.HintNotice{Header: h}
+	case step.MsgHintPull:
+		return &step.HintPull{Header: h, Limit: uint32(d.uvarintTo(MaxRows)), Cursor: d.bytes(MaxCursor)}
+	case step.MsgHintPage:
+		return &step.HintPage{Header: h, Reason: d.reason(), More: d.flags(msgMore) != 0, Rows: d.rows(rowObject)}
+	case step.MsgHintDone:
+		return &step.HintDone{Header: h, Rows: d.rows(0)}
+	case step.MsgExchange:
+		m := &step.Exchange{Header: h}
+		m.N, m.Body = d.exchange()
+		return m
+	case step.MsgRoundAsk:
+		return &step.RoundAsk{Header: h, Round: d.round(false)}
+	case step.MsgRoundAnswer:
+		return &step.RoundAnswer{Header: h, Round: d.round(true)}
+	case step.MsgMark:
+		return &step.Mark{Header: h, Gen: d.uvarint()}
+	case step.MsgMarkMet:
+		return &step.MarkMet{Header: h, Gen: d.uvarint()}
+	case step.MsgStrong:
+		return &step.StrongParcel{Header: h, Messages: d.strong(false)}
+	case step.MsgBeats:
+		return &step.Beats{Header: h, Messages: d.strong(true)}
+	case step.MsgSlice:
+		return d.sliceRead(h)
+	case step.MsgSliceReply:
+		return &step.SliceReply{Header: h, Reason: d.reason(), Slice: d.slice()}
+	case step.MsgPoll:
+		return d.poll(h)
+	case step.MsgPollReply:
+		return d.pollReply(h)
 	}
+	return nil
 }
 
 // reason rejects unknown reasons, because reasons are used as metric labels.
@@ -178,98 +202,147 @@ func (d *decoder) reason() quorum.Reason {
 
 var unknownReason = quorum.Reason(255).String()
 
-// body reads the fields of m's kind.
-func (d *decoder) body(m *step.Message) {
-	var f byte
-	if known := messageFlags[m.Kind]; known != 0 {
-		f = d.flags(known)
-		m.Fallback = f&msgFallback != 0
-		m.Values, m.More = f&msgValues != 0, f&msgMore != 0
+func appendKey(dst []byte, bucket hashring.BucketID, hash uint64, key []byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(bucket))
+	dst = binary.BigEndian.AppendUint64(dst, hash)
+	return appendBytes(dst, key)
+}
+
+func (d *decoder) key() (bucket hashring.BucketID, hash uint64, key []byte) {
+	return hashring.BucketID(d.uvarint()), d.u64(), d.nonEmpty(protocol.MaxKey)
+}
+
+func appendRead(dst []byte, m *step.Read) []byte {
+	dst = append(dst, bitIf(m.Fallback, msgFallback)|bitIf(m.KnownVersion != 0, msgKnownVersion))
+	dst = appendKey(dst, m.Bucket, m.Hash, m.Key)
+	dst = appendDuration(dst, m.Timeout)
+	if m.KnownVersion != 0 {
+		dst = binary.BigEndian.AppendUint64(dst, m.KnownVersion)
 	}
-	switch m.Kind {
-	case step.MsgWrite:
-		d.key(m)
-		m.Timeout = d.duration()
+	return dst
+}
+
+func (d *decoder) read(h step.Header) *step.Read {
+	f := d.flags(msgFallback | msgKnownVersion)
+	m := &step.Read{Header: h, Fallback: f&msgFallback != 0}
+	m.Bucket, m.Hash, m.Key = d.key()
+	m.Timeout = d.duration()
+	if f&msgKnownVersion != 0 {
+		m.KnownVersion = d.nonZero(d.u64())
+	}
+	return m
+}
+
+func (sp *splitter) appendReadReply(dst []byte, m *step.ReadReply) []byte {
+	dst = append(dst, bitIf(m.Object != nil, msgObject)|bitIf(m.Fallback, msgFallback)|bitIf(m.Same, msgSame))
+	if m.Object != nil {
+		dst = sp.appendObject(dst, m.Object)
+	}
+	return dst
+}
+
+func (d *decoder) readReply(h step.Header) *step.ReadReply {
+	m := &step.ReadReply{Header: h, Reason: d.reason()}
+	f := d.flags(msgObject | msgFallback | msgSame)
+	m.Fallback = f&msgFallback != 0
+	m.Same = f&msgSame != 0
+	if f&msgObject != 0 {
 		m.Object = d.object()
-	case step.MsgHint:
-		d.key(m)
-		m.Target = d.sid()
-		m.Object = d.object()
-	case step.MsgRead:
-		d.key(m)
-		m.Timeout = d.duration()
-		if f&msgUnless != 0 {
-			if m.Unless = d.u64(); m.Unless == 0 {
-				d.fail()
-			}
-		}
-	case step.MsgReadReply:
-		if f&msgObject != 0 {
-			m.Object = d.object()
-		}
-		if m.Same = f&msgSame != 0; m.Same && m.Object != nil {
-			d.fail()
-		}
-	case step.MsgForward:
-		m.Same = f&msgSame != 0
-		m.Timeout = d.duration()
-		m.Echo = d.echo()
-		m.Request = d.request()
-	case step.MsgForwarded:
-		m.Echo = d.echo()
-		if d.flags(1) != 0 {
-			m.Reply = d.reply()
-		}
-	case step.MsgScan:
-		m.Bucket = hashring.BucketID(d.uvarint())
-		m.Timeout = d.duration()
-		m.Limit = uint32(d.uvarintTo(MaxRows))
-		m.Prefix = d.bytes(protocol.MaxKey)
-		m.Key = d.bytes(protocol.MaxKey)
-		m.Cursor = d.bytes(MaxCursor)
-		if m.Reverse = f&msgReverse != 0; f&msgEnd != 0 {
-			m.End = d.nonEmpty(MaxCursor)
-		}
-	case step.MsgHintPull:
-		m.Limit = uint32(d.uvarintTo(MaxRows))
-		m.Cursor = d.bytes(MaxCursor)
-	case step.MsgWriteAck:
-		m.Target = d.sid()
-	case step.MsgScanReply:
-		m.Behind = d.flags(1) != 0
-		if m.Behind {
-			m.Gen = d.uvarint()
-		}
-		m.Cursor = d.bytes(MaxCursor)
-		m.Rows = d.rows(true, true)
-	case step.MsgHintPage:
-		m.Rows = d.rows(true, false)
-	case step.MsgHintDone:
-		m.Rows = d.rows(false, false)
-	case step.MsgExchange:
-		m.N, m.Exchange = d.exchange()
-	case step.MsgRoundAsk, step.MsgRoundAnswer:
-		m.Round = d.round(m.Kind == step.MsgRoundAnswer)
-	case step.MsgMark, step.MsgMarkMet:
-		m.Gen = d.uvarint()
-	case step.MsgStrong:
-		m.Strong = d.strong(false)
-	case step.MsgBeats:
-		m.Strong = d.strong(true)
-	case step.MsgSlice:
-		m.Bucket = hashring.BucketID(d.uvarint())
-		m.Scan = d.scan(m.Partition)
-	case step.MsgSliceReply:
-		m.Slice = d.slice()
-	case step.MsgPoll:
-		d.poll(m)
-	case step.MsgPollReply:
-		d.pollReply(m)
+	}
+	if m.Same && m.Object != nil {
+		d.fail()
+	}
+	return m
+}
+
+func (sp *splitter) appendForward(dst []byte, m *step.Forward) []byte {
+	dst = append(dst, bitIf(m.Repeat, msgSame))
+	dst = appendDuration(dst, m.Timeout)
+	dst = appendEcho(dst, m.Echo)
+	return sp.appendRequest(dst, m.Request)
+}
+
+func (d *decoder) forward(h step.Header) *step.Forward {
+	return &step.Forward{
+		Header:  h,
+		Repeat:  d.flags(msgSame) != 0,
+		Timeout: d.duration(),
+		Echo:    d.echo(),
+		Request: d.request(),
 	}
 }
 
-func (d *decoder) key(m *step.Message) {
-	m.Bucket = hashring.BucketID(d.uvarint())
-	m.Hash = d.u64()
-	m.Key = d.nonEmpty(protocol.MaxKey)
+func (sp *splitter) appendForwarded(dst []byte, m *step.Forwarded) []byte {
+	dst = appendEcho(dst, m.Echo)
+	dst = append(dst, bitIf(m.Reply != nil, 1))
+	if m.Reply != nil {
+		dst = sp.appendReply(dst, m.Reply)
+	}
+	return dst
+}
+
+func (d *decoder) forwarded(h step.Header) *step.Forwarded {
+	m := &step.Forwarded{Header: h, Reason: d.reason(), Echo: d.echo()}
+	if d.flags(1) != 0 {
+		m.Reply = d.reply()
+	}
+	return m
+}
+
+func appendEcho(dst []byte, e step.Echo) []byte {
+	return appendDuration(binary.BigEndian.AppendUint64(dst, e.Boot), e.At)
+}
+
+func (d *decoder) echo() step.Echo { return step.Echo{Boot: d.u64(), At: d.duration()} }
+
+func appendScan(dst []byte, m *step.Scan) []byte {
+	dst = append(dst, bitIf(m.Values, msgValues)|bitIf(len(m.End) > 0, msgEnd)|bitIf(m.Reverse, msgReverse))
+	dst = binary.AppendUvarint(dst, uint64(m.Bucket))
+	dst = appendDuration(dst, m.Timeout)
+	dst = binary.AppendUvarint(dst, uint64(m.Limit))
+	dst = appendBytes(dst, m.Prefix)
+	dst = appendBytes(dst, m.Start)
+	dst = appendBytes(dst, m.After)
+	if len(m.End) > 0 {
+		dst = appendBytes(dst, m.End)
+	}
+	return dst
+}
+
+func (d *decoder) scan(h step.Header) *step.Scan {
+	f := d.flags(msgValues | msgEnd | msgReverse)
+	m := &step.Scan{
+		Header:  h,
+		Values:  f&msgValues != 0,
+		Reverse: f&msgReverse != 0,
+		Bucket:  hashring.BucketID(d.uvarint()),
+		Timeout: d.duration(),
+		Limit:   uint32(d.uvarintTo(MaxRows)),
+		Prefix:  d.bytes(protocol.MaxKey),
+		Start:   d.bytes(protocol.MaxKey),
+		After:   d.bytes(MaxCursor),
+	}
+	if f&msgEnd != 0 {
+		m.End = d.nonEmpty(MaxCursor)
+	}
+	return m
+}
+
+func (sp *splitter) appendScanReply(dst []byte, m *step.ScanReply) []byte {
+	dst = append(dst, bitIf(m.More, msgMore), bitIf(m.Behind, 1))
+	if m.Behind {
+		dst = binary.AppendUvarint(dst, m.Applied)
+	}
+	dst = appendBytes(dst, m.Last)
+	return sp.appendRows(dst, m.Rows, true)
+}
+
+func (d *decoder) scanReply(h step.Header) *step.ScanReply {
+	m := &step.ScanReply{Header: h, Reason: d.reason(), More: d.flags(msgMore) != 0, Behind: d.flags(1) != 0}
+	if m.Behind {
+		m.Applied = d.uvarint()
+	}
+	m.Last = d.bytes(MaxCursor)
+	m.Rows = d.rows(rowObject | rowStrong)
+	return m
 }

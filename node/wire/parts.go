@@ -11,7 +11,7 @@ const minShared = 16 << 10
 // MessageParts returns the bytes of AppendMessage in parts, none of them empty. Large values
 // are not copied: each is a part, so all peers are sent the same memory. The parts keep no
 // other reference to m, and values never change.
-func MessageParts(m *step.Message) [][]byte {
+func MessageParts(m step.Message) [][]byte {
 	var sp splitter
 	return sp.finish(sp.appendMessage(nil, m))
 }

@@ -22,14 +22,14 @@ func TestPartsShareLargeValues(t *testing.T) {
 			t.Errorf("%s: the value was copied", name)
 		}
 	}
-	for _, m := range []*step.Message{
-		{Kind: step.MsgWrite, Object: o},
-		{Kind: step.MsgReadReply, Object: o},
-		{Kind: step.MsgForward, Request: &step.Request{Request: protocol.Request{Value: value}}},
-		{Kind: step.MsgForwarded, Reply: &step.Reply{Object: o}},
-		{Kind: step.MsgHintPage, Rows: []step.Row{{Object: o}, {Object: o}, {Object: sample(10)}}},
-		{Kind: step.MsgStrong, Strong: []*strong.Message{entries}},
+	for _, m := range []step.Message{
+		&step.Write{Object: o},
+		&step.ReadReply{Object: o},
+		&step.Forward{Request: &step.Request{Request: protocol.Request{Value: value}}},
+		&step.Forwarded{Reply: &step.Reply{Object: o}},
+		&step.HintPage{Rows: []step.Row{{Object: o}, {Object: o}, {Object: sample(10)}}},
+		&step.StrongParcel{Messages: []*strong.Message{entries}},
 	} {
-		check(m.Kind.String(), MessageParts(m), AppendMessage(nil, m))
+		check(m.Kind().String(), MessageParts(m), AppendMessage(nil, m))
 	}
 }

@@ -18,7 +18,7 @@ const (
 
 const minRow = 1 + 1 + 2 + 1 // flags, bucket, key of one byte, generation
 
-// appendRows appends rows, with their objects if objects is set. MsgHintDone omits them, since it only
+// appendRows appends rows, with their objects if objects is set. A HintDone omits them, since it only
 // identifies hints.
 func (sp *splitter) appendRows(dst []byte, rows []step.Row, objects bool) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
@@ -45,12 +45,13 @@ func (sp *splitter) appendRows(dst []byte, rows []step.Row, objects bool) []byte
 	return dst
 }
 
-func (d *decoder) rows(objects, strong bool) []step.Row {
+// rows reads rows. values holds those of rowObject and rowStrong that they may have.
+func (d *decoder) rows(values byte) []step.Row {
 	n := d.count(MaxRows, minRow)
 	if n == 0 {
 		return nil
 	}
-	known := rowTarget | rowCursor | bitIf(objects, rowObject) | bitIf(strong, rowStrong)
+	known := rowTarget | rowCursor | values
 	rows := make([]step.Row, n)
 	for i := 0; i < n && !d.bad; i++ {
 		d.row(&rows[i], known)

@@ -2,13 +2,18 @@ package wire
 
 import (
 	"encoding/binary"
+
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // The slices that backups read and the writes that restore them.
 
-func appendScan(dst []byte, q *step.ScanRequest) []byte {
+func appendSliceRead(dst []byte, m *step.SliceRead) []byte {
+	q := m.Scan
+	dst = append(dst, bitIf(m.Values, msgValues))
+	dst = binary.AppendUvarint(dst, uint64(m.Bucket))
 	dst = appendCut(binary.AppendUvarint(appendBytes(dst, q.After), uint64(q.Limit)), q.Since)
 	dst = binary.AppendUvarint(dst, uint64(len(q.Known)))
 	for _, f := range q.Known {
@@ -17,12 +22,18 @@ func appendScan(dst []byte, q *step.ScanRequest) []byte {
 	return dst
 }
 
-func (d *decoder) scan(partition uint32) *step.ScanRequest {
-	q := &step.ScanRequest{Partition: partition, After: d.bytes(protocol.MaxKey), Limit: int(d.uvarintTo(protocol.MaxListLimit)), Since: d.cut()}
-	for range d.count(protocol.MaxListLimit, 8) {
-		q.Known = append(q.Known, d.u64())
+func (d *decoder) sliceRead(h step.Header) *step.SliceRead {
+	m := &step.SliceRead{Header: h, Values: d.flags(msgValues) != 0, Bucket: hashring.BucketID(d.uvarint())}
+	m.Scan = &step.ScanRequest{
+		Partition: h.Partition,
+		After:     d.bytes(protocol.MaxKey),
+		Limit:     int(d.uvarintTo(protocol.MaxListLimit)),
+		Since:     d.cut(),
 	}
-	return q
+	for range d.count(protocol.MaxListLimit, 8) {
+		m.Scan.Known = append(m.Scan.Known, d.u64())
+	}
+	return m
 }
 
 func appendCut(dst []byte, c step.Cut) []byte {
@@ -69,7 +80,7 @@ func (d *decoder) slice() *step.Slice {
 	for range d.count(protocol.MaxListLimit, 1) {
 		s.Missing = append(s.Missing, uint32(d.uvarintTo(protocol.MaxListLimit-1)))
 	}
-	s.Rows, s.Log = d.rows(true, true), d.rows(true, true)
+	s.Rows, s.Log = d.rows(rowObject|rowStrong), d.rows(rowObject|rowStrong)
 	return s
 }
 

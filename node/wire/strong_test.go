@@ -199,13 +199,13 @@ func TestStrongRoundTrip(t *testing.T) {
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {
 		t.Run(k.String(), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				want := step.Message{Kind: step.MsgStrong, Partition: 3, Strong: []*strong.Message{genStrong(t, k), {Kind: strong.MsgConfirm, Epoch: 1}}}
-				b := AppendMessage(nil, &want)
+				want := &step.StrongParcel{Header: step.Header{Partition: 3}, Messages: []*strong.Message{genStrong(t, k), {Kind: strong.MsgConfirm, Epoch: 1}}}
+				b := AppendMessage(nil, want)
 				got, err := DecodeMessage(b)
 				if err != nil || !reflect.DeepEqual(got, want) {
-					t.Fatalf("sent %+v\ngot  %+v, %v", want.Strong[0], got.Strong, err)
+					t.Fatalf("sent %+v\ngot  %+v, %v", want.Messages[0], got.(*step.StrongParcel).Messages, err)
 				}
-				if again := AppendMessage(nil, &got); !bytes.Equal(again, b) {
+				if again := AppendMessage(nil, got); !bytes.Equal(again, b) {
 					t.Fatalf("encodes to %x, then to %x", b, again)
 				}
 			})
@@ -270,12 +270,12 @@ func TestStrongRefused(t *testing.T) {
 		"cursor too long":        {Kind: strong.MsgSnapAsk, After: make([]byte, MaxCursor+1)},
 		"behind the last index":  last,
 	} {
-		b := AppendMessage(nil, &step.Message{Kind: step.MsgStrong, Strong: []*strong.Message{m}})
+		b := AppendMessage(nil, &step.StrongParcel{Messages: []*strong.Message{m}})
 		if m, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %+v, %v", name, m, err)
 		}
 	}
-	head := AppendMessage(nil, &step.Message{Kind: step.MsgStrong})
+	head := AppendMessage(nil, &step.StrongParcel{})
 	head = head[:len(head)-1]
 	for name, tail := range map[string][]byte{
 		"no messages": {0}, "kind 0": {1, 0, 1}, "unknown kind": {1, byte(strong.MessageKindCount), 1},
@@ -300,11 +300,19 @@ func TestFieldsAreKnown(t *testing.T) {
 	}{
 		{strong.Message{}, 33}, {strong.Entry{}, 11}, {strong.Change{}, 4}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 11}, {strong.Condition{}, 4},
 		{step.ScanRequest{}, 5}, {step.Slice{}, 8}, {step.Restore{}, 3}, {step.Position{}, 8},
-		{protocol.Request{}, 22}, {step.Request{}, 22}, {step.Reply{}, 22}, {step.StrongReply{}, 9}, {step.InspectRow{}, 9}, {step.ListRow{}, 3}, {step.Row{}, 10}, {step.Message{}, 39},
+		{protocol.Request{}, 22}, {step.Request{}, 22}, {step.Reply{}, 22}, {step.StrongReply{}, 9}, {step.InspectRow{}, 9}, {step.ListRow{}, 3}, {step.Row{}, 10},
+		{step.Header{}, 6},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
 			t.Errorf("%T has %d fields, the codec was made for %d", c.of, got, c.fields)
 		}
+	}
+	fields := 0
+	for _, m := range goldenOfEachKind(func(byte) hashring.SID { return hashring.SID{} }) {
+		fields += reflect.TypeOf(m).Elem().NumField() - 1 // without the header
+	}
+	if want := 77; fields != want {
+		t.Errorf("the messages have %d fields together, the codec was made for %d", fields, want)
 	}
 }
 
@@ -313,18 +321,18 @@ func TestFieldsAreKnown(t *testing.T) {
 func TestStrongMessageSize(t *testing.T) {
 	small, large := appendOf(1000, 150), appendOf(1, protocol.MaxValue)
 	large.Entries[0].Key = make([]byte, protocol.MaxKey)
-	m := step.Message{Kind: step.MsgStrong, Strong: []*strong.Message{small, large}}
-	b := AppendMessage(nil, &m)
+	m := &step.StrongParcel{Messages: []*strong.Message{small, large}}
+	b := AppendMessage(nil, m)
 	if _, err := DecodeMessage(b); err != nil {
 		t.Fatalf("%d bytes: %v", len(b), err)
 	}
-	for _, x := range m.Strong {
+	for _, x := range m.Messages {
 		got := len(unsplit.appendStrongMessage(nil, x))
 		if size := x.Size(); size < got || size > got*3/2 {
 			t.Errorf("%v of %d entries: %d bytes, its size says %d", x.Kind, len(x.Entries), got, size)
 		}
 	}
-	if hint := SizeHint(&m); hint < len(b) {
+	if hint := SizeHint(m); hint < len(b) {
 		t.Errorf("%d bytes, the hint said %d", len(b), hint)
 	}
 }
@@ -342,8 +350,8 @@ func appendOf(n, size int) *strong.Message {
 
 // A length that exceeds the input is rejected.
 func TestStrongLengthsAreNotBelieved(t *testing.T) {
-	m := step.Message{Kind: step.MsgStrong, Strong: []*strong.Message{{Kind: strong.MsgAppend}}}
-	b := AppendMessage(nil, &m)
+	m := &step.StrongParcel{Messages: []*strong.Message{{Kind: strong.MsgAppend}}}
+	b := AppendMessage(nil, m)
 	b = append(b[:len(b)-1], 0xff, 0xff, 0x03) // 65,535 entries
 	r := testing.Benchmark(func(b2 *testing.B) {
 		for b2.Loop() {

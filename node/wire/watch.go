@@ -24,35 +24,50 @@ const (
 	replyBehind
 )
 
-func appendPoll(dst []byte, m *step.Message) []byte {
-	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, byte(m.Poll)), m.Gen), uint64(m.Bucket))
-	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.Limit)), uint64(m.SinceMS))
-	return appendPosition(appendBytes(appendDuration(dst, m.Timeout), m.Prefix), m.Position)
+func appendPoll(dst []byte, m *step.Poll) []byte {
+	dst = append(dst, byte(m.Purpose))
+	dst = binary.AppendUvarint(dst, m.Seq)
+	dst = binary.AppendUvarint(dst, uint64(m.Bucket))
+	dst = binary.AppendUvarint(dst, uint64(m.MaxBytes))
+	dst = binary.AppendUvarint(dst, uint64(m.SinceMS))
+	dst = appendDuration(dst, m.Wait)
+	dst = appendBytes(dst, m.Prefix)
+	return appendPosition(dst, m.Position)
 }
 
-func (d *decoder) poll(m *step.Message) {
-	m.Poll, m.Gen, m.Bucket = step.PollKind(d.upTo(byte(step.PollPongLowSpace))), d.uvarint(), hashring.BucketID(d.uvarint())
-	m.Limit = uint32(d.uvarintTo(math.MaxUint32))
-	m.SinceMS = int64(d.uvarint())
-	m.Timeout, m.Prefix, m.Position = d.duration(), d.bytes(protocol.MaxKey), d.position()
+func (d *decoder) poll(h step.Header) *step.Poll {
+	return &step.Poll{
+		Header:   h,
+		Purpose:  step.PollKind(d.upTo(byte(step.PollPongLowSpace))),
+		Seq:      d.uvarint(),
+		Bucket:   hashring.BucketID(d.uvarint()),
+		MaxBytes: uint32(d.uvarintTo(math.MaxUint32)),
+		SinceMS:  int64(d.uvarint()),
+		Wait:     d.duration(),
+		Prefix:   d.bytes(protocol.MaxKey),
+		Position: d.position(),
+	}
 }
 
-func (sp *splitter) appendPollReply(dst []byte, m *step.Message) []byte {
-	dst = append(binary.AppendUvarint(dst, m.Gen), bitIf(m.Position != nil, replyHasPosition)|bitIf(m.Behind, replyBehind))
+func (sp *splitter) appendPollReply(dst []byte, m *step.PollReply) []byte {
+	dst = append(dst, bitIf(m.More, msgMore))
+	dst = binary.AppendUvarint(dst, m.Seq)
+	dst = append(dst, bitIf(m.Position != nil, replyHasPosition)|bitIf(m.Behind, replyBehind))
 	if m.Position != nil {
 		dst = appendPosition(dst, m.Position)
 	}
 	return sp.appendRows(dst, m.Rows, true)
 }
 
-func (d *decoder) pollReply(m *step.Message) {
-	m.Gen = d.uvarint()
+func (d *decoder) pollReply(h step.Header) *step.PollReply {
+	m := &step.PollReply{Header: h, Reason: d.reason(), More: d.flags(msgMore) != 0, Seq: d.uvarint()}
 	flags := d.flags(replyHasPosition | replyBehind)
 	m.Behind = flags&replyBehind != 0
 	if flags&replyHasPosition != 0 {
 		m.Position = d.position()
 	}
-	m.Rows = d.rows(true, true)
+	m.Rows = d.rows(rowObject | rowStrong)
+	return m
 }
 
 func appendPosition(dst []byte, p *step.Position) []byte {

@@ -31,7 +31,7 @@ func TestMessageRoundTrip(t *testing.T) {
 		t.Run(k.String(), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
 				want := genMessage(t, k)
-				b := AppendMessage(nil, &want)
+				b := AppendMessage(nil, want)
 				got, err := DecodeMessage(b)
 				if err != nil {
 					t.Fatal(err)
@@ -39,10 +39,10 @@ func TestMessageRoundTrip(t *testing.T) {
 				if !reflect.DeepEqual(got, want) {
 					t.Fatalf("sent %+v\ngot  %+v", want, got)
 				}
-				if again := AppendMessage([]byte("before"), &got); !bytes.Equal(again[6:], b) {
+				if again := AppendMessage([]byte("before"), got); !bytes.Equal(again[6:], b) {
 					t.Fatalf("encodes to %x, then to %x", b, again[6:])
 				}
-				if hint := SizeHint(&want); hint < len(b)/2 {
+				if hint := SizeHint(want); hint < len(b)/2 {
 					t.Fatalf("%d bytes, the hint said %d", len(b), hint)
 				}
 				cut := rapid.IntRange(0, len(b)-1).Draw(t, "cut")
@@ -112,8 +112,8 @@ func TestDecodedSlicesHaveNoSpareRoom(t *testing.T) {
 }
 
 func TestVersions(t *testing.T) {
-	m := step.Message{Kind: step.MsgHintNotice, ID: 1}
-	b := AppendMessage(nil, &m)
+	m := &step.HintNotice{Header: step.Header{ID: 1}}
+	b := AppendMessage(nil, m)
 	b[0] = MessageFormat + 1
 	var v *VersionError
 	if _, err := DecodeMessage(b); !errors.As(err, &v) || v.Got != MessageFormat+1 || v.Want != MessageFormat {
@@ -136,31 +136,31 @@ func TestVersions(t *testing.T) {
 
 // Messages that are well formed but invalid are rejected.
 func TestRefused(t *testing.T) {
-	write := func(change func(*step.Message)) []byte {
-		m := step.Message{Kind: step.MsgWrite, Key: []byte("k"), Object: sample(5)}
-		change(&m)
-		return AppendMessage(nil, &m)
+	write := func(change func(*step.Write)) []byte {
+		m := &step.Write{Key: []byte("k"), Object: sample(5)}
+		change(m)
+		return AppendMessage(nil, m)
 	}
 	object := func(change func(*version.Object)) []byte {
-		return write(func(m *step.Message) { change(m.Object) })
+		return write(func(m *step.Write) { change(m.Object) })
 	}
 	forward := func(change func(*step.Request)) []byte {
-		m := step.Message{Kind: step.MsgForward, Request: &step.Request{Request: protocol.Request{Op: protocol.OpGet}}}
+		m := &step.Forward{Request: &step.Request{Request: protocol.Request{Op: protocol.OpGet}}}
 		change(m.Request)
-		return AppendMessage(nil, &m)
+		return AppendMessage(nil, m)
 	}
 	forwarded := func(change func(*step.Reply)) []byte {
-		m := step.Message{Kind: step.MsgForwarded, Reply: &step.Reply{}}
+		m := &step.Forwarded{Reply: &step.Reply{}}
 		change(m.Reply)
-		return AppendMessage(nil, &m)
+		return AppendMessage(nil, m)
 	}
 	for name, b := range map[string][]byte{
 		"kind 0":              {MessageFormat, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
 		"unknown kind":        {MessageFormat, byte(step.KindCount), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
 		"uvarint not minimal": {MessageFormat, byte(step.MsgHintNotice), 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
 		"partition too large": {MessageFormat, byte(step.MsgHintNotice), 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0},
-		"no key":              write(func(m *step.Message) { m.Key = nil }),
-		"key too long":        write(func(m *step.Message) { m.Key = make([]byte, protocol.MaxKey+1) }),
+		"no key":              write(func(m *step.Write) { m.Key = nil }),
+		"key too long":        write(func(m *step.Write) { m.Key = make([]byte, protocol.MaxKey+1) }),
 		"dots out of order":   object(func(o *version.Object) { o.Context[0], o.Context[1] = o.Context[1], o.Context[0] }),
 		"counter 0":           object(func(o *version.Object) { o.Context[1].Counter = 0 }),
 		"dot not covered":     object(func(o *version.Object) { o.Siblings[0].Dot.Counter++ }),
@@ -186,8 +186,8 @@ func TestRefused(t *testing.T) {
 			r.If = strong.Condition{IfMatch: strong.Version{Epoch: 1}, Or: make([]strong.Version, strong.MaxMatches+1)}
 		}),
 		"level of a reply": forwarded(func(r *step.Reply) { r.Strong = &step.StrongReply{Level: protocol.LevelLease + 1} }),
-		"rows":             AppendMessage(nil, &step.Message{Kind: step.MsgHintDone, Rows: manyRows(MaxRows + 1)}),
-		"scan limit":       AppendMessage(nil, &step.Message{Kind: step.MsgScan, Limit: MaxRows + 1}),
+		"rows":             AppendMessage(nil, &step.HintDone{Rows: manyRows(MaxRows + 1)}),
+		"scan limit":       AppendMessage(nil, &step.Scan{Limit: MaxRows + 1}),
 	} {
 		if m, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %+v, %v", name, m, err)
@@ -220,10 +220,10 @@ func TestLengthsAreNotBelieved(t *testing.T) {
 }
 
 func TestDetailIsCut(t *testing.T) {
-	m := step.Message{Kind: step.MsgForwarded, Reply: &step.Reply{Detail: strings.Repeat("x", MaxDetail-1) + "ü"}}
-	got, err := DecodeMessage(AppendMessage(nil, &m))
-	if err != nil || got.Reply.Detail != strings.Repeat("x", MaxDetail-1) {
-		t.Fatalf("%d bytes, %v", len(got.Reply.Detail), err)
+	m := &step.Forwarded{Reply: &step.Reply{Detail: strings.Repeat("x", MaxDetail-1) + "ü"}}
+	got, err := DecodeMessage(AppendMessage(nil, m))
+	if err != nil || got.(*step.Forwarded).Reply.Detail != strings.Repeat("x", MaxDetail-1) {
+		t.Fatalf("%d bytes, %v", len(got.(*step.Forwarded).Reply.Detail), err)
 	}
 }
 

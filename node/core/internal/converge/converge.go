@@ -96,23 +96,23 @@ func (c *Converger) OnDecided(d *step.Decided) {
 }
 
 // OnMessage handles a message of a hand-off, a mark, an exchange or a purge round, and ignores all others.
-func (c *Converger) OnMessage(m *step.Message) {
-	switch m.Kind {
-	case step.MsgHintNotice:
+func (c *Converger) OnMessage(m step.Message) {
+	switch m := m.(type) {
+	case *step.HintNotice:
 		c.handoff.onHintNotice(m)
-	case step.MsgHintPull:
+	case *step.HintPull:
 		c.handoff.onHintPull(m)
-	case step.MsgHintDone:
+	case *step.HintDone:
 		c.handoff.onHintDone(m)
-	case step.MsgMark:
+	case *step.Mark:
 		c.handoff.onMark(m)
-	case step.MsgMarkMet:
+	case *step.MarkMet:
 		c.handoff.onMarkMet(m)
-	case step.MsgExchange:
+	case *step.Exchange:
 		c.repair.onExchange(m)
-	case step.MsgRoundAsk:
+	case *step.RoundAsk:
 		c.purge.onRoundAsk(m)
-	case step.MsgRoundAnswer:
+	case *step.RoundAnswer:
 		c.purge.onRoundAnswer(m)
 	}
 }

@@ -56,7 +56,7 @@ func TestATargetMakesUpForMarks(t *testing.T) {
 	k, c := newConverger("c")
 	catchUps := c.handoff.catchUps
 	mark := func(from string, gen uint64) {
-		c.OnMessage(&step.Message{Kind: step.MsgMark, From: kerneltest.SID(from), RingVersion: 10, Epoch: 5, Gen: gen})
+		c.OnMessage(&step.Mark{Header: step.Header{From: kerneltest.SID(from), RingVersion: 10, Epoch: 5}, Gen: gen})
 	}
 	mark("a", 0)
 	if len(catchUps) != 0 {
@@ -98,7 +98,7 @@ func TestATargetMakesUpForMarks(t *testing.T) {
 	c.TickHints()
 	c.TickHints()
 	sent := k.Finish(0).Now
-	if len(sent) != 1 || sent[0].Message.Kind != step.MsgMarkMet || sent[0].Message.Gen != 9 || len(catchUps) != 0 {
+	if len(sent) != 1 || sent[0].Message.Kind() != step.MsgMarkMet || sent[0].Message.(*step.MarkMet).Gen != 9 || len(catchUps) != 0 {
 		t.Errorf("sent %+v with %d marks left, want one message that generation 9 is met", sent, len(catchUps))
 	}
 }

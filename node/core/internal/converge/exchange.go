@@ -147,19 +147,16 @@ func (c *repairer) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
 	if plant.Is(plant.ExchangeBeforeSync) {
 		seq = 0
 	}
-	c.SendAfter(seq, &step.Message{
-		Kind:      step.MsgExchange,
-		To:        pair.Peer,
-		Partition: pair.Partition,
-		N:         uint8(pair.N),
-		ID:        m.Exchange,
-		Exchange:  m,
+	c.SendAfter(seq, &step.Exchange{
+		Header: step.Header{To: pair.Peer, Partition: pair.Partition, ID: m.Exchange},
+		N:      uint8(pair.N),
+		Body:   m,
 	})
 }
 
 // onExchange handles an exchange message, whichever side leads.
-func (c *repairer) onExchange(m *step.Message) {
-	x := m.Exchange
+func (c *repairer) onExchange(m *step.Exchange) {
+	x := m.Body
 	pair := antientropy.Pair{Partition: m.Partition, N: int(m.N), Peer: m.From}
 	c.Stats().Repair.InBytes += x.Size()
 	known, intact := c.hashRows(pair, x.Rows)

@@ -60,7 +60,7 @@ func (c *handoff) offer(p uint32, l *antientropy.HintLine) {
 	}
 	if role, _ := c.Ring().Role(p,
 		recipient); l.Hints > 0 && role != hashring.Out && c.Peers.Reachable(recipient) && !c.mayDrop(p, recipient) {
-		c.Send(&step.Message{Kind: step.MsgHintNotice, To: recipient, Partition: p})
+		c.Send(&step.HintNotice{Header: step.Header{To: recipient, Partition: p}})
 	}
 }
 
@@ -101,7 +101,7 @@ type pullOp struct {
 	waits bool // for the pacer, or for the disk
 }
 
-func (c *handoff) onHintNotice(m *step.Message) {
+func (c *handoff) onHintNotice(m *step.HintNotice) {
 	if !c.Confirmed() || c.LowSpace() || plant.Is(plant.HintsNeverOffered) {
 		return // the holder asks again
 	}
@@ -146,7 +146,7 @@ func (p *pullOp) pull(cursor []byte) {
 		}
 		p.waits, p.since = false, p.c.Mono()
 		p.c.SetTimer(p.c.Mono()+pullTimeout, p.id, kernel.TimerDeadline)
-		p.c.Send(&step.Message{Kind: step.MsgHintPull, To: p.holder, ID: p.id, Partition: p.partition, Cursor: cursor, Limit: pullRows})
+		p.c.Send(&step.HintPull{Header: step.Header{To: p.holder, ID: p.id, Partition: p.partition}, Cursor: cursor, Limit: pullRows})
 	})
 }
 
@@ -168,7 +168,7 @@ func (c *handoff) settleOwed(p uint32) {
 // onHintPull sends a slice of durable hints to their target. The cursor holds the line's target and a
 // position in the line. The holder paces this too, because a target that has just returned may have no
 // client load to slow its own pacer.
-func (c *handoff) onHintPull(m *step.Message) {
+func (c *handoff) onHintPull(m *step.HintPull) {
 	var target hashring.SID
 	var after []byte
 	if n := copy(target[:], m.Cursor); n == len(target) {
@@ -177,7 +177,7 @@ func (c *handoff) onHintPull(m *step.Message) {
 	c.Pacer.Pay(antientropy.ClassHandOff, PullCost, func() { c.sendHints(m, target, after) })
 }
 
-func (c *handoff) sendHints(m *step.Message, target hashring.SID, after []byte) {
+func (c *handoff) sendHints(m *step.HintPull, target hashring.SID, after []byte) {
 	if c.LoadsFull() {
 		return // the target asks again
 	}
@@ -188,7 +188,7 @@ func (c *handoff) sendHints(m *step.Message, target hashring.SID, after []byte) 
 	limit := int(min(m.Limit, pullRows))
 	line, more := c.lineFor(p, from, target)
 	if line.IsZero() {
-		c.Send(&step.Message{Kind: step.MsgHintPage, To: from, ID: id, Partition: p})
+		c.Send(&step.HintPage{Header: step.Header{To: from, ID: id, Partition: p}})
 		return
 	}
 	if line != target {
@@ -218,9 +218,9 @@ func (c *handoff) sendHints(m *step.Message, target hashring.SID, after []byte) 
 				l.Rows[n-1].Cursor = append(slices.Clone(line[:]), cursor...)
 			}
 			c.Pacer.Charge(antientropy.ClassHandOff, kernel.SizeOf(l.Rows)+int64(n)*step.RowCost-PullCost)
-			c.Send(&step.Message{Kind: step.MsgHintPage, To: from, ID: id, Partition: p, Rows: l.Rows, More: l.More || more})
+			c.Send(&step.HintPage{Header: step.Header{To: from, ID: id, Partition: p}, Rows: l.Rows, More: l.More || more})
 			if plant.Is(plant.HintDroppedOnSend) {
-				c.onHintDone(&step.Message{From: from, Partition: p, Rows: l.Rows})
+				c.onHintDone(&step.HintDone{Header: step.Header{From: from, Partition: p}, Rows: l.Rows})
 			}
 		}
 	})
@@ -275,8 +275,9 @@ func nextSID(s hashring.SID) hashring.SID {
 }
 
 // OnMessage merges a slice of hints. The holder may drop them once they are synced.
-func (p *pullOp) OnMessage(m *step.Message) {
-	if m.Kind != step.MsgHintPage || m.From != p.holder || p.waits {
+func (p *pullOp) OnMessage(message step.Message) {
+	m, ok := message.(*step.HintPage)
+	if !ok || m.From != p.holder || p.waits {
 		return
 	}
 	p.c.Pacer.Charge(antientropy.ClassHandOff, kernel.SizeOf(m.Rows)+int64(len(m.Rows))*step.RowCost-PullCost)
@@ -288,7 +289,7 @@ func (p *pullOp) OnMessage(m *step.Message) {
 	})
 }
 
-func (p *pullOp) merge(m *step.Message) {
+func (p *pullOp) merge(m *step.HintPage) {
 	if p.c.mayDrop(p.partition, p.c.Self()) {
 		p.end()
 		return
@@ -320,7 +321,7 @@ func (p *pullOp) merge(m *step.Message) {
 		seq = 0
 	}
 	if len(done) > 0 {
-		p.c.SendAfter(seq, &step.Message{Kind: step.MsgHintDone, To: p.holder, Partition: p.partition, Rows: done})
+		p.c.SendAfter(seq, &step.HintDone{Header: step.Header{To: p.holder, Partition: p.partition}, Rows: done})
 	}
 	if m.More && len(m.Rows) > 0 {
 		p.pull(m.Rows[len(m.Rows)-1].Cursor)
@@ -339,7 +340,7 @@ func (c *handoff) bucketOf(r *step.Row) (b *hashring.Bucket, gone bool) {
 }
 
 // onHintDone drops the hints that the target or its successor has synced, unless they were rewritten.
-func (c *handoff) onHintDone(m *step.Message) {
+func (c *handoff) onHintDone(m *step.HintDone) {
 	p := c.Partition(m.Partition)
 	for i := range m.Rows {
 		r := &m.Rows[i]

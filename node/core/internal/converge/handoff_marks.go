@@ -43,7 +43,7 @@ func (c *handoff) sendMark(p uint32, l *antientropy.HintLine) {
 		return
 	}
 	c.Hints.Index().Told(p, l.Target)
-	c.Send(&step.Message{Kind: step.MsgMark, To: l.Target, Partition: p, Gen: l.Dirty})
+	c.Send(&step.Mark{Header: step.Header{To: l.Target, Partition: p}, Gen: l.Dirty})
 }
 
 // catchUp tracks the exchanges that this store, as a mark's target, must complete.
@@ -56,7 +56,7 @@ type catchUp struct {
 }
 
 // onMark starts catching up. The missed writes are at another full owner, or in hints for one.
-func (c *handoff) onMark(m *step.Message) {
+func (c *handoff) onMark(m *step.Mark) {
 	key := pullKey{m.Partition, m.From}
 	o := c.catchUps[key]
 	_, known := c.Ring().Store(m.From)
@@ -105,13 +105,13 @@ func (c *handoff) checkCatchUps() {
 			c.beginCatchUp(key, o)
 		case c.repair.exchangesMet(o.tickets):
 			delete(c.catchUps, key)
-			c.Send(&step.Message{Kind: step.MsgMarkMet, To: key.holder, Partition: key.partition, Gen: o.gen})
+			c.Send(&step.MarkMet{Header: step.Header{To: key.holder, Partition: key.partition}, Gen: o.gen})
 		}
 	}
 }
 
 // onMarkMet clears the mark, unless it has been renewed.
-func (c *handoff) onMarkMet(m *step.Message) {
+func (c *handoff) onMarkMet(m *step.MarkMet) {
 	c.Hints.ClearMark(c.Partition(m.Partition), m.From, m.Gen)
 }
 

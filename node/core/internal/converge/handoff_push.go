@@ -229,15 +229,12 @@ func (o *hintWalk) give(r *step.Row) {
 	hash := protocol.Hash(bucket.Name, r.Key)
 	for _, s := range slices.Clone(to) {
 		if s != o.c.Self() {
-			o.c.Send(&step.Message{
-				Kind:      step.MsgWrite,
-				To:        s,
-				ID:        h.id,
-				Partition: p.ID(),
-				Bucket:    bucket.ID,
-				Key:       r.Key,
-				Hash:      hash,
-				Object:    object,
+			o.c.Send(&step.Write{
+				Header: step.Header{To: s, ID: h.id, Partition: p.ID()},
+				Bucket: bucket.ID,
+				Key:    r.Key,
+				Hash:   hash,
+				Object: object,
 			})
 			continue
 		}
@@ -274,7 +271,7 @@ func (o *hintWalk) end() {
 	o.c.sweep()
 }
 
-func (o *hintWalk) OnMessage(*step.Message)  {}
+func (o *hintWalk) OnMessage(step.Message)   {}
 func (o *hintWalk) OnTimer(kernel.TimerKind) {}
 func (o *hintWalk) OnDown(hashring.SID)      {}
 func (o *hintWalk) Activity() string         { return "hint walks" }
@@ -291,9 +288,13 @@ type pushOp struct {
 	seq  uint64         // the batch that holds the local copy
 }
 
-func (h *pushOp) OnMessage(m *step.Message) {
+func (h *pushOp) OnMessage(message step.Message) {
+	m, ok := message.(*step.WriteAck)
+	if !ok {
+		return
+	}
 	switch {
-	case m.Kind != step.MsgWriteAck || !slices.Contains(h.wait, m.From):
+	case !slices.Contains(h.wait, m.From):
 	case m.Reason != quorum.ReasonNone:
 		h.fail()
 	default:

@@ -217,7 +217,7 @@ func (w *leaveWalk) OnTimer(_ kernel.TimerKind) {
 	}
 }
 
-func (w *leaveWalk) OnMessage(*step.Message) {}
-func (w *leaveWalk) OnDown(hashring.SID)     {}
+func (w *leaveWalk) OnMessage(step.Message) {}
+func (w *leaveWalk) OnDown(hashring.SID)    {}
 
 func (w *leaveWalk) Activity() string { return "walks of partitions that were left" }

@@ -19,7 +19,7 @@ const (
 // onRoundAsk answers a round's lead. An unconfirmed store stays silent, because it may have been rolled
 // back (D6). A store that has heard of a newer ring waits for it. So if it holds a dot from a store that
 // the lead does not know yet, the answer reveals that ring to the lead.
-func (c *purger) onRoundAsk(m *step.Message) {
+func (c *purger) onRoundAsk(m *step.RoundAsk) {
 	switch {
 	case !c.enabled() || c.Excluded() || m.Round == nil || !c.Confirmed() && !plant.Is(plant.ReportUnconfirmed):
 	case c.RingIsStale():
@@ -35,7 +35,7 @@ func (c *purger) onRoundAsk(m *step.Message) {
 
 // report sends this store's pending hints, marks and minted dots for the partition, all as of one step. It
 // waits for the sync, so that a crash can neither bring a hint back nor lose a reported dot.
-func (c *purger) report(m *step.Message) {
+func (c *purger) report(m *step.RoundAsk) {
 	p := c.partition(m.Partition)
 	rep := &antientropy.Report{
 		Ask:        m.Round.Report.Ask,
@@ -53,14 +53,12 @@ func (c *purger) report(m *step.Message) {
 	if plant.Is(plant.ReportBeforeSync) {
 		seq = 0
 	}
-	c.SendAfter(seq, &step.Message{Kind: step.MsgRoundAnswer, To: m.From, Partition: p.ID(), Round: &step.RoundMessage{Report: rep}})
+	c.SendAfter(seq, &step.RoundAnswer{Header: step.Header{To: m.From, Partition: p.ID()}, Round: &step.RoundMessage{Report: rep}})
 }
 
 func (c *purger) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
-	c.SendAfter(c.LastSeq(), &step.Message{
-		Kind:      step.MsgRoundAnswer,
-		To:        to,
-		Partition: partition,
+	c.SendAfter(c.LastSeq(), &step.RoundAnswer{
+		Header: step.Header{To: to, Partition: partition},
 		Round: &step.RoundMessage{Survey: seen != nil, Confirmation: &antientropy.Confirmation{
 			Ask:        ask,
 			Boot:       c.Config().Starts,
@@ -86,7 +84,7 @@ type survey struct {
 
 // surveyFor starts the survey that a lead asks for. It ignores duplicates; a new request replaces the
 // running one.
-func (c *purger) surveyFor(m *step.Message) {
+func (c *purger) surveyFor(m *step.RoundAsk) {
 	p := c.partition(m.Partition)
 	ask := m.Round.Confirmation.Ask
 	if s := p.survey; s != nil && s.from == m.From && s.ask == ask || c.surveys >= maxSurveys {

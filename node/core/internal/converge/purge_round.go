@@ -85,7 +85,7 @@ func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 
 // askRound sends a request to a store, which may be this one.
 func (c *purger) askRound(r *roundRun, store hashring.SID, m *step.RoundMessage) {
-	c.Send(&step.Message{Kind: step.MsgRoundAsk, To: store, Partition: r.partition.ID(), Round: m})
+	c.Send(&step.RoundAsk{Header: step.Header{To: store, Partition: r.partition.ID()}, Round: m})
 }
 
 // exchange requests new, thorough exchanges with an owner.
@@ -140,7 +140,7 @@ func (c *purger) onExchangeEnded(p uint32) {
 
 // onRoundAnswer handles an answer. If a newer ring exists, it waits for that, since the set of stores may
 // have changed.
-func (c *purger) onRoundAnswer(m *step.Message) {
+func (c *purger) onRoundAnswer(m *step.RoundAnswer) {
 	if c.RingIsStale() {
 		c.Park(m)
 		return

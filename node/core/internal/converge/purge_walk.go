@@ -211,7 +211,7 @@ func (w *purgeWalk) end() {
 	w.c.walks--
 }
 
-func (w *purgeWalk) OnMessage(*step.Message)  {}
+func (w *purgeWalk) OnMessage(step.Message)   {}
 func (w *purgeWalk) OnTimer(kernel.TimerKind) {}
 func (w *purgeWalk) OnDown(hashring.SID)      {}
 

@@ -103,7 +103,7 @@ func (c *repairer) repairRecord(d *kernel.Damaged) {
 	c.SetTimer(c.Mono()+recordRepairTimeout, o.id, kernel.TimerDeadline)
 	c.readLeafRow(o, func() {
 		for _, s := range o.waiting {
-			c.Send(&step.Message{Kind: step.MsgRead, To: s, ID: o.id, Partition: d.Partition, Bucket: bucket.ID, Key: o.key, Hash: o.hash})
+			c.Send(&step.Read{Header: step.Header{To: s, ID: o.id, Partition: d.Partition}, Bucket: bucket.ID, Key: o.key, Hash: o.hash})
 		}
 	})
 }
@@ -130,8 +130,9 @@ func (c *repairer) readLeafRow(o *recordRepair, then func()) {
 	})
 }
 
-func (o *recordRepair) OnMessage(m *step.Message) {
-	if m.Kind != step.MsgReadReply || m.Fallback || !slices.Contains(o.waiting, m.From) {
+func (o *recordRepair) OnMessage(message step.Message) {
+	m, ok := message.(*step.ReadReply)
+	if !ok || m.Fallback || !slices.Contains(o.waiting, m.From) {
 		return
 	}
 	switch m.Reason {

@@ -75,45 +75,39 @@ func (c *Source) ping(s hashring.SID, p uint32, since time.Duration) contact {
 	}
 	known.pinged = now
 	c.contacts[s] = known
-	c.Send(&step.Message{
-		Kind:      step.MsgPoll,
-		To:        s,
-		ID:        c.Config().Boot,
-		Gen:       uint64(now),
-		Partition: p,
-		Poll:      step.PollPing,
-		Position:  &step.Position{},
+	c.Send(&step.Poll{
+		Header:   step.Header{To: s, ID: c.Config().Boot, Partition: p},
+		Seq:      uint64(now),
+		Purpose:  step.PollPing,
+		Position: &step.Position{},
 	})
 	return known
 }
 
 // OnPing answers if this store could answer a read.
-func (c *Source) OnPing(m *step.Message) {
+func (c *Source) OnPing(m *step.Poll) {
 	if c.Excluded() || !c.Confirmed() {
 		return
 	}
-	pong := &step.Message{
-		Kind:      step.MsgPoll,
-		To:        m.From,
-		ID:        m.ID,
-		Gen:       m.Gen,
-		Partition: m.Partition,
-		Poll:      step.PollPong,
-		Position:  &step.Position{},
+	pong := &step.Poll{
+		Header:   m.ReplyHeader(),
+		Seq:      m.Seq,
+		Purpose:  step.PollPong,
+		Position: &step.Position{},
 	}
 	if c.LowSpace() {
-		pong.Poll = step.PollPongLowSpace
+		pong.Purpose = step.PollPongLowSpace
 	}
 	c.Send(pong)
 }
 
 // OnPong records an answer, and serves the polls that have waited for one.
-func (c *Source) OnPong(m *step.Message) {
-	known, sent := c.contacts[m.From], time.Duration(m.Gen)
+func (c *Source) OnPong(m *step.Poll) {
+	known, sent := c.contacts[m.From], time.Duration(m.Seq)
 	if m.ID != c.Config().Boot || sent > known.pinged || sent <= known.answered {
 		return
 	}
-	c.contacts[m.From] = contact{pinged: known.pinged, answered: sent, lowSpace: m.Poll == step.PollPongLowSpace}
+	c.contacts[m.From] = contact{pinged: known.pinged, answered: sent, lowSpace: m.Purpose == step.PollPongLowSpace}
 	c.Feeds.WakeConfirming()
 }
 

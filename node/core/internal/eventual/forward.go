@@ -83,18 +83,15 @@ func (o *forwardOp) send(f *forwardCopy, repeat bool) {
 	o.to, f.sent, f.echo, f.done, f.lost = f.to, o.c.Mono(), o.c.echoes[f.to], false, false
 	r := *o.req
 	r.Hops++
-	m := &step.Message{
-		Kind:      step.MsgForward,
-		To:        f.to,
-		ID:        o.id,
-		Partition: o.plan.partition,
-		Request:   &r,
-		Timeout:   o.deadline - o.c.Mono(),
-		Echo:      f.echo,
+	m := &step.Forward{
+		Header:  step.Header{To: f.to, ID: o.id, Partition: o.plan.partition},
+		Request: &r,
+		Timeout: o.deadline - o.c.Mono(),
+		Echo:    f.echo,
 	}
 	f.repeat = repeat
 	if repeat {
-		m.Same = true
+		m.Repeat = true
 		m.Request = withoutValues(&r)
 	}
 	o.c.Send(m)
@@ -163,8 +160,9 @@ func (o *forwardOp) retryOwners() {
 	}
 }
 
-func (o *forwardOp) OnMessage(m *step.Message) {
-	if m.Kind != step.MsgForwarded {
+func (o *forwardOp) OnMessage(message step.Message) {
+	m, ok := message.(*step.Forwarded)
+	if !ok {
 		return
 	}
 	o.c.echoes[m.From] = m.Echo

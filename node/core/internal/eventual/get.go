@@ -154,16 +154,13 @@ func (g *getOp) ask(a quorum.Ask) {
 	case !g.c.mayAsk(a.To, g.patient):
 		g.tally.Fail(a.To, quorum.ReasonUnreachable)
 	default:
-		g.c.Send(&step.Message{
-			Kind:      step.MsgRead,
-			To:        a.To,
-			ID:        g.id,
-			Partition: g.plan.partition,
-			Bucket:    g.plan.bucket.ID,
-			Key:       g.key,
-			Hash:      g.plan.hash,
-			Fallback:  fallback,
-			Unless:    g.knownVersion(fallback),
+		g.c.Send(&step.Read{
+			Header:       step.Header{To: a.To, ID: g.id, Partition: g.plan.partition},
+			Bucket:       g.plan.bucket.ID,
+			Key:          g.key,
+			Hash:         g.plan.hash,
+			Fallback:     fallback,
+			KnownVersion: g.knownVersion(fallback),
 		})
 	}
 }
@@ -203,30 +200,43 @@ func (g *getOp) OnDurable() {
 	g.pump()
 }
 
-func (g *getOp) OnMessage(m *step.Message) {
-	switch {
-	case m.Kind == step.MsgWriteAck && g.repair != nil:
-		if m.Reason == quorum.ReasonNone {
-			g.repair.Ack(m.From, hashring.SID{})
-		} else {
-			g.repair.Fail(m.From, hashring.SID{}, m.Reason)
+func (g *getOp) OnMessage(m step.Message) {
+	switch m := m.(type) {
+	case *step.ReadReply:
+		g.onReadReply(m)
+	case *step.WriteAck:
+		if g.repair == nil {
+			return
 		}
-	case m.Kind != step.MsgReadReply:
-		return
-	case m.Reason != quorum.ReasonNone:
-		g.tally.Fail(m.From, m.Reason)
+		g.onRepairAck(m)
 	default:
-		g.newestRing = max(g.newestRing, m.RingVersion)
-		if m.From != g.spare { // the spare was asked later, so its latency is unknown
-			g.c.hedger.observe(m.From, g.c.Mono()-g.started)
-		}
-		if m.Same {
-			g.tally.Reply(m.From, g.own)
-		} else {
-			g.tally.Reply(m.From, m.Object)
-		}
+		return
 	}
 	g.pump()
+}
+
+func (g *getOp) onReadReply(m *step.ReadReply) {
+	if m.Reason != quorum.ReasonNone {
+		g.tally.Fail(m.From, m.Reason)
+		return
+	}
+	g.newestRing = max(g.newestRing, m.RingVersion)
+	if m.From != g.spare { // the spare was asked later, so its latency is unknown
+		g.c.hedger.observe(m.From, g.c.Mono()-g.started)
+	}
+	if m.Same {
+		g.tally.Reply(m.From, g.own)
+	} else {
+		g.tally.Reply(m.From, m.Object)
+	}
+}
+
+func (g *getOp) onRepairAck(m *step.WriteAck) {
+	if m.Reason != quorum.ReasonNone {
+		g.repair.Fail(m.From, hashring.SID{}, m.Reason)
+		return
+	}
+	g.repair.Ack(m.From, hashring.SID{})
 }
 
 func (g *getOp) OnDown(store hashring.SID) {
@@ -402,15 +412,12 @@ func (g *getOp) won() {
 // repairOne sends the joined object to one owner. An id of 0 requests no ack.
 func (g *getOp) repairOne(s hashring.SID, id uint64) {
 	if s != g.c.Self() {
-		g.c.Send(&step.Message{
-			Kind:      step.MsgWrite,
-			To:        s,
-			ID:        id,
-			Partition: g.plan.partition,
-			Bucket:    g.plan.bucket.ID,
-			Key:       g.key,
-			Hash:      g.plan.hash,
-			Object:    g.object,
+		g.c.Send(&step.Write{
+			Header: step.Header{To: s, ID: id, Partition: g.plan.partition},
+			Bucket: g.plan.bucket.ID,
+			Key:    g.key,
+			Hash:   g.plan.hash,
+			Object: g.object,
 		})
 		return
 	}

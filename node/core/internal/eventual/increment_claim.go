@@ -295,8 +295,8 @@ func (w *claimWaiter) OnTimer(kernel.TimerKind) {
 	w.fail(&step.Reply{})
 }
 
-func (w *claimWaiter) OnMessage(*step.Message) {}
-func (w *claimWaiter) Activity() string        { return "increments that wait for a claim" }
+func (w *claimWaiter) OnMessage(step.Message) {}
+func (w *claimWaiter) Activity() string       { return "increments that wait for a claim" }
 
 func (w *claimWaiter) OnDurable()          {}
 func (w *claimWaiter) OnDown(hashring.SID) {}

@@ -43,15 +43,12 @@ func (c *Requests) startInspect(to kernel.Origin, r *step.Request, pl plan) {
 				o.set(i, obj, why)
 			}
 		case c.Peers.NotGone(s):
-			c.Send(&step.Message{
-				Kind:      step.MsgRead,
-				To:        s,
-				ID:        o.id,
-				Partition: pl.partition,
-				Bucket:    pl.bucket.ID,
-				Key:       r.Key,
-				Hash:      pl.hash,
-				Fallback:  o.rows[i].Fallback,
+			c.Send(&step.Read{
+				Header:   step.Header{To: s, ID: o.id, Partition: pl.partition},
+				Bucket:   pl.bucket.ID,
+				Key:      r.Key,
+				Hash:     pl.hash,
+				Fallback: o.rows[i].Fallback,
 			})
 		default:
 			o.open[i] = false
@@ -94,8 +91,12 @@ func (o *inspectOp) find(s hashring.SID) int {
 	return -1
 }
 
-func (o *inspectOp) OnMessage(m *step.Message) {
-	if i := o.find(m.From); i >= 0 && m.Kind == step.MsgReadReply && o.open[i] {
+func (o *inspectOp) OnMessage(message step.Message) {
+	m, ok := message.(*step.ReadReply)
+	if !ok {
+		return
+	}
+	if i := o.find(m.From); i >= 0 && o.open[i] {
 		o.set(i, m.Object, m.Reason)
 		o.settle()
 	}

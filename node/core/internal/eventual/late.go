@@ -35,7 +35,7 @@ const (
 )
 
 // late reports whether the sender of forward m may have given up on it.
-func (c *Requests) late(m *step.Message) bool {
+func (c *Requests) late(m *step.Forward) bool {
 	limit := min(ForwardFor, m.Timeout*2/3)
 	if plant.Is(plant.ForwardsInOneRoom) {
 		limit = min(limit, distance.Limit*2/3)

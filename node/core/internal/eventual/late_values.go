@@ -50,11 +50,8 @@ func withoutValues(r *step.Request) *step.Request {
 	return &step.Request{Request: protocol.Request{Op: r.Op, Bucket: r.Bucket, Key: r.Key}}
 }
 
-// IsRepeat reports whether a forward stands for the request that its receiver has kept.
-func IsRepeat(m *step.Message) bool { return m.Same }
-
 // keep holds the request of a late forward, if it is worth it and there is room.
-func (k *keptForwards) keep(m *step.Message, now time.Duration) {
+func (k *keptForwards) keep(m *step.Forward, now time.Duration) {
 	size := m.Request.Carried()
 	if !worthKeeping(m.Request) || k.bytes+size > maxKeptBytes || len(k.byID) >= maxKept {
 		return

@@ -12,7 +12,7 @@ func TestKeptForwardsAreBounded(t *testing.T) {
 		var kept keptForwards
 		r := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Value: make([]byte, size)}}
 		for id := range uint64(maxKept + 1) {
-			kept.keep(&step.Message{ID: id, Request: r}, 0)
+			kept.keep(&step.Forward{Header: step.Header{ID: id}, Request: r}, 0)
 		}
 		if want := min(maxKept, maxKeptBytes/size); len(kept.byID) != want {
 			t.Errorf("%d values of %d bytes are kept, want %d", len(kept.byID), size, want)

@@ -290,21 +290,13 @@ func (o *putOp) ask(a quorum.Ask) {
 	}
 }
 
-func (o *putOp) message(a quorum.Ask, now time.Duration) *step.Message {
-	m := &step.Message{
-		Kind:      step.MsgWrite,
-		To:        a.To,
-		ID:        o.id,
-		Partition: o.plan.partition,
-		Bucket:    o.plan.bucket.ID,
-		Key:       o.key,
-		Hash:      o.plan.hash,
-		Object:    o.object,
+func (o *putOp) message(a quorum.Ask, now time.Duration) step.Message {
+	h := step.Header{To: a.To, ID: o.id, Partition: o.plan.partition}
+	if !a.Target.IsZero() {
+		return &step.Hint{Header: h, Bucket: o.plan.bucket.ID, Key: o.key, Hash: o.plan.hash, Object: o.object, Target: a.Target}
 	}
-	switch {
-	case !a.Target.IsZero():
-		m.Kind, m.Target = step.MsgHint, a.Target
-	case o.plan.bucket.Conflict == hashring.LWW: // flags a new write (E9)
+	m := &step.Write{Header: h, Bucket: o.plan.bucket.ID, Key: o.key, Hash: o.plan.hash, Object: o.object}
+	if o.plan.bucket.Conflict == hashring.LWW { // flags a new write (E9)
 		m.Timeout = max(o.deadline-now, time.Millisecond)
 	}
 	return m
@@ -336,8 +328,9 @@ func (o *putOp) OnDurable() {
 	o.settle()
 }
 
-func (o *putOp) OnMessage(m *step.Message) {
-	if m.Kind != step.MsgWriteAck {
+func (o *putOp) OnMessage(message step.Message) {
+	m, ok := message.(*step.WriteAck)
+	if !ok {
 		return
 	}
 	if m.Reason == quorum.ReasonNone {

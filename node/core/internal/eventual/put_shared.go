@@ -116,7 +116,7 @@ func (c *Requests) SendAllHeld() {
 func (s *sharedPut) send() {
 	for i := range s.asks {
 		m := s.newest.message(s.asks[i].Ask, s.c.Mono())
-		m.ID = s.id
+		m.Head().ID = s.id
 		s.c.SendAfter(s.c.StampBound(), m)
 	}
 	s.newest = nil
@@ -124,9 +124,13 @@ func (s *sharedPut) send() {
 	s.endIfAnswered()
 }
 
-func (s *sharedPut) OnMessage(m *step.Message) {
+func (s *sharedPut) OnMessage(message step.Message) {
+	m, ok := message.(*step.WriteAck)
+	if !ok {
+		return
+	}
 	i := s.find(quorum.Ask{To: m.From, Target: m.Target})
-	if m.Kind != step.MsgWriteAck || i < 0 {
+	if i < 0 {
 		return
 	}
 	ops := s.asks[i].ops

@@ -9,8 +9,8 @@ import (
 )
 
 // OnWrite merges a coordinator's object into the record and acks once it is synced.
-func (c *Requests) OnWrite(m *step.Message) {
-	bucket, why := c.admit(m)
+func (c *Requests) OnWrite(m *step.Write) {
+	bucket, why := c.admit(&m.Header, m.Bucket, false)
 	if why == quorum.ReasonNone && !c.Confirmed() && !plant.Is(plant.UnconfirmedOwner) {
 		why = quorum.ReasonStarting // not confirmed yet (D6); the coordinator uses a fallback
 	}
@@ -21,30 +21,29 @@ func (c *Requests) OnWrite(m *step.Message) {
 	if why == quorum.ReasonNone {
 		seq, why = c.Records.Merge(m.Partition, bucket, m.Key, m.Hash, m.Object)
 	}
-	c.ack(m, seq, why)
+	c.ack(&m.Header, hashring.SID{}, seq, why)
 }
 
 // ack answers a write or hint once seq is durable. An ID of 0 requests no ack.
-func (c *Requests) ack(m *step.Message, seq uint64, why quorum.Reason) {
+func (c *Requests) ack(m *step.Header, target hashring.SID, seq uint64, why quorum.Reason) {
 	if plant.Is(plant.AckBeforeSync) {
 		seq = 0
 	}
 	if m.ID != 0 {
-		c.SendAfter(seq, &step.Message{Kind: step.MsgWriteAck, To: m.From, ID: m.ID, Partition: m.Partition, Target: m.Target, Reason: why})
+		c.SendAfter(seq, &step.WriteAck{Header: m.ReplyHeader(), Target: target, Reason: why})
 	}
 }
 
 // admit checks that a replica request's plan is current, that the bucket exists, and that this store owns
 // the key (or, for a fallback request, does not).
-func (c *Requests) admit(m *step.Message) (*hashring.Bucket, quorum.Reason) {
+func (c *Requests) admit(m *step.Header, id hashring.BucketID, fallback bool) (*hashring.Bucket, quorum.Reason) {
 	if c.stale(m) {
 		return nil, quorum.ReasonStaleEpoch
 	}
-	bucket, ok := c.Ring().BucketByID(m.Bucket)
+	bucket, ok := c.Ring().BucketByID(id)
 	if !ok {
 		return nil, quorum.ReasonStaleEpoch // deleted: ids are never reused
 	}
-	fallback := m.Kind == step.MsgHint || m.Kind == step.MsgRead && m.Fallback
 	if c.RefusesAsStrong(bucket) {
 		return nil, quorum.ReasonNotOwner
 	}
@@ -75,14 +74,14 @@ func (c *Requests) checkOwner(p uint32, b *hashring.Bucket) quorum.Reason {
 }
 
 // OnRead replies with this store's copy of the key, as an owner or a fallback.
-func (c *Requests) OnRead(m *step.Message) {
-	reply := &step.Message{Kind: step.MsgReadReply, To: m.From, ID: m.ID, Partition: m.Partition, Fallback: m.Fallback}
-	bucket, why := c.admit(m)
+func (c *Requests) OnRead(m *step.Read) {
+	reply := &step.ReadReply{Header: m.ReplyHeader(), Fallback: m.Fallback}
+	bucket, why := c.admit(&m.Header, m.Bucket, m.Fallback)
 	var seq uint64
 	if why == quorum.ReasonNone {
-		reply.Object, seq, why = c.replicaRead(m.Partition, bucket, m.Key, m.Fallback, m.Unless)
+		reply.Object, seq, why = c.replicaRead(m.Partition, bucket, m.Key, m.Fallback, m.KnownVersion)
 	}
-	if m.Unless != 0 && reply.Object.Hash() == m.Unless {
+	if m.KnownVersion != 0 && reply.Object.Hash() == m.KnownVersion {
 		reply.Object, reply.Same = nil, true
 	}
 	reply.Reason = why
@@ -121,11 +120,11 @@ func orCorrupt(o *version.Object, seq uint64, err error) (*version.Object, uint6
 }
 
 // OnHint keeps an object for an owner that cannot be reached, and acks once it is synced.
-func (c *Requests) OnHint(m *step.Message) {
-	bucket, why := c.admit(m)
+func (c *Requests) OnHint(m *step.Hint) {
+	bucket, why := c.admit(&m.Header, m.Bucket, true)
 	var seq uint64
 	if why == quorum.ReasonNone {
 		seq, why = c.Hints.Merge(m.Partition, bucket, m.Key, m.Target, m.Object, c.convergence.SweepHints)
 	}
-	c.ack(m, seq, why)
+	c.ack(&m.Header, m.Target, seq, why)
 }

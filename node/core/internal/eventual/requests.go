@@ -80,11 +80,11 @@ func (c *Requests) ResetPeers() {
 }
 
 // OnForward coordinates a forwarded write. bucket is nil if it does not exist.
-func (c *Requests) OnForward(m *step.Message, bucket *hashring.Bucket) {
+func (c *Requests) OnForward(m *step.Forward, bucket *hashring.Bucket) {
 	to := kernel.FromPeer(m)
 	to.Measure(c.Mono()) // a client is waiting, so its latency counts
 	r := m.Request
-	if IsRepeat(m) {
+	if m.Repeat {
 		r = c.kept.take(forwardID{m.From, m.ID})
 	}
 	switch {
@@ -92,7 +92,7 @@ func (c *Requests) OnForward(m *step.Message, bucket *hashring.Bucket) {
 		c.Decline(to, m.Partition, quorum.ReasonLate)
 	case r.Op == protocol.OpDelete && !r.HasContext: // the forwarder must first read what it deletes
 		c.Decline(to, m.Partition, quorum.ReasonNotOwner)
-	case bucket == nil || c.stale(m):
+	case bucket == nil || c.stale(&m.Header):
 		c.Decline(to, m.Partition, quorum.ReasonStaleEpoch)
 	case c.late(m):
 		c.kept.keep(m, c.Mono())
@@ -171,6 +171,6 @@ func fits(bucket, hash uint64, pl *plan) bool {
 }
 
 // stale reports whether m was planned under an older epoch of its partition.
-func (c *Requests) stale(m *step.Message) bool {
+func (c *Requests) stale(m *step.Header) bool {
 	return m.Epoch < c.Ring().Partitions[m.Partition].PlanEpoch() && !plant.Is(plant.OldEpoch)
 }

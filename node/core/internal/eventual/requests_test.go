@@ -87,12 +87,12 @@ func TestAForgottenIDIsNotCountedAgain(t *testing.T) {
 		t.Errorf("%d ids are remembered, want %d", len(c.claims.ids), maxIDs)
 	}
 
-	c.countOnce(kernel.FromPeer(&step.Message{From: kerneltest.SID("d")}), increment(nowMS), pl)
+	c.countOnce(kernel.FromPeer(&step.Forward{Header: step.Header{From: kerneltest.SID("d")}}), increment(nowMS), pl)
 	ready := k.Finish(0)
 	if ready.Batch != nil || len(ready.Now) != 1 {
 		t.Fatalf("the oldest id was counted again: %+v", ready)
 	}
-	if r := ready.Now[0].Message.Reply; r.Code != protocol.IdempotencyExpired || r.Outcome != protocol.Unknown {
+	if r := ready.Now[0].Message.(*step.Forwarded).Reply; r.Code != protocol.IdempotencyExpired || r.Outcome != protocol.Unknown {
 		t.Errorf("the oldest id got %v and %v, want idempotency_expired and unknown", r.Code, r.Outcome)
 	}
 }

@@ -79,20 +79,20 @@ func (o *scanOp) askNext() bool {
 func (o *scanOp) ask(s hashring.SID) {
 	q := o.req.Scan
 	o.asked = append(o.asked, s)
-	o.c.Send(&step.Message{
-		Kind:      step.MsgSlice,
-		To:        s,
-		ID:        o.id,
-		Partition: q.Partition,
-		Bucket:    o.bucket,
-		Scan:      q,
-		Values:    s == o.sender && len(q.Known) == 0,
+	o.c.Send(&step.SliceRead{
+		Header: step.Header{To: s, ID: o.id, Partition: q.Partition},
+		Bucket: o.bucket,
+		Scan:   q,
+		Values: s == o.sender && len(q.Known) == 0,
 	})
 }
 
-func (o *scanOp) OnMessage(m *step.Message) {
+func (o *scanOp) OnMessage(message step.Message) {
+	m, ok := message.(*step.SliceReply)
+	if !ok {
+		return
+	}
 	switch {
-	case m.Kind != step.MsgSliceReply:
 	case m.Reason != quorum.ReasonNone:
 		o.OnDown(m.From)
 	case !o.replied(m.From):
@@ -203,10 +203,10 @@ func takeLeast(lists [][]step.Row) (row step.Row, ok bool) {
 }
 
 // OnSlice reads a slice as a full owner.
-func (c *Requests) OnSlice(m *step.Message) {
+func (c *Requests) OnSlice(m *step.SliceRead) {
 	s := c.ReadSlice(m)
 	owner := func() bool {
-		bucket, why := c.admit(m)
+		bucket, why := c.admit(&m.Header, m.Bucket, false)
 		if why == quorum.ReasonNone {
 			why = c.checkOwner(m.Partition, bucket)
 		}
@@ -228,9 +228,9 @@ func (c *Requests) OnSlice(m *step.Message) {
 }
 
 // OnScan replies with one slice of the partition's live keys.
-func (c *Requests) OnScan(m *step.Message) {
-	reply := &step.Message{Kind: step.MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
-	bucket, why := c.admit(m)
+func (c *Requests) OnScan(m *step.Scan) {
+	reply := &step.ScanReply{Header: m.ReplyHeader()}
+	bucket, why := c.admit(&m.Header, m.Bucket, false)
 	if why == quorum.ReasonNone {
 		why = c.checkOwner(m.Partition, bucket)
 	}
@@ -252,7 +252,7 @@ func (c *Requests) OnScan(m *step.Message) {
 			return
 		}
 		if n := len(l.Rows); n > 0 {
-			reply.Cursor = l.Rows[n-1].Key
+			reply.Last = l.Rows[n-1].Key
 		}
 		for _, row := range l.Rows {
 			if behind || row.Object.IsLive(c.Now().Cluster.EarliestMS) {

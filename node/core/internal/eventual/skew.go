@@ -33,7 +33,7 @@ func (c *Requests) skewed(pl *plan, r *step.Request, local *version.Object) stri
 
 // checkSkew is the replica's skew check, in case the coordinator's clock is wrong. Only new writes carry a
 // Timeout.
-func (c *Requests) checkSkew(m *step.Message, b *hashring.Bucket) quorum.Reason {
+func (c *Requests) checkSkew(m *step.Write, b *hashring.Bucket) quorum.Reason {
 	if m.Timeout <= 0 || !c.clocksChecked(b) || c.AheadMS(m.Object.MaxHLC()) <= step.MaxSkew.Milliseconds() {
 		return quorum.ReasonNone
 	}

@@ -108,21 +108,21 @@ func (f *Feed) RetellDue(now, period time.Duration) bool {
 }
 
 // OnPoll queues a poll for the end of the step.
-func (c Control) OnPoll(m *step.Message) {
+func (c Control) OnPoll(m *step.Poll) {
 	c.Feeds.due = append(c.Feeds.due, &Poll{
 		Partition: m.Partition,
-		Kind:      m.Poll,
+		Kind:      m.Purpose,
 		Bucket:    m.Bucket,
 		Prefix:    bytes.Clone(m.Prefix),
 		At:        *m.Position,
-		Limit:     int(min(max(m.Limit, BriefBytes), PollBytes)),
+		Limit:     int(min(max(m.MaxBytes, BriefBytes), PollBytes)),
 		SinceMS:   m.SinceMS,
 		Arrived:   c.now.Mono,
 		from:      m.From,
 		id:        m.ID,
-		number:    m.Gen,
+		number:    m.Seq,
 		asked:     m.Position.Index,
-		until:     c.now.Mono + min(m.Timeout, MaxPollWait),
+		until:     c.now.Mono + min(m.Wait, MaxPollWait),
 	})
 }
 
@@ -263,6 +263,6 @@ func (fs *Feeds) Refuse(q *Poll, why quorum.Reason) {
 // Reset says that the changes after the poll's position are no longer known (N5).
 func (fs *Feeds) Reset(q *Poll) { fs.k.Send(q.reply()) }
 
-func (q *Poll) reply() *step.Message {
-	return &step.Message{Kind: step.MsgPollReply, To: q.from, ID: q.id, Gen: q.number, Partition: q.Partition}
+func (q *Poll) reply() *step.PollReply {
+	return &step.PollReply{Header: step.Header{To: q.from, ID: q.id, Partition: q.Partition}, Seq: q.number}
 }

@@ -12,12 +12,11 @@ import (
 func TestWaitingPollsCountTheirPrefixes(t *testing.T) {
 	k := newBare(step.Config{})
 	k.Begin(step.Now{Mono: time.Second})
-	k.OnPoll(&step.Message{
-		Kind:     step.MsgPoll,
-		Poll:     step.PollWait,
+	k.OnPoll(&step.Poll{
+		Purpose:  step.PollWait,
 		Prefix:   make([]byte, protocol.MaxKey),
 		Position: &step.Position{},
-		Timeout:  time.Hour,
+		Wait:     time.Hour,
 	})
 	k.Feeds.NothingNew(k.TakeDuePolls()[0], step.Position{})
 	if got := k.Feeds.waitingBytes; got < protocol.MaxKey {

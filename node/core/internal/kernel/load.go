@@ -35,14 +35,14 @@ func SizeOf(rows []step.Row) (n int64) {
 }
 
 // ScanLoad returns the load that a MsgScan asks for.
-func ScanLoad(kind step.LoadKind, m *step.Message) step.Load {
+func ScanLoad(kind step.LoadKind, m *step.Scan) step.Load {
 	return step.Load{
 		Kind:      kind,
 		Partition: m.Partition,
 		Bucket:    m.Bucket,
 		Prefix:    m.Prefix,
-		Start:     m.Key,
-		After:     m.Cursor,
+		Start:     m.Start,
+		After:     m.After,
 		End:       m.End,
 		Reverse:   m.Reverse,
 		MaxRows:   int(min(m.Limit, protocol.MaxListLimit)),

@@ -9,7 +9,7 @@ import (
 
 // Op is an operation in progress: a request that this shard coordinates, or background work.
 type Op interface {
-	OnMessage(m *step.Message) // a reply with its id arrived
+	OnMessage(m step.Message)  // a reply with its id arrived
 	OnTimer(kind TimerKind)    // one of its timers fired
 	OnDurable()                // the batch passed to AwaitSync is durable
 	OnDown(store hashring.SID) // the connection to store was lost

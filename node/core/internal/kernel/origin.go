@@ -46,7 +46,7 @@ type Reader interface {
 func FromClient(r *step.Request) Origin { return Origin{req: r, waiter: r.Waiter} }
 
 // FromPeer returns the origin of a MsgForward.
-func FromPeer(m *step.Message) Origin { return Origin{from: m.From, id: m.ID} }
+func FromPeer(m *step.Forward) Origin { return Origin{from: m.From, id: m.ID} }
 
 // FromRound returns the origin of a shared read.
 func FromRound(r Round) Origin { return Origin{round: r} }

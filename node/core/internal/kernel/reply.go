@@ -41,7 +41,7 @@ func (k *Kernel) Answer(to Origin, r *step.Reply) {
 	}
 	k.KeyQueues.dequeue(to.queued)
 	if to.IsPeer() {
-		k.Send(&step.Message{Kind: step.MsgForwarded, To: to.from, ID: to.id, Partition: r.Partition, Reply: r, Echo: k.echo()})
+		k.Send(&step.Forwarded{Header: step.Header{To: to.from, ID: to.id, Partition: r.Partition}, Reply: r, Echo: k.echo()})
 		return
 	}
 	k.answerLocal(&to, r)
@@ -109,20 +109,21 @@ func Refusal(r *step.Request, p uint32, code protocol.Code, detail string) *step
 // Decline tells a forwarding node why its request had no effect here, so that it can try the next owner.
 func (k *Kernel) Decline(to Origin, p uint32, why quorum.Reason) {
 	k.KeyQueues.dequeue(to.queued)
-	k.Send(&step.Message{Kind: step.MsgForwarded, To: to.from, ID: to.id, Partition: p, Reason: why, Echo: k.echo()})
+	k.Send(&step.Forwarded{Header: step.Header{To: to.from, ID: to.id, Partition: p}, Reason: why, Echo: k.echo()})
 }
 
 func (k *Kernel) echo() step.Echo { return step.Echo{Boot: k.cfg.Boot, At: k.now.Mono} }
 
 // Send queues a message that depends only on durable state.
-func (k *Kernel) Send(m *step.Message) { k.SendAfter(0, m) }
+func (k *Kernel) Send(m step.Message) { k.SendAfter(0, m) }
 
 // SendAfter queues a message to be sent once batch seq is durable. It fills in the ring version and the epoch.
-func (k *Kernel) SendAfter(seq uint64, m *step.Message) {
+func (k *Kernel) SendAfter(seq uint64, m step.Message) {
+	h := m.Head()
 	if k.ring != nil {
-		m.RingVersion = k.ring.Version
-		if int(m.Partition) < len(k.ring.Partitions) {
-			m.Epoch = k.ring.Partitions[m.Partition].PlanEpoch()
+		h.RingVersion = k.ring.Version
+		if int(h.Partition) < len(k.ring.Partitions) {
+			h.Epoch = k.ring.Partitions[h.Partition].PlanEpoch()
 		}
 	}
 	if seq <= k.batches.durable {
@@ -138,7 +139,9 @@ func (k *Kernel) SendAfter(seq uint64, m *step.Message) {
 
 // PredatesBucket reports whether m's sender had not yet seen this bucket. If so, m refers to an earlier bucket of
 // the same name.
-func PredatesBucket(m *step.Message, id hashring.BucketID) bool { return m.RingVersion < uint64(id) }
+func PredatesBucket(m step.Message, id hashring.BucketID) bool {
+	return m.Head().RingVersion < uint64(id)
+}
 
 // OutlivedBucket reports whether the bucket of a forwarded request has since been deleted. The forwarder could
 // mistake the answer for one about a new bucket of the same name.

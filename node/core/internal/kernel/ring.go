@@ -36,10 +36,11 @@ func (k *Kernel) loadPartitions() {
 func (k *Kernel) HasPartitions() bool { return k.ring != nil && k.ring.HasRing() }
 
 // NoteRingOf has the sender's ring state fetched if it is newer than this shard's.
-func (c Control) NoteRingOf(m *step.Message) {
-	if c.ring == nil || m.RingVersion > c.ring.Version {
-		c.newestRing = max(c.newestRing, m.RingVersion)
-		c.wantRing(m.RingVersion, m.From)
+func (c Control) NoteRingOf(m step.Message) {
+	h := m.Head()
+	if c.ring == nil || h.RingVersion > c.ring.Version {
+		c.newestRing = max(c.newestRing, h.RingVersion)
+		c.wantRing(h.RingVersion, h.From)
 	}
 }
 
@@ -57,12 +58,12 @@ func (k *Kernel) wantRing(version uint64, from hashring.SID) {
 }
 
 type parkedMessage struct {
-	m     *step.Message
+	m     step.Message
 	until time.Duration
 }
 
 // Park holds a message until the next ring state arrives, for at most ParkedFor.
-func (k *Kernel) Park(m *step.Message) {
+func (k *Kernel) Park(m step.Message) {
 	if len(k.parked) >= MaxParked {
 		k.stats.ParkedDropped++
 		return // the sender will time out
@@ -80,33 +81,35 @@ func (k *Kernel) expireParked() {
 }
 
 // ReleaseParked passes the parked messages that the ring has caught up with to dispatch.
-func (c Control) ReleaseParked(dispatch func(*step.Message)) {
+func (c Control) ReleaseParked(dispatch func(step.Message)) {
 	parked := c.parked
 	c.parked = nil
 	for _, p := range parked {
 		switch {
 		case c.IsAhead(p.m):
 			c.parked = append(c.parked, p)
-		case int(p.m.Partition) < len(c.ring.Partitions):
+		case int(p.m.Head().Partition) < len(c.ring.Partitions):
 			dispatch(p.m)
 		}
 	}
 }
 
 // IsAhead reports whether m was planned with ring state that this shard does not have yet.
-func (c Control) IsAhead(m *step.Message) bool {
-	if m.RingVersion <= c.ring.Version {
+func (c Control) IsAhead(m step.Message) bool {
+	h := m.Head()
+	if h.RingVersion <= c.ring.Version {
 		return false
 	}
-	if int(m.Partition) < len(c.ring.Partitions) && m.Epoch > c.ring.Partitions[m.Partition].PlanEpoch() {
+	if int(h.Partition) < len(c.ring.Partitions) && h.Epoch > c.ring.Partitions[h.Partition].PlanEpoch() {
 		return true
 	}
-	if m.Kind == step.MsgForward {
-		_, known := c.ring.Bucket(m.Request.Bucket)
+	if forward, ok := m.(*step.Forward); ok {
+		_, known := c.ring.Bucket(forward.Request.Bucket)
 		return !known
 	}
-	_, known := c.ring.BucketByID(m.Bucket)
-	return !known && m.Bucket != 0
+	bucket := step.BucketOf(m)
+	_, known := c.ring.BucketByID(bucket)
+	return !known && bucket != 0
 }
 
 // OwnRole returns this store's role in p for buckets with n owners, or false if it has none. A store whose

@@ -13,15 +13,15 @@ const scanRowCost = step.RowCost / 2
 // SliceRead is a backup's request for a slice, at a store that holds the partition. It has what both modes share.
 type SliceRead struct {
 	k *Kernel
-	m *step.Message
+	m *step.SliceRead
 }
 
 // ReadSlice returns the read that a MsgSlice asks for.
-func (k *Kernel) ReadSlice(m *step.Message) SliceRead { return SliceRead{k: k, m: m} }
+func (k *Kernel) ReadSlice(m *step.SliceRead) SliceRead { return SliceRead{k: k, m: m} }
 
 // Reply sends the slice, or why there is none.
 func (s SliceRead) Reply(slice *step.Slice, why quorum.Reason) {
-	s.k.Send(&step.Message{Kind: step.MsgSliceReply, To: s.m.From, ID: s.m.ID, Partition: s.m.Partition, Slice: slice, Reason: why})
+	s.k.Send(&step.SliceReply{Header: s.m.ReplyHeader(), Slice: slice, Reason: why})
 }
 
 // Paced calls do when the pacer allows it. The rows are charged afterwards: many slices are empty, and a

@@ -58,7 +58,7 @@ type recorder struct {
 
 func (r recorder) OnTimer(k TimerKind) { *r.order = append(*r.order, fmt.Sprint(r.name, k)) }
 
-func (recorder) OnMessage(*step.Message) {}
+func (recorder) OnMessage(step.Message) {}
 
 func (recorder) OnDurable() {}
 

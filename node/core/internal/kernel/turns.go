@@ -178,7 +178,7 @@ func (w *turn) OnTimer(TimerKind) {
 	w.k.Refuse(w.origin, w.req, 0, protocol.Overloaded, DetailNoTurn)
 }
 
-func (w *turn) OnMessage(*step.Message) {}
-func (w *turn) OnDurable()              {}
-func (w *turn) OnDown(hashring.SID)     {}
-func (w *turn) Activity() string        { return "queued reads" }
+func (w *turn) OnMessage(step.Message) {}
+func (w *turn) OnDurable()             {}
+func (w *turn) OnDown(hashring.SID)    {}
+func (w *turn) Activity() string       { return "queued reads" }

@@ -14,25 +14,25 @@ import (
 // a majority acknowledged, and the page is complete (E18).
 
 // combineBehind returns one slice in place of those that the partition's owners have sent while behind.
-func (o *listOp) combineBehind(replies []*step.Message) *step.Message {
+func (o *listOp) combineBehind(replies []*step.ScanReply) *step.ScanReply {
 	if o.bucket.Mode == hashring.Strong {
 		// Members drop tombstones with their log entries, so slices cannot be joined. But logs are ordered.
-		return slices.MaxFunc(replies, func(a, b *step.Message) int { return cmp.Compare(a.Gen, b.Gen) })
+		return slices.MaxFunc(replies, func(a, b *step.ScanReply) int { return cmp.Compare(a.Applied, b.Applied) })
 	}
 	order := func(a, b []byte) int { return step.CompareKeys(a, b, o.req.List.Reverse) }
-	out := &step.Message{}
+	out := &step.ScanReply{}
 	var rows []step.Row
 	for _, m := range replies {
 		rows = append(rows, m.Rows...)
-		if m.More && (!out.More || order(m.Cursor, out.Cursor) < 0) {
-			out.Cursor = m.Cursor
+		if m.More && (!out.More || order(m.Last, out.Last) < 0) {
+			out.Last = m.Last
 			out.More = true
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b step.Row) int { return order(a.Key, b.Key) })
 	for len(rows) > 0 {
 		row := rows[0]
-		if out.More && order(row.Key, out.Cursor) > 0 {
+		if out.More && order(row.Key, out.Last) > 0 {
 			break // not all slices reach this far
 		}
 		rows = rows[1:]

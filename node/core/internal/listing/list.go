@@ -57,8 +57,8 @@ type partition struct {
 	cursor []byte
 	more   bool
 
-	behind   []*step.Message // replies for the next slice from owners that are behind
-	majority int             // of all owners
+	behind   []*step.ScanReply // replies for the next slice from owners that are behind
+	majority int               // of all owners
 }
 
 // Begin starts a client's request for one page.
@@ -135,30 +135,28 @@ func (o *listOp) ask(i int) {
 	p.owners[0], p.owners[next] = p.owners[next], p.owners[0]
 	p.from, p.since = p.owners[0], o.c.Mono()
 	l := &o.req.List
-	m := &step.Message{
-		Kind:      step.MsgScan,
-		To:        p.from,
-		ID:        o.id,
-		Partition: uint32(i),
-		Bucket:    o.bucket.ID,
-		Prefix:    l.Prefix,
-		Key:       l.Start,
-		End:       l.End,
-		Reverse:   l.Reverse,
-		Limit:     uint32(p.slice),
-		Values:    l.Values,
+	m := &step.Scan{
+		Header:  step.Header{To: p.from, ID: o.id, Partition: uint32(i)},
+		Bucket:  o.bucket.ID,
+		Prefix:  l.Prefix,
+		Start:   l.Start,
+		End:     l.End,
+		Reverse: l.Reverse,
+		Limit:   uint32(p.slice),
+		Values:  l.Values,
 	}
 	switch {
 	case !l.Reverse:
-		m.Cursor = p.cursor
+		m.After = p.cursor
 	case p.cursor != nil && (len(l.End) == 0 || bytes.Compare(p.cursor, l.End) < 0):
 		m.End = p.cursor
 	}
 	o.c.Send(m)
 }
 
-func (o *listOp) OnMessage(m *step.Message) {
-	if m.Kind != step.MsgScanReply || int(m.Partition) >= len(o.partitions) {
+func (o *listOp) OnMessage(message step.Message) {
+	m, ok := message.(*step.ScanReply)
+	if !ok || int(m.Partition) >= len(o.partitions) {
 		return
 	}
 	p := &o.partitions[m.Partition]
@@ -171,7 +169,7 @@ func (o *listOp) OnMessage(m *step.Message) {
 		return
 	}
 	// A message that was delivered twice brings an earlier slice again.
-	if len(m.Cursor) > 0 && o.seen(p, m.Cursor) {
+	if len(m.Last) > 0 && o.seen(p, m.Last) {
 		return
 	}
 	if m.Behind {
@@ -189,7 +187,7 @@ func (o *listOp) seen(p *partition, key []byte) bool {
 }
 
 // take accepts m as the partition's next slice.
-func (o *listOp) take(p *partition, m *step.Message) {
+func (o *listOp) take(p *partition, m *step.ScanReply) {
 	for _, passedOver := range p.behind {
 		p.owners = append(p.owners, passedOver.From) // as a last resort for the next slice
 	}
@@ -212,8 +210,8 @@ func (o *listOp) take(p *partition, m *step.Message) {
 	if !plant.Is(plant.ListSlicesStaySmall) {
 		p.slice = min(sliceGrowth*p.slice, protocol.MaxListLimit)
 	}
-	if len(m.Cursor) > 0 {
-		p.cursor = m.Cursor
+	if len(m.Last) > 0 {
+		p.cursor = m.Last
 	}
 	if _, _, ok := step.SplitStripeKey(p.cursor); ok { // reading through all stripes could take longer than any deadline
 		p.cursor = step.StripeKey(nil, step.MaxStripes)

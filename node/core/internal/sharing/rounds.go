@@ -273,7 +273,7 @@ func (o *round) Clients() int                 { return o.clients }
 func (o *round) Number() uint64               { return o.kind.key.rounds }
 func (o *round) StartedAs(read kernel.Reader) { o.read = read }
 
-func (o *round) OnMessage(*step.Message) {}
-func (o *round) OnDurable()              {}
-func (o *round) OnDown(hashring.SID)     {}
-func (o *round) Activity() string        { return "shared reads" }
+func (o *round) OnMessage(step.Message) {}
+func (o *round) OnDurable()             {}
+func (o *round) OnDown(hashring.SID)    {}
+func (o *round) Activity() string       { return "shared reads" }

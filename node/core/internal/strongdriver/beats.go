@@ -17,7 +17,7 @@ const maxBeats = 256
 
 type beats struct {
 	every time.Duration
-	out   []*step.Message      // pending messages
+	out   []*step.Beats        // pending messages
 	to    map[hashring.SID]int // index in out of each store's last message
 	by    time.Duration        // when to send them; 0: none are pending
 }
@@ -31,13 +31,13 @@ func newBeats(o *strong.Options) beats {
 func (c *Driver) beat(p uint32, to hashring.SID, m *strong.Message) {
 	b := &c.beats
 	i, ok := b.to[to]
-	if !ok || len(b.out[i].Strong) == maxBeats {
+	if !ok || len(b.out[i].Messages) == maxBeats {
 		i = len(b.out)
 		b.to[to] = i
-		b.out = append(b.out, &step.Message{Kind: step.MsgBeats, To: to, Partition: p})
+		b.out = append(b.out, &step.Beats{Header: step.Header{To: to, Partition: p}})
 	}
 	m.Partition = p
-	b.out[i].Strong = append(b.out[i].Strong, m)
+	b.out[i].Messages = append(b.out[i].Messages, m)
 	switch {
 	case m.Kind == strong.MsgAppend:
 		b.by = c.Mono()
@@ -53,7 +53,7 @@ func (c *Driver) SendBeats() {
 		return
 	}
 	for _, m := range b.out {
-		for _, s := range m.Strong {
+		for _, s := range m.Messages {
 			if s.WallMS != 0 { // or the log's time would lag by the wait, and keys would expire late
 				s.WallMS = c.Now().WallMS
 			}
@@ -66,8 +66,8 @@ func (c *Driver) SendBeats() {
 }
 
 // OnBeats passes those of a store's heartbeats to their replicas whose partitions belong to this shard.
-func (c *Driver) OnBeats(m *step.Message) {
-	for _, s := range m.Strong {
+func (c *Driver) OnBeats(m *step.Beats) {
+	for _, s := range m.Messages {
 		if int(s.Partition)%c.Config().Shards == c.Config().Shard {
 			c.receive(s.Partition, m.From, s)
 		}

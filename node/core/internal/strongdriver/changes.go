@@ -84,13 +84,11 @@ func (s primaryPoll) begin() bool {
 	if f.RetellDue(c.Mono(), retellEvery) { // any of them may be the next primary
 		for _, m := range c.StrongOwners(s.Partition) {
 			if m != c.Self() {
-				c.Send(&step.Message{
-					Kind:      step.MsgPoll,
-					To:        m,
-					Partition: s.Partition,
-					Bucket:    s.Bucket,
-					Poll:      step.PollRetain,
-					Position:  &step.Position{},
+				c.Send(&step.Poll{
+					Header:   step.Header{To: m, Partition: s.Partition},
+					Bucket:   s.Bucket,
+					Purpose:  step.PollRetain,
+					Position: &step.Position{},
 				})
 			}
 		}

@@ -27,7 +27,7 @@ func (o *clientOp) forward(to hashring.SID) {
 	id := o.c.Ops.Add(o)
 	resendAt := o.c.Mono() + o.c.resendAfter(o.req)
 	o.copies = append(o.copies, forwardCopy{id, to, resendAt})
-	o.c.Send(&step.Message{Kind: step.MsgForward, To: to, ID: id, Partition: o.sp.id, Request: &r, Timeout: left - o.c.margin(left)})
+	o.c.Send(&step.Forward{Header: step.Header{To: to, ID: id, Partition: o.sp.id}, Request: &r, Timeout: left - o.c.margin(left)})
 	if o.repeatable() {
 		o.c.SetTimer(resendAt, o.id, kernel.TimerLate)
 	}
@@ -90,8 +90,9 @@ func (o *clientOp) onPrimaryChanged() {
 // deposedGrace is how long a deposed primary has to report a write's outcome.
 const deposedGrace = 300 * time.Millisecond
 
-func (o *clientOp) OnMessage(m *step.Message) {
-	if m.Kind != step.MsgForwarded || !o.take(m.ID, m.From) {
+func (o *clientOp) OnMessage(message step.Message) {
+	m, ok := message.(*step.Forwarded)
+	if !ok || !o.take(m.ID, m.From) {
 		return
 	}
 	if m.Reply == nil || kernel.PredatesBucket(m, o.bucket) { // it had no effect on this bucket

@@ -104,8 +104,8 @@ func (o *inspectOp) OnTimer(k kernel.TimerKind) {
 	}
 }
 
-func (o *inspectOp) OnMessage(*step.Message) {}
-func (o *inspectOp) Activity() string        { return "inspections" }
+func (o *inspectOp) OnMessage(step.Message) {}
+func (o *inspectOp) Activity() string       { return "inspections" }
 
 func (o *inspectOp) OnDurable() {}
 

@@ -7,9 +7,9 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// inlineMessage is a Message with inline space for its usual contents, to save an allocation.
-type inlineMessage struct {
-	step.Message
+// inlineParcel is a Message with inline space for its usual contents, to save an allocation.
+type inlineParcel struct {
+	step.StrongParcel
 	buf [2]*strong.Message
 }
 
@@ -29,11 +29,12 @@ func (c *Driver) sendAll(p uint32, sends []strong.Send) {
 		}
 		m := findParcel(out, s)
 		if m == nil {
-			parcel := &inlineMessage{Message: step.Message{Kind: step.MsgStrong, To: s.To, Partition: p}}
-			m, parcel.Strong = &parcel.Message, parcel.buf[:0]
+			parcel := &inlineParcel{StrongParcel: step.StrongParcel{Header: step.Header{To: s.To, Partition: p}}}
+			m = &parcel.StrongParcel
+			m.Messages = parcel.buf[:0]
 			out = append(out, step.Gated{s.Gate, step.Out{Message: m}})
 		}
-		m.Strong = append(m.Strong, s.Msg)
+		m.Messages = append(m.Messages, s.Msg)
 	}
 	for i := range out {
 		gate := out[i].Seq
@@ -46,18 +47,18 @@ func (c *Driver) sendAll(p uint32, sends []strong.Send) {
 	c.parcels = out[:0]
 }
 
-func findParcel(out []step.Gated, s *strong.Send) *step.Message {
+func findParcel(out []step.Gated, s *strong.Send) *step.StrongParcel {
 	for i := range out {
-		if out[i].Seq == s.Gate && out[i].Out.Message.To == s.To {
-			return out[i].Out.Message
+		if out[i].Seq == s.Gate && out[i].Out.Message.Head().To == s.To {
+			return out[i].Out.Message.(*step.StrongParcel)
 		}
 	}
 	return nil
 }
 
-// OnMessage handles messages between replicas. They carry their own epochs, so ring versions do not matter.
-func (c *Driver) OnMessage(m *step.Message) {
-	for _, s := range m.Strong {
+// OnParcel handles messages between replicas. They carry their own epochs, so ring versions do not matter.
+func (c *Driver) OnParcel(m *step.StrongParcel) {
+	for _, s := range m.Messages {
 		c.receive(m.Partition, m.From, s)
 	}
 }

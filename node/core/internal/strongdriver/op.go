@@ -96,7 +96,7 @@ func (c *Driver) Begin(to kernel.Origin, r *step.Request, bucket *hashring.Bucke
 
 // OnForward handles a request forwarded to this store as the primary or, for replica reads, as a
 // member.
-func (c *Driver) OnForward(m *step.Message, bucket *hashring.Bucket) {
+func (c *Driver) OnForward(m *step.Forward, bucket *hashring.Bucket) {
 	to, r := kernel.FromPeer(m), m.Request
 	sp := c.partitions[m.Partition]
 	switch {

@@ -20,8 +20,8 @@ func (c *Driver) IsBehind(p uint32, now time.Duration) bool {
 // OnScan replies with one slice of the live keys that this member has applied. Slices come from
 // disk, so it first syncs deferred and staged writes. The listing then includes every write that this
 // primary has acknowledged.
-func (c *Driver) OnScan(m *step.Message) {
-	reply := &step.Message{Kind: step.MsgScanReply, To: m.From, ID: m.ID, Partition: m.Partition}
+func (c *Driver) OnScan(m *step.Scan) {
+	reply := &step.ScanReply{Header: m.ReplyHeader()}
 	sp := c.partitions[m.Partition]
 	switch {
 	case sp == nil || sp.replica == nil || !c.Ring().Partitions[m.Partition].Strong.Holds(c.Self()):
@@ -38,7 +38,7 @@ func (c *Driver) OnScan(m *step.Message) {
 	generation := sp.replica.Generation()
 	if !sp.replica.Current(c.Mono()) {
 		reply.Behind = true
-		reply.Gen = sp.replica.Applied()
+		reply.Applied = sp.replica.Applied()
 	}
 	sp.flush()
 	c.WhenAllDurable(func() {
@@ -56,7 +56,7 @@ func (c *Driver) OnScan(m *step.Message) {
 				return
 			}
 			if n := len(l.Rows); n > 0 {
-				reply.Cursor = l.Rows[n-1].Key
+				reply.Last = l.Rows[n-1].Key
 			}
 			reply.Rows, reply.More = l.Rows, l.More
 			c.Send(reply)

@@ -14,7 +14,7 @@ const sliceLogBytes = 4 << 20
 // primarySlice is a request for a slice, at the primary.
 type primarySlice struct {
 	kernel.SliceRead
-	m  *step.Message
+	m  *step.SliceRead
 	c  *Driver
 	sp *partition
 	r  *strong.Replica
@@ -22,7 +22,7 @@ type primarySlice struct {
 
 // OnSlice reads a slice as the primary. It begins with a leader read, of any key, after which this store
 // has applied every write that was acknowledged before.
-func (c *Driver) OnSlice(m *step.Message) {
+func (c *Driver) OnSlice(m *step.SliceRead) {
 	s := &primarySlice{SliceRead: c.ReadSlice(m), m: m, c: c, sp: c.partitions[m.Partition]}
 	if s.sp != nil {
 		s.r = s.sp.replica

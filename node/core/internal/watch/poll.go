@@ -210,16 +210,13 @@ func (o *watch) poll(i uint32, kind step.PollKind) {
 		return
 	}
 	at, limit := p.at, p.track(kind).limit
-	m := &step.Message{
-		Kind:      step.MsgPoll,
-		To:        p.to,
-		ID:        o.id,
-		Partition: i,
-		Bucket:    o.req.Bucket,
-		Prefix:    o.req.Prefix,
-		Poll:      kind,
-		Position:  &at,
-		Limit:     uint32(limit),
+	m := &step.Poll{
+		Header:   step.Header{To: p.to, ID: o.id, Partition: i},
+		Bucket:   o.req.Bucket,
+		Prefix:   o.req.Prefix,
+		Purpose:  kind,
+		Position: &at,
+		MaxBytes: uint32(limit),
 	}
 	if !p.synced { // afterwards, every change is newer than the watch, and so than its credentials
 		m.SinceMS = o.req.SinceMS
@@ -227,14 +224,14 @@ func (o *watch) poll(i uint32, kind step.PollKind) {
 	timeout := pollTimeout
 	switch {
 	case kind == step.PollWait: // at random, so that the polls of many watches do not end together
-		m.Timeout = kernel.MaxPollWait/2 + time.Duration(o.c.Config().Rand.Int64N(int64(kernel.MaxPollWait/2)))
+		m.Wait = kernel.MaxPollWait/2 + time.Duration(o.c.Config().Rand.Int64N(int64(kernel.MaxPollWait/2)))
 	case limit == kernel.PollBytes:
 		timeout = largePollTimeout
 	}
 	o.polls++
-	m.Gen = o.polls
+	m.Seq = o.polls
 	p.seq = o.polls
-	p.due = o.c.Mono() + m.Timeout + timeout
+	p.due = o.c.Mono() + m.Wait + timeout
 	o.c.Send(m)
 }
 
@@ -296,12 +293,13 @@ func (o *watch) giveUp(lost func(uint32, hashring.SID) bool) {
 	}
 }
 
-func (o *watch) OnMessage(m *step.Message) {
-	if m.Kind != step.MsgPollReply || int(m.Partition) >= len(o.partitions) {
+func (o *watch) OnMessage(message step.Message) {
+	m, ok := message.(*step.PollReply)
+	if !ok || int(m.Partition) >= len(o.partitions) {
 		return
 	}
 	p := &o.partitions[m.Partition]
-	if p.seq == 0 || m.Gen != p.seq || m.From != p.to {
+	if p.seq == 0 || m.Seq != p.seq || m.From != p.to {
 		return
 	}
 	o.touch()
@@ -322,7 +320,7 @@ func (o *watch) OnMessage(m *step.Message) {
 
 // passOver reports whether to ignore the answer of an owner that is behind, and ask another. A watch keeps the source
 // that it has, because a change costs a scan. It takes a new one that is behind only if all are.
-func (o *watch) passOver(m *step.Message) bool {
+func (o *watch) passOver(m *step.PollReply) bool {
 	p := &o.partitions[m.Partition]
 	if p.at.Store == m.Position.Store && p.at.Boot == m.Position.Boot {
 		return false
@@ -335,7 +333,7 @@ func (o *watch) passOver(m *step.Message) bool {
 }
 
 // answered takes the position that a source has returned.
-func (p *partition) answered(m *step.Message, now time.Duration) {
+func (p *partition) answered(m *step.PollReply, now time.Duration) {
 	heldBefore := p.following.held
 	hasMore := m.More
 	if p.kind == step.PollScan {

@@ -1,0 +1,63 @@
+package step
+
+import "github.com/quoratedb/quorate/hashring"
+
+// Event is one input to a step: a client's *Request, a peer's Message, the *Loaded of a Load, the *Decided of a
+// Proposal, or one of the types in this file.
+//
+// Those that occur for every request or write are pointers or hold just one, so making an Event of them allocates nothing.
+type Event interface {
+	isEvent()
+}
+
+// RingChanged brings a newer ring. Rings arrive in order, but versions may be skipped.
+type RingChanged struct {
+	Ring *hashring.Ring
+}
+
+// View is gossip's opinion of which stores are alive. It omits stores that gossip has not seen, and is immutable.
+type View struct {
+	Alive map[hashring.SID]bool
+}
+
+// PeerDown means that the transport has lost its connection to this store, or could not make one. Messages to it may
+// have been lost.
+type PeerDown hashring.SID
+
+// PeerUp means that the transport has a connection to this store again.
+type PeerUp hashring.SID
+
+// Synced means that Batch and all of the shard's batches before it are durable.
+type Synced struct {
+	Batch *Batch
+}
+
+// Confirmed means that this start is registered through Raft, or that the peers know of no later one. Only from then on
+// does the store answer as an owner: before, it may be a rolled-back copy (D6).
+type Confirmed struct{}
+
+// DiskEvent says that the free space has crossed the reserve (D3).
+type DiskEvent uint8
+
+const (
+	// DiskLow makes the shard refuse new values. Deletes still pass, since they free space.
+	DiskLow DiskEvent = iota + 1
+	// DiskRecovered ends that.
+	DiskRecovered
+)
+
+// Drain makes the shard refuse new client requests, because the node is about to stop.
+type Drain struct{}
+
+func (*Request) isEvent()    {}
+func (*Header) isEvent()     {}
+func (*Loaded) isEvent()     {}
+func (*Decided) isEvent()    {}
+func (RingChanged) isEvent() {}
+func (*View) isEvent()       {}
+func (PeerDown) isEvent()    {}
+func (PeerUp) isEvent()      {}
+func (Synced) isEvent()      {}
+func (Confirmed) isEvent()   {}
+func (DiskEvent) isEvent()   {}
+func (Drain) isEvent()       {}
