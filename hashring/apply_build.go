@@ -127,7 +127,7 @@ func (s *State) grow(c *Grow) error {
 	return nil
 }
 
-func (s *State) filled(c *Filled) error {
+func (s *State) filled(c *FilledPlaces) error {
 	s.editPartitions()
 	widths := s.BucketWidths()
 	for _, pl := range c.Places {

@@ -263,7 +263,7 @@ func (h *history) checkPurge(t *rapid.T, next *State, p int) {
 		}
 		return
 	}
-	if r := NewRing(h.s); len(r.Full(uint32(p), MaxReplicas)) != len(h.s.Partitions[p].Replicas) || !isSettled(r, uint32(p)) {
+	if r := NewRing(h.s); len(r.Filled(uint32(p), MaxReplicas)) != len(h.s.Partitions[p].Replicas) || !isSettled(r, uint32(p)) {
 		t.Fatalf("p%d was purged:\n%s", p, h.s.Picture())
 	}
 }
@@ -311,7 +311,7 @@ func TestStandings(t *testing.T) {
 		for _, p := range []uint32{uint32(len(h.s.Partitions)), 1 << 31} {
 			read, write := r.Quorum(p, 3)
 			_, building := r.Building(p, h.s.Stores[0].SID)
-			if r.Full(p, 3) != nil && len(r.Full(p, 3)) > 0 || len(r.Roles(p, 3)) > 0 || read+write > 0 || building ||
+			if r.Filled(p, 3) != nil && len(r.Filled(p, 3)) > 0 || len(r.Roles(p, 3)) > 0 || read+write > 0 || building ||
 				isSettled(r, p) || r.PurgeClock(p) != nil {
 				t.Fatal("a partition that is not there answers something")
 			}
@@ -327,8 +327,8 @@ func isSettled(r *Ring, p uint32) bool {
 func compareStanding(t *rapid.T, r *Ring, p uint32, n int) {
 	part := r.Partitions[p]
 	full := fullOf(r.State, int(p), n)
-	if !slices.Equal(r.Full(p, n), full) {
-		t.Fatalf("full of p%d, n=%d: %s, want %s", p, n, r.names(r.Full(p, n)), r.names(full))
+	if !slices.Equal(r.Filled(p, n), full) {
+		t.Fatalf("full of p%d, n=%d: %s, want %s", p, n, r.names(r.Filled(p, n)), r.names(full))
 	}
 	roles := r.Roles(p, n)
 	if len(roles) != len(r.Owners(p, n)) {
@@ -338,7 +338,7 @@ func compareStanding(t *rapid.T, r *Ring, p uint32, n int) {
 	for i, sid := range part.Replicas {
 		st, _ := r.Store(sid)
 		settled = settled && (st.State == StoreUp || st.State == StoreDraining)
-		want := Full
+		want := Filled
 		switch {
 		case st.State == StoreSuspect, st.State == StoreRetired:
 			want = Out
@@ -376,7 +376,7 @@ func TestQuorumsMeet(t *testing.T) {
 		var writes []*modelWrite
 		for i := range rapid.IntRange(1, 20).Draw(t, "steps") {
 			r := NewRing(s)
-			full, part := r.Full(0, MaxReplicas), s.Partitions[0]
+			full, part := r.Filled(0, MaxReplicas), s.Partitions[0]
 			switch rapid.SampledFrom([]string{"write", "write", "replace", "fill"}).Draw(t, "step") {
 			case "write":
 				_, w := r.Quorum(0, MaxReplicas)
@@ -433,7 +433,7 @@ func setOf(sids []SID) map[SID]bool {
 }
 
 func checkMeets(t *rapid.T, r *Ring, writes []*modelWrite) {
-	full := r.Full(0, MaxReplicas)
+	full := r.Filled(0, MaxReplicas)
 	read, _ := r.Quorum(0, MaxReplicas)
 	for _, w := range writes {
 		lack := 0
@@ -465,7 +465,7 @@ func TestStandingsAllocateNothing(t *testing.T) {
 	} {
 		r := NewRing(s)
 		if n := testing.AllocsPerRun(100, func() {
-			full, roles := r.Full(3, 3), r.Roles(3, 3)
+			full, roles := r.Filled(3, 3), r.Roles(3, 3)
 			read, write := r.Quorum(3, 3)
 			role, _ := r.Role(3, full[0])
 			session, _ := r.Building(3, sidOf("b2"))
@@ -478,7 +478,7 @@ func TestStandingsAllocateNothing(t *testing.T) {
 			t.Errorf("%s: %v allocations", name, n)
 		}
 	}
-	if r := NewRing(namedRing(t, 8, 3, 0, "a", "b", "c")); &r.Full(0, 3)[0] != &r.Owners(0, 3)[0] {
+	if r := NewRing(namedRing(t, 8, 3, 0, "a", "b", "c")); &r.Filled(0, 3)[0] != &r.Owners(0, 3)[0] {
 		t.Error("a settled partition has a list of its own")
 	}
 }

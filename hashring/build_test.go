@@ -37,7 +37,7 @@ func replaceCommand(old, fresh string, change func(*ReplaceStore)) Command {
 
 func growCommand(places ...Place) Command { return Command{Kind: KindGrow, Grow: &Grow{places}} }
 func filledCommand(places ...Place) Command {
-	return Command{Kind: KindFilled, Filled: &Filled{places}}
+	return Command{Kind: KindFilled, Filled: &FilledPlaces{places}}
 }
 func purgeCommand(c ...PurgeRound) Command { return Command{Kind: KindPurge, Purge: &PurgeRounds{c}} }
 

@@ -79,7 +79,7 @@ type Command struct {
 	SetFeature    *SetFeature    `json:"set_feature,omitempty"`
 	ReplaceStore  *ReplaceStore  `json:"replace_store,omitempty"`
 	Grow          *Grow          `json:"grow,omitempty"`
-	Filled        *Filled        `json:"filled,omitempty"`
+	Filled        *FilledPlaces  `json:"filled,omitempty"`
 	Purge         *PurgeRounds   `json:"purge,omitempty"`
 	Strong        *StrongChanges `json:"strong,omitempty"`
 	Force         *Force         `json:"force,omitempty"`

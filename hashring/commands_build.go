@@ -28,9 +28,9 @@ type Grow struct {
 	Places []Place `json:"places"` // 1..MaxPlaces, partitions ascending
 }
 
-// Filled atomically marks building replicas as full. Each needs one complete pass from a full owner that
+// FilledPlaces atomically marks building replicas as full. Each needs one complete pass from a full owner that
 // began in this session, that is, after the stage's fence took effect and the full owners converged (E13).
-type Filled struct {
+type FilledPlaces struct {
 	Places []Place `json:"places"` // 1..MaxPlaces, partitions ascending
 }
 

@@ -47,7 +47,7 @@ func TestForce(t *testing.T) {
 	if err := s.LastFull(sidOf("a")); err != nil {
 		t.Fatal(err)
 	}
-	if full := NewRing(s).Full(0, 3); !slices.Equal(full, []SID{sidOf("b2"), sidOf("c2")}) {
+	if full := NewRing(s).Filled(0, 3); !slices.Equal(full, []SID{sidOf("b2"), sidOf("c2")}) {
 		t.Fatal(full)
 	}
 	b, err := EncodeState(s)
@@ -79,7 +79,7 @@ func TestForceOfNothing(t *testing.T) {
 	s = must(t, s, replaceCommand("c2", "c3", nil))
 	s = must(t, s, replaceCommand("a", "a2", nil))
 	p := &s.Partitions[0]
-	if full := NewRing(s).Full(0,
+	if full := NewRing(s).Filled(0,
 		3); !slices.Equal(full, []SID{sidOf("c3")}) || !slices.Equal(p.Building, []SID{sidOf("a2"), sidOf("b2")}) {
 		t.Fatal(s.Picture())
 	}
@@ -126,7 +126,7 @@ func TestForceOfANarrowBucket(t *testing.T) {
 		t.Fatalf("%+v", plan)
 	}
 	s = must(t, s, Command{Kind: KindForce, Force: &Force{[]ForcePlace{plan[0].ForcePlace}}})
-	if full := NewRing(s).Full(0, 3); len(full) != 2 || s.LastFull(sidOf("a")) != nil {
+	if full := NewRing(s).Filled(0, 3); len(full) != 2 || s.LastFull(sidOf("a")) != nil {
 		t.Fatal(s.Picture())
 	}
 }

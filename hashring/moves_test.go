@@ -329,8 +329,8 @@ func TestMovesAnyOrder(t *testing.T) {
 			if err := next.Check(); err != nil {
 				t.Fatalf("%s: %v", c.Kind, err)
 			}
-			if was, is := NewRing(s).Full(0,
-				MaxReplicas), NewRing(next).Full(0, MaxReplicas); c.Places != nil && len(was) > 0 && len(is) == 0 {
+			if was, is := NewRing(s).Filled(0,
+				MaxReplicas), NewRing(next).Filled(0, MaxReplicas); c.Places != nil && len(was) > 0 && len(is) == 0 {
 				t.Fatalf("%+v leaves no full owner", c)
 			}
 			s, r = next, followed(t, r, next)

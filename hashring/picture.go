@@ -21,7 +21,7 @@ func (r *Ring) PreferenceString(p uint32, n int, alive func(SID) bool) string {
 			out.WriteByte(' ')
 		}
 		out.WriteString(r.name(sid, alive))
-		if role := r.Roles(p, n)[i]; role != Full {
+		if role := r.Roles(p, n)[i]; role != Filled {
 			out.WriteString("(" + role.String() + ")")
 		}
 		if !alive(sid) {

@@ -64,7 +64,7 @@ func TestRefoundTakesTheNewestCopies(t *testing.T) {
 	r := NewRing(next)
 	for p, want := range []string{"c", "d", "e", "e", "e"} {
 		part := &next.Partitions[p]
-		if full := r.Full(uint32(p), 3); !slices.Equal(full, sidsOf(want)) {
+		if full := r.Filled(uint32(p), 3); !slices.Equal(full, sidsOf(want)) {
 			t.Errorf("partition %d: full %v, want %s, the newest\n%s", p, full, want, next.Picture())
 		}
 		if part.Loss != 1000 || part.Purge.Generation != 4 || len(part.Purge.Clock) != 0 {
@@ -111,7 +111,7 @@ func TestRefoundOfAnything(t *testing.T) {
 				}
 				return n
 			}
-			full := r.Full(uint32(p), 3)
+			full := r.Filled(uint32(p), 3)
 			answers := slices.ContainsFunc(full, func(sid SID) bool { return !slices.Contains(away, sid) })
 			most := count(sound) < 2 // a majority is away or was rolled back
 			switch {

@@ -176,7 +176,7 @@ func (r *Ring) StoreByNode(name string) (*Store, bool) {
 }
 
 // Owners returns the stores that receive a write: the first n of p's replica list in any role, followed by
-// the store to which one of their places is moving, if any. Full and Roles say which of them count. The
+// the store to which one of their places is moving, if any. Filled and Roles say which of them count. The
 // caller must not modify the result.
 func (r *Ring) Owners(p uint32, n int) []SID {
 	if int(p) >= len(r.Partitions) {

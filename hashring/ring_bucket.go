@@ -37,7 +37,7 @@ func (r *Ring) N(b *Bucket, p uint32) int {
 	return min(r.Width(b, p), len(r.Partitions[p].Replicas))
 }
 
-// Counted is like N but excludes a place that is still being filled for b. Pass it to Full and Quorum.
+// Counted is like N but excludes a place that is still being filled for b. Pass it to Filled and Quorum.
 func (r *Ring) Counted(b *Bucket, p uint32) int { return min(r.N(b, p), r.resizeOf(b, p).N) }
 
 // Filling reports whether store sid is getting a place of bucket b in partition p. It is

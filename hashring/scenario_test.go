@@ -110,7 +110,7 @@ func (st *stage) replace(words []string) string {
 
 // filled STORE SESSION PARTITION...
 func (st *stage) filled(words []string) string {
-	c := &Filled{}
+	c := &FilledPlaces{}
 	for _, word := range words[2:] {
 		p := number(word)
 		pl := Place{Partition: uint32(p), SID: sidOf(words[0]), Session: uint64(number(words[1]))}
@@ -140,7 +140,7 @@ func (st *stage) quorum(words []string) string {
 	p, n := uint32(number(words[0])), number(words[1])
 	r := NewRing(st.s)
 	read, write := r.Quorum(p, n)
-	return fmt.Sprintf("full: %s; r=%d w=%d\n", st.s.names(r.Full(p, n)), read, write)
+	return fmt.Sprintf("full: %s; r=%d w=%d\n", st.s.names(r.Filled(p, n)), read, write)
 }
 
 func (st *stage) successor(words []string) string {

@@ -92,7 +92,7 @@ func (r *Ring) meets(p uint32, widths uint32, answers func(SID) bool) bool {
 		if part := &r.Partitions[p]; part.Resize == (Resize{n, ResizeLeave}) {
 			leaving = part.ResizeStore()
 		}
-		for _, sid := range r.Full(p, n) {
+		for _, sid := range r.Filled(p, n) {
 			if answers(sid) && (sid != from || answers(to)) { // a joint place needs both stores
 				have++
 				if sid != leaving {

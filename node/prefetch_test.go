@@ -61,7 +61,7 @@ type coldShard struct {
 }
 
 func prefetchRing(owner hashring.SID) *hashring.State {
-	return &hashring.State{Version: 1, Replicas: 1, Feature: 1,
+	return &hashring.State{Version: 1, Replicas: 1, Feature: hashring.FeatureMin,
 		Buckets:    map[string]hashring.Bucket{"b": {ID: 2, Name: "b", Mode: hashring.Eventual, Conflict: hashring.LWW, N: 1}},
 		Stores:     []hashring.Store{{SID: owner, Node: "a", State: hashring.StoreUp, Boot: 1}},
 		Partitions: []hashring.Partition{{Epoch: 1, Replicas: []hashring.SID{owner}}}}

@@ -17,7 +17,7 @@ func TestPlantedPlaces(t *testing.T) {
 	all := func(hashring.SID) bool { return true }
 	for bug, tooFew := range map[plant.Bug]func() Verdict{
 		plant.JointHalfAcks: func() Verdict {
-			p := NewPut(policy, sids("a n"), []hashring.Role{hashring.Full, hashring.Joining}, nil, all)
+			p := NewPut(policy, sids("a n"), []hashring.Role{hashring.Filled, hashring.Joining}, nil, all)
 			p.Ack(sid("a"), sid(""))
 			return p.Verdict()
 		},

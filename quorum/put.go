@@ -91,7 +91,7 @@ func (p *Put) assignFallbacks(full bool) {
 
 // full reports whether the slot counts.
 func (s *putSlot) full() bool {
-	return s.role == hashring.Full || plant.Is(plant.BuildingCounts) && s.role == hashring.Building
+	return s.role == hashring.Filled || plant.Is(plant.BuildingCounts) && s.role == hashring.Building
 }
 
 // Take returns and clears the list of stores to ask now.

@@ -34,7 +34,7 @@ func rolesOf(owners, building, out string) (roles []hashring.Role, full int) {
 		case strings.Contains(out, o):
 			roles = append(roles, hashring.Out)
 		default:
-			roles = append(roles, hashring.Full)
+			roles = append(roles, hashring.Filled)
 			full++
 		}
 	}

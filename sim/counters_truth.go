@@ -119,7 +119,7 @@ func (ct *counterTruth) lost(w *World, n *node) {
 	ring := w.auth.ringAt(w.auth.state.Version)
 	b, _ := ring.BucketByID(ct.bucket)
 	safe, others := ^uint64(0), 0
-	for _, sid := range ring.Full(ct.partition, ring.Counted(b, ct.partition)) {
+	for _, sid := range ring.Filled(ct.partition, ring.Counted(b, ct.partition)) {
 		if o := w.holder(sid); o != nil && o != n && !o.rolledBack && !o.ownDisk().parts[ct.partition].corrupt[recordKey(ct.truthKey)] {
 			set, _, _ := ct.decode(ct.record(o).Counter().Sum().Low)
 			safe, others = safe&set, others+1

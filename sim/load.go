@@ -204,7 +204,7 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 	n := c.node
 	owners := ring.Counted(b, kt.partition)
 	rq, wq := ring.Quorum(kt.partition, owners)
-	full := len(ring.Full(kt.partition, owners))
+	full := len(ring.Filled(kt.partition, owners))
 	byDefault := wq
 	need := func(asked protocol.Count, def int) int {
 		switch {

@@ -52,7 +52,7 @@ func command(p *step.Proposal) hashring.Command {
 		return hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: []hashring.PlaceChange{*p.Place}}}
 	}
 	if p.Filled != nil {
-		return hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.Filled{Places: []hashring.Place{*p.Filled}}}
+		return hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.FilledPlaces{Places: []hashring.Place{*p.Filled}}}
 	}
 	return hashring.Command{Kind: hashring.KindPurge, Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{*p.Purge}}}
 }

@@ -190,7 +190,7 @@ func (t *truth) keptByOthers(n *node, kt *keyTruth, but hashring.SID, hint *vers
 		return true
 	}
 	others := 0
-	for _, s := range n.ring.Full(kt.partition, n.ring.Counted(bucket, kt.partition)) {
+	for _, s := range n.ring.Filled(kt.partition, n.ring.Counted(bucket, kt.partition)) {
 		if o := t.w.holder(s); s != but && o != nil && !o.rolledBack {
 			others++
 			if !t.w.auth.has(kt.partition, o.ownDisk().parts[kt.partition].records[recordKey{kt.bucket, kt.key}], hint) {

@@ -129,7 +129,7 @@ func (t *truth) counting(a *attempt, r *step.Reply) (need int, stores, joint uin
 		return min(a.need, max(1, r.Receipt.Need)), ^uint64(0), 0
 	}
 	ring := t.w.auth.ringAt(t.w.auth.state.Version)
-	for _, sid := range ring.Full(p, len(part.Replicas)) {
+	for _, sid := range ring.Filled(p, len(part.Replicas)) {
 		stores |= t.bit(sid) // including stores that were lost after they acked
 	}
 	b, _ := ring.BucketByID(a.key.bucket)
@@ -156,7 +156,7 @@ func (t *truth) filled(pl hashring.Place) {
 			continue
 		}
 		n := ring.Counted(b, kt.partition)
-		full := ring.Full(kt.partition, n)
+		full := ring.Filled(kt.partition, n)
 		if len(full) == 0 { // the bucket's own owners are still building, so reads are refused
 			continue
 		}
@@ -209,7 +209,7 @@ func (t *truth) ownersHave(kt *keyTruth, ring *hashring.Ring, o *version.Object)
 	if !ok {
 		return true // the bucket was deleted
 	}
-	for _, sid := range ring.Full(kt.partition, ring.Counted(b, kt.partition)) {
+	for _, sid := range ring.Filled(kt.partition, ring.Counted(b, kt.partition)) {
 		n := t.w.holder(sid)
 		if n == nil || n.rolledBack {
 			continue // lost

@@ -81,7 +81,7 @@ func (t *truth) purged(c *hashring.PurgeRound) {
 }
 
 func (t *truth) everywhere(kt *keyTruth, m *mint, ring *hashring.Ring, n int) {
-	for _, sid := range ring.Full(kt.partition, n) {
+	for _, sid := range ring.Filled(kt.partition, n) {
 		holder := t.w.holder(sid)
 		if holder == nil || holder.rolledBack {
 			continue // lost, but not yet detected
@@ -131,7 +131,7 @@ func (t *truth) checkResurrection(n *node, kt *keyTruth, o *version.Object) {
 	if o == nil || n.rolledBack || n.original != nil || n.ring == nil || len(n.ring.PurgeClock(kt.partition)) == 0 {
 		return // an older image will be detected and set aside
 	}
-	if role, ok := n.ring.Role(kt.partition, n.sid); !ok || role != hashring.Full {
+	if role, ok := n.ring.Role(kt.partition, n.sid); !ok || role != hashring.Filled {
 		return
 	}
 	for i := range o.Siblings {

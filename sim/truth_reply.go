@@ -88,7 +88,7 @@ func (t *truth) sent(n *node, m step.Message) {
 	readsAsOwner := isRead && !read.Fallback
 	asOwner := readsAsOwner || m.Kind() == step.MsgWriteAck && targetOf(m).IsZero()
 	if readsAsOwner && n.ring != nil {
-		if role, ok := n.ring.Role(h.Partition, n.sid); ok && role != hashring.Full && role != hashring.Joining {
+		if role, ok := n.ring.Role(h.Partition, n.sid); ok && role != hashring.Filled && role != hashring.Joining {
 			t.w.violate(Violation{
 				Check:  "owner",
 				Kind:   "NOT_FULL",

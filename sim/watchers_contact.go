@@ -90,7 +90,7 @@ func (x *watcher) mayHaveSource(ring *hashring.Ring, p uint32, since time.Durati
 	if !known {
 		return true
 	}
-	stores := ring.Full(p, ring.Counted(bucket, p))
+	stores := ring.Filled(p, ring.Counted(bucket, p))
 	need := hashring.Majority(len(stores))
 	if bucket.Mode == hashring.Strong {
 		config := ring.Partitions[p].Strong

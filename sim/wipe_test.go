@@ -14,8 +14,8 @@ func TestWipedStoreIsReplaced(t *testing.T) {
 	s.b.start()
 	s.run(3 * time.Second)
 	r := s.w.auth.ringAt(s.w.auth.state.Version)
-	if successor, ok := r.Successor(old); !ok || successor != s.b.sid || !s.b.confirmed || len(r.Full(0, 3)) != 2 {
-		t.Errorf("the heir of %v is %v, confirmed %v, full are %v", old.Short(), successor.Short(), s.b.confirmed, r.Full(0, 3))
+	if successor, ok := r.Successor(old); !ok || successor != s.b.sid || !s.b.confirmed || len(r.Filled(0, 3)) != 2 {
+		t.Errorf("the heir of %v is %v, confirmed %v, full are %v", old.Short(), successor.Short(), s.b.confirmed, r.Filled(0, 3))
 	}
 	if f := s.finding(); f != "" {
 		t.Error(f)

@@ -33,9 +33,9 @@ func newFramesBackend(t *testing.T) *framesBackend {
 	t.Helper()
 	s, one := &hashring.State{}, hashring.SID{1}
 	for _, c := range []hashring.Command{
-		{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.SID{9}, Replicas: 3, Feature: 1}},
+		{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.SID{9}, Replicas: 3, Feature: hashring.FeatureMin}},
 		{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: one, Node: "n1",
-			API: "127.0.0.1:1", Gossip: "127.0.0.1:2", Peer: "127.0.0.1:3", Boot: 1, FeatureMax: 1}}},
+			API: "127.0.0.1:1", Gossip: "127.0.0.1:2", Peer: "127.0.0.1:3", Boot: 1, FeatureMax: hashring.FeatureMax}}},
 		{Kind: hashring.KindFirstRing, FirstRing: &hashring.FirstRing{Partitions: 8, Stores: []hashring.SID{one}}},
 	} {
 		var err error

@@ -95,7 +95,7 @@ func growCommand(places ...hashring.Place) hashring.Command {
 }
 
 func filledCommand(places ...hashring.Place) hashring.Command {
-	return hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.Filled{Places: places}}
+	return hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.FilledPlaces{Places: places}}
 }
 
 func stateCommand(name string, state hashring.StoreState) hashring.Command {

@@ -215,7 +215,7 @@ func timeout(t *testing.T) context.Context {
 }
 
 func initCommand() hashring.Command {
-	return hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.ClusterID{9}, Replicas: 3, Feature: 1}}
+	return hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: hashring.ClusterID{9}, Replicas: 3, Feature: hashring.FeatureMin}}
 }
 
 func bucket(name string) hashring.Command {

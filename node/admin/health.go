@@ -40,7 +40,7 @@ func Health(ring *hashring.Ring, serves func(hashring.SID) bool) protocol.Partit
 
 func partitionStateOf(ring *hashring.Ring, p uint32, serves func(hashring.SID) bool) partitionState {
 	owners := len(ring.Partitions[p].Replicas)
-	serving := countWhere(ring.Full(p, owners), serves)
+	serving := countWhere(ring.Filled(p, owners), serves)
 	read, write := ring.Quorum(p, owners)
 	switch {
 	case serving == 0:

@@ -62,7 +62,7 @@ func (f *forecast) storesInMoves() map[hashring.SID]bool {
 		for _, sid := range partition.Building {
 			needed[sid] = true
 		}
-		sources := f.ring.Full(uint32(p), len(partition.Replicas))
+		sources := f.ring.Filled(uint32(p), len(partition.Replicas))
 		if !slices.ContainsFunc(sources, f.serves) {
 			for _, sid := range sources {
 				needed[sid] = true

@@ -28,7 +28,7 @@ func TestStrongBeatsGoByPair(t *testing.T) {
 	if w.ring.Version != epochs {
 		t.Error("the ring changed at rest")
 	}
-	most := int(seconds * time.Second / (&strong.Options{}).CalmBeat())
+	most := int(seconds * time.Second / (&strong.Options{}).IdleBeat())
 	for pair, n := range sent {
 		if n > most+1 {
 			t.Errorf("%s said %d messages to %s in %d s", pair[0].name, n, pair[1].name, seconds)

@@ -110,7 +110,7 @@ func (w *strongWorld) take(n *wnode, word strong.Report) {
 		}
 		best := word
 		for _, s := range members {
-			if h, ok := heard[s]; ok && h.Full && h.Last.Compare(best.Last) > 0 {
+			if h, ok := heard[s]; ok && h.LogIntact && h.Last.Compare(best.Last) > 0 {
 				best = h
 			}
 		}

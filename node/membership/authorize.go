@@ -85,7 +85,7 @@ func authorizePlaces(c *hashring.Places, from hashring.SID, r *hashring.Ring) er
 
 func isFullOwner(r *hashring.Ring, partition uint32, sid hashring.SID) bool {
 	role, owner := r.Role(partition, sid)
-	return owner && role == hashring.Full
+	return owner && role == hashring.Filled
 }
 
 // checkName refuses a command that registers a store under another node's name. The transport has already

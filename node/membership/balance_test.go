@@ -22,7 +22,7 @@ func pass(t *testing.T, nodes []*lifeNode) {
 		}
 		r := n.life.Ring()
 		var c hashring.Places
-		var filled hashring.Filled
+		var filled hashring.FilledPlaces
 		for p := range r.Partitions {
 			part := &r.Partitions[p]
 			if m := part.Moving; m != nil && m.From == n.sid {
@@ -46,7 +46,7 @@ func pass(t *testing.T, nodes []*lifeNode) {
 					From:      n.sid,
 				})
 			}
-			if full := r.Full(uint32(p), len(part.Replicas)); len(part.Building) > 0 && full[0] == n.sid {
+			if full := r.Filled(uint32(p), len(part.Replicas)); len(part.Building) > 0 && full[0] == n.sid {
 				filled.Places = append(filled.Places, hashring.Place{
 					Partition: uint32(p),
 					Epoch:     part.PlanEpoch(),

@@ -34,7 +34,7 @@ func strongLives(t *testing.T, count, partitions int) []*lifeNode {
 func activations(self hashring.SID, r *hashring.Ring) (out []strong.Report) {
 	for p := range uint32(len(r.Partitions)) {
 		if c := r.Strong(p); c != nil && !c.Activated && r.StrongPrimary(p) == self {
-			out = append(out, strong.Report{Partition: p, From: self, Kind: strong.Activate, Epoch: c.Epoch, Full: true})
+			out = append(out, strong.Report{Partition: p, From: self, Kind: strong.Activate, Epoch: c.Epoch, LogIntact: true})
 		}
 	}
 	return out

@@ -54,7 +54,7 @@ func TestAStoreSpeaksForItself(t *testing.T) {
 			{Epoch: 1, Replicas: []hashring.SID{other, me}, Building: []hashring.SID{me}, Session: 1}},
 	})
 	filled := func(sid hashring.SID, partitions ...uint32) hashring.Command {
-		c := &hashring.Filled{}
+		c := &hashring.FilledPlaces{}
 		for _, p := range partitions {
 			c.Places = append(c.Places, hashring.Place{Partition: p, Epoch: 1, SID: sid, Session: 1})
 		}
@@ -147,7 +147,7 @@ func TestLifeWipedNodeTakesItsStoresPlace(t *testing.T) {
 	}
 	for p := range r.Partitions {
 		session, building := r.Building(uint32(p), victim.sid)
-		if full := r.Full(uint32(p), 3); !building || session == 0 || len(full) != 2 || slices.Contains(full, victim.sid) {
+		if full := r.Filled(uint32(p), 3); !building || session == 0 || len(full) != 2 || slices.Contains(full, victim.sid) {
 			t.Fatalf("partition %d: building %t in session %d, full %v", p, building, session, full)
 		}
 	}

@@ -125,7 +125,7 @@ func TestReportsReachWhoeverLeads(t *testing.T) {
 			Kind:      strong.Silent,
 			Epoch:     1,
 			Last:      strong.Position{Epoch: 1, Index: 7},
-			Full:      true,
+			LogIntact: true,
 		}
 		lifeEventually(t, "the report of "+n.name+" is heard", func() bool { n.life.Report([]strong.Report{w}); return ctrl.has(w) })
 	}

@@ -86,7 +86,7 @@ func textBytes(pr *step.Proposal) int {
 
 func command(batch []step.Proposal) hashring.Command {
 	if batch[0].Filled != nil {
-		c := &hashring.Filled{}
+		c := &hashring.FilledPlaces{}
 		for _, pr := range batch {
 			c.Places = append(c.Places, *pr.Filled)
 		}

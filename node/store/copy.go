@@ -53,7 +53,7 @@ func (s *Store) Size(partitions int) (keys, bytes uint64, err error) {
 	return keys, bytes, nil
 }
 
-// LogEnd returns where a strong partition's log ends on disk. Full is false if the log is unreadable. No
+// LogEnd returns where a strong partition's log ends on disk. LogIntact is false if the log is unreadable. No
 // shard may be writing to it.
 func (s *Store) LogEnd(p uint32) (end step.StrongLog) {
 	if !s.inUse.enter() {
@@ -68,7 +68,7 @@ func (s *Store) LogEnd(p uint32) (end step.StrongLog) {
 	if err != nil {
 		return end
 	}
-	end.Full = true
+	end.LogIntact = true
 	if hard != nil {
 		end.Last, end.Commit = hard.Base, hard.Commit
 	}

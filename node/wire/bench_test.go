@@ -26,7 +26,7 @@ var dataPath = []struct {
 		Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("user:0000012345"), Value: make([]byte, 80)}},
 	}, 3}, // request, bucket name
 	{"strong_append", &step.StrongParcel{Header: step.Header{RingVersion: 9, Partition: 3}, Messages: []*strong.Message{appendOf(8, 80)}}, 5}, // entries, two lists, message
-	{"strong_ack", &step.StrongParcel{Header: step.Header{RingVersion: 9, Partition: 3}, Messages: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, Full: true}}}, 3},
+	{"strong_ack", &step.StrongParcel{Header: step.Header{RingVersion: 9, Partition: 3}, Messages: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, LogIntact: true}}}, 3},
 }
 
 func TestAllocations(t *testing.T) {

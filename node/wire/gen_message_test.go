@@ -95,7 +95,7 @@ func genBody(t *rapid.T, k step.Kind) step.Message {
 	case step.MsgBeats:
 		m := &step.Beats{Messages: genStrongMessages(t)}
 		for _, s := range m.Messages {
-			s.Calm = true
+			s.Idle = true
 			s.Partition = rapid.Uint32().Draw(t, "partition")
 		}
 		return m

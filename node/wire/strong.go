@@ -45,7 +45,7 @@ const (
 
 // Flags of a strong message.
 const (
-	smFull byte = 1 << iota
+	smLogIntact byte = 1 << iota
 	smReject
 	smOpen
 	smMore
@@ -63,18 +63,18 @@ var strongKinds = [strong.MessageKindCount]struct {
 	flags  byte
 }{
 	strong.MsgSeal:           {},
-	strong.MsgSealAck:        {smLast | smCommit, smFull},
+	strong.MsgSealAck:        {smLast | smCommit, smLogIntact},
 	strong.MsgNak:            {smPromised, 0},
 	strong.MsgPull:           {smPrev, 0},
 	strong.MsgPullReply:      {smPrev | smLast | smEntries, smGone},
 	strong.MsgAppend:         {smPrev | smCommit | smSafe | smRound | smSum | smAsked | smEntries, smHasSum | smDiffers | smHasAsked},
-	strong.MsgAppendAck:      {smPrev | smRound | smMatch | smApplied | smSum | smAsked | smLease, smFull | smReject | smDiffers | smHasSum | smHasAsked},
+	strong.MsgAppendAck:      {smPrev | smRound | smMatch | smApplied | smSum | smAsked | smLease, smLogIntact | smReject | smDiffers | smHasSum | smHasAsked},
 	strong.MsgConfirm:        {smRound, 0},
-	strong.MsgConfirmAck:     {smRound, smFull},
+	strong.MsgConfirmAck:     {smRound, smLogIntact},
 	strong.MsgReadIndex:      {smID, 0},
 	strong.MsgReadIndexReply: {smMatch | smID, smReject},
 	strong.MsgPeek:           {smID | smKey, 0},
-	strong.MsgPeekReply:      {smLast | smCommit | smPromised | smID | smValue, smFull | smOpen | smHasValue},
+	strong.MsgPeekReply:      {smLast | smCommit | smPromised | smID | smValue, smLogIntact | smOpen | smHasValue},
 	strong.MsgSnapOffer:      {smPrev | smCommit | smRound, 0},
 	strong.MsgSnapAsk:        {smPrev | smMatch | smPart | smAfter, 0},
 	strong.MsgSnapReply:      {smPrev | smCommit | smMatch | smPart | smAfter | smNext | smLogTime | smRows | smEntries, smMore | smGone},
@@ -104,7 +104,7 @@ func (sp *splitter) appendStrongMessage(dst []byte, m *strong.Message) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(m.Kind)), m.Epoch)
 	has := func(f uint32) bool { return kind.fields&f != 0 }
 	if kind.flags != 0 {
-		dst = append(dst, kind.flags&(bitIf(m.Full, smFull)|bitIf(m.Reject, smReject)|bitIf(m.Open, smOpen)|bitIf(m.More, smMore)|
+		dst = append(dst, kind.flags&(bitIf(m.LogIntact, smLogIntact)|bitIf(m.Reject, smReject)|bitIf(m.Open, smOpen)|bitIf(m.More, smMore)|
 			bitIf(m.Gone, smGone)|bitIf(has(smValue) && m.Value != nil, smHasValue)|bitIf(has(smAsked) && m.Asked != 0, smHasAsked)|bitIf(m.Differs, smDiffers)|bitIf(m.SumAt != 0, smHasSum)))
 	}
 	number := func(f uint32, v uint64) {
@@ -172,7 +172,7 @@ func (d *decoder) strong(several bool) []*strong.Message {
 	// Do not preallocate: in memory a message is a hundred times its minimum encoded size.
 	out := make([]*strong.Message, 0, min(n, 4))
 	for range n {
-		m := &strong.Message{Calm: several}
+		m := &strong.Message{Idle: several}
 		if several {
 			m.Partition = uint32(d.uvarintTo(math.MaxUint32))
 		}
@@ -196,7 +196,7 @@ func (d *decoder) strongMessage(m *strong.Message) {
 	if kind.flags != 0 {
 		f = d.flags(kind.flags)
 	}
-	m.Full, m.Reject, m.Open, m.More, m.Gone = f&smFull != 0, f&smReject != 0, f&smOpen != 0, f&smMore != 0, f&smGone != 0
+	m.LogIntact, m.Reject, m.Open, m.More, m.Gone = f&smLogIntact != 0, f&smReject != 0, f&smOpen != 0, f&smMore != 0, f&smGone != 0
 	m.Differs = f&smDiffers != 0
 	has := func(f uint32) bool { return kind.fields&f != 0 }
 	number := func(f uint32, v *uint64) {

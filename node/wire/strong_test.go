@@ -100,7 +100,7 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 	low := strong.Position{Epoch: n.Draw(t, "prev epoch"), Index: rapid.Uint64Max(math.MaxUint64-10).Draw(t, "prev index")}
 	switch k {
 	case strong.MsgSealAck:
-		m.Full, m.Last, m.Commit = yes("full"), genPosition(t), n.Draw(t, "commit")
+		m.LogIntact, m.Last, m.Commit = yes("full"), genPosition(t), n.Draw(t, "commit")
 	case strong.MsgNak:
 		m.Promised = n.Draw(t, "promised")
 	case strong.MsgPull:
@@ -121,7 +121,7 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 		if m.SumAt = n.Draw(t, "sum at"); m.SumAt != 0 {
 			m.Sum = n.Draw(t, "sum")
 		}
-		m.Match, m.Applied, m.Round, m.Full = n.Draw(t, "match"), n.Draw(t, "applied"), n.Draw(t, "round"), yes("full")
+		m.Match, m.Applied, m.Round, m.LogIntact = n.Draw(t, "match"), n.Draw(t, "applied"), n.Draw(t, "round"), yes("full")
 		m.Reject, m.Differs = yes("reject"), yes("differs")
 		if m.Reject {
 			m.Prev = low
@@ -131,7 +131,7 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 	case strong.MsgConfirm:
 		m.Round = n.Draw(t, "round")
 	case strong.MsgConfirmAck:
-		m.Round, m.Full = n.Draw(t, "round"), yes("full")
+		m.Round, m.LogIntact = n.Draw(t, "round"), yes("full")
 	case strong.MsgReadIndex:
 		m.ID = n.Draw(t, "id")
 	case strong.MsgReadIndexReply:
@@ -139,7 +139,7 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 	case strong.MsgPeek:
 		m.ID, m.Bucket, m.Key = n.Draw(t, "id"), hashring.BucketID(n.Draw(t, "bucket")), bytesOf(t, "key", 1, 30)
 	case strong.MsgPeekReply:
-		m.ID, m.Full, m.Promised, m.Last, m.Commit, m.Open = n.Draw(t, "id"), yes("full"), n.Draw(t, "promised"), genPosition(t), n.Draw(t, "commit"), yes("open")
+		m.ID, m.LogIntact, m.Promised, m.Last, m.Commit, m.Open = n.Draw(t, "id"), yes("full"), n.Draw(t, "promised"), genPosition(t), n.Draw(t, "commit"), yes("open")
 		if yes("value there") {
 			m.Value = genStrongValue(t)
 		}
@@ -386,7 +386,7 @@ func goldenStrong() (all []*strong.Message) {
 			Commit: 298, Safe: 200, Round: 5, Match: 299, Applied: 290, Promised: 9, ID: 0x0100000000000007, Bucket: 12, Key: []byte("key"), Value: gone,
 			Part: strong.PartCompletions, After: []byte("after"), Next: []byte("next"),
 			Rows:      []strong.Row{{Bucket: 12, Key: []byte("key"), Value: &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: 2, Index: 3}, Counter: true, Data: []byte("42")}}, {Done: refused}},
-			LogTimeMS: 1_700_000_000_005, SumAt: 290, Sum: 0xbeef, Differs: true, Full: true, Reject: true, Open: true, More: true, Gone: true})
+			LogTimeMS: 1_700_000_000_005, SumAt: 290, Sum: 0xbeef, Differs: true, LogIntact: true, Reject: true, Open: true, More: true, Gone: true})
 	}
 	return all
 }

@@ -143,7 +143,7 @@ func (c *Controller) Take(now time.Duration, r strong.Report) {
 	sr := h.reportOf(r.From)
 	sr.at = now
 	sr.last = r.Last
-	sr.full = r.Full
+	sr.full = r.LogIntact
 	o := request{r.From, r.Prefer, r.Epoch, now}
 	switch r.Kind {
 	case strong.Activate:

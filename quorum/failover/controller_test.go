@@ -134,9 +134,9 @@ func TestControllerChooses(t *testing.T) {
 				b.state(s, state)
 			}
 			for _, report := range strings.Fields(c.heard) {
-				w := strong.Report{From: sidOf(report[:1]), Kind: strong.Silent, Full: true}
+				w := strong.Report{From: sidOf(report[:1]), Kind: strong.Silent, LogIntact: true}
 				text, forgot := strings.CutSuffix(report[1:], "!")
-				w.Full = !forgot
+				w.LogIntact = !forgot
 				if _, err := fmt.Sscanf(text, "%d.%d", &w.Last.Epoch, &w.Last.Index); err != nil {
 					w.Last.Epoch = 1
 					_, _ = fmt.Sscanf(text, "%d", &w.Last.Index)
@@ -183,7 +183,7 @@ func TestControllerLeavesHangingDisksOut(t *testing.T) {
 			if s == "a" {
 				last.Index = 99
 			}
-			b.report(strong.Report{Partition: uint32(p), Kind: strong.Silent, From: sidOf(s), Last: last, Full: true})
+			b.report(strong.Report{Partition: uint32(p), Kind: strong.Silent, From: sidOf(s), Last: last, LogIntact: true})
 		}
 		b.changes()
 		b.wait(othersWait) // b leads others, of which nobody complains
@@ -202,7 +202,7 @@ func TestControllerLeavesHangingDisksOut(t *testing.T) {
 		Kind:      strong.Silent,
 		From:      sidOf("a"),
 		Last:      strong.Position{Epoch: 1, Index: 10},
-		Full:      true,
+		LogIntact: true,
 	})
 	b.report(strong.Report{Partition: uint32(p), Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 1, Index: 9}})
 	b.dead["b"] = true

@@ -109,7 +109,7 @@ func (b *fixture) report(w strong.Report) {
 		w.Epoch = b.st.Partitions[w.Partition].Strong.Epoch
 	}
 	if w.Last.Index == 0 {
-		w.Last, w.Full = strong.Position{Epoch: 1, Index: 10}, true
+		w.Last, w.LogIntact = strong.Position{Epoch: 1, Index: 10}, true
 	}
 	b.ctl.Take(b.now, w)
 }

@@ -41,16 +41,16 @@ var trials = map[plant.Bug]func(t *testing.T) (wrong bool){
 	plant.FailoverLongestLog: func(t *testing.T) bool {
 		b := newFixture(t, 1, 3, "abc")
 		b.lead("a")
-		b.report(strong.Report{Kind: strong.Silent, From: sidOf("b"), Last: strong.Position{Epoch: 1, Index: 9}, Full: true})
-		b.report(strong.Report{Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 2, Index: 3}, Full: true})
+		b.report(strong.Report{Kind: strong.Silent, From: sidOf("b"), Last: strong.Position{Epoch: 1, Index: 9}, LogIntact: true})
+		b.report(strong.Report{Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 2, Index: 3}, LogIntact: true})
 		return b.changes() != "0:primary c"
 	},
 	plant.FailoverNoCoolOff: func(t *testing.T) bool {
 		b := newFixture(t, 2, 3, "abc")
 		b.lead("aa")
 		b.say(1, strong.Stalled, "b", "")
-		b.report(strong.Report{Kind: strong.Silent, From: sidOf("b"), Last: strong.Position{Epoch: 1, Index: 9}, Full: true})
-		b.report(strong.Report{Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 1, Index: 3}, Full: true})
+		b.report(strong.Report{Kind: strong.Silent, From: sidOf("b"), Last: strong.Position{Epoch: 1, Index: 9}, LogIntact: true})
+		b.report(strong.Report{Kind: strong.Silent, From: sidOf("c"), Last: strong.Position{Epoch: 1, Index: 3}, LogIntact: true})
 		return b.late() != "0:primary c"
 	},
 	plant.FailoverUnspaced: func(t *testing.T) bool {

@@ -153,7 +153,7 @@ func (w *cluster) due(key string, every time.Duration) bool {
 
 // tell brings a report to the controllers.
 func (w *cluster) tell(report strong.Report) {
-	report.Last, report.Full = strong.Position{Epoch: 1, Index: uint64(report.From[0])}, true
+	report.Last, report.LogIntact = strong.Position{Epoch: 1, Index: uint64(report.From[0])}, true
 	for _, ctl := range w.controllers {
 		if !w.lossy || w.chance(80, "the report arrives") {
 			ctl.Take(w.b.now, report)

@@ -162,7 +162,7 @@ func (b *fixture) filled(name string) {
 	part := &b.st.Partitions[0]
 	b.apply(hashring.Command{
 		Kind:   hashring.KindFilled,
-		Filled: &hashring.Filled{Places: []hashring.Place{{Epoch: part.PlanEpoch(), SID: sidOf(name), Session: part.Session}}},
+		Filled: &hashring.FilledPlaces{Places: []hashring.Place{{Epoch: part.PlanEpoch(), SID: sidOf(name), Session: part.Session}}},
 	})
 }
 

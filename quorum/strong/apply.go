@@ -113,8 +113,8 @@ func (r *Replica) compact() {
 		}
 		to = base
 	}
-	full := n > o.LogEntries || r.log.bytes > o.LogBytes
-	if full {
+	logIntact := n > o.LogEntries || r.log.bytes > o.LogBytes
+	if logIntact {
 		half := base + uint64(n+1)/2
 		if over {
 			to = max(to, half)
@@ -127,7 +127,7 @@ func (r *Replica) compact() {
 	if !asked && !large && to < base+uint64(o.CutEntries) {
 		return
 	}
-	if r.postponed && !full {
+	if r.postponed && !logIntact {
 		r.wake(r.now.Mono + o.Heartbeat) // a primary without other members has no heartbeats
 		return
 	}

@@ -57,7 +57,7 @@ func (w *world) tellRing(n *node) {
 	if w.now < n.deaf {
 		d = 100 * ms
 	}
-	if !w.calm && w.chance(0.2) {
+	if !w.idle && w.chance(0.2) {
 		d = w.between(40*ms, 1500*ms)
 	}
 	life := n.life

@@ -187,10 +187,10 @@ func (o *operation) try() {
 	a := &attempt{op: o, node: n.slot}
 	patience := w.between(60*ms, 700*ms)
 	d := w.between(ms/10, 3*ms)
-	if !w.calm && w.chance(w.faults.slow*2) {
+	if !w.idle && w.chance(w.faults.slow*2) {
 		d = w.between(2*ms, 2*time.Second)
 	}
-	if w.calm || !w.chance(w.faults.loss/2) {
+	if w.idle || !w.chance(w.faults.loss/2) {
 		w.after(d, func() { o.arrive(n, a, patience) })
 	}
 	w.after(patience+w.between(0, 50*ms), func() { o.result(a, Reply{Outcome: Unknown, Code: Timeout}) })
@@ -263,7 +263,7 @@ func (h *history) replied(n *node, reply Reply) {
 	if a.op.read != nil && reply.Outcome == OK {
 		h.holds(n, a.op, reply)
 	}
-	if !w.calm && w.chance(w.faults.loss) {
+	if !w.idle && w.chance(w.faults.loss) {
 		return
 	}
 	w.after(w.between(ms/10, 3*ms), func() { a.op.result(a, reply) })
@@ -323,7 +323,7 @@ func (o *operation) result(a *attempt, reply Reply) {
 	}
 	switch {
 	case decided:
-	case o.sent < o.tries && w.calm == false:
+	case o.sent < o.tries && w.idle == false:
 		w.after(w.between(ms, 300*ms), func() {
 			if !o.finished {
 				o.try()

@@ -237,7 +237,7 @@ func (r *Replica) offBy(off uint64) func(hashring.SID) bool {
 			return off == 0
 		}
 		p := r.lead.peer(s)
-		return p != nil && p.full && p.compared && p.off == off
+		return p != nil && p.logIntact && p.compared && p.off == off
 	}
 }
 

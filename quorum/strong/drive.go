@@ -57,7 +57,7 @@ func (r *Replica) Spare(to hashring.SID) bool {
 		return false
 	}
 	p := l.peer(to)
-	if p == nil || !p.member || !p.full || p.differs || p.match < r.log.lastIndex() {
+	if p == nil || !p.member || !p.logIntact || p.differs || p.match < r.log.lastIndex() {
 		return false
 	}
 	r.propose(Spare, to)
@@ -74,7 +74,7 @@ func (r *Replica) ReportHot(rate float64, to hashring.SID) {
 	if l == nil || !l.active {
 		return
 	}
-	if p := l.peer(to); p == nil || !p.member || !p.full || p.differs || p.match+hotLag < r.log.lastIndex() {
+	if p := l.peer(to); p == nil || !p.member || !p.logIntact || p.differs || p.match+hotLag < r.log.lastIndex() {
 		to = hashring.SID{}
 	}
 	r.propose(Hot, to)

@@ -6,18 +6,18 @@ import (
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// onSeal promises an epoch and attests the end of this store's log. "Full" means that the log has every
+// onSeal promises an epoch and attests the end of this store's log. LogIntact means that the log has every
 // entry that the store ever acked, except those truncated since.
 func (r *Replica) onSeal(from hashring.SID, m *Message) {
 	if !r.admits(from, m) {
 		return
 	}
 	r.sendAfter(from, &Message{
-		Kind:   MsgSealAck,
-		Epoch:  m.Epoch,
-		Full:   !r.suspect || plant.Is(plant.StrongSuspectAttests),
-		Last:   r.log.last(),
-		Commit: r.hard.Commit,
+		Kind:      MsgSealAck,
+		Epoch:     m.Epoch,
+		LogIntact: !r.suspect || plant.Is(plant.StrongSuspectAttests),
+		Last:      r.log.last(),
+		Commit:    r.hard.Commit,
 	})
 }
 
@@ -47,9 +47,9 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 		assert.Fail("S4", "%d is of epoch %d at %s, and %v is committed", base.Index, m.Prev.Epoch, from.Short(), base)
 	}
 	r.takeSum(m)
-	ack := &Message{Kind: MsgAppendAck, Epoch: m.Epoch, Full: !r.suspect, Round: m.Round}
+	ack := &Message{Kind: MsgAppendAck, Epoch: m.Epoch, LogIntact: !r.suspect, Round: m.Round}
 	r.reportOffset(ack)
-	r.lend(m, ack)
+	r.grantLease(m, ack)
 	if at := r.log.epochAt(m.Prev.Index); m.Prev.Index > r.log.base.Index && at != m.Prev.Epoch &&
 		!(plant.Is(plant.StrongNoPrevCheck) && at != 0) {
 		ack.Prev = m.Prev
@@ -71,7 +71,7 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	ack.Match = known
 	ack.Applied = r.kept()
 	ack.WallMS = r.now.WallMS
-	ack.Calm = m.Calm && !ack.Differs
+	ack.Idle = m.Idle && !ack.Differs
 	r.sendAfter(from, ack)
 }
 
@@ -136,7 +136,7 @@ func (r *Replica) onConfirm(from hashring.SID, m *Message) {
 		return
 	}
 	r.heardAt = r.now.Mono
-	r.send(from, &Message{Kind: MsgConfirmAck, Epoch: m.Epoch, Round: m.Round, Full: !r.suspect})
+	r.send(from, &Message{Kind: MsgConfirmAck, Epoch: m.Epoch, Round: m.Round, LogIntact: !r.suspect})
 }
 
 // onPeek answers a quorum read with the key's newest value in this log, committed or not, and the log's
@@ -144,13 +144,13 @@ func (r *Replica) onConfirm(from hashring.SID, m *Message) {
 // request with epoch 0 is not a quorum read and gets the applied value.
 func (r *Replica) onPeek(from hashring.SID, m *Message) {
 	out := &Message{
-		Kind:     MsgPeekReply,
-		Epoch:    m.Epoch,
-		ID:       m.ID,
-		Promised: r.hard.Promised,
-		Full:     r.trusted(),
-		Last:     r.log.last(),
-		Commit:   r.hard.Commit,
+		Kind:      MsgPeekReply,
+		Epoch:     m.Epoch,
+		ID:        m.ID,
+		Promised:  r.hard.Promised,
+		LogIntact: r.trusted(),
+		Last:      r.log.last(),
+		Commit:    r.hard.Commit,
 	}
 	v, index, err := r.current(m.Bucket, m.Key)
 	if err != nil {

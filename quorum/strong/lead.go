@@ -58,9 +58,9 @@ type lead struct {
 
 // attested is a store's answer to a seal.
 type attested struct {
-	from hashring.SID
-	full bool
-	last Position
+	from      hashring.SID
+	logIntact bool
+	last      Position
 }
 
 // Configure sets the partition's configuration from the ring state. It ignores older epochs.
@@ -115,7 +115,7 @@ func (r *Replica) leave() {
 	if r.hard.Promised < r.cfg.Epoch {
 		// Its lease counts in no set of this epoch. The members make sure that the epoch cannot begin
 		// while a lease is held (S11).
-		r.lentUntil = 0
+		r.grantedUntil = 0
 		r.promise(r.cfg.Epoch)
 	}
 	ringIsStale := r.hard.Promised > r.cfg.Epoch && !plant.Is(plant.StrongLeavesStale)
@@ -145,8 +145,8 @@ func (r *Replica) promiseOwn() bool {
 	if r.hard.Promised >= r.cfg.Epoch {
 		return true
 	}
-	if r.lends() && !plant.Is(plant.StrongLeaseUnheld) {
-		r.wake(r.lentUntil)
+	if r.leaseBinds() && !plant.Is(plant.StrongLeaseUnheld) {
+		r.wake(r.grantedUntil)
 		return false
 	}
 	r.promise(r.cfg.Epoch)
@@ -159,7 +159,7 @@ func (r *Replica) onSealAck(from hashring.SID, m *Message) {
 	if l == nil || m.Epoch != l.epoch || l.phase != sealing || !r.cfg.IsMember(from) {
 		return
 	}
-	l.attest(attested{from, m.Full, m.Last})
+	l.attest(attested{from, m.LogIntact, m.Last})
 }
 
 func (l *lead) attest(a attested) {
@@ -172,7 +172,7 @@ func (l *lead) unseal(s hashring.SID) {
 }
 
 func (l *lead) sealed(s hashring.SID) bool {
-	return slices.ContainsFunc(l.seals, func(a attested) bool { return a.from == s && a.full })
+	return slices.ContainsFunc(l.seals, func(a attested) bool { return a.from == s && a.logIntact })
 }
 
 // onNak handles a refusal by a store that has promised a later epoch.
@@ -219,7 +219,7 @@ func (r *Replica) chooseLog() {
 		if plant.Is(plant.StrongLongestLog) {
 			further = a.last.Index > l.best.last.Index
 		}
-		if a.full && further {
+		if a.logIntact && further {
 			l.best = a
 		}
 	}
@@ -316,7 +316,7 @@ func (r *Replica) assertSealed() {
 	}
 	assert.That(r.cfg.majority(l.sealed), "S6", "leading epoch %d without majorities", l.epoch)
 	for _, a := range l.seals {
-		assert.That(!a.full || a.last.Compare(r.log.last()) <= 0, "S6", "leading epoch %d at %v, %s has %v",
+		assert.That(!a.logIntact || a.last.Compare(r.log.last()) <= 0, "S6", "leading epoch %d at %v, %s has %v",
 			l.epoch, r.log.last(), a.from.Short(), a.last)
 	}
 }
@@ -376,7 +376,7 @@ func (l *lead) match(r *Replica) func(hashring.SID) uint64 {
 			}
 			return r.durable
 		}
-		if p := l.peer(s); p != nil && p.full {
+		if p := l.peer(s); p != nil && p.logIntact {
 			return p.match
 		}
 		return 0
@@ -386,11 +386,11 @@ func (l *lead) match(r *Replica) func(hashring.SID) uint64 {
 // propose queues a report for the failover controller.
 func (r *Replica) propose(kind ProposalKind, prefer hashring.SID) {
 	r.out.Proposals = append(r.out.Proposals, Proposal{
-		Kind:   kind,
-		Epoch:  r.cfg.Epoch,
-		Prefer: prefer,
-		Last:   Position{r.log.epochAt(r.durable), r.durable},
-		Full:   r.fit(),
+		Kind:      kind,
+		Epoch:     r.cfg.Epoch,
+		Prefer:    prefer,
+		Last:      Position{r.log.epochAt(r.durable), r.durable},
+		LogIntact: r.fit(),
 	})
 }
 
@@ -443,7 +443,7 @@ func (r *Replica) watchLearners() {
 		if p.member {
 			continue
 		}
-		if p.match >= p.beatCommit && p.full && !p.differs {
+		if p.match >= p.beatCommit && p.logIntact && !p.differs {
 			p.streak++
 		} else {
 			p.streak = 0

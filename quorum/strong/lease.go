@@ -9,11 +9,11 @@ import (
 )
 
 // A lease (3.4, S11) lets the primary answer reads without a round trip. Each Append asks for one. A store
-// that acks it "lends" its promise: it promises no later epoch for Options.Lease. While a majority of
-// every set lends, no later epoch can be sealed, so nothing is committed without this primary. Without
+// that acks it grants a lease: it promises no later epoch for Options.Lease. While a majority of
+// every set has granted one, no later epoch can be sealed, so nothing is committed without this primary. Without
 // such a majority, a lease read is a leader read.
 //
-// The lender measures with Now.Mono: if that stops during a suspend, it only lends for longer. The primary
+// The grantor measures with Now.Mono: if that stops during a suspend, it is only bound for longer. The primary
 // measures with Now.Boot, which must not stop, and from the request rather than the reply.
 
 // Clocks may drift apart by one part in leaseDrift, so the primary shortens each lease by that much.
@@ -31,7 +31,7 @@ const (
 // leastBeat keeps a lease that is too short for the distance from flooding the followers with heartbeats.
 const leastBeat = 50 * time.Millisecond
 
-// busyBeat returns the interval between heartbeats unless the partition is calm. A lease counts from its request,
+// busyBeat returns the interval between heartbeats unless the partition is idle. A lease counts from its request,
 // so a round trip of it is gone when it is granted. The next grant must arrive within the rest, although a
 // heartbeat may come half an interval late.
 func (r *Replica) busyBeat() time.Duration {
@@ -42,13 +42,13 @@ func (r *Replica) busyBeat() time.Duration {
 	return min(r.opts.Heartbeat, max(rest/2, leastBeat))
 }
 
-// lends reports whether a lease currently forbids promising a later epoch.
-func (r *Replica) lends() bool { return r.now.Mono < r.lentUntil }
+// leaseBinds reports whether a lease currently forbids promising a later epoch.
+func (r *Replica) leaseBinds() bool { return r.now.Mono < r.grantedUntil }
 
-// lend grants the lease that an Append asks for. The maximum duration must be durable first, so that the
+// grantLease grants the lease that an Append asks for. The maximum duration must be durable first, so that the
 // store honors the lease after a restart. A primary known to be deposed gets none, or it could block its
 // successor forever.
-func (r *Replica) lend(m, ack *Message) {
+func (r *Replica) grantLease(m, ack *Message) {
 	if m.Asked == 0 || r.opts.Lease == 0 || r.suspect || m.Epoch < max(r.cfg.Epoch, r.newest) {
 		return
 	}
@@ -60,7 +60,7 @@ func (r *Replica) lend(m, ack *Message) {
 	if r.lendSeq > r.synced && !plant.Is(plant.StrongLeaseUnsynced) {
 		return
 	}
-	r.lentUntil = max(r.lentUntil, r.now.Mono+r.opts.Lease)
+	r.grantedUntil = max(r.grantedUntil, r.now.Mono+r.opts.Lease)
 	ack.Asked, ack.Lease = m.Asked, r.opts.Lease
 }
 
@@ -84,8 +84,8 @@ func (r *Replica) resumeSeal() {
 	if r.deferred.m == nil {
 		return
 	}
-	if r.lends() {
-		r.wake(r.lentUntil)
+	if r.leaseBinds() {
+		r.wake(r.grantedUntil)
 		return
 	}
 	h := r.deferred
@@ -96,14 +96,14 @@ func (r *Replica) resumeSeal() {
 // onRelease ends the lease early at the primary's request.
 func (r *Replica) onRelease(m *Message) {
 	if m.Epoch == r.hard.Promised {
-		r.lentUntil = 0
+		r.grantedUntil = 0
 	}
 }
 
 // assertLent checks S11.
 func (r *Replica) assertLent(epoch uint64) {
-	if r.lends() {
-		assert.Fail("S11", "promise %d, %d is lent for %v", epoch, r.hard.Promised, r.lentUntil-r.now.Mono)
+	if r.leaseBinds() {
+		assert.Fail("S11", "promise %d, %d has a lease for %v", epoch, r.hard.Promised, r.grantedUntil-r.now.Mono)
 	}
 }
 
@@ -125,8 +125,8 @@ func (r *Replica) leaseClock() time.Duration {
 	return r.now.Boot
 }
 
-// lent records a lease that a store has granted to this primary.
-func (r *Replica) lent(p *peer, m *Message) {
+// recordLease records a lease that a store has granted to this primary.
+func (r *Replica) recordLease(p *peer, m *Message) {
 	from := m.Asked
 	if plant.Is(plant.StrongLeaseFromReceipt) {
 		from = r.now.Boot
@@ -155,13 +155,13 @@ func (r *Replica) leased() bool {
 	}
 	return cfg.majority(func(s hashring.SID) bool {
 		p := l.peer(s)
-		granted := p != nil && p.full && now < p.leased
+		granted := p != nil && p.logIntact && now < p.leased
 		return s == r.self || granted
 	})
 }
 
 // release gives up the lease when the primary steps down or is about to. It stops using the lease before
-// the lenders hear of it. The next epoch then need not wait for the expiry.
+// the grantors hear of it. The next epoch then need not wait for the expiry.
 func (r *Replica) release() {
 	for _, p := range r.lead.peers {
 		if p.leased == 0 {

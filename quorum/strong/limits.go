@@ -43,8 +43,8 @@ func (o *Options) calmBeat() time.Duration { return max(o.Heartbeat, o.Silence/4
 // have arrived would only add load, and make a primary send its entries one message at a time.
 func (r *Replica) retry() time.Duration { return r.now.RoundTrip.Stretch(r.opts.Retry, 3) }
 
-// CalmBeat returns the interval at whose multiples messages with Message.Calm are sent.
-func (o Options) CalmBeat() time.Duration {
+// IdleBeat returns the interval at whose multiples messages with Message.Idle are sent.
+func (o Options) IdleBeat() time.Duration {
 	o = o.withDefaults()
 	return o.calmBeat()
 }

@@ -15,21 +15,21 @@ type MessageKind uint8
 // the reply echoes.
 const (
 	MsgSeal      MessageKind = 1 // primary: promise my epoch
-	MsgSealAck   MessageKind = 2 // Full, Last, Commit
+	MsgSealAck   MessageKind = 2 // LogIntact, Last, Commit
 	MsgNak       MessageKind = 3 // Promised: above Epoch, so the requester's epoch is over
 	MsgPull      MessageKind = 4 // new primary: send the entries after Prev.Index
 	MsgPullReply MessageKind = 5 // Prev: as in my log; Entries; Last; Gone: already cut
 	// Prev, Entries, Commit, Safe, Round, Asked; SumAt, Sum: my sum at an index; Differs: your values are wrong
 	MsgAppend MessageKind = 6
-	// Match, Applied, Full, Round, WallMS, Differs, Asked, Lease; SumAt, Sum: my offset. With Reject: the request's
+	// Match, Applied, LogIntact, Round, WallMS, Differs, Asked, Lease; SumAt, Sum: my offset. With Reject: the request's
 	// Prev, Match: retry after it, no WallMS
 	MsgAppendAck      MessageKind = 7
 	MsgConfirm        MessageKind = 8  // Round
-	MsgConfirmAck     MessageKind = 9  // Round, Full
+	MsgConfirmAck     MessageKind = 9  // Round, LogIntact
 	MsgReadIndex      MessageKind = 10 // replica: ID
 	MsgReadIndexReply MessageKind = 11 // ID, Match: the confirmed index; Reject: I am not the primary
 	MsgPeek           MessageKind = 12 // quorum read: ID, Bucket, Key
-	MsgPeekReply      MessageKind = 13 // ID, Full, Promised, Last, Commit, Value: the key's newest, Open: not known to be committed
+	MsgPeekReply      MessageKind = 13 // ID, LogIntact, Promised, Last, Commit, Value: the key's newest, Open: not known to be committed
 	MsgSnapOffer      MessageKind = 14 // Prev: the base of my log, which yours does not reach; Round, Commit
 	// Part, Prev: start of the snapshot (zero: start one), After, Match: for PartLog, send the entries after it
 	MsgSnapAsk MessageKind = 15
@@ -99,14 +99,14 @@ type Message struct {
 	Asked     time.Duration // the primary's Now.Boot if it asks for a lease; echoed in the grant
 	Lease     time.Duration // the sender promises no later epoch for this long after receiving the Append
 	Differs   bool          // the follower's values differ from the primary's
-	Full      bool          // the sender has lost no data, so it counts
+	LogIntact bool          // the sender has lost no data, so it counts
 	Reject    bool
 	Open      bool
 	More      bool
 	Gone      bool
-	// Calm marks an idle heartbeat or its ack. No request waits for it, so the driver may batch it with
+	// Idle marks an idle heartbeat or its ack. No request waits for it, so the driver may batch it with
 	// those of other partitions, and then sets Partition.
-	Calm      bool
+	Idle      bool
 	Partition uint32
 }
 
@@ -148,7 +148,7 @@ func (m *Message) String() string {
 	field(k == MsgAppendAck || k == MsgReadIndexReply || m.Match > 0, "match", m.Match)
 	field(m.Round > 0, "round", m.Round)
 	field(m.Promised > 0, "promised", m.Promised)
-	field(m.Lease > 0, "lent", m.Lease)
+	field(m.Lease > 0, "lease", m.Lease)
 	field(k == MsgPeek, "key", string(m.Key))
 	if k == MsgPeekReply {
 		field(true, "value", drawValue(m.Value))
@@ -163,7 +163,7 @@ func (m *Message) String() string {
 		{m.More, "more"},
 		{m.Gone, "gone"},
 		{m.Differs, "differs"},
-		{m.Kind == MsgSealAck && !m.Full, "not full"},
+		{m.Kind == MsgSealAck && !m.LogIntact, "not full"},
 	} {
 		if f.set {
 			b.WriteString(" " + f.name)

@@ -201,7 +201,7 @@ func (w *world) play() error {
 
 // heal ends the faults.
 func (w *world) heal() {
-	w.calm = true
+	w.idle = true
 	clear(w.lags)
 	w.trace("calm")
 	clear(w.link)

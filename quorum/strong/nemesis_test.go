@@ -15,7 +15,7 @@ func (w *world) nemesis() {
 		}
 		var loop func()
 		loop = func() {
-			if !w.calm {
+			if !w.idle {
 				do()
 				w.after(w.between(d/4, 2*d), loop)
 			}
@@ -79,7 +79,7 @@ func (w *world) crashFor(n *node, d time.Duration) {
 
 // crashPromised ends a store in the middle of a promise, now and then.
 func (w *world) crashPromised(n *node) {
-	if w.calm || w.faults.crash == 0 || n.r.hard.Promised <= n.disk.hard.Promised || !w.chance(0.03) {
+	if w.idle || w.faults.crash == 0 || n.r.hard.Promised <= n.disk.hard.Promised || !w.chance(0.03) {
 		return
 	}
 	life := n.life
@@ -226,7 +226,7 @@ func (w *world) burst() {
 	for range 3 + w.rng.IntN(4) {
 		at += w.between(4*ms, 80*ms)
 		w.after(at, func() {
-			if w.calm {
+			if w.idle {
 				return
 			}
 			clear(w.link)

@@ -99,12 +99,12 @@ func (k ProposalKind) String() string {
 
 // Proposal is the replica's part of a Report. It is repeated until the configuration changes.
 type Proposal struct {
-	Kind   ProposalKind
-	Epoch  uint64
-	Prefer hashring.SID
-	Last   Position // end of this store's durable log
-	Full   bool     // the store may lead: it has lost no data and its values match their sum
-	Rate   float64  // Hot
+	Kind      ProposalKind
+	Epoch     uint64
+	Prefer    hashring.SID
+	Last      Position // end of this store's durable log
+	LogIntact bool     // the store may lead: it has lost no data and its values match their sum
+	Rate      float64  // Hot
 }
 
 // Out is the output of a step. The caller owns its slices until Recycle.

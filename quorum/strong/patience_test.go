@@ -68,12 +68,12 @@ func TestLargeValuesAreWaitedFor(t *testing.T) {
 		overtaking := Position{last.Epoch, last.Index + 1}
 		n, _ := trio.told(func(r *Replica) {
 			r.Receive(hashring.SID{2}, &Message{
-				Kind:   MsgAppendAck,
-				Epoch:  1,
-				Full:   true,
-				Prev:   overtaking,
-				Reject: true,
-				Match:  last.Index,
+				Kind:      MsgAppendAck,
+				Epoch:     1,
+				LogIntact: true,
+				Prev:      overtaking,
+				Reject:    true,
+				Match:     last.Index,
 			})
 		})
 		if again := n > 0; again != c.reject {
@@ -102,7 +102,7 @@ func TestReadsDoNotStarveAProbe(t *testing.T) {
 		trio.now.Mono += 10 * time.Millisecond
 		n, _ := trio.told(func(r *Replica) {
 			r.Read(&Read{Bucket: 1, Key: []byte("key"), Deadline: trio.now.Mono + time.Second})
-			r.Receive(hashring.SID{3}, &Message{Kind: MsgConfirmAck, Epoch: 1, Full: true, Round: r.lead.round})
+			r.Receive(hashring.SID{3}, &Message{Kind: MsgConfirmAck, Epoch: 1, LogIntact: true, Round: r.lead.round})
 		})
 		probes += n
 	}

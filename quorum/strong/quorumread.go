@@ -120,14 +120,14 @@ func (q *QuorumRead) conclude(now time.Duration, out *ReadStep) {
 			out.WantRing = p.m.Promised
 			return
 		}
-		if p.m.Full && (best == nil || q.further(p.m, best)) {
+		if p.m.LogIntact && (best == nil || q.further(p.m, best)) {
 			best = p.m
 		}
 	}
-	full := func(s hashring.SID) bool { m := q.reply(s); return m != nil && m.Full }
+	logIntact := func(s hashring.SID) bool { m := q.reply(s); return m != nil && m.LogIntact }
 	answered := best != nil && q.pollAt == 0
 	switch {
-	case answered && (q.cfg.majority(full) || plant.Is(plant.StrongPeekOne)):
+	case answered && (q.cfg.majority(logIntact) || plant.Is(plant.StrongPeekOne)):
 		if !best.Open || plant.Is(plant.StrongPeekOpen) {
 			end(Done, OK)
 			out.Reply.Value, out.Reply.Applied = best.Value, best.Commit

@@ -51,10 +51,10 @@ type Replica struct {
 	keepUntil  time.Duration // see KeepLog
 	retain     retention     // see RetainLog
 
-	lentUntil time.Duration // in Now.Mono; no later epoch is promised until then (S11)
-	lendSeq   uint64        // batch that makes Hard.Lease durable
-	deferred  deferredSeal
-	newest    uint64 // highest epoch seen in any message
+	grantedUntil time.Duration // in Now.Mono; no later epoch is promised until then (S11)
+	lendSeq      uint64        // batch that makes Hard.Lease durable
+	deferred     deferredSeal
+	newest       uint64 // highest epoch seen in any message
 
 	reads   validated
 	install *install
@@ -128,7 +128,7 @@ func (r *Replica) restore(saved Saved) error {
 	assert.That(r.log.last().Epoch <= h.Promised, "S2", "log to %v, promised %d", r.log.last(), h.Promised)
 	r.durable = last
 	if !plant.Is(plant.StrongLeaseForgotten) {
-		r.lentUntil = r.now.Mono + h.Lease
+		r.grantedUntil = r.now.Mono + h.Lease
 	}
 	return nil
 }
@@ -381,7 +381,7 @@ func (r *Replica) admits(from hashring.SID, m *Message) bool {
 		// might drop the entries after acking them.
 		r.wantRing(m.Epoch)
 		return false
-	case m.Epoch > r.hard.Promised && r.lends() && !plant.Is(plant.StrongLeaseUnheld):
+	case m.Epoch > r.hard.Promised && r.leaseBinds() && !plant.Is(plant.StrongLeaseUnheld):
 		r.deferSeal(from, m)
 		return false
 	case m.Epoch > r.hard.Promised:

@@ -10,9 +10,9 @@ import (
 
 // peer is the primary's view of a follower or learner.
 type peer struct {
-	sid    hashring.SID
-	member bool // false for a learner, which does not count
-	full   bool // as of its last ack
+	sid       hashring.SID
+	member    bool // false for a learner, which does not count
+	logIntact bool // as of its last ack
 	// As of its last ack: its values differ from the primary's, by off if compared is set.
 	differs, compared bool
 	off               uint64
@@ -75,9 +75,9 @@ func (r *Replica) onAppendAck(from hashring.SID, m *Message) {
 	if p == nil {
 		return
 	}
-	p.full = m.Full
+	p.logIntact = m.LogIntact
 	p.round = max(p.round, m.Round)
-	r.lent(p, m)
+	r.recordLease(p, m)
 	r.compareFollower(p, m)
 	r.recordClock(p, m.WallMS)
 	if m.Reject {
@@ -109,7 +109,7 @@ func (r *Replica) onAppendAck(from hashring.SID, m *Message) {
 func (r *Replica) onConfirmAck(from hashring.SID, m *Message) {
 	if l := r.lead; l != nil && m.Epoch == l.epoch && l.phase == leading {
 		if p := l.peer(from); p != nil {
-			p.full = m.Full
+			p.logIntact = m.LogIntact
 			p.round = max(p.round, m.Round)
 		}
 	}
@@ -172,21 +172,21 @@ func (r *Replica) flushPeer(p *peer) {
 	r.wake(r.nextBeat(p))
 }
 
-// calm reports whether the partition is idle and p has acked everything, so that heartbeats only show that
+// idle reports whether the partition is idle and p has acked everything, so that heartbeats only show that
 // the primary is alive.
-func (r *Replica) calm(p *peer) bool {
+func (r *Replica) idle(p *peer) bool {
 	l := r.lead
 	nothingToDo := l.active && r.opts.Lease == 0 && len(l.pend)+len(l.waits)+len(r.cfg.Learners) == 0
 	if !nothingToDo {
 		return false
 	}
-	healthy := !p.behind && !p.probing && p.full && !p.differs
+	healthy := !p.behind && !p.probing && p.logIntact && !p.differs
 	hasEverything := p.match == r.log.lastIndex() && p.applied == r.hard.Applied && p.sentCommit == r.hard.Commit
 	return healthy && hasEverything && p.round == l.round
 }
 
 func (r *Replica) nextBeat(p *peer) time.Duration {
-	if r.calm(p) {
+	if r.idle(p) {
 		return beat(p.sentAt, r.opts.calmBeat())
 	}
 	return beat(p.sentAt, r.busyBeat())
@@ -262,7 +262,7 @@ func (r *Replica) remind(p *peer) {
 // heartbeat sends an Append without entries.
 func (r *Replica) heartbeat(p *peer) {
 	prev := Position{r.log.epochAt(p.next - 1), p.next - 1}
-	r.sendToPeer(p, &Message{Kind: MsgAppend, Prev: prev, Commit: r.hard.Commit, Safe: r.safe, Calm: r.calm(p)})
+	r.sendToPeer(p, &Message{Kind: MsgAppend, Prev: prev, Commit: r.hard.Commit, Safe: r.safe, Idle: r.idle(p)})
 }
 
 // appendTo sends entries from p.next on.
@@ -321,7 +321,7 @@ func (l *lead) confirmed(r *Replica) func(hashring.SID) bool {
 			return true
 		}
 		p := l.peer(s)
-		if p == nil || !p.full {
+		if p == nil || !p.logIntact {
 			return false
 		}
 		return p.round >= l.round || plant.Is(plant.StrongNoConfirm)

@@ -10,7 +10,7 @@ type Report struct {
 	Epoch     uint64       `json:"epoch"` // of the configuration that it refers to
 	Prefer    hashring.SID `json:"prefer,omitzero"`
 	Last      Position     `json:"last"`           // end of the sender's durable log
-	Full      bool         `json:"full"`           // the sender has lost no data, so it may lead
+	LogIntact bool         `json:"full"`           // the sender has lost no data, so it may lead
 	Rate      float64      `json:"rate,omitempty"` // Hot
 }
 

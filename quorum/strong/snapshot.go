@@ -154,17 +154,17 @@ func (r *Replica) onSnapOffer(from hashring.SID, m *Message) {
 		return
 	}
 	if m.Round > 0 {
-		r.send(from, &Message{Kind: MsgConfirmAck, Epoch: m.Epoch, Round: m.Round, Full: !r.suspect})
+		r.send(from, &Message{Kind: MsgConfirmAck, Epoch: m.Epoch, Round: m.Round, LogIntact: !r.suspect})
 	}
 	if base := m.Prev; base.Index <= r.hard.Commit || r.log.epochAt(base.Index) == base.Epoch {
 		// The logs do connect, since committed entries always match.
 		r.dropInstall()
 		r.sendAfter(from, &Message{
-			Kind:    MsgAppendAck,
-			Epoch:   m.Epoch,
-			Match:   max(base.Index, r.hard.Commit),
-			Full:    !r.suspect,
-			Applied: r.kept(),
+			Kind:      MsgAppendAck,
+			Epoch:     m.Epoch,
+			Match:     max(base.Index, r.hard.Commit),
+			LogIntact: !r.suspect,
+			Applied:   r.kept(),
 		})
 		return
 	}
@@ -310,5 +310,5 @@ func (r *Replica) switchOver() {
 	r.hard.Generation = in.generation
 	r.hardDirty = true
 	r.hard.Commit, r.hard.LogTimeMS = max(r.hard.Commit, in.at.Index), max(r.hard.LogTimeMS, in.logTimeMS)
-	r.sendAfter(in.source, &Message{Kind: MsgAppendAck, Epoch: in.epoch, Match: in.at.Index, Full: !r.suspect, Applied: r.kept()})
+	r.sendAfter(in.source, &Message{Kind: MsgAppendAck, Epoch: in.epoch, Match: in.at.Index, LogIntact: !r.suspect, Applied: r.kept()})
 }

@@ -42,7 +42,7 @@ func TestIdleFollowersSyncNothing(t *testing.T) {
 	trio.step(0, func(r *Replica) {
 		r.Submit(&Op{Kind: OpPut, Bucket: 1, Key: []byte("key"), Data: []byte("v"), Deadline: time.Hour})
 	})
-	beat := trio.r[0].opts.CalmBeat()
+	beat := trio.r[0].opts.IdleBeat()
 	if beat != 2*trio.r[0].opts.Heartbeat {
 		t.Fatalf("the interval is %v", beat)
 	}

@@ -27,7 +27,7 @@ type world struct {
 	sids          int
 	faults        faults
 	ring          authority
-	calm          bool // the faults are over
+	idle          bool // the faults are over
 	steps, events int
 
 	link      map[[2]int]bool          // cut, by slot
@@ -262,7 +262,7 @@ func (n *node) step() {
 	if len(n.view.staged) > 0 != out.Staged {
 		fail("staged", "%d writes, staged %v", len(n.view.staged), out.Staged)
 	}
-	if w.calm || len(out.Loads) > 0 || w.chance(w.faults.eager) {
+	if w.idle || len(out.Loads) > 0 || w.chance(w.faults.eager) {
 		n.view.carry()
 	}
 	if len(n.view.staged) > 0 {
@@ -350,7 +350,7 @@ func (n *node) sync() {
 	life := n.life
 	upto := n.batches[len(n.batches)-1].seq
 	d := w.between(ms/10, 2*ms)
-	if w.chance(w.faults.slowSync) && !w.calm {
+	if w.chance(w.faults.slowSync) && !w.idle {
 		d = w.between(5*ms, 900*ms)
 	}
 	w.after(d, func() {
@@ -386,20 +386,20 @@ func (w *world) send(from *node, to hashring.SID, m *Message) {
 		w.count["pull"]++
 	}
 	n := w.at(to)
-	if n == nil || !w.calm && (w.chance(w.faults.loss) || w.link[[2]int{from.slot, n.slot}]) {
+	if n == nil || !w.idle && (w.chance(w.faults.loss) || w.link[[2]int{from.slot, n.slot}]) {
 		return
 	}
 	copies, sid := 1, from.sid
-	if !w.calm && w.chance(w.faults.dup) {
+	if !w.idle && w.chance(w.faults.dup) {
 		copies = 2
 	}
 	for range copies {
 		d := w.between(ms/10, 2*ms) + w.lags[[2]int{from.slot, n.slot}]
-		if !w.calm && w.chance(w.faults.slow) {
+		if !w.idle && w.chance(w.faults.slow) {
 			d = w.between(2*ms, 1500*ms)
 		}
 		w.after(d, func() {
-			if n.sid == to && !(w.link[[2]int{from.slot, n.slot}] && !w.calm) {
+			if n.sid == to && !(w.link[[2]int{from.slot, n.slot}] && !w.idle) {
 				n.receive(sid, m)
 			}
 		})

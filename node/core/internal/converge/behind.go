@@ -110,7 +110,7 @@ func (c *lagTracker) ownedWidths(p uint32) []int {
 // cutOff reports whether the owners that are out of contact could acknowledge a write among themselves.
 func (c *lagTracker) cutOff(p uint32) bool {
 	for _, n := range c.ownedWidths(p) {
-		full := c.Ring().Full(p, n)
+		full := c.Ring().Filled(p, n)
 		away := 0
 		for _, s := range full {
 			if !c.inContact(s) {
@@ -130,7 +130,7 @@ func (c *lagTracker) advance(p uint32) {
 		return
 	}
 	role, owns := c.Ring().Role(p, c.Self())
-	if !owns || role != hashring.Full { // its fill will bring everything
+	if !owns || role != hashring.Filled { // its fill will bring everything
 		delete(c.behind, p)
 		return
 	}
@@ -155,7 +155,7 @@ func (c *lagTracker) compareWithOwners(p uint32, n int) bool {
 	others := 0
 	inContact := 0
 	compared := 0
-	for _, peer := range c.Ring().Full(p, n) {
+	for _, peer := range c.Ring().Filled(p, n) {
 		if peer == c.Self() {
 			continue
 		}

@@ -180,7 +180,7 @@ func (c *Converger) Recount(p *kernel.Partition) { c.repair.recount(p) }
 // number of exchanges.
 func (c *Converger) CompareNow(p uint32) (pairs int) {
 	ring, self := c.repair.Ring(), c.repair.Self()
-	owners := ring.Full(p, len(ring.Partitions[p].Replicas))
+	owners := ring.Filled(p, len(ring.Partitions[p].Replicas))
 	if !kernel.Contains(owners, self) {
 		return 0
 	}

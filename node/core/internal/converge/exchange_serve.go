@@ -84,7 +84,7 @@ func (c *repairer) exchangeView(pair antientropy.Pair) antientropy.View {
 	switch {
 	case !owns || role == hashring.Out || !c.Confirmed():
 		v.Refuse = antientropy.ReasonNotFull
-	case !ok || peer != hashring.Full || !c.Ring().Owns(pair.Partition, pair.N, pair.Peer):
+	case !ok || peer != hashring.Filled || !c.Ring().Owns(pair.Partition, pair.N, pair.Peer):
 		v.Refuse = antientropy.ReasonNotFull // a building store leads no exchange (E13)
 	}
 	return v

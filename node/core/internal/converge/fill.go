@@ -97,7 +97,7 @@ func (c *filler) onRing() {
 				!partition.Resize.Compares() {
 			continue
 		}
-		if role, ok := c.Ring().Role(uint32(p), c.Self()); ok && role == hashring.Full {
+		if role, ok := c.Ring().Role(uint32(p), c.Self()); ok && role == hashring.Filled {
 			c.todo = append(c.todo, uint32(p))
 		}
 	}
@@ -281,7 +281,7 @@ func (c *filler) agreed(r *fill) bool {
 	all := true
 	everybody := true
 	had := []hashring.SID{c.Self()}
-	for _, s := range c.Ring().Full(p, len(c.Ring().Partitions[p].Replicas)) {
+	for _, s := range c.Ring().Filled(p, len(c.Ring().Partitions[p].Replicas)) {
 		if s == c.Self() || !c.shares(p, s) {
 			continue
 		}
@@ -329,7 +329,7 @@ func (c *filler) readQuorums(r *fill, some []hashring.SID) bool {
 	p := r.place.Partition
 	for _, n := range c.repair.sharedWith(p, r.place.SID) {
 		count := 0
-		for _, s := range c.Ring().Full(p, n) {
+		for _, s := range c.Ring().Filled(p, n) {
 			if kernel.Contains(some, s) {
 				count++
 			}

@@ -39,7 +39,7 @@ const (
 
 // sendMark notifies a mark's target.
 func (c *handoff) sendMark(p uint32, l *antientropy.HintLine) {
-	if role, ok := c.Ring().Role(p, l.Target); !c.repair.on || !ok || role != hashring.Full || !c.Peers.Reachable(l.Target) {
+	if role, ok := c.Ring().Role(p, l.Target); !c.repair.on || !ok || role != hashring.Filled || !c.Peers.Reachable(l.Target) {
 		return
 	}
 	c.Hints.Index().Told(p, l.Target)
@@ -77,7 +77,7 @@ func (c *handoff) beginCatchUp(key pullKey, o *catchUp) {
 	o.asked = false
 	o.tickets = nil
 	list := len(c.Ring().Partitions[key.partition].Replicas)
-	full := c.Ring().Full(key.partition, list)
+	full := c.Ring().Filled(key.partition, list)
 	if list > 1 && len(full) < 2 {
 		return // no other full owner to compare with
 	}
@@ -98,7 +98,7 @@ func (c *handoff) checkCatchUps() {
 		o := c.catchUps[key]
 		role, owns := c.Ring().Role(key.partition, c.Self())
 		switch {
-		case !owns || role != hashring.Full:
+		case !owns || role != hashring.Filled:
 			delete(c.catchUps, key) // the holder will notify the new owner
 		case !o.asked || o.epoch != c.Ring().Partitions[key.partition].PlanEpoch() ||
 			c.Mono() >= o.began+catchUpRetry || c.repair.lapsed(o.tickets):

@@ -71,7 +71,7 @@ func (c *handoff) sweep() {
 // keepers returns the full owners other than target. They must hold a hint before it is evicted.
 func (c *handoff) keepers(p uint32, target hashring.SID) (out []hashring.SID) {
 	recipient, _ := c.recipient(p, target)
-	for _, s := range c.Ring().Full(p, len(c.Ring().Partitions[p].Replicas)) {
+	for _, s := range c.Ring().Filled(p, len(c.Ring().Partitions[p].Replicas)) {
 		if s != target && s != recipient {
 			out = append(out, s)
 		}

@@ -89,7 +89,7 @@ func (c *purger) tick() {
 
 // leads reports whether this store leads p's rounds, which the first full owner does.
 func (c *purger) leads(p uint32) bool {
-	full := c.Ring().Full(p, len(c.Ring().Partitions[p].Replicas))
+	full := c.Ring().Filled(p, len(c.Ring().Partitions[p].Replicas))
 	return len(full) > 0 && full[0] == c.Self()
 }
 

@@ -43,7 +43,7 @@ func (c *purger) beginRound(p *purgePartition, stores []antientropy.Member) {
 		Epoch:      at.PlanEpoch(),
 		Generation: c.Ring().Purge(p.ID()).Generation,
 		Self:       c.Self(),
-		Owners:     c.members(c.Ring().Full(p.ID(), len(at.Replicas))),
+		Owners:     c.members(c.Ring().Filled(p.ID(), len(at.Replicas))),
 		Stores:     stores,
 	}
 	r := &roundRun{c: c, partition: p, config: cfg, stores: stores}
@@ -165,7 +165,7 @@ func (c *purger) roundRing(r *roundRun, stores []antientropy.Member) {
 		c.roundDo(r, r.Committed(c.Mono(), true)) // the ring arrived before the proposal's result
 		return
 	}
-	c.roundDo(r, r.Changed(c.Mono(), at.PlanEpoch(), gen, c.members(c.Ring().Full(r.partition.ID(), len(at.Replicas))), stores))
+	c.roundDo(r, r.Changed(c.Mono(), at.PlanEpoch(), gen, c.members(c.Ring().Filled(r.partition.ID(), len(at.Replicas))), stores))
 }
 
 // propose proposes the commit. The ring state refuses it if the round's conditions have changed.

@@ -45,7 +45,7 @@ func (c *purger) needsWalk(p *purgePartition) bool {
 	if at <= p.walked {
 		return false
 	}
-	if role, ok := c.Ring().Role(p.ID(), c.Self()); !ok || role != hashring.Full {
+	if role, ok := c.Ring().Role(p.ID(), c.Self()); !ok || role != hashring.Filled {
 		return false
 	}
 	if p.Counters().Tombstones == 0 && p.Counters().Expiring == 0 {
@@ -139,7 +139,7 @@ func (w *purgeWalk) next() {
 }
 
 func (w *purgeWalk) settle(rows []step.Row) {
-	if role, ok := w.c.Ring().Role(w.partition.ID(), w.c.Self()); !ok || role != hashring.Full {
+	if role, ok := w.c.Ring().Role(w.partition.ID(), w.c.Self()); !ok || role != hashring.Filled {
 		w.end() // no longer a full owner
 		return
 	}

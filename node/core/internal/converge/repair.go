@@ -57,12 +57,12 @@ func (c *repairer) updatePairs() {
 	for _, p := range c.own {
 		for i := range p.Trees() {
 			n := p.Trees()[i].N
-			if role, owns := c.OwnRole(p.ID(), n); !owns || role != hashring.Full {
+			if role, owns := c.OwnRole(p.ID(), n); !owns || role != hashring.Filled {
 				continue
 			}
 			for _, peer := range c.Ring().Owners(p.ID(), n) {
 				role, _ := c.Ring().Role(p.ID(), peer)
-				if peer != c.Self() && (role == hashring.Full || c.sourceOf(p.ID(), peer) == c.Self()) {
+				if peer != c.Self() && (role == hashring.Filled || c.sourceOf(p.ID(), peer) == c.Self()) {
 					pairs = append(pairs, antientropy.Pair{Partition: p.ID(), N: n, Peer: peer})
 				}
 			}
@@ -87,7 +87,7 @@ func (c *repairer) updateReachable() {
 	for _, p := range c.own {
 		missing := 0
 		for _, s := range c.Ring().Partitions[p.ID()].Replicas {
-			if role, _ := c.Ring().Role(p.ID(), s); role != hashring.Full || !c.Peers.Alive(s) {
+			if role, _ := c.Ring().Role(p.ID(), s); role != hashring.Filled || !c.Peers.Alive(s) {
 				missing++
 			}
 		}
@@ -214,7 +214,7 @@ func (c *repairer) sourceOf(p uint32, builder hashring.SID) hashring.SID {
 			least = n
 		}
 	}
-	for _, s := range c.Ring().Full(p, least) {
+	for _, s := range c.Ring().Filled(p, least) {
 		if c.Peers.Alive(s) {
 			return s
 		}

@@ -75,7 +75,7 @@ func (c *repairer) repairRecord(d *kernel.Damaged) {
 	o := &recordRepair{c: c, d: d, bucket: bucket, key: []byte(d.Key), epoch: c.Ring().Partitions[d.Partition].PlanEpoch()}
 	o.hash = protocol.Hash(bucket.Name, o.key)
 	n = c.Ring().Counted(bucket, d.Partition)
-	for _, s := range c.Ring().Full(d.Partition, n) {
+	for _, s := range c.Ring().Filled(d.Partition, n) {
 		if s == c.Self() {
 			continue
 		}

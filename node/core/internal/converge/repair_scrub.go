@@ -90,7 +90,7 @@ func (c *repairer) verified(p *kernel.Partition) bool {
 	}
 	for _, name := range c.Quarantine.All() {
 		if b, ok := c.Ring().BucketByID(name.Bucket); ok && name.Partition == p.ID() &&
-			len(c.Ring().Full(p.ID(), c.Ring().Counted(b, p.ID()))) > 1 {
+			len(c.Ring().Filled(p.ID(), c.Ring().Counted(b, p.ID()))) > 1 {
 			return false
 		}
 	}

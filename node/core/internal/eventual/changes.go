@@ -104,7 +104,7 @@ func (c *Source) mayHaveLost(bucket *hashring.Bucket, p uint32, source hashring.
 // sourceOf returns an eventual bucket if this store is a full owner of it in p, and nil otherwise.
 func (c *Source) sourceOf(b hashring.BucketID, p uint32) *hashring.Bucket {
 	bucket, ok := c.Ring().BucketByID(b)
-	if !ok || c.Excluded() || !c.Confirmed() || !kernel.Contains(c.Ring().Full(p, c.Ring().Counted(bucket, p)), c.Self()) {
+	if !ok || c.Excluded() || !c.Confirmed() || !kernel.Contains(c.Ring().Filled(p, c.Ring().Counted(bucket, p)), c.Self()) {
 		return nil
 	}
 	return bucket

@@ -47,7 +47,7 @@ func (c *Source) hearOwners(bucket *hashring.Bucket, p uint32, since time.Durati
 	n := c.Ring().Counted(bucket, p)
 	heard := ownersHeard{answered: 1, possible: 1}
 	heard.need, _ = c.Ring().Quorum(p, n)
-	for _, s := range c.Ring().Full(p, n) {
+	for _, s := range c.Ring().Filled(p, n) {
 		if s == c.Self() {
 			continue
 		}
@@ -146,7 +146,7 @@ func (c *Source) confirmSource(q *kernel.Poll, bucket *hashring.Bucket) bool {
 // this store. The writes which that one coordinates are acknowledged without this store, and neither a hint nor a mark
 // may get through. A routine exchange would bring them only after up to 40 s.
 func (c *Source) fetchAroundCuts(bucket *hashring.Bucket, p uint32) {
-	owners := c.Ring().Full(p, c.Ring().Counted(bucket, p))
+	owners := c.Ring().Filled(p, c.Ring().Counted(bucket, p))
 	unheard := func(s hashring.SID) bool { return c.contacts[s].silent(c.Mono()) && c.Peers.Alive(s) }
 	if !slices.ContainsFunc(owners, unheard) || plant.Is(plant.WatchWaitsForRepair) {
 		return

@@ -45,7 +45,7 @@ func (c *Requests) planPartition(bucket *hashring.Bucket, p uint32) plan {
 	pl := plan{bucket: bucket, partition: p}
 	pl.n = c.Ring().N(bucket, pl.partition)
 	n := c.Ring().Counted(bucket, pl.partition)
-	pl.owners, pl.full = c.Ring().Owners(pl.partition, pl.n), c.Ring().Full(pl.partition, n)
+	pl.owners, pl.full = c.Ring().Owners(pl.partition, pl.n), c.Ring().Filled(pl.partition, n)
 	if len(pl.full) < len(pl.owners) {
 		pl.roles = c.Ring().RolesIn(bucket, pl.partition)
 		pl.joint.From, pl.joint.To = c.Ring().Joint(pl.partition, n)

@@ -76,7 +76,7 @@ func (c *Listings) Begin(to kernel.Origin, r *step.Request, bucket *hashring.Buc
 		if bucket.Mode == hashring.Strong {
 			p.owners = c.StrongOwners(uint32(i))
 		} else {
-			p.owners = c.listOrder(c.Ring().Full(uint32(i), c.Ring().Counted(bucket, uint32(i))))
+			p.owners = c.listOrder(c.Ring().Filled(uint32(i), c.Ring().Counted(bucket, uint32(i))))
 		}
 		o.complete = o.complete && len(c.Ring().Missing(uint32(i), bucket)) == 0
 		p.majority = hashring.Majority(len(p.owners))

@@ -9,7 +9,7 @@ import (
 )
 
 // Heartbeats of idle strong partitions, and their replies, are coalesced per pair of stores. An idle shard
-// sends each store one message per strong.Options.CalmBeat, however many partitions they share. Each
+// sends each store one message per strong.Options.IdleBeat, however many partitions they share. Each
 // replica still sends and receives its own heartbeats, so the protocol is unaffected.
 
 // maxBeats limits the heartbeats per message, to keep it small.
@@ -23,7 +23,7 @@ type beats struct {
 }
 
 func newBeats(o *strong.Options) beats {
-	return beats{every: o.CalmBeat(), to: map[hashring.SID]int{}}
+	return beats{every: o.IdleBeat(), to: map[hashring.SID]int{}}
 }
 
 // beat queues a heartbeat or a reply to one. A heartbeat flushes the queue in this step; a reply waits for

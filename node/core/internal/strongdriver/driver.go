@@ -335,7 +335,7 @@ func (c *Driver) report(sp *partition, proposals []strong.Proposal) {
 			Epoch:     p.Epoch,
 			Prefer:    p.Prefer,
 			Last:      p.Last,
-			Full:      p.Full,
+			LogIntact: p.LogIntact,
 			Rate:      p.Rate,
 		})
 	}

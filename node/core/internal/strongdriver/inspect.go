@@ -120,7 +120,7 @@ func (o *inspectOp) finish() {
 	delete(o.c.peeks, o.peek)
 	var best *strong.Message
 	for _, m := range o.answers {
-		if m != nil && m.Full && (best == nil || m.Last.Compare(best.Last) > 0) {
+		if m != nil && m.LogIntact && (best == nil || m.Last.Compare(best.Last) > 0) {
 			best = m
 		}
 	}
@@ -141,7 +141,7 @@ func inspectRow(s hashring.SID, m, best *strong.Message) step.InspectRow {
 	switch {
 	case m == nil:
 		return row
-	case !m.Full:
+	case !m.LogIntact:
 		row.State = step.Suspect
 		return row
 	case m.Value == nil:

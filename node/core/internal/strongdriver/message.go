@@ -23,7 +23,7 @@ func (c *Driver) sendAll(p uint32, sends []strong.Send) {
 			continue
 		}
 
-		if s.Msg.Calm && s.Gate == 0 {
+		if s.Msg.Idle && s.Gate == 0 {
 			c.beat(p, s.To, s.Msg)
 			continue
 		}

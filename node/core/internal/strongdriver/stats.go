@@ -74,7 +74,7 @@ func (c *Driver) Log(p uint32) (step.StrongLog, bool) {
 		return step.StrongLog{}, sp != nil && sp.broken
 	}
 	status := sp.replica.Status()
-	return step.StrongLog{Last: status.Last, Commit: status.Commit, Full: !status.Suspect}, true
+	return step.StrongLog{Last: status.Last, Commit: status.Commit, LogIntact: !status.Suspect}, true
 }
 
 // Commits calls tell with the commit index of each local replica, in the order of their partitions.

@@ -241,7 +241,7 @@ func (o *watch) sources(p uint32) []hashring.SID {
 		return []hashring.SID{o.c.Ring().StrongPrimary(p)}
 	}
 	bucket, _ := o.c.Ring().BucketByID(o.req.Bucket) // the watch ends with its bucket
-	return o.c.Ring().Full(p, o.c.Ring().Counted(bucket, p))
+	return o.c.Ring().Filled(p, o.c.Ring().Counted(bucket, p))
 }
 
 // pick returns the store to poll, or zero if there is none for now. All watches prefer the first owner, and so

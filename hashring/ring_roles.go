@@ -6,8 +6,8 @@ import "slices"
 type Role uint8
 
 const (
-	// Full owners hold the partition's data and count toward R, W, n and purge rounds.
-	Full Role = iota
+	// Filled owners hold the partition's data and count toward R, W, n and purge rounds.
+	Filled Role = iota
 	// Building owners receive every write, but their replies count toward no quorum.
 	Building
 	// Out owners are suspect or retired. They receive no requests; their writes wait for a successor.
@@ -115,10 +115,10 @@ func (r *Ring) roleTable(p uint32) *roleTable {
 
 var noRoles = roleTable{first: allFirst[:1:1]}
 
-// Full returns the full replicas among the first n owners of p, in list order. Only they count toward R,
+// Filled returns the full replicas among the first n owners of p, in list order. Only they count toward R,
 // W, n, the default quorum and purge rounds, and may be the source of a stream. The caller must not modify
 // the result.
-func (r *Ring) Full(p uint32, n int) []SID {
+func (r *Ring) Filled(p uint32, n int) []SID {
 	s := r.roleTable(p)
 	n = s.first[max(0, min(n, len(s.first)-1))]
 	return s.full[:n:n]
@@ -251,7 +251,7 @@ func (r *Ring) Successor(sid SID) (SID, bool) {
 	return SID{}, false // a cycle, which State.Check rejects
 }
 
-// Quorum returns the default R and W for the first n owners of p, counted among Full(p, n), or 0, 0 if
+// Quorum returns the default R and W for the first n owners of p, counted among Filled(p, n), or 0, 0 if
 // none is full. W is a majority of the full owners. R is at least a majority, and large enough to overlap
 // every earlier majority write despite replacements and fills. In a list of length l, at most l -
 // Majority(l-1) full owners can lack such a write; the worst case is a write acknowledged by a majority of
@@ -260,7 +260,7 @@ func (r *Ring) Successor(sid SID) (SID, bool) {
 // Both are a plain majority if n <= 3 or all owners are full. With n=5 and two owners replaced at once, R
 // is 3 of 3, because those two and one other may have acknowledged a write.
 func (r *Ring) Quorum(p uint32, n int) (read, write int) {
-	full, list := len(r.Full(p, n)), min(n, len(r.roleTable(p).roles))
+	full, list := len(r.Filled(p, n)), min(n, len(r.roleTable(p).roles))
 	if full == 0 {
 		return 0, 0
 	}
