@@ -261,7 +261,8 @@ func TestColdRowsOfOwnersAndPrimaries(t *testing.T) {
 			p.ring = hashring.NewRing(state)
 			p.engine.add(coldScore)
 			_, _ = p.engine.StrongValue(0, 7, 3, []byte("other"))
-			now, r := time.Now(), &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: bucket, Key: []byte("k")}}
+			now := time.Now()
+			r := &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: bucket, Key: []byte("k")}}
 			held := p.hold(r, now)
 			forward := p.hold(&step.Forward{Request: r}, now)
 			if held != (self == owner) || forward != held {

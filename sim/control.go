@@ -44,7 +44,10 @@ func (a *authority) init(w *World) {
 	a.seedRand = stream(w.opt.Seed, forSeeds)
 	var id hashring.ClusterID
 	binary.BigEndian.PutUint64(id[:], w.opt.Seed|1<<63)
-	a.must(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: id, Replicas: w.draw.Replicas, Feature: hashring.FeatureMax}})
+	a.must(hashring.Command{
+		Kind: hashring.KindInit,
+		Init: &hashring.Init{Cluster: id, Replicas: w.draw.Replicas, Feature: hashring.FeatureMax},
+	})
 	var sids []hashring.SID
 	for _, n := range w.nodes {
 		a.must(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: n.registration()}})

@@ -26,7 +26,9 @@ var strongFaults = []class{
 		begin: func(w *World, f *Fault) {
 			r := f.rand()
 			for i := range f.Moves {
-				f.later(w, time.Duration(i)*f.For/time.Duration(f.Moves+1), func() { w.auth.movePrimary(r, uint32(r.IntN(w.draw.Partitions))) })
+				f.later(w, time.Duration(i)*f.For/time.Duration(f.Moves+1), func() {
+					w.auth.movePrimary(r, uint32(r.IntN(w.draw.Partitions)))
+				})
 			}
 			f.undone(func() {})
 		},
@@ -111,7 +113,14 @@ func (w *World) intrude(r *rand.Rand, from, to *node) {
 		Context:  version.Vector{dot},
 		Siblings: []version.Sibling{{Dot: dot, Value: []byte("intruder"), HLC: version.HLC(uint64(w.now.Milliseconds()+epochMS) << 16)}},
 	}
-	h := step.Header{From: from.sid, To: to.sid, ID: r.Uint64() >> 16, Partition: p, Epoch: from.ring.Partitions[p].PlanEpoch(), RingVersion: from.ring.Version}
+	h := step.Header{
+		From:        from.sid,
+		To:          to.sid,
+		ID:          r.Uint64() >> 16,
+		Partition:   p,
+		Epoch:       from.ring.Partitions[p].PlanEpoch(),
+		RingVersion: from.ring.Version,
+	}
 	if r.IntN(2) == 0 {
 		target := w.nodes[r.IntN(len(w.nodes))].sid
 		w.send(from, &step.Hint{Header: h, Bucket: w.strong.bucket, Key: key, Object: o, Target: target})

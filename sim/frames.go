@@ -71,8 +71,18 @@ func (c *call) mode() hashring.Mode {
 // asFrame returns the request as a client would encode it.
 func (l *load) asFrame(c *call) protocol.Request {
 	req := c.req
-	q := protocol.Request{Op: req.Op, Bucket: req.Bucket, Key: req.Key, Value: req.Value, ContentType: req.ContentType,
-		PW: req.PW, Sloppy: req.Sloppy, TTL: req.TTL, Timeout: req.Timeout, OwnerOnly: req.OwnerOnly}
+	q := protocol.Request{
+		Op:          req.Op,
+		Bucket:      req.Bucket,
+		Key:         req.Key,
+		Value:       req.Value,
+		ContentType: req.ContentType,
+		PW:          req.PW,
+		Sloppy:      req.Sloppy,
+		TTL:         req.TTL,
+		Timeout:     req.Timeout,
+		OwnerOnly:   req.OwnerOnly,
+	}
 	if c.strong != nil {
 		l.strongFrame(&q, req)
 		return q
@@ -136,7 +146,8 @@ func sameReply(got *protocol.Reply, r *step.Reply, wall int64) error {
 	if r.Outcome != protocol.OutcomeNone && got.Outcome != r.Outcome { // refused reads get an outcome only in the frame
 		return fmt.Errorf("outcome %v decodes as %v", r.Outcome, got.Outcome)
 	}
-	if got.Receipt != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 { // 0: the shard has no ring yet, so the frame carries the node's
+	// 0: the shard has no ring yet, so the frame carries the node's
+	if got.Receipt != r.Receipt || got.RingVersion != r.RingVersion && r.RingVersion != 0 {
 		return fmt.Errorf("receipt %v of ring %d decodes as %v of ring %d", r.Receipt, r.RingVersion, got.Receipt, got.RingVersion)
 	}
 	if r.Strong != nil {
@@ -144,7 +155,8 @@ func sameReply(got *protocol.Reply, r *step.Reply, wall int64) error {
 	}
 	if !r.Context.IsZero() || got.Context != "" {
 		c, err := version.ParseContext(got.Context)
-		if err != nil || c.Bucket != r.Context.Bucket || c.KeyHash != r.Context.KeyHash || c.HLC != r.Context.HLC || !c.Seen.Equal(r.Context.Seen) {
+		if err != nil || c.Bucket != r.Context.Bucket || c.KeyHash != r.Context.KeyHash || c.HLC != r.Context.HLC ||
+			!c.Seen.Equal(r.Context.Seen) {
 			return fmt.Errorf("context %v decodes as %v (%v)", r.Context, c, err)
 		}
 	}
@@ -179,7 +191,8 @@ func sameReply(got *protocol.Reply, r *step.Reply, wall int64) error {
 func sameStrong(got *protocol.Reply, r *step.Reply) error {
 	want, value := *r.Strong, []byte(nil)
 	if r.Outcome == protocol.OutcomeNone { // a read returns the version of the live value
-		if want.Version = (strong.Version{}); want.Value.Live() {
+		want.Version = (strong.Version{})
+		if want.Value.Live() {
 			want.Version, value = want.Value.Version, want.Value.Data
 		}
 		if want.Level == protocol.LevelDefault {
@@ -197,7 +210,9 @@ func sameStrong(got *protocol.Reply, r *step.Reply) error {
 		return fmt.Errorf("version %v decodes as %v", want.Version, s.Version)
 	case !bytes.Equal(got.Value, value):
 		return fmt.Errorf("a value of %d bytes decodes as a different one of %d", len(value), len(got.Value))
-	case r.Outcome == protocol.OutcomeNone && (s.Level != want.Level || s.Hot != want.Hot || s.TTL != want.TTL || s.Stale && s.Applied != want.Applied || s.Stale != (want.Level == protocol.LevelStale)):
+	case r.Outcome == protocol.OutcomeNone &&
+		(s.Level != want.Level || s.Hot != want.Hot || s.TTL != want.TTL || s.Stale && s.Applied != want.Applied ||
+			s.Stale != (want.Level == protocol.LevelStale)):
 		return fmt.Errorf("a read of level %d at index %d decodes as level %d at index %d", want.Level, want.Applied, s.Level, s.Applied)
 	case r.Outcome == protocol.Applied && (s.Again != want.Again || s.Counted && s.Count != want.Count):
 		return fmt.Errorf("count %d (again: %v) decodes as %d (%v)", want.Count, want.Again, s.Count, s.Again)

@@ -110,7 +110,8 @@ func (w *World) send(n *node, m step.Message) {
 	b := append(make([]byte, 0, len(w.buf)), w.buf...)
 	if w.logging() {
 		w.note("%s -> %s %s p%d #%x %v%s",
-			n.name, to.name, m.Kind(), m.Head().Partition, m.Head().ID&0xffff, step.RefusalOf(m), formatObject(step.ObjectOf(m))+formatStrong(m))
+			n.name, to.name, m.Kind(), m.Head().Partition, m.Head().ID&0xffff, step.RefusalOf(m),
+			formatObject(step.ObjectOf(m))+formatStrong(m))
 	}
 	p := w.link(n, to)
 	d := p.dir(n)

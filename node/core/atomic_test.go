@@ -52,7 +52,8 @@ func TestAtomicExpiry(t *testing.T) {
 		w := newTaggedWorld(t, 1)
 		w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: time.Second}})
 		w.atomic(onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: 1100 * time.Millisecond}})...)
-		if r := w.atomic(onKeys(3, step.Request{Request: protocol.Request{Op: protocol.OpGet}})...); r.Code != protocol.OK || r.Strong.Values[2].Expiry() == 0 {
+		if r := w.atomic(onKeys(3,
+			step.Request{Request: protocol.Request{Op: protocol.OpGet}})...); r.Code != protocol.OK || r.Strong.Values[2].Expiry() == 0 {
 			t.Fatalf("before the expiry: %+v", r)
 		}
 		w.run(1200 * time.Millisecond)
@@ -127,7 +128,11 @@ func TestSliceKeepsBatchesWhole(t *testing.T) {
 	const batches = 9
 	w := newTaggedWorld(t, 1)
 	scan := func(since step.Cut) *step.Slice {
-		return w.do(w.node("c"), &step.Request{Request: protocol.Request{Op: protocol.OpScan, Bucket: "s"}, Backup: true, Scan: &step.ScanRequest{Since: since}}).Slice
+		return w.do(w.node("c"), &step.Request{
+			Request: protocol.Request{Op: protocol.OpScan, Bucket: "s"},
+			Backup:  true,
+			Scan:    &step.ScanRequest{Since: since},
+		}).Slice
 	}
 	s := scan(step.Cut{})
 	for range batches {
@@ -177,7 +182,8 @@ func TestRequestAtAnotherShard(t *testing.T) {
 func TestEveryKeyOfABatchCanBeHot(t *testing.T) {
 	w := newTaggedWorld(t, 1)
 
-	w.atomic(append(onKeys(2, step.Request{Request: protocol.Request{Op: protocol.OpPut}}), step.Request{Request: protocol.Request{Op: protocol.OpGet, Key: []byte("{t}read")}})...)
+	w.atomic(append(onKeys(2, step.Request{Request: protocol.Request{Op: protocol.OpPut}}),
+		step.Request{Request: protocol.Request{Op: protocol.OpGet, Key: []byte("{t}read")}})...)
 	w.run(kernel.TickEvery)
 	hot := w.node("c").core.Stats().Hot
 	w.expect("keys written and read", fmt.Sprint(len(hot.Writes.Items), len(hot.Reads.Items)), "2 1")
@@ -191,7 +197,8 @@ func TestBatchesThatReadTakeTurns(t *testing.T) {
 		w.atomic(step.Request{Request: protocol.Request{Op: protocol.OpPut, Key: []byte("{t}large"), Value: make([]byte, value)}})
 		ask := func() *call {
 			r := &step.Request{Request: protocol.Request{Bucket: "s", Timeout: time.Minute}}
-			r.Atomic(append([]step.Request{{Request: protocol.Request{Op: protocol.OpGet, Key: []byte("{t}large")}}}, onKeys(40, step.Request{Request: protocol.Request{Op: other}})...))
+			r.Atomic(append([]step.Request{{Request: protocol.Request{Op: protocol.OpGet, Key: []byte("{t}large")}}},
+				onKeys(40, step.Request{Request: protocol.Request{Op: other}})...))
 			return w.ask(w.node("a"), r)
 		}
 		for range 3 { // the shard learns how large the values are

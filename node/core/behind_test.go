@@ -147,7 +147,10 @@ func TestReplicasThatAreAllBehindAreListedTogether(t *testing.T) {
 	w.wantListed("c", "strict", keys)
 
 	w.view("c", "c")
-	page := w.do(w.node("c"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: 100}}).List
+	page := w.do(w.node("c"), &step.Request{
+		Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"},
+		List:    step.ListRequest{Limit: 100},
+	}).List
 	if page.Complete || len(page.Rows) != 30 {
 		t.Errorf("c alone lists %d keys, complete: %v; want its 30 old keys, and not complete", len(page.Rows), page.Complete)
 	}

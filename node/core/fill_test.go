@@ -79,7 +79,10 @@ func (w *fillWorld) onPropose(n *wnode, p step.Proposal) {
 				Purge: &hashring.PurgeRounds{Rounds: []hashring.PurgeRound{*p.Purge}},
 			}) == nil
 		default:
-			err := w.command(hashring.Command{Kind: hashring.KindFilled, Filled: &hashring.FilledPlaces{Places: []hashring.Place{*p.Filled}}})
+			err := w.command(hashring.Command{
+				Kind:   hashring.KindFilled,
+				Filled: &hashring.FilledPlaces{Places: []hashring.Place{*p.Filled}},
+			})
 			applied = err == nil
 			if applied {
 				w.filled = append(w.filled, string(p.Filled.SID[:1])+"<"+n.name)

@@ -325,7 +325,10 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 	id := byte(0)
 	forward := func(timeout time.Duration, e step.Echo) string {
 		id++
-		r := step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte{id}, Value: []byte("v")}, ID: [16]byte{id}}
+		r := step.Request{
+			Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte{id}, Value: []byte("v")},
+			ID:      [16]byte{id},
+		}
 		m := &step.Forward{
 			Header:  step.Header{From: sidOf("d"), ID: uint64(id), RingVersion: w.ring.Version, Epoch: 5},
 			Request: &r,
@@ -333,7 +336,8 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 			Echo:    e,
 		}
 		for _, out := range c.Step(step.Now{Mono: w.now}, []step.Event{m}).Now {
-			if out.Message.Kind() == step.MsgForwarded && out.Message.Head().ID == uint64(id) && out.Message.(*step.Forwarded).Reply == nil {
+			if out.Message.Kind() == step.MsgForwarded && out.Message.Head().ID == uint64(id) &&
+				out.Message.(*step.Forwarded).Reply == nil {
 				if out.Message.(*step.Forwarded).Echo != (step.Echo{c.kernel.Config().Boot, w.now}) {
 					t.Errorf("echoes %v", out.Message.(*step.Forwarded).Echo)
 				}

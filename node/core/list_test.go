@@ -145,7 +145,10 @@ func TestListsWithOwnersDown(t *testing.T) {
 	}
 	w.fate = nil
 	w.view("", "ae")
-	r := w.do(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: listed}})
+	r := w.do(w.node("e"), &step.Request{
+		Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"},
+		List:    step.ListRequest{Limit: listed},
+	})
 	if r.Code != protocol.OK || r.List.Complete || len(r.List.Rows) >= len(keys) || len(r.List.Rows) == 0 {
 		t.Errorf("partitions b, c and d own alone are missing: %v, complete %v, %d rows", r.Code, r.List.Complete, len(r.List.Rows))
 	}
@@ -162,7 +165,10 @@ func TestListsGoOnWhenAnOwnerGoesDown(t *testing.T) {
 	w := newWorld(t, "abcde", 5)
 	keys := w.manyKeys("strict")
 	w.fate = cut(drop, "a", "e", step.MsgScanReply)
-	c := w.ask(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: listed}})
+	c := w.ask(w.node("e"), &step.Request{
+		Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"},
+		List:    step.ListRequest{Limit: listed},
+	})
 	w.run(20 * time.Millisecond)
 	w.step(w.node("e"), step.PeerDown(sidOf("a")))
 	r := w.wait(c)
@@ -188,7 +194,10 @@ func TestListsEndAtTheirDeadline(t *testing.T) {
 	if s := w.node("e").core.Stats(); s.Ops != 0 {
 		t.Errorf("%d in flight", s.Ops)
 	}
-	c = w.ask(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict", Timeout: time.Minute}, List: step.ListRequest{Limit: 10}})
+	c = w.ask(w.node("e"), &step.Request{
+		Request: protocol.Request{Op: protocol.OpList, Bucket: "strict", Timeout: time.Minute},
+		List:    step.ListRequest{Limit: 10},
+	})
 	if r := w.wait(c); r.Code != protocol.OK || r.List.Complete {
 		t.Errorf("with more time: %v, %+v", r.Code, r.List)
 	}
@@ -370,7 +379,10 @@ func TestListsIgnoreRepeatedSlices(t *testing.T) {
 			}
 			return deliver
 		}
-		c := w.ask(w.node("x"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: step.ListRequest{Limit: 4, Reverse: reverse}})
+		c := w.ask(w.node("x"), &step.Request{
+			Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"},
+			List:    step.ListRequest{Limit: 4, Reverse: reverse},
+		})
 		w.run(50 * time.Millisecond)
 		w.fate = nil
 		again := step.Clone(first)

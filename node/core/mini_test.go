@@ -279,7 +279,11 @@ func (m *mini) client(n *wnode) {
 	r := m.w.rng
 	key := m.keys[r.IntN(len(m.keys))]
 	holder := fmt.Sprint("client", r.IntN(3), key)
-	req := &step.Request{Request: protocol.Request{Bucket: m.bucket, Key: []byte(key), Timeout: time.Duration(200+r.IntN(2000)) * time.Millisecond}}
+	req := &step.Request{Request: protocol.Request{
+		Bucket:  m.bucket,
+		Key:     []byte(key),
+		Timeout: time.Duration(200+r.IntN(2000)) * time.Millisecond,
+	}}
 	switch k := r.IntN(20); {
 	case k < 7:
 		req.Op = protocol.OpGet
@@ -413,7 +417,12 @@ func (m *mini) end() error {
 func (m *mini) endKey(key string) error {
 	var last *version.Object
 	for i := range 2 {
-		r := m.w.do(m.anyNode(), &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: m.bucket, Key: []byte(key), R: protocol.All}})
+		r := m.w.do(m.anyNode(), &step.Request{Request: protocol.Request{
+			Op:     protocol.OpGet,
+			Bucket: m.bucket,
+			Key:    []byte(key),
+			R:      protocol.All,
+		}})
 		if r.Code != protocol.OK && r.Code != protocol.KeyNotFound {
 			return fmt.Errorf("healed, and a read of %s says %v %s", key, r.Code, r.Detail)
 		}

@@ -25,7 +25,12 @@ func TestRefillAtTheFloor(t *testing.T) {
 	load = func() {
 		if !stop {
 			for _, n := range w.nodes {
-				w.ask(n, &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k"), Value: []byte("v")}})
+				w.ask(n, &step.Request{Request: protocol.Request{
+					Op:     protocol.OpPut,
+					Bucket: "sloppy",
+					Key:    []byte("k"),
+					Value:  []byte("v"),
+				}})
 			}
 			w.at(w.now+50*time.Millisecond, load)
 		}

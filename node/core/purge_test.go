@@ -73,7 +73,12 @@ func halfRead(t *testing.T) (*purgeWorld, *call) {
 	w.put("a", "strict", "k", "v")
 	w.run(time.Second)
 	w.fate = cut(hold, "a", "bc", step.MsgRead)
-	read := w.ask(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("k"), Timeout: time.Minute}})
+	read := w.ask(w.node("a"), &step.Request{Request: protocol.Request{
+		Op:      protocol.OpGet,
+		Bucket:  "strict",
+		Key:     []byte("k"),
+		Timeout: time.Minute,
+	}})
 	w.del("b", "strict", "k")
 	return w, read
 }

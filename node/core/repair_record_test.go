@@ -93,7 +93,12 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 	if s := a.core.Stats().Repair; len(a.disk.corrupt) == 0 || s.Repaired != 0 || s.RepairsPostponed < 2 || s.Quarantined != 1 {
 		t.Fatalf("%+v", s)
 	}
-	if r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("other"), R: 1}}); r.Code != protocol.KeyNotFound {
+	if r := w.do(a, &step.Request{Request: protocol.Request{
+		Op:     protocol.OpGet,
+		Bucket: "sloppy",
+		Key:    []byte("other"),
+		R:      1,
+	}}); r.Code != protocol.KeyNotFound {
 		t.Errorf("another key: %+v", r)
 	}
 	w.start(w.node("b"), true)
@@ -115,7 +120,11 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 func TestMendRecounts(t *testing.T) {
 	w := damagedWorld(t, time.Hour, (*disk).spoil)
 	a := w.node("a")
-	if r := w.do(w.node("b"), &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("key-5")}}); r.Code != protocol.OK {
+	if r := w.do(w.node("b"), &step.Request{Request: protocol.Request{
+		Op:     protocol.OpDelete,
+		Bucket: "strict",
+		Key:    []byte("key-5"),
+	}}); r.Code != protocol.OK {
 		t.Fatalf("%+v", r)
 	}
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })

@@ -68,7 +68,10 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 		&step.Read{Header: step.Header{To: sidOf("b")}},
 		&step.Read{Header: step.Header{To: sidOf("d")}, Fallback: true},
 		&step.Scan{Header: step.Header{To: sidOf("b")}, Limit: 10},
-		&step.Forward{Header: step.Header{To: sidOf("b")}, Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k")}}},
+		&step.Forward{
+			Header:  step.Header{To: sidOf("b")},
+			Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "sloppy", Key: []byte("k")}},
+		},
 	} {
 		m.Head().From = sidOf("a")
 		m.Head().ID = 9
@@ -78,7 +81,8 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 		var got []step.Message
 		w.fate = func(_, _ *wnode, r step.Message) fate { got = append(got, r); return drop }
 		w.step(w.bySID(m.Head().To), m)
-		if len(got) != 1 || step.RefusalOf(got[0]) != quorum.ReasonStaleEpoch || got[0].Head().RingVersion != 11 || got[0].Head().Epoch != 6 || got[0].Head().ID != 9 {
+		if len(got) != 1 || step.RefusalOf(got[0]) != quorum.ReasonStaleEpoch || got[0].Head().RingVersion != 11 ||
+			got[0].Head().Epoch != 6 || got[0].Head().ID != 9 {
 			t.Errorf("%v: answered %+v", m.Kind(), got)
 		}
 	}
@@ -192,14 +196,28 @@ func TestStarting(t *testing.T) {
 	w.ring = nil
 	w.start(c, true)
 	for _, op := range []protocol.Op{protocol.OpGet, protocol.OpPut, protocol.OpDelete, protocol.OpInspect, protocol.OpList} {
-		if r := w.do(c, &step.Request{Request: protocol.Request{Op: op, Bucket: "sloppy", Key: []byte("k")}}); r.Code != protocol.Starting || r.RetryAfter == 0 {
+		if r := w.do(c, &step.Request{Request: protocol.Request{
+			Op:     op,
+			Bucket: "sloppy",
+			Key:    []byte("k"),
+		}}); r.Code != protocol.Starting || r.RetryAfter == 0 {
 			t.Errorf("op %d: %v", op, r.Code)
 		}
 	}
-	p := w.ask(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "strict", Key: []byte("k"), W: 3, Timeout: 5 * time.Second}})
+	p := w.ask(w.node("a"), &step.Request{Request: protocol.Request{
+		Op:      protocol.OpPut,
+		Bucket:  "strict",
+		Key:     []byte("k"),
+		W:       3,
+		Timeout: 5 * time.Second,
+	}})
 	w.run(20 * time.Millisecond)
 	w.step(c, step.RingChanged{Ring: hashring.NewRing(&hashring.State{Version: 3})}) // known, and empty
-	if r := w.do(c, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}}); r.Code != protocol.Starting {
+	if r := w.do(c, &step.Request{Request: protocol.Request{
+		Op:     protocol.OpGet,
+		Bucket: "sloppy",
+		Key:    []byte("k"),
+	}}); r.Code != protocol.Starting {
 		t.Errorf("with an empty ring: %v", r.Code)
 	}
 	w.ring = ring
@@ -208,7 +226,11 @@ func TestStarting(t *testing.T) {
 		t.Errorf("what waited: %v %v", r.Code, r.Receipt)
 	}
 	w.step(c, step.Drain{})
-	if r := w.do(c, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "sloppy", Key: []byte("k")}}); r.Code != protocol.Draining {
+	if r := w.do(c, &step.Request{Request: protocol.Request{
+		Op:     protocol.OpGet,
+		Bucket: "sloppy",
+		Key:    []byte("k"),
+	}}); r.Code != protocol.Draining {
 		t.Errorf("draining: %v", r.Code)
 	}
 }

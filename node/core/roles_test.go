@@ -268,7 +268,11 @@ func TestInspectShowsBuilding(t *testing.T) {
 	w.put("a", "strict", "k", "v")
 	w.run(10 * time.Millisecond)
 	at := func() step.InspectRow {
-		return w.do(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "strict", Key: []byte("k")}}).Inspect[2]
+		return w.do(w.node("a"), &step.Request{Request: protocol.Request{
+			Op:     protocol.OpInspect,
+			Bucket: "strict",
+			Key:    []byte("k"),
+		}}).Inspect[2]
 	}
 	if row := at(); row.State != step.Building || row.InSync || row.Size != 0 {
 		t.Errorf("%+v", row)

@@ -101,7 +101,12 @@ func TestUntouchedKeysExpireAfterARestartOfAllStores(t *testing.T) {
 	const keys = 1500 // several slices in each partition
 	w := newExpiryWorld(t, 2)
 	for i := range keys {
-		w.do(w.node("a"), &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: fmt.Append(nil, i), TTL: time.Minute}})
+		w.do(w.node("a"), &step.Request{Request: protocol.Request{
+			Op:     protocol.OpPut,
+			Bucket: "s",
+			Key:    fmt.Append(nil, i),
+			TTL:    time.Minute,
+		}})
 	}
 	w.askKey(step.Request{Request: protocol.Request{Op: protocol.OpPut, TTL: time.Hour}})
 	w.run(3 * time.Second)
@@ -136,7 +141,11 @@ func (w *strongWorld) expireTogether(keys int) {
 		for first := 0; !done[p] && first < keys; first += strong.MaxSteps {
 			steps := make([]step.Request, min(strong.MaxSteps, keys-first))
 			for i := range steps {
-				steps[i] = step.Request{Request: protocol.Request{Op: protocol.OpPut, Key: fmt.Appendf(nil, "{%d}%d", tag, first+i), TTL: at - w.now}}
+				steps[i] = step.Request{Request: protocol.Request{
+					Op:  protocol.OpPut,
+					Key: fmt.Appendf(nil, "{%d}%d", tag, first+i),
+					TTL: at - w.now,
+				}}
 			}
 			w.atomic(steps...)
 		}

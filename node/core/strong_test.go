@@ -354,7 +354,10 @@ func TestStrongList(t *testing.T) {
 		}
 		want = append(want, key)
 		var got []string
-		r := w.do(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "s"}, List: step.ListRequest{Limit: 100, Values: true}})
+		r := w.do(w.node("e"), &step.Request{
+			Request: protocol.Request{Op: protocol.OpList, Bucket: "s"},
+			List:    step.ListRequest{Limit: 100, Values: true},
+		})
 		for _, row := range r.List.Rows {
 			got = append(got, string(row.Strong.Data))
 		}
@@ -371,7 +374,12 @@ func TestStrongInspect(t *testing.T) {
 	w.put("d", "s", "k", "value")
 	w.run(time.Second)
 	draw := func() string {
-		r := w.do(w.node("d"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "s", Key: []byte("k"), Timeout: 300 * time.Millisecond}})
+		r := w.do(w.node("d"), &step.Request{Request: protocol.Request{
+			Op:      protocol.OpInspect,
+			Bucket:  "s",
+			Key:     []byte("k"),
+			Timeout: 300 * time.Millisecond,
+		}})
 		var out []string
 		for _, row := range r.Inspect {
 			out = append(out, fmt.Sprintf("%s %v %d %v", w.bySID(row.Store).name, row.State, row.Size, row.InSync))
@@ -400,7 +408,12 @@ func TestStrongInspect(t *testing.T) {
 		}
 		return deliver
 	}
-	w.ask(w.node("d"), &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("k"), Value: []byte("not committed")}})
+	w.ask(w.node("d"), &step.Request{Request: protocol.Request{
+		Op:     protocol.OpPut,
+		Bucket: "s",
+		Key:    []byte("k"),
+		Value:  []byte("not committed"),
+	}})
 	w.run(100 * time.Millisecond)
 	seen := draw()
 	if questions > 100 { // each answer of two members must not become a question to both

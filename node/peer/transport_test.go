@@ -25,7 +25,8 @@ func TestMessagesArriveInOrderBothWays(t *testing.T) {
 	for i := range uint64(n) {
 		m := b.waitMessage()
 		want := write(b.sid, i, int(i))
-		if m.Head().ID != i || m.Head().From != a.sid || m.Head().To != b.sid || !bytes.Equal(m.(*step.Write).Object.Siblings[0].Value, want.Object.Siblings[0].Value) {
+		if m.Head().ID != i || m.Head().From != a.sid || m.Head().To != b.sid ||
+			!bytes.Equal(m.(*step.Write).Object.Siblings[0].Value, want.Object.Siblings[0].Value) {
 			t.Fatalf("message %d: %+v", i, m)
 		}
 		if m := a.waitMessage(); m.Head().ID != i || m.Head().From != b.sid || m.Kind() != step.MsgHintNotice {

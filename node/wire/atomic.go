@@ -42,7 +42,8 @@ func (d *decoder) steps() []step.Request {
 func (sp *splitter) appendValues(dst []byte, values []*strong.Value) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(values)))
 	for _, v := range values {
-		if dst = append(dst, bitIf(v != nil, 1)); v != nil {
+		dst = append(dst, bitIf(v != nil, 1))
+		if v != nil {
 			dst = sp.appendStrongValue(dst, v)
 		}
 	}
@@ -74,7 +75,12 @@ const minChange = 2 + 8 + 1 + 1 // key of one byte, old sum and expiry, flags of
 func (d *decoder) changes(version strong.Version) []strong.Change {
 	changes := make([]strong.Change, d.nonZero(uint64(d.count(strong.MaxSteps-1, minChange))))
 	for i := range changes {
-		changes[i] = strong.Change{Key: d.nonEmpty(protocol.MaxKey), Old: d.u64(), OldExpiryMS: int64(d.uvarintTo(math.MaxInt64)), Value: &strong.Value{Version: version}}
+		changes[i] = strong.Change{
+			Key:         d.nonEmpty(protocol.MaxKey),
+			Old:         d.u64(),
+			OldExpiryMS: int64(d.uvarintTo(math.MaxInt64)),
+			Value:       &strong.Value{Version: version},
+		}
 		d.valueBody(changes[i].Value)
 	}
 	return changes

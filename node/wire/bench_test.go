@@ -16,17 +16,41 @@ var dataPath = []struct {
 	m      step.Message
 	allocs float64 // of decoding, the message itself included
 }{
-	{"write", &step.Write{Header: step.Header{RingVersion: 9, Epoch: 3, ID: 5}, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Object: sample(80), Timeout: time.Second}, 2},
+	{"write", &step.Write{
+		Header:  step.Header{RingVersion: 9, Epoch: 3, ID: 5},
+		Bucket:  4,
+		Hash:    1,
+		Key:     []byte("user:0000012345"),
+		Object:  sample(80),
+		Timeout: time.Second,
+	}, 2},
 	{"write_ack", &step.WriteAck{Header: step.Header{RingVersion: 9, Epoch: 3, ID: 5}}, 1},
-	{"read", &step.Read{Header: step.Header{RingVersion: 9, Epoch: 3, ID: 5}, Bucket: 4, Hash: 1, Key: []byte("user:0000012345"), Timeout: time.Second}, 1},
+	{"read", &step.Read{
+		Header:  step.Header{RingVersion: 9, Epoch: 3, ID: 5},
+		Bucket:  4,
+		Hash:    1,
+		Key:     []byte("user:0000012345"),
+		Timeout: time.Second,
+	}, 1},
 	{"read_reply", &step.ReadReply{Header: step.Header{RingVersion: 9, Epoch: 3, ID: 5}, Object: sample(80)}, 2},
 	{"forward", &step.Forward{
 		Header:  step.Header{RingVersion: 9, Epoch: 3, ID: 5},
 		Timeout: time.Second,
-		Request: &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: "default", Key: []byte("user:0000012345"), Value: make([]byte, 80)}},
+		Request: &step.Request{Request: protocol.Request{
+			Op:     protocol.OpPut,
+			Bucket: "default",
+			Key:    []byte("user:0000012345"),
+			Value:  make([]byte, 80),
+		}},
 	}, 3}, // request, bucket name
-	{"strong_append", &step.StrongParcel{Header: step.Header{RingVersion: 9, Partition: 3}, Messages: []*strong.Message{appendOf(8, 80)}}, 5}, // entries, two lists, message
-	{"strong_ack", &step.StrongParcel{Header: step.Header{RingVersion: 9, Partition: 3}, Messages: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, LogIntact: true}}}, 3},
+	{"strong_append", &step.StrongParcel{
+		Header:   step.Header{RingVersion: 9, Partition: 3},
+		Messages: []*strong.Message{appendOf(8, 80)},
+	}, 5}, // entries, two lists, message
+	{"strong_ack", &step.StrongParcel{
+		Header:   step.Header{RingVersion: 9, Partition: 3},
+		Messages: []*strong.Message{{Kind: strong.MsgAppendAck, Epoch: 3, Match: 9, LogIntact: true}},
+	}, 3},
 }
 
 func TestAllocations(t *testing.T) {

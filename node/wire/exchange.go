@@ -206,7 +206,11 @@ func appendPos(dst []byte, p antientropy.Pos) []byte {
 }
 
 func (d *decoder) pos() antientropy.Pos {
-	return antientropy.Pos{Leaf: uint16(d.uvarintTo(antientropy.Leaves)), Bucket: hashring.BucketID(d.uvarint()), Key: d.bytes(protocol.MaxKey)}
+	return antientropy.Pos{
+		Leaf:   uint16(d.uvarintTo(antientropy.Leaves)),
+		Bucket: hashring.BucketID(d.uvarint()),
+		Key:    d.bytes(protocol.MaxKey),
+	}
 }
 
 func appendIndexes(dst []byte, indexes []uint16) []byte {

@@ -26,17 +26,28 @@ func genExchange(t *rapid.T, k antientropy.Kind) *antientropy.Message {
 	case antientropy.MsgDigests:
 		m.Level, m.Nodes = uint8(rapid.IntRange(0, antientropy.LeafTier).Draw(t, "level")), genNodes(t)
 	case antientropy.MsgCompare:
-		m.Nodes, m.After, m.Upto, m.Theirs, m.Rows = genNodes(t), genPos(t), genPos(t), rapid.Bool().Draw(t, "theirs"), genExchangeRows(t, false)
+		m.Nodes = genNodes(t)
+		m.After = genPos(t)
+		m.Upto = genPos(t)
+		m.Theirs = rapid.Bool().Draw(t, "theirs")
+		m.Rows = genExchangeRows(t, false)
 	case antientropy.MsgCompareReply:
 		m.Rows, m.Upto = genExchangeRows(t, false), genPos(t)
 	case antientropy.MsgLook:
 		m.Rows, m.Moving = genExchangeRows(t, true), genPlaces(t)
 	case antientropy.MsgLookReply:
-		m.Rows, m.Want, m.Moving, m.Limit = genExchangeRows(t, false), genPlaces(t), genPlaces(t), rapid.Uint16().Draw(t, "limit")
+		m.Rows = genExchangeRows(t, false)
+		m.Want = genPlaces(t)
+		m.Moving = genPlaces(t)
+		m.Limit = rapid.Uint16().Draw(t, "limit")
 	case antientropy.MsgFetch:
-		m.Nodes, m.Digests, m.After = genNodes(t), genDigests(t), genPos(t)
+		m.Nodes = genNodes(t)
+		m.Digests = genDigests(t)
+		m.After = genPos(t)
 	case antientropy.MsgFetchReply:
-		m.Rows, m.Upto, m.Moving = genExchangeRows(t, false), genPos(t), genPlaces(t)
+		m.Rows = genExchangeRows(t, false)
+		m.Upto = genPos(t)
+		m.Moving = genPlaces(t)
 	case antientropy.MsgPush:
 		m.Rows = genExchangeRows(t, false)
 	}
@@ -64,7 +75,11 @@ func genDigests(t *rapid.T) (out []antientropy.Digest) {
 }
 
 func genPos(t *rapid.T) antientropy.Pos {
-	return antientropy.Pos{Leaf: rapid.Uint16Max(antientropy.Leaves).Draw(t, "leaf"), Bucket: hashring.BucketID(rapid.Uint64().Draw(t, "pos bucket")), Key: bytesOf(t, "pos key", 0, 20)}
+	return antientropy.Pos{
+		Leaf:   rapid.Uint16Max(antientropy.Leaves).Draw(t, "leaf"),
+		Bucket: hashring.BucketID(rapid.Uint64().Draw(t, "pos bucket")),
+		Key:    bytesOf(t, "pos key", 0, 20),
+	}
 }
 
 func genPlaces(t *rapid.T) []uint16 {
@@ -93,14 +108,22 @@ func genRound(t *rapid.T, answer bool) *step.RoundMessage {
 	if rapid.Bool().Draw(t, "confirmation") {
 		c := &antientropy.Confirmation{Ask: ask}
 		if answer {
-			c.Boot, c.Epoch, c.Generation, c.Seen = n64.Draw(t, "boot"), n64.Draw(t, "epoch"), n64.Draw(t, "generation"), genVector(t, 0)
+			c.Boot = n64.Draw(t, "boot")
+			c.Epoch = n64.Draw(t, "epoch")
+			c.Generation = n64.Draw(t, "generation")
+			c.Seen = genVector(t, 0)
 		}
 		return &step.RoundMessage{Confirmation: c, Survey: rapid.Bool().Draw(t, "survey")}
 	}
 	r := &antientropy.Report{Ask: ask}
 	if answer {
-		r.Boot, r.Epoch, r.Generation, r.Cut = n64.Draw(t, "boot"), n64.Draw(t, "epoch"), n64.Draw(t, "generation"), genVector(t, 0)
-		r.Hints, r.Marks, r.WallMS = n64.Draw(t, "hints"), n64.Draw(t, "marks"), rapid.Int64().Draw(t, "wall")
+		r.Boot = n64.Draw(t, "boot")
+		r.Epoch = n64.Draw(t, "epoch")
+		r.Generation = n64.Draw(t, "generation")
+		r.Cut = genVector(t, 0)
+		r.Hints = n64.Draw(t, "hints")
+		r.Marks = n64.Draw(t, "marks")
+		r.WallMS = rapid.Int64().Draw(t, "wall")
 	}
 	return &step.RoundMessage{Report: r}
 }

@@ -42,7 +42,14 @@ func genBody(t *rapid.T, k step.Kind) step.Message {
 	case step.MsgWriteAck:
 		return &step.WriteAck{Reason: genReason(t), Target: genSID(t, "target")}
 	case step.MsgRead:
-		return &step.Read{Bucket: bucket, Key: key, Hash: number("hash"), Fallback: flag("fallback"), KnownVersion: number("known"), Timeout: duration(t, "timeout")}
+		return &step.Read{
+			Bucket:       bucket,
+			Key:          key,
+			Hash:         number("hash"),
+			Fallback:     flag("fallback"),
+			KnownVersion: number("known"),
+			Timeout:      duration(t, "timeout"),
+		}
 	case step.MsgReadReply:
 		o := maybeObject(t)
 		return &step.ReadReply{Reason: genReason(t), Object: o, Fallback: flag("fallback"), Same: o == nil && flag("same")}
@@ -59,9 +66,25 @@ func genBody(t *rapid.T, k step.Kind) step.Message {
 		}
 		return m
 	case step.MsgScan:
-		return &step.Scan{Bucket: bucket, Prefix: bytesOf(t, "prefix", 0, 20), Start: bytesOf(t, "start", 0, 20), After: bytesOf(t, "after", 0, 30), End: bytesOf(t, "end", 0, 20), Reverse: flag("reverse"), Limit: limit, Values: flag("values"), Timeout: duration(t, "timeout")}
+		return &step.Scan{
+			Bucket:  bucket,
+			Prefix:  bytesOf(t, "prefix", 0, 20),
+			Start:   bytesOf(t, "start", 0, 20),
+			After:   bytesOf(t, "after", 0, 30),
+			End:     bytesOf(t, "end", 0, 20),
+			Reverse: flag("reverse"),
+			Limit:   limit,
+			Values:  flag("values"),
+			Timeout: duration(t, "timeout"),
+		}
 	case step.MsgScanReply:
-		m := &step.ScanReply{Reason: genReason(t), Rows: genRows(t, true), More: flag("more"), Last: bytesOf(t, "last", 0, 30), Behind: flag("behind")}
+		m := &step.ScanReply{
+			Reason: genReason(t),
+			Rows:   genRows(t, true),
+			More:   flag("more"),
+			Last:   bytesOf(t, "last", 0, 30),
+			Behind: flag("behind"),
+		}
 		if m.Behind {
 			m.Applied = number("applied")
 		}

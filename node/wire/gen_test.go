@@ -104,7 +104,8 @@ func duration(t *rapid.T, name string) time.Duration {
 }
 
 func genReason(t *rapid.T) quorum.Reason {
-	return rapid.SampledFrom([]quorum.Reason{quorum.ReasonNone, quorum.ReasonStaleEpoch, quorum.ReasonSiblings, quorum.ReasonTooLarge}).Draw(t, "reason")
+	return rapid.SampledFrom([]quorum.Reason{quorum.ReasonNone, quorum.ReasonStaleEpoch, quorum.ReasonSiblings,
+		quorum.ReasonTooLarge}).Draw(t, "reason")
 }
 
 func genRequest(t *rapid.T) *step.Request {
@@ -148,7 +149,11 @@ func genRequest(t *rapid.T) *step.Request {
 	if r.Op == protocol.OpInspect && rapid.Bool().Draw(t, "atomic") {
 		r.Op = protocol.OpAtomic
 		for range rapid.IntRange(1, 3).Draw(t, "steps") {
-			step := step.Request{Request: protocol.Request{Op: rapid.SampledFrom([]protocol.Op{protocol.OpPut, protocol.OpGet, protocol.OpCheck}).Draw(t, "step"), Key: bytesOf(t, "key", 1, 30), Value: bytesOf(t, "value", 0, 50)}}
+			step := step.Request{Request: protocol.Request{
+				Op:    rapid.SampledFrom([]protocol.Op{protocol.OpPut, protocol.OpGet, protocol.OpCheck}).Draw(t, "step"),
+				Key:   bytesOf(t, "key", 1, 30),
+				Value: bytesOf(t, "value", 0, 50),
+			}}
 			step.If.IfPresent = rapid.Bool().Draw(t, "present")
 			r.Steps = append(r.Steps, step)
 		}
@@ -159,12 +164,19 @@ func genRequest(t *rapid.T) *step.Request {
 func genReply(t *rapid.T) *step.Reply {
 	n := rapid.Int32()
 	r := &step.Reply{
-		Code: protocol.Code(rapid.IntRange(0, int(protocol.CodeCount)-1).Draw(t, "code")), Outcome: protocol.Outcome(rapid.IntRange(0, 3).Draw(t, "outcome")),
-		Detail: rapid.StringN(0, 40, 160).Draw(t, "detail"), Object: maybeObject(t), NothingWritten: rapid.Bool().Draw(t, "nothing"),
+		Code:           protocol.Code(rapid.IntRange(0, int(protocol.CodeCount)-1).Draw(t, "code")),
+		Outcome:        protocol.Outcome(rapid.IntRange(0, 3).Draw(t, "outcome")),
+		Detail:         rapid.StringN(0, 40, 160).Draw(t, "detail"),
+		Object:         maybeObject(t),
+		NothingWritten: rapid.Bool().Draw(t, "nothing"),
 		Receipt: protocol.Receipt{N: int(n.Draw(t, "n")), Need: int(n.Draw(t, "need")), Acks: int(n.Draw(t, "acks")),
 			Owners: int(n.Draw(t, "owners")), Fallbacks: int(n.Draw(t, "fallbacks")), Synced: int(n.Draw(t, "synced"))},
-		RingVersion: rapid.Uint64().Draw(t, "ring"), Epoch: rapid.Uint64().Draw(t, "epoch"), Partition: rapid.Uint32().Draw(t, "partition"),
-		ServedBy: genSID(t, "served by"), RetryAfter: duration(t, "retry"), Shared: rapid.Bool().Draw(t, "shared"),
+		RingVersion: rapid.Uint64().Draw(t, "ring"),
+		Epoch:       rapid.Uint64().Draw(t, "epoch"),
+		Partition:   rapid.Uint32().Draw(t, "partition"),
+		ServedBy:    genSID(t, "served by"),
+		RetryAfter:  duration(t, "retry"),
+		Shared:      rapid.Bool().Draw(t, "shared"),
 	}
 	if rapid.Bool().Draw(t, "context there") {
 		r.Context = genContext(t)
@@ -180,7 +192,10 @@ func genReply(t *rapid.T) *step.Reply {
 			State: step.ReplicaState(rapid.IntRange(0, int(step.ReplicaStates)-1).Draw(t, "state")), Hash: rapid.Uint64().Draw(t, "hash"),
 			Size: int(n.Draw(t, "size")), HLC: version.HLC(rapid.Uint64().Draw(t, "hlc")), InSync: rapid.Bool().Draw(t, "in sync")}
 		for range rapid.IntRange(0, 2).Draw(t, "dots") {
-			row.Dots = append(row.Dots, version.Dot{Actor: version.Actor(rapid.Uint64().Draw(t, "actor")), Counter: rapid.Uint64().Draw(t, "counter")})
+			row.Dots = append(row.Dots, version.Dot{
+				Actor:   version.Actor(rapid.Uint64().Draw(t, "actor")),
+				Counter: rapid.Uint64().Draw(t, "counter"),
+			})
 		}
 		r.Inspect = append(r.Inspect, row)
 	}
@@ -218,7 +233,13 @@ func sample(valueSize int) *version.Object {
 	}
 	return &version.Object{
 		Context: version.Vector{{Actor: 0x1122334455667788, Counter: 300}, {Actor: 0xa1a2a3a4a5a6a7a8, Counter: 7}},
-		Siblings: []version.Sibling{{Dot: version.Dot{Actor: 0x1122334455667788, Counter: 300}, HLC: version.HLCFromMS(1_700_000_000_000) + 3,
-			Request: version.RequestID{1, 2, 3, 15: 9}, ContentType: "text/plain", Value: value, Sum: crc32.Checksum(value, castagnoli)}},
+		Siblings: []version.Sibling{{
+			Dot:         version.Dot{Actor: 0x1122334455667788, Counter: 300},
+			HLC:         version.HLCFromMS(1_700_000_000_000) + 3,
+			Request:     version.RequestID{1, 2, 3, 15: 9},
+			ContentType: "text/plain",
+			Value:       value,
+			Sum:         crc32.Checksum(value, castagnoli),
+		}},
 	}
 }

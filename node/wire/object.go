@@ -228,7 +228,8 @@ func (d *decoder) sibling(s *version.Sibling) {
 
 func (d *decoder) counter() *version.Counter {
 	c, rest := version.DecodeCounter(d.b)
-	if d.b = rest; c == nil {
+	d.b = rest
+	if c == nil {
 		d.fail()
 	}
 	return c

@@ -79,7 +79,8 @@ func (d *decoder) strongReply() *step.StrongReply {
 	f := d.flags(rpsKnown)
 	s := &step.StrongReply{Level: protocol.Level(d.upTo(byte(protocol.LevelLease))), Again: f&rpsAgain != 0}
 	if f&rpsVersion != 0 {
-		if s.Version = d.version(); s.Version.IsZero() {
+		s.Version = d.version()
+		if s.Version.IsZero() {
 			d.fail()
 		}
 	}
@@ -202,15 +203,23 @@ func (d *decoder) reply() *step.Reply {
 	r.Epoch = d.uvarint()
 	r.Partition = uint32(d.uvarintTo(1<<32 - 1))
 	r.RetryAfter = d.duration()
-	r.Receipt = protocol.Receipt{N: d.number(), Need: d.number(), Acks: d.number(),
-		Owners: d.number(), Fallbacks: d.number(), Synced: d.number()}
+	r.Receipt = protocol.Receipt{
+		N:         d.number(),
+		Need:      d.number(),
+		Acks:      d.number(),
+		Owners:    d.number(),
+		Fallbacks: d.number(),
+		Synced:    d.number(),
+	}
 	if f&repServedBy != 0 {
-		if r.ServedBy = d.sid(); r.ServedBy.IsZero() {
+		r.ServedBy = d.sid()
+		if r.ServedBy.IsZero() {
 			d.fail()
 		}
 	}
 	if f&repContext != 0 {
-		if d.context(&r.Context); r.Context.IsZero() {
+		d.context(&r.Context)
+		if r.Context.IsZero() {
 			d.fail()
 		}
 	}
@@ -271,7 +280,8 @@ func (d *decoder) inspect() []step.InspectRow {
 		r.Size = d.number()
 		r.Dots = d.dots()
 		if f&insVersion != 0 {
-			if r.Version = d.version(); r.Version.IsZero() {
+			r.Version = d.version()
+			if r.Version.IsZero() {
 				d.fail()
 			}
 		}

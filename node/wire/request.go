@@ -46,14 +46,17 @@ const (
 // hasStrong reports whether a request uses any field of strong buckets.
 func hasStrong(r *step.Request) bool {
 	c := &r.If
-	return r.Level != protocol.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch || !r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0 ||
+	return r.Level != protocol.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch ||
+		!r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0 ||
 		r.Restore != nil
 }
 
 func appendStrongRequest(dst []byte, r *step.Request) []byte {
 	c := &r.If
-	f := bitIf(!c.IfMatch.IsZero(), rqsMatch) | bitIf(len(c.Or) > 0, rqsOr) | bitIf(c.IfPresent, rqsPresent) | bitIf(c.IfNoneMatch, rqsNone) |
-		bitIf(!r.StrongID.IsZero(), rqsID) | bitIf(r.Delta != 0, rqsDelta) | bitIf(r.Stripes != 0, rqsStripes) | bitIf(r.Restore != nil, rqsRestore)
+	f := bitIf(!c.IfMatch.IsZero(),
+		rqsMatch) | bitIf(len(c.Or) > 0, rqsOr) | bitIf(c.IfPresent, rqsPresent) | bitIf(c.IfNoneMatch, rqsNone) |
+		bitIf(!r.StrongID.IsZero(),
+			rqsID) | bitIf(r.Delta != 0, rqsDelta) | bitIf(r.Stripes != 0, rqsStripes) | bitIf(r.Restore != nil, rqsRestore)
 	dst = append(dst, f, byte(r.Level))
 	if f&rqsMatch != 0 {
 		dst = appendVersion(dst, c.IfMatch)
@@ -126,7 +129,8 @@ func (d *decoder) versions() []strong.Version {
 func (sp *splitter) appendRequest(dst []byte, r *step.Request) []byte {
 	list := r.Op == protocol.OpList
 	f := bitIf(!r.ID.IsZero(), reqID) | bitIf(r.HasContext, reqContext) | bitIf(r.HasAfter, reqAfter) |
-		bitIf(r.OwnerOnly, reqOwnerOnly) | bitIf(list, reqList) | bitIf(list && r.List.Values, reqValues) | bitIf(r.ReadFirst, reqReadFirst) |
+		bitIf(r.OwnerOnly, reqOwnerOnly) | bitIf(list, reqList) | bitIf(list && r.List.Values,
+		reqValues) | bitIf(r.ReadFirst, reqReadFirst) |
 		bitIf(hasStrong(r), reqStrong)
 	more := bitIf(r.Idempotent, reqIdempotent) | bitIf(r.Earlier != nil, reqEarlier)
 	dst = append(dst, byte(r.Op), f, more, byte(r.R), byte(r.W), byte(r.PW), byte(r.Sloppy), r.Hops)
@@ -171,22 +175,27 @@ func (d *decoder) request() *step.Request {
 		d.fail()
 		return nil
 	}
-	r.R, r.W, r.PW = d.replicaCount(), d.replicaCount(), d.replicaCount()
+	r.R = d.replicaCount()
+	r.W = d.replicaCount()
+	r.PW = d.replicaCount()
 	r.Sloppy = protocol.Tri(d.upTo(byte(protocol.Yes)))
 	r.Hops = d.u8()
 	r.OwnerOnly = f&reqOwnerOnly != 0
 	r.Bucket = d.text(MaxBucketName)
 	r.Key = d.bytes(protocol.MaxKey)
 	if f&reqID != 0 {
-		if r.ID = d.id16(); r.ID.IsZero() {
+		r.ID = d.id16()
+		if r.ID.IsZero() {
 			d.fail()
 		}
 	}
 	r.ReadFirst = f&reqReadFirst != 0
-	if r.HasContext = f&reqContext != 0; r.HasContext {
+	r.HasContext = f&reqContext != 0
+	if r.HasContext {
 		d.context(&r.Context)
 	}
-	if r.HasAfter = f&reqAfter != 0; r.HasAfter {
+	r.HasAfter = f&reqAfter != 0
+	if r.HasAfter {
 		d.context(&r.After)
 	}
 	if more&reqEarlier != 0 {
@@ -194,8 +203,13 @@ func (d *decoder) request() *step.Request {
 	}
 	r.TTL, r.Timeout = d.duration(), d.duration()
 	if isList {
-		r.List = step.ListRequest{Limit: int(d.uvarintTo(protocol.MaxListLimit)), Values: f&reqValues != 0,
-			Prefix: d.bytes(protocol.MaxKey), Start: d.bytes(protocol.MaxKey), After: d.bytes(protocol.MaxKey)}
+		r.List = step.ListRequest{
+			Limit:  int(d.uvarintTo(protocol.MaxListLimit)),
+			Values: f&reqValues != 0,
+			Prefix: d.bytes(protocol.MaxKey),
+			Start:  d.bytes(protocol.MaxKey),
+			After:  d.bytes(protocol.MaxKey),
+		}
 	}
 	r.ContentType = contentType(d.bytes(protocol.MaxContentType))
 	if f&reqStrong != 0 {

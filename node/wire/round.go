@@ -42,7 +42,9 @@ func (d *decoder) round(answer bool) *step.RoundMessage {
 	if f&roundConfirmation != 0 {
 		c := &antientropy.Confirmation{Ask: d.uvarint()}
 		if answer {
-			c.Boot, c.Epoch, c.Generation = d.uvarint(), d.uvarint(), d.uvarint()
+			c.Boot = d.uvarint()
+			c.Epoch = d.uvarint()
+			c.Generation = d.uvarint()
 			c.Seen = d.vector(MaxActors)
 		}
 		return &step.RoundMessage{Confirmation: c, Survey: f&roundSurvey != 0}
@@ -52,7 +54,9 @@ func (d *decoder) round(answer bool) *step.RoundMessage {
 	}
 	r := &antientropy.Report{Ask: d.uvarint()}
 	if answer {
-		r.Boot, r.Epoch, r.Generation = d.uvarint(), d.uvarint(), d.uvarint()
+		r.Boot = d.uvarint()
+		r.Epoch = d.uvarint()
+		r.Generation = d.uvarint()
 		r.Hints, r.Marks = d.uvarint(), d.uvarint()
 		r.Cut = d.vector(MaxActors)
 		r.WallMS = d.varint()

@@ -65,7 +65,8 @@ func (d *decoder) row(r *step.Row, known byte) {
 	r.Key = d.nonEmpty(protocol.MaxKey)
 	r.Gen = d.uvarint()
 	if f&rowTarget != 0 {
-		if r.Target = d.sid(); r.Target.IsZero() {
+		r.Target = d.sid()
+		if r.Target.IsZero() {
 			d.fail()
 		}
 	}

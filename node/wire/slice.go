@@ -76,7 +76,13 @@ func (d *decoder) slice() *step.Slice {
 		}
 		return nil
 	}
-	s := &step.Slice{More: f&sliceMore != 0, Behind: f&sliceBehind != 0, End: d.bytes(protocol.MaxKey), Walked: int(d.uvarintTo(protocol.MaxListLimit)), Cut: d.cut()}
+	s := &step.Slice{
+		More:   f&sliceMore != 0,
+		Behind: f&sliceBehind != 0,
+		End:    d.bytes(protocol.MaxKey),
+		Walked: int(d.uvarintTo(protocol.MaxListLimit)),
+		Cut:    d.cut(),
+	}
 	for range d.count(protocol.MaxListLimit, 1) {
 		s.Missing = append(s.Missing, uint32(d.uvarintTo(protocol.MaxListLimit-1)))
 	}

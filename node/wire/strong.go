@@ -62,13 +62,14 @@ var strongKinds = [strong.MessageKindCount]struct {
 	fields uint32
 	flags  byte
 }{
-	strong.MsgSeal:           {},
-	strong.MsgSealAck:        {smLast | smCommit, smLogIntact},
-	strong.MsgNak:            {smPromised, 0},
-	strong.MsgPull:           {smPrev, 0},
-	strong.MsgPullReply:      {smPrev | smLast | smEntries, smGone},
-	strong.MsgAppend:         {smPrev | smCommit | smSafe | smRound | smSum | smAsked | smEntries, smHasSum | smDiffers | smHasAsked},
-	strong.MsgAppendAck:      {smPrev | smRound | smMatch | smApplied | smSum | smAsked | smLease, smLogIntact | smReject | smDiffers | smHasSum | smHasAsked},
+	strong.MsgSeal:      {},
+	strong.MsgSealAck:   {smLast | smCommit, smLogIntact},
+	strong.MsgNak:       {smPromised, 0},
+	strong.MsgPull:      {smPrev, 0},
+	strong.MsgPullReply: {smPrev | smLast | smEntries, smGone},
+	strong.MsgAppend:    {smPrev | smCommit | smSafe | smRound | smSum | smAsked | smEntries, smHasSum | smDiffers | smHasAsked},
+	strong.MsgAppendAck: {smPrev | smRound | smMatch | smApplied | smSum | smAsked | smLease,
+		smLogIntact | smReject | smDiffers | smHasSum | smHasAsked},
 	strong.MsgConfirm:        {smRound, 0},
 	strong.MsgConfirmAck:     {smRound, smLogIntact},
 	strong.MsgReadIndex:      {smID, 0},
@@ -176,7 +177,8 @@ func (d *decoder) strong(several bool) []*strong.Message {
 		if several {
 			m.Partition = uint32(d.uvarintTo(math.MaxUint32))
 		}
-		if d.strongMessage(m); d.bad {
+		d.strongMessage(m)
+		if d.bad {
 			return nil
 		}
 		out = append(out, m)
@@ -196,7 +198,11 @@ func (d *decoder) strongMessage(m *strong.Message) {
 	if kind.flags != 0 {
 		f = d.flags(kind.flags)
 	}
-	m.LogIntact, m.Reject, m.Open, m.More, m.Gone = f&smLogIntact != 0, f&smReject != 0, f&smOpen != 0, f&smMore != 0, f&smGone != 0
+	m.LogIntact = f&smLogIntact != 0
+	m.Reject = f&smReject != 0
+	m.Open = f&smOpen != 0
+	m.More = f&smMore != 0
+	m.Gone = f&smGone != 0
 	m.Differs = f&smDiffers != 0
 	has := func(f uint32) bool { return kind.fields&f != 0 }
 	number := func(f uint32, v *uint64) {
@@ -239,7 +245,8 @@ func (d *decoder) strongMessage(m *strong.Message) {
 		m.SumAt, m.Sum = d.nonZero(d.uvarint()), d.u64()
 	}
 	if has(smAsked) && f&smHasAsked != 0 {
-		if m.Asked = d.positiveDuration(); has(smLease) {
+		m.Asked = d.positiveDuration()
+		if has(smLease) {
 			m.Lease = d.positiveDuration()
 		}
 	}

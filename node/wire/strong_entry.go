@@ -95,7 +95,8 @@ func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 			e.Done.Version = e.Value.Version
 		}
 	}
-	if kind == 0 || f&(entryOld|entryOldExpiry|entryMore) != 0 && kind != strong.Effect || (kind == strong.Refusal) != (e.Done != nil) && kind != strong.Effect {
+	if kind == 0 || f&(entryOld|entryOldExpiry|entryMore) != 0 && kind != strong.Effect ||
+		(kind == strong.Refusal) != (e.Done != nil) && kind != strong.Effect {
 		d.fail() // a refusal must have a completion record, and a barrier must not
 	}
 	if d.bad {
@@ -126,7 +127,8 @@ func (sp *splitter) appendValueBody(dst []byte, v *strong.Value) []byte {
 	if v.Tombstone {
 		return append(dst, valTombstone)
 	}
-	f := bitIf(v.Counter, valCounter) | bitIf(v.ContentType != "", valContentType) | bitIf(v.Stripes != 0, valStripes) | bitIf(v.ExpiryMS != 0, valExpiry)
+	f := bitIf(v.Counter, valCounter) | bitIf(v.ContentType != "",
+		valContentType) | bitIf(v.Stripes != 0, valStripes) | bitIf(v.ExpiryMS != 0, valExpiry)
 	dst = append(dst, f)
 	if f&valExpiry != 0 {
 		dst = binary.AppendUvarint(dst, uint64(v.ExpiryMS))
@@ -142,7 +144,8 @@ func (sp *splitter) appendValueBody(dst []byte, v *strong.Value) []byte {
 
 func (d *decoder) valueBody(v *strong.Value) {
 	f := d.flags(valKnown)
-	if v.Tombstone = f&valTombstone != 0; v.Tombstone {
+	v.Tombstone = f&valTombstone != 0
+	if v.Tombstone {
 		if f != valTombstone {
 			d.fail()
 		}
@@ -307,8 +310,17 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 		return strong.Hard{}, err
 	}
 	f := d.flags(hardDiverged | hardLease | hardExpires | hardKeys)
-	h := strong.Hard{Diverged: f&hardDiverged != 0, Expires: f&hardExpires != 0, Promised: d.uvarint(), Base: strong.Position{Epoch: d.uvarint(), Index: d.uvarint()},
-		Commit: d.uvarint(), Applied: d.uvarint(), Generation: d.uvarint(), LogTimeMS: d.varint(), Sum: d.u64()}
+	h := strong.Hard{
+		Diverged:   f&hardDiverged != 0,
+		Expires:    f&hardExpires != 0,
+		Promised:   d.uvarint(),
+		Base:       strong.Position{Epoch: d.uvarint(), Index: d.uvarint()},
+		Commit:     d.uvarint(),
+		Applied:    d.uvarint(),
+		Generation: d.uvarint(),
+		LogTimeMS:  d.varint(),
+		Sum:        d.u64(),
+	}
 	if f&hardLease != 0 {
 		h.Lease = d.positiveDuration()
 	}

@@ -44,21 +44,38 @@ func genStrongID(t *rapid.T) (id strong.RequestID) {
 }
 
 func genCompletion(t *rapid.T) *strong.Completion {
-	return &strong.Completion{ID: genStrongID(t), Digest: rapid.Uint64().Draw(t, "digest"), Code: strong.Code(rapid.IntRange(0, int(strong.CodeCount)-1).Draw(t, "code")),
-		Version: genStrongVersion(t), Count: rapid.Int64().Draw(t, "count")}
+	return &strong.Completion{
+		ID:      genStrongID(t),
+		Digest:  rapid.Uint64().Draw(t, "digest"),
+		Code:    strong.Code(rapid.IntRange(0, int(strong.CodeCount)-1).Draw(t, "code")),
+		Version: genStrongVersion(t),
+		Count:   rapid.Int64().Draw(t, "count"),
+	}
 }
 
 func genEntry(t *rapid.T, at strong.Position) *strong.Entry {
-	e := &strong.Entry{Epoch: at.Epoch, Index: at.Index, Kind: strong.Kind(rapid.IntRange(1, 3).Draw(t, "entry kind")), TimeMS: rapid.Int64().Draw(t, "time")}
+	e := &strong.Entry{
+		Epoch:  at.Epoch,
+		Index:  at.Index,
+		Kind:   strong.Kind(rapid.IntRange(1, 3).Draw(t, "entry kind")),
+		TimeMS: rapid.Int64().Draw(t, "time"),
+	}
 	if e.Kind == strong.Refusal || e.Kind == strong.Effect && rapid.Bool().Draw(t, "done") {
 		e.Done = genCompletion(t)
 	}
 	if e.Kind == strong.Effect {
-		e.Bucket, e.Key, e.Value = hashring.BucketID(rapid.Uint64().Draw(t, "bucket")), bytesOf(t, "key", 1, 30), genStrongValue(t)
+		e.Bucket = hashring.BucketID(rapid.Uint64().Draw(t, "bucket"))
+		e.Key = bytesOf(t, "key", 1, 30)
+		e.Value = genStrongValue(t)
 		e.Old, e.OldExpiryMS = rapid.Uint64().Draw(t, "old"), rapid.Int64Min(0).Draw(t, "old expiry")
 		e.Value.Version.Epoch, e.Value.Version.Index = e.Epoch, e.Index
 		for range max(0, rapid.IntRange(-3, 3).Draw(t, "more")) {
-			c := strong.Change{Key: bytesOf(t, "key", 1, 30), Value: genStrongValue(t), Old: rapid.Uint64().Draw(t, "old"), OldExpiryMS: rapid.Int64Min(0).Draw(t, "old expiry")}
+			c := strong.Change{
+				Key:         bytesOf(t, "key", 1, 30),
+				Value:       genStrongValue(t),
+				Old:         rapid.Uint64().Draw(t, "old"),
+				OldExpiryMS: rapid.Int64Min(0).Draw(t, "old expiry"),
+			}
 			c.Value.Version, e.More = e.Value.Version, append(e.More, c)
 		}
 		if e.Done != nil {
@@ -83,7 +100,11 @@ func genStrongRows(t *rapid.T) (rows []strong.Row) {
 			rows = append(rows, strong.Row{Done: genCompletion(t)})
 			continue
 		}
-		rows = append(rows, strong.Row{Bucket: hashring.BucketID(rapid.Uint64().Draw(t, "row bucket")), Key: bytesOf(t, "row key", 1, 30), Value: genStrongValue(t)})
+		rows = append(rows, strong.Row{
+			Bucket: hashring.BucketID(rapid.Uint64().Draw(t, "row bucket")),
+			Key:    bytesOf(t, "row key", 1, 30),
+			Value:  genStrongValue(t),
+		})
 	}
 	return rows
 }
@@ -100,7 +121,9 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 	low := strong.Position{Epoch: n.Draw(t, "prev epoch"), Index: rapid.Uint64Max(math.MaxUint64-10).Draw(t, "prev index")}
 	switch k {
 	case strong.MsgSealAck:
-		m.LogIntact, m.Last, m.Commit = yes("full"), genPosition(t), n.Draw(t, "commit")
+		m.LogIntact = yes("full")
+		m.Last = genPosition(t)
+		m.Commit = n.Draw(t, "commit")
 	case strong.MsgNak:
 		m.Promised = n.Draw(t, "promised")
 	case strong.MsgPull:
@@ -108,20 +131,27 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 	case strong.MsgPullReply:
 		m.Prev, m.Entries, m.Last, m.Gone = low, genEntries(t, low.Index), genPosition(t), yes("gone")
 	case strong.MsgAppend:
-		m.Prev, m.Entries, m.Commit, m.Safe, m.Round = low, genEntries(t, low.Index), n.Draw(t, "commit"), n.Draw(t, "safe"), n.Draw(t, "round")
+		m.Prev, m.Entries, m.Commit, m.Safe, m.Round = low, genEntries(t,
+			low.Index), n.Draw(t, "commit"), n.Draw(t, "safe"), n.Draw(t, "round")
 		m.Differs = yes("differs")
-		if m.SumAt = n.Draw(t, "sum at"); m.SumAt != 0 {
+		m.SumAt = n.Draw(t, "sum at")
+		if m.SumAt != 0 {
 			m.Sum = n.Draw(t, "sum")
 		}
 		m.Asked = genLasting(t, "asked")
 	case strong.MsgAppendAck:
-		if m.Asked = genLasting(t, "asked"); m.Asked != 0 {
+		m.Asked = genLasting(t, "asked")
+		if m.Asked != 0 {
 			m.Lease = 1 + genLasting(t, "lease")/2
 		}
-		if m.SumAt = n.Draw(t, "sum at"); m.SumAt != 0 {
+		m.SumAt = n.Draw(t, "sum at")
+		if m.SumAt != 0 {
 			m.Sum = n.Draw(t, "sum")
 		}
-		m.Match, m.Applied, m.Round, m.LogIntact = n.Draw(t, "match"), n.Draw(t, "applied"), n.Draw(t, "round"), yes("full")
+		m.Match = n.Draw(t, "match")
+		m.Applied = n.Draw(t, "applied")
+		m.Round = n.Draw(t, "round")
+		m.LogIntact = yes("full")
 		m.Reject, m.Differs = yes("reject"), yes("differs")
 		if m.Reject {
 			m.Prev = low
@@ -135,11 +165,20 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 	case strong.MsgReadIndex:
 		m.ID = n.Draw(t, "id")
 	case strong.MsgReadIndexReply:
-		m.ID, m.Match, m.Reject = n.Draw(t, "id"), n.Draw(t, "match"), yes("reject")
+		m.ID = n.Draw(t, "id")
+		m.Match = n.Draw(t, "match")
+		m.Reject = yes("reject")
 	case strong.MsgPeek:
-		m.ID, m.Bucket, m.Key = n.Draw(t, "id"), hashring.BucketID(n.Draw(t, "bucket")), bytesOf(t, "key", 1, 30)
+		m.ID = n.Draw(t, "id")
+		m.Bucket = hashring.BucketID(n.Draw(t, "bucket"))
+		m.Key = bytesOf(t, "key", 1, 30)
 	case strong.MsgPeekReply:
-		m.ID, m.LogIntact, m.Promised, m.Last, m.Commit, m.Open = n.Draw(t, "id"), yes("full"), n.Draw(t, "promised"), genPosition(t), n.Draw(t, "commit"), yes("open")
+		m.ID = n.Draw(t, "id")
+		m.LogIntact = yes("full")
+		m.Promised = n.Draw(t, "promised")
+		m.Last = genPosition(t)
+		m.Commit = n.Draw(t, "commit")
+		m.Open = yes("open")
 		if yes("value there") {
 			m.Value = genStrongValue(t)
 		}
@@ -151,7 +190,9 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 	}
 	if k == strong.MsgSnapReply {
 		m.Rows, m.Entries, m.Next, m.More = genStrongRows(t), genEntries(t, m.Match), bytesOf(t, "next", 0, 40), yes("more")
-		m.Commit, m.LogTimeMS, m.Gone = n.Draw(t, "commit"), rapid.Int64().Draw(t, "log time"), yes("gone")
+		m.Commit = n.Draw(t, "commit")
+		m.LogTimeMS = rapid.Int64().Draw(t, "log time")
+		m.Gone = yes("gone")
 	}
 	return m
 }
@@ -159,7 +200,8 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 // genStrongRequest adds the fields of strong buckets.
 func genStrongRequest(t *rapid.T, r *step.Request) {
 	yes := func(name string) bool { return rapid.Bool().Draw(t, name) }
-	r.Level, r.Delta = protocol.Level(rapid.IntRange(0, int(protocol.LevelLease)).Draw(t, "level")), rapid.Int64().Draw(t, "delta")
+	r.Level = protocol.Level(rapid.IntRange(0, int(protocol.LevelLease)).Draw(t, "level"))
+	r.Delta = rapid.Int64().Draw(t, "delta")
 	r.Stripes = rapid.Uint8Max(step.MaxStripes).Draw(t, "stripes")
 	r.If = strong.Condition{IfMatch: genStrongVersion(t), IfPresent: yes("present"), IfNoneMatch: yes("none")}
 	for range rapid.IntRange(0, 3).Draw(t, "or") {
@@ -177,8 +219,14 @@ func genStrongRequest(t *rapid.T, r *step.Request) {
 }
 
 func genStrongReply(t *rapid.T, r *step.Reply) {
-	r.Strong = &step.StrongReply{Version: genStrongVersion(t), Count: rapid.Int64().Draw(t, "count"), Level: protocol.Level(rapid.IntRange(0, int(protocol.LevelLease)).Draw(t, "level")),
-		Applied: rapid.Uint64().Draw(t, "applied"), Again: rapid.Bool().Draw(t, "again"), TTL: genLasting(t, "ttl")}
+	r.Strong = &step.StrongReply{
+		Version: genStrongVersion(t),
+		Count:   rapid.Int64().Draw(t, "count"),
+		Level:   protocol.Level(rapid.IntRange(0, int(protocol.LevelLease)).Draw(t, "level")),
+		Applied: rapid.Uint64().Draw(t, "applied"),
+		Again:   rapid.Bool().Draw(t, "again"),
+		TTL:     genLasting(t, "ttl"),
+	}
 	if rapid.Bool().Draw(t, "value there") {
 		r.Strong.Value = genStrongValue(t)
 	} else if rapid.Bool().Draw(t, "batch") {
@@ -199,7 +247,10 @@ func TestStrongRoundTrip(t *testing.T) {
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {
 		t.Run(k.String(), func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
-				want := &step.StrongParcel{Header: step.Header{Partition: 3}, Messages: []*strong.Message{genStrong(t, k), {Kind: strong.MsgConfirm, Epoch: 1}}}
+				want := &step.StrongParcel{
+					Header:   step.Header{Partition: 3},
+					Messages: []*strong.Message{genStrong(t, k), {Kind: strong.MsgConfirm, Epoch: 1}},
+				}
 				b := AppendMessage(nil, want)
 				got, err := DecodeMessage(b)
 				if err != nil || !reflect.DeepEqual(got, want) {
@@ -232,10 +283,22 @@ func TestStrongRowsRoundTrip(t *testing.T) {
 				t.Fatalf("a newer format: %v", err)
 			}
 		}
-		e, v, c := genEntry(t, genPosition(t)), genStrongValue(t), genCompletion(t)
-		h := strong.Hard{Promised: 7, Base: genPosition(t), Commit: rapid.Uint64().Draw(t, "commit"), Applied: 3, LogTimeMS: rapid.Int64().Draw(t, "time"), Generation: 9,
-			Keys: rapid.Uint64().Draw(t, "keys"),
-			Sum:  rapid.Uint64().Draw(t, "sum"), Diverged: rapid.Bool().Draw(t, "diverged"), Lease: genLasting(t, "lease"), Expires: rapid.Bool().Draw(t, "expires")}
+		e := genEntry(t, genPosition(t))
+		v := genStrongValue(t)
+		c := genCompletion(t)
+		h := strong.Hard{
+			Promised:   7,
+			Base:       genPosition(t),
+			Commit:     rapid.Uint64().Draw(t, "commit"),
+			Applied:    3,
+			LogTimeMS:  rapid.Int64().Draw(t, "time"),
+			Generation: 9,
+			Keys:       rapid.Uint64().Draw(t, "keys"),
+			Sum:        rapid.Uint64().Draw(t, "sum"),
+			Diverged:   rapid.Bool().Draw(t, "diverged"),
+			Lease:      genLasting(t, "lease"),
+			Expires:    rapid.Bool().Draw(t, "expires"),
+		}
 		row(AppendStrongEntry(nil, e), e, func(b []byte) (any, error) { return DecodeStrongEntry(b) })
 		row(AppendStrongValue(nil, v), v, func(b []byte) (any, error) { return DecodeStrongValue(b) })
 		row(AppendCompletion(nil, c), c, func(b []byte) (any, error) { return DecodeCompletion(b) })
@@ -278,12 +341,16 @@ func TestStrongRefused(t *testing.T) {
 	head := AppendMessage(nil, &step.StrongParcel{})
 	head = head[:len(head)-1]
 	for name, tail := range map[string][]byte{
-		"no messages": {0}, "kind 0": {1, 0, 1}, "unknown kind": {1, byte(strong.MessageKindCount), 1},
-		"unknown flag":          {1, byte(strong.MsgConfirmAck), 1, smOpen, 1},
-		"asked at zero":         {1, byte(strong.MsgAppend), 1, smHasAsked, 0, 0, 0, 0, 0, 0, 0},
-		"lent for ever":         {1, byte(strong.MsgAppendAck), 1, smHasAsked, 0, 0, 0, 0, 0, 1, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1},
-		"tombstone with a type": {1, byte(strong.MsgPeekReply), 1, smHasValue, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, valTombstone | valCounter},
-		"too many":              binary.AppendUvarint(nil, MaxStrongMessages+1),
+		"no messages":   {0},
+		"kind 0":        {1, 0, 1},
+		"unknown kind":  {1, byte(strong.MessageKindCount), 1},
+		"unknown flag":  {1, byte(strong.MsgConfirmAck), 1, smOpen, 1},
+		"asked at zero": {1, byte(strong.MsgAppend), 1, smHasAsked, 0, 0, 0, 0, 0, 0, 0},
+		"lent for ever": {1, byte(strong.MsgAppendAck), 1, smHasAsked, 0, 0, 0, 0, 0, 1, 255, 255, 255, 255,
+			255, 255, 255, 255, 255, 1},
+		"tombstone with a type": {1, byte(strong.MsgPeekReply), 1, smHasValue, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1,
+			1, 1, valTombstone | valCounter},
+		"too many": binary.AppendUvarint(nil, MaxStrongMessages+1),
 	} {
 		if m, err := DecodeMessage(append(bytes.Clone(head), tail...)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %+v, %v", name, m, err)
@@ -298,9 +365,25 @@ func TestFieldsAreKnown(t *testing.T) {
 		of     any
 		fields int
 	}{
-		{strong.Message{}, 33}, {strong.Entry{}, 11}, {strong.Change{}, 4}, {strong.Value{}, 8}, {strong.Completion{}, 5}, {strong.Row{}, 4}, {strong.Hard{}, 11}, {strong.Condition{}, 4},
-		{step.ScanRequest{}, 5}, {step.Slice{}, 8}, {step.Restore{}, 3}, {step.Position{}, 8},
-		{protocol.Request{}, 22}, {step.Request{}, 22}, {step.Reply{}, 22}, {step.StrongReply{}, 9}, {step.InspectRow{}, 9}, {step.ListRow{}, 3}, {step.Row{}, 10},
+		{strong.Message{}, 33},
+		{strong.Entry{}, 11},
+		{strong.Change{}, 4},
+		{strong.Value{}, 8},
+		{strong.Completion{}, 5},
+		{strong.Row{}, 4},
+		{strong.Hard{}, 11},
+		{strong.Condition{}, 4},
+		{step.ScanRequest{}, 5},
+		{step.Slice{}, 8},
+		{step.Restore{}, 3},
+		{step.Position{}, 8},
+		{protocol.Request{}, 22},
+		{step.Request{}, 22},
+		{step.Reply{}, 22},
+		{step.StrongReply{}, 9},
+		{step.InspectRow{}, 9},
+		{step.ListRow{}, 3},
+		{step.Row{}, 10},
 		{step.Header{}, 6},
 	} {
 		if got := reflect.TypeOf(c.of).NumField(); got != c.fields {
@@ -339,11 +422,29 @@ func TestStrongMessageSize(t *testing.T) {
 
 // appendOf is an Append of n writes with values of a size.
 func appendOf(n, size int) *strong.Message {
-	m := &strong.Message{Kind: strong.MsgAppend, Epoch: 300, Prev: strong.Position{Epoch: 300, Index: 1_000_000}, Commit: 1_000_000, Safe: 999_000}
+	m := &strong.Message{
+		Kind:   strong.MsgAppend,
+		Epoch:  300,
+		Prev:   strong.Position{Epoch: 300, Index: 1_000_000},
+		Commit: 1_000_000,
+		Safe:   999_000,
+	}
 	for i := range n {
 		at := m.Prev.Index + 1 + uint64(i)
-		m.Entries = append(m.Entries, &strong.Entry{Epoch: 300, Index: at, Kind: strong.Effect, TimeMS: 1_700_000_000_000, Bucket: 12, Key: []byte("a-key-of-usual-length"),
-			Value: &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: 300, Index: at}, Data: make([]byte, size), ContentType: "application/json", Sum: 5}})
+		m.Entries = append(m.Entries, &strong.Entry{
+			Epoch:  300,
+			Index:  at,
+			Kind:   strong.Effect,
+			TimeMS: 1_700_000_000_000,
+			Bucket: 12,
+			Key:    []byte("a-key-of-usual-length"),
+			Value: &strong.Value{
+				Version:     strong.Version{Incarnation: 1, Epoch: 300, Index: at},
+				Data:        make([]byte, size),
+				ContentType: "application/json",
+				Sum:         5,
+			},
+		})
 	}
 	return m
 }
@@ -365,13 +466,26 @@ func TestStrongLengthsAreNotBelieved(t *testing.T) {
 
 func goldenEntry(index uint64) *strong.Entry {
 	v := strong.Version{Incarnation: 1, Epoch: 8, Index: index}
-	return &strong.Entry{Epoch: 8, Index: index, Kind: strong.Effect, TimeMS: 1_700_000_000_000, Bucket: 12, Key: []byte("key"), Old: 0xf00d,
-		Value: &strong.Value{Version: v, Data: []byte("value"), ContentType: "text/plain", Sum: 99},
-		Done:  goldenCompletion(v)}
+	return &strong.Entry{
+		Epoch:  8,
+		Index:  index,
+		Kind:   strong.Effect,
+		TimeMS: 1_700_000_000_000,
+		Bucket: 12,
+		Key:    []byte("key"),
+		Old:    0xf00d,
+		Value:  &strong.Value{Version: v, Data: []byte("value"), ContentType: "text/plain", Sum: 99},
+		Done:   goldenCompletion(v),
+	}
 }
 
 func goldenCompletion(v strong.Version) *strong.Completion {
-	return &strong.Completion{ID: strong.RequestID{StampMS: 1_700_000_000_001, Nonce: [16]byte{1, 15: 2}}, Digest: 0xfeed, Version: v, Count: -3}
+	return &strong.Completion{
+		ID:      strong.RequestID{StampMS: 1_700_000_000_001, Nonce: [16]byte{1, 15: 2}},
+		Digest:  0xfeed,
+		Version: v,
+		Count:   -3,
+	}
 }
 
 // goldenStrong has every field set in each kind; a kind takes those that it carries.
@@ -380,13 +494,59 @@ func goldenStrong() (all []*strong.Message) {
 	refused.Code = strong.PreconditionFailed
 	gone := &strong.Value{Version: strong.Version{Incarnation: 2, Epoch: 8, Index: 301}, Tombstone: true}
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {
-		all = append(all, &strong.Message{Kind: k, Partition: 130, Epoch: 9, Prev: strong.Position{Epoch: 8, Index: 299}, Last: strong.Position{Epoch: 8, Index: 400},
-			Entries: []*strong.Entry{goldenEntry(300), {Epoch: 8, Index: 301, Kind: strong.Effect, TimeMS: 1_700_000_000_002, Bucket: 12, Key: []byte("k"), Value: gone},
-				{Epoch: 9, Index: 302, Kind: strong.Refusal, TimeMS: 1_700_000_000_003, Done: refused}, {Epoch: 9, Index: 303, Kind: strong.Barrier, TimeMS: 1_700_000_000_004}},
-			Commit: 298, Safe: 200, Round: 5, Match: 299, Applied: 290, Promised: 9, ID: 0x0100000000000007, Bucket: 12, Key: []byte("key"), Value: gone,
-			Part: strong.PartCompletions, After: []byte("after"), Next: []byte("next"),
-			Rows:      []strong.Row{{Bucket: 12, Key: []byte("key"), Value: &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: 2, Index: 3}, Counter: true, Data: []byte("42")}}, {Done: refused}},
-			LogTimeMS: 1_700_000_000_005, SumAt: 290, Sum: 0xbeef, Differs: true, LogIntact: true, Reject: true, Open: true, More: true, Gone: true})
+		all = append(all, &strong.Message{
+			Kind:      k,
+			Partition: 130,
+			Epoch:     9,
+			Prev:      strong.Position{Epoch: 8, Index: 299},
+			Last:      strong.Position{Epoch: 8, Index: 400},
+			Entries: []*strong.Entry{goldenEntry(300), {
+				Epoch:  8,
+				Index:  301,
+				Kind:   strong.Effect,
+				TimeMS: 1_700_000_000_002,
+				Bucket: 12,
+				Key:    []byte("k"),
+				Value:  gone,
+			},
+				{
+					Epoch:  9,
+					Index:  302,
+					Kind:   strong.Refusal,
+					TimeMS: 1_700_000_000_003,
+					Done:   refused,
+				}, {Epoch: 9, Index: 303, Kind: strong.Barrier, TimeMS: 1_700_000_000_004}},
+			Commit:   298,
+			Safe:     200,
+			Round:    5,
+			Match:    299,
+			Applied:  290,
+			Promised: 9,
+			ID:       0x0100000000000007,
+			Bucket:   12,
+			Key:      []byte("key"),
+			Value:    gone,
+			Part:     strong.PartCompletions,
+			After:    []byte("after"),
+			Next:     []byte("next"),
+			Rows: []strong.Row{
+				{
+					Bucket: 12,
+					Key:    []byte("key"),
+					Value:  &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: 2, Index: 3}, Counter: true, Data: []byte("42")},
+				},
+				{Done: refused},
+			},
+			LogTimeMS: 1_700_000_000_005,
+			SumAt:     290,
+			Sum:       0xbeef,
+			Differs:   true,
+			LogIntact: true,
+			Reject:    true,
+			Open:      true,
+			More:      true,
+			Gone:      true,
+		})
 	}
 	return all
 }

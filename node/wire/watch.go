@@ -77,8 +77,16 @@ func appendPosition(dst []byte, p *step.Position) []byte {
 
 func (d *decoder) position() *step.Position {
 	f, s := d.flags(positionScan|positionOpen), d.source()
-	return &step.Position{Open: f&positionOpen != 0, Scan: step.ScanSet(f & positionScan), Store: s.store, Boot: s.boot, Era: s.era,
-		Index: d.uvarint(), Purged: d.uvarint(), After: d.bytes(protocol.MaxKey)}
+	return &step.Position{
+		Open:   f&positionOpen != 0,
+		Scan:   step.ScanSet(f & positionScan),
+		Store:  s.store,
+		Boot:   s.boot,
+		Era:    s.era,
+		Index:  d.uvarint(),
+		Purged: d.uvarint(),
+		After:  d.bytes(protocol.MaxKey),
+	}
 }
 
 // source is the part of a position that many partitions share.
@@ -97,7 +105,8 @@ func appendSource(dst []byte, s source) []byte {
 
 func (d *decoder) source() (s source) {
 	if d.flags(1) != 0 {
-		if s.store, s.boot = d.sid(), d.u64(); s.store.IsZero() {
+		s.store, s.boot = d.sid(), d.u64()
+		if s.store.IsZero() {
 			d.fail()
 		}
 	}
@@ -122,7 +131,8 @@ func AppendPositions(dst []byte, all []step.Position) []byte {
 			dst = appendSource(binary.AppendUvarint(dst, uint64(len(sources))<<2|uint64(p.Scan)), s)
 			sources = append(sources, s)
 		}
-		if dst = binary.AppendUvarint(dst, p.Index); !p.Store.IsZero() {
+		dst = binary.AppendUvarint(dst, p.Index)
+		if !p.Store.IsZero() {
 			dst = binary.AppendUvarint(dst, p.Purged)
 		}
 	}
@@ -145,7 +155,14 @@ func DecodePositions(b []byte) ([]step.Position, error) {
 			sources, known[s] = append(sources, s), true
 		}
 		s := sources[head>>2]
-		all[i] = step.Position{Open: true, Scan: step.ScanSet(byte(head) & positionScan), Store: s.store, Boot: s.boot, Era: s.era, Index: d.uvarint()}
+		all[i] = step.Position{
+			Open:  true,
+			Scan:  step.ScanSet(byte(head) & positionScan),
+			Store: s.store,
+			Boot:  s.boot,
+			Era:   s.era,
+			Index: d.uvarint(),
+		}
 		if !s.store.IsZero() {
 			all[i].Purged = d.uvarint()
 		}

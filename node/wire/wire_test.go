@@ -165,15 +165,20 @@ func TestRefused(t *testing.T) {
 		"counter 0":           object(func(o *version.Object) { o.Context[1].Counter = 0 }),
 		"dot not covered":     object(func(o *version.Object) { o.Siblings[0].Dot.Counter++ }),
 		"sibling twice":       object(func(o *version.Object) { o.Siblings = append(o.Siblings, o.Siblings[0]) }),
-		"content type length": object(func(o *version.Object) { o.Siblings[0].ContentType = strings.Repeat("x", protocol.MaxContentType+1) }),
-		"value too large":     object(func(o *version.Object) { o.Siblings[0].Value = make([]byte, protocol.MaxValue+1) }),
-		"negative expiry":     object(func(o *version.Object) { o.Siblings[0].ExpiryMS = -1 }),
-		"unknown op":          forward(func(r *step.Request) { r.Op = protocol.OpIncrement + 1 }),
-		"op 0":                forward(func(r *step.Request) { r.Op = 0 }),
-		"quota -2":            forward(func(r *step.Request) { r.W = -2 }),
-		"sloppy 3":            forward(func(r *step.Request) { r.Sloppy = 3 }),
-		"bucket name length":  forward(func(r *step.Request) { r.Bucket = strings.Repeat("b", MaxBucketName+1) }),
-		"list limit":          forward(func(r *step.Request) { r.Op, r.List.Limit = protocol.OpList, protocol.MaxListLimit+1 }),
+		"content type length": object(func(o *version.Object) {
+			o.Siblings[0].ContentType = strings.Repeat("x", protocol.MaxContentType+1)
+		}),
+		"value too large":    object(func(o *version.Object) { o.Siblings[0].Value = make([]byte, protocol.MaxValue+1) }),
+		"negative expiry":    object(func(o *version.Object) { o.Siblings[0].ExpiryMS = -1 }),
+		"unknown op":         forward(func(r *step.Request) { r.Op = protocol.OpIncrement + 1 }),
+		"op 0":               forward(func(r *step.Request) { r.Op = 0 }),
+		"quota -2":           forward(func(r *step.Request) { r.W = -2 }),
+		"sloppy 3":           forward(func(r *step.Request) { r.Sloppy = 3 }),
+		"bucket name length": forward(func(r *step.Request) { r.Bucket = strings.Repeat("b", MaxBucketName+1) }),
+		"list limit": forward(func(r *step.Request) {
+			r.Op = protocol.OpList
+			r.List.Limit = protocol.MaxListLimit + 1
+		}),
 		"context invalid": forward(func(r *step.Request) {
 			r.HasContext, r.Context.Seen = true, version.Vector{{Actor: 2, Counter: 1}, {Actor: 1, Counter: 1}}
 		}),

@@ -77,7 +77,10 @@ func TestAForgottenIDIsNotCountedAgain(t *testing.T) {
 	pl := c.plan(bucket, []byte("n"))
 	nowMS := k.Now().WallMS
 	increment := func(stampMS int64) *step.Request {
-		return &step.Request{Request: protocol.Request{Op: protocol.OpIncrement, Bucket: "strict", Key: []byte("n")}, StrongID: strong.RequestID{StampMS: stampMS}}
+		return &step.Request{
+			Request:  protocol.Request{Op: protocol.OpIncrement, Bucket: "strict", Key: []byte("n")},
+			StrongID: strong.RequestID{StampMS: stampMS},
+		}
 	}
 	c.claims.grants[counterKey{bucket.ID, "n"}] = grant{upTo: nowMS + maxIDs}
 	for i := range int64(maxIDs + 1) {

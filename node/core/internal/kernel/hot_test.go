@@ -75,7 +75,11 @@ func TestACooledKeyStaysListedForAWhile(t *testing.T) {
 func TestRequestsAreCountedByBucket(t *testing.T) {
 	h := newHotKeys(&step.Config{})
 	for i := range 400 {
-		h.count(&step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: []string{"a", "a", "b", "a"}[i%4], Key: []byte(strconv.Itoa(i))}}, &step.Reply{})
+		h.count(&step.Request{Request: protocol.Request{
+			Op:     protocol.OpGet,
+			Bucket: []string{"a", "a", "b", "a"}[i%4],
+			Key:    []byte(strconv.Itoa(i)),
+		}}, &step.Reply{})
 	}
 	h.tick(200)
 	if got := h.stats.Buckets.Items; len(got) != 2 || got[0].Group != "a" || got[0].Least() != 150 ||
@@ -87,7 +91,10 @@ func TestRequestsAreCountedByBucket(t *testing.T) {
 // What seeing adds to a request. With uniform keys every request evicts one from two sketches.
 func BenchmarkHotCount(b *testing.B) {
 	h, reply := newHotKeys(&step.Config{}), &step.Reply{}
-	r := &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("user:12345678")}, Client: step.ClientAt("10.0.0.7:5112")}
+	r := &step.Request{
+		Request: protocol.Request{Op: protocol.OpGet, Bucket: "default", Key: []byte("user:12345678")},
+		Client:  step.ClientAt("10.0.0.7:5112"),
+	}
 	for i := uint32(0); b.Loop(); i++ {
 		binary.BigEndian.PutUint32(r.Key[5:], i)
 		h.count(r, reply)
