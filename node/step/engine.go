@@ -189,8 +189,9 @@ type Load struct {
 
 // Selects reports whether a key is within the bounds of a load of records or live values.
 func (l *Load) Selects(key string) bool {
-	return strings.HasPrefix(key, string(l.Prefix)) && key >= string(l.Start) && (l.After == nil || key > string(l.After)) &&
-		(len(l.End) == 0 || key < string(l.End))
+	afterStart := key >= string(l.Start) && (l.After == nil || key > string(l.After))
+	beforeEnd := len(l.End) == 0 || key < string(l.End)
+	return afterStart && beforeEnd && strings.HasPrefix(key, string(l.Prefix))
 }
 
 // Compare orders two rows as such a load returns them.

@@ -115,27 +115,74 @@ func (k Kind) IsReply() bool {
 	return false
 }
 
-func (*Write) Kind() Kind        { return MsgWrite }
-func (*Hint) Kind() Kind         { return MsgHint }
-func (*WriteAck) Kind() Kind     { return MsgWriteAck }
-func (*Read) Kind() Kind         { return MsgRead }
-func (*ReadReply) Kind() Kind    { return MsgReadReply }
-func (*Forward) Kind() Kind      { return MsgForward }
-func (*Forwarded) Kind() Kind    { return MsgForwarded }
-func (*Scan) Kind() Kind         { return MsgScan }
-func (*ScanReply) Kind() Kind    { return MsgScanReply }
-func (*HintNotice) Kind() Kind   { return MsgHintNotice }
-func (*HintPull) Kind() Kind     { return MsgHintPull }
-func (*HintPage) Kind() Kind     { return MsgHintPage }
-func (*HintDone) Kind() Kind     { return MsgHintDone }
-func (*Exchange) Kind() Kind     { return MsgExchange }
-func (*RoundAsk) Kind() Kind     { return MsgRoundAsk }
-func (*RoundAnswer) Kind() Kind  { return MsgRoundAnswer }
-func (*Mark) Kind() Kind         { return MsgMark }
-func (*MarkMet) Kind() Kind      { return MsgMarkMet }
+// Kind returns MsgWrite.
+func (*Write) Kind() Kind { return MsgWrite }
+
+// Kind returns MsgHint.
+func (*Hint) Kind() Kind { return MsgHint }
+
+// Kind returns MsgWriteAck.
+func (*WriteAck) Kind() Kind { return MsgWriteAck }
+
+// Kind returns MsgRead.
+func (*Read) Kind() Kind { return MsgRead }
+
+// Kind returns MsgReadReply.
+func (*ReadReply) Kind() Kind { return MsgReadReply }
+
+// Kind returns MsgForward.
+func (*Forward) Kind() Kind { return MsgForward }
+
+// Kind returns MsgForwarded.
+func (*Forwarded) Kind() Kind { return MsgForwarded }
+
+// Kind returns MsgScan.
+func (*Scan) Kind() Kind { return MsgScan }
+
+// Kind returns MsgScanReply.
+func (*ScanReply) Kind() Kind { return MsgScanReply }
+
+// Kind returns MsgHintNotice.
+func (*HintNotice) Kind() Kind { return MsgHintNotice }
+
+// Kind returns MsgHintPull.
+func (*HintPull) Kind() Kind { return MsgHintPull }
+
+// Kind returns MsgHintPage.
+func (*HintPage) Kind() Kind { return MsgHintPage }
+
+// Kind returns MsgHintDone.
+func (*HintDone) Kind() Kind { return MsgHintDone }
+
+// Kind returns MsgExchange.
+func (*Exchange) Kind() Kind { return MsgExchange }
+
+// Kind returns MsgRoundAsk.
+func (*RoundAsk) Kind() Kind { return MsgRoundAsk }
+
+// Kind returns MsgRoundAnswer.
+func (*RoundAnswer) Kind() Kind { return MsgRoundAnswer }
+
+// Kind returns MsgMark.
+func (*Mark) Kind() Kind { return MsgMark }
+
+// Kind returns MsgMarkMet.
+func (*MarkMet) Kind() Kind { return MsgMarkMet }
+
+// Kind returns MsgStrong.
 func (*StrongParcel) Kind() Kind { return MsgStrong }
-func (*Beats) Kind() Kind        { return MsgBeats }
-func (*SliceRead) Kind() Kind    { return MsgSlice }
-func (*SliceReply) Kind() Kind   { return MsgSliceReply }
-func (*Poll) Kind() Kind         { return MsgPoll }
-func (*PollReply) Kind() Kind    { return MsgPollReply }
+
+// Kind returns MsgBeats.
+func (*Beats) Kind() Kind { return MsgBeats }
+
+// Kind returns MsgSlice.
+func (*SliceRead) Kind() Kind { return MsgSlice }
+
+// Kind returns MsgSliceReply.
+func (*SliceReply) Kind() Kind { return MsgSliceReply }
+
+// Kind returns MsgPoll.
+func (*Poll) Kind() Kind { return MsgPoll }
+
+// Kind returns MsgPollReply.
+func (*PollReply) Kind() Kind { return MsgPollReply }

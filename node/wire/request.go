@@ -44,19 +44,23 @@ const (
 )
 
 // hasStrong reports whether a request uses any field of strong buckets.
-func hasStrong(r *step.Request) bool {
-	c := &r.If
-	return r.Level != protocol.LevelDefault || !c.IfMatch.IsZero() || len(c.Or) > 0 || c.IfPresent || c.IfNoneMatch ||
-		!r.StrongID.IsZero() || r.Delta != 0 || r.Stripes != 0 ||
-		r.Restore != nil
+func hasStrong(r *step.Request) bool { return r.Level != protocol.LevelDefault || strongFlags(r) != 0 }
+
+// strongFlags returns the flags of the strong fields that are set.
+func strongFlags(r *step.Request) byte {
+	return bitIf(!r.If.IfMatch.IsZero(), rqsMatch) |
+		bitIf(len(r.If.Or) > 0, rqsOr) |
+		bitIf(r.If.IfPresent, rqsPresent) |
+		bitIf(r.If.IfNoneMatch, rqsNone) |
+		bitIf(!r.StrongID.IsZero(), rqsID) |
+		bitIf(r.Delta != 0, rqsDelta) |
+		bitIf(r.Stripes != 0, rqsStripes) |
+		bitIf(r.Restore != nil, rqsRestore)
 }
 
 func appendStrongRequest(dst []byte, r *step.Request) []byte {
 	c := &r.If
-	f := bitIf(!c.IfMatch.IsZero(),
-		rqsMatch) | bitIf(len(c.Or) > 0, rqsOr) | bitIf(c.IfPresent, rqsPresent) | bitIf(c.IfNoneMatch, rqsNone) |
-		bitIf(!r.StrongID.IsZero(),
-			rqsID) | bitIf(r.Delta != 0, rqsDelta) | bitIf(r.Stripes != 0, rqsStripes) | bitIf(r.Restore != nil, rqsRestore)
+	f := strongFlags(r)
 	dst = append(dst, f, byte(r.Level))
 	if f&rqsMatch != 0 {
 		dst = appendVersion(dst, c.IfMatch)
@@ -105,7 +109,7 @@ func (d *decoder) strongRequest(r *step.Request) {
 	if f&rqsRestore != 0 {
 		r.Restore = d.restore()
 	}
-	if f&rqsMatch != 0 && c.IfMatch.IsZero() || f&rqsID != 0 && r.StrongID.IsZero() || f&rqsDelta != 0 && r.Delta == 0 || !hasStrong(r) {
+	if f != strongFlags(r) || !hasStrong(r) { // a flag announced an empty field
 		d.fail()
 	}
 }
@@ -171,7 +175,9 @@ func (d *decoder) request() *step.Request {
 	more := d.flags(reqMoreKnown)
 	r.Idempotent = more&reqIdempotent != 0
 	isList := f&reqList != 0
-	if r.Op == 0 || r.Op == protocol.OpScan || isList != (r.Op == protocol.OpList) || f&reqValues != 0 && !isList {
+	badOp := r.Op == 0 || r.Op == protocol.OpScan
+	badList := isList != (r.Op == protocol.OpList) || f&reqValues != 0 && !isList
+	if badOp || badList {
 		d.fail()
 		return nil
 	}

@@ -105,8 +105,16 @@ func (sp *splitter) appendStrongMessage(dst []byte, m *strong.Message) []byte {
 	dst = binary.AppendUvarint(append(dst, byte(m.Kind)), m.Epoch)
 	has := func(f uint32) bool { return kind.fields&f != 0 }
 	if kind.flags != 0 {
-		dst = append(dst, kind.flags&(bitIf(m.LogIntact, smLogIntact)|bitIf(m.Reject, smReject)|bitIf(m.Open, smOpen)|bitIf(m.More, smMore)|
-			bitIf(m.Gone, smGone)|bitIf(has(smValue) && m.Value != nil, smHasValue)|bitIf(has(smAsked) && m.Asked != 0, smHasAsked)|bitIf(m.Differs, smDiffers)|bitIf(m.SumAt != 0, smHasSum)))
+		flags := bitIf(m.LogIntact, smLogIntact) |
+			bitIf(m.Reject, smReject) |
+			bitIf(m.Open, smOpen) |
+			bitIf(m.More, smMore) |
+			bitIf(m.Gone, smGone) |
+			bitIf(has(smValue) && m.Value != nil, smHasValue) |
+			bitIf(has(smAsked) && m.Asked != 0, smHasAsked) |
+			bitIf(m.Differs, smDiffers) |
+			bitIf(m.SumAt != 0, smHasSum)
+		dst = append(dst, kind.flags&flags)
 	}
 	number := func(f uint32, v uint64) {
 		if has(f) {

@@ -95,9 +95,10 @@ func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 			e.Done.Version = e.Value.Version
 		}
 	}
-	if kind == 0 || f&(entryOld|entryOldExpiry|entryMore) != 0 && kind != strong.Effect ||
-		(kind == strong.Refusal) != (e.Done != nil) && kind != strong.Effect {
-		d.fail() // a refusal must have a completion record, and a barrier must not
+	strayFlags := f&(entryOld|entryOldExpiry|entryMore) != 0
+	wrongRecord := (kind == strong.Refusal) != (e.Done != nil) // a refusal must have a completion record, and a barrier must not
+	if kind == 0 || kind != strong.Effect && (strayFlags || wrongRecord) {
+		d.fail()
 	}
 	if d.bad {
 		return nil
