@@ -27,7 +27,7 @@ type secureDemo struct {
 }
 
 func startSecureDemo(t *testing.T) *secureDemo {
-	port, dir := freePorts(t, 23), t.TempDir()
+	port, dir := freePorts(t, 30), t.TempDir()
 	d := &secureDemo{tnode: &tnode{t: t, name: "demo"}, admin: filepath.Join(dir, "pki", "admin")}
 	for i := range 3 {
 		d.addrs = append(d.addrs, "127.0.0.1:"+strconv.Itoa(port+10*i))
