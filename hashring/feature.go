@@ -6,7 +6,7 @@ package hashring
 //  1. Each store registers the highest level that its build supports (Store.FeatureMax).
 //  2. The Raft leader raises State.Feature once every unretired store supports a higher level.
 //  3. Nodes use what a level adds only when the ring has reached it.
-//  4. The level never falls, and a store that lacks it cannot register.
+//  4. The level never falls, and a store that lacks it cannot register. Its node stops when it sees such a ring.
 //
 // Two nodes connect only if they have a level in common. There is one level so far. The numbers below it were used by
 // development builds, which this rule keeps out.

@@ -23,7 +23,6 @@ func (n *Node) membershipConfig(p ports) membership.Config {
 		Name:     n.cfg.Name,
 		Zone:     n.cfg.Zone,
 		Version:  buildinfo.Version,
-		Feature:  hashring.FeatureMax,
 		Capacity: hundredths(n.cfg.Capacity),
 
 		API:    p.apiAddr,

@@ -21,7 +21,7 @@ type Config struct {
 	Expect              int    // --bootstrap-expect as given
 	Partitions          int
 	Replicas            int
-	Feature             uint16 // the highest feature level of this binary
+	Feature             uint16 // the highest feature level of this binary; 0 means hashring.FeatureMax
 	RequireTrust        bool   // a cluster that this node creates requires trust
 
 	Store Store
@@ -113,6 +113,9 @@ func DefaultTimes() Times {
 func (c Config) withDefaults() Config {
 	if c.Times == (Times{}) {
 		c.Times = DefaultTimes()
+	}
+	if c.Feature == 0 {
+		c.Feature = hashring.FeatureMax
 	}
 	if c.ClusterMS == nil {
 		c.ClusterMS = func() int64 { return time.Now().UnixMilli() }

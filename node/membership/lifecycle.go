@@ -57,6 +57,9 @@ func (l *Lifecycle) Open(p transport, layer ringraft.Layer, dir string) error {
 		return fmt.Errorf("saved ring state: %w", err)
 	}
 	if saved != nil {
+		if err := l.self.checkFeature(saved); err != nil {
+			return err
+		}
 		l.rings.publish(hashring.NewRing(saved))
 	}
 	l.transport = p

@@ -323,3 +323,41 @@ func TestLifeTheFeatureLevelRisesWithTheLastNode(t *testing.T) {
 	last.start()
 	lifeEventually(t, "the level rises", func() bool { return nodes[0].life.Ring().Feature == next })
 }
+
+// A node serves from its saved ring before it registers, so the ring's refusal of the registration comes too late.
+func TestLifeADirectoryAtAHigherFeatureLevelIsRefused(t *testing.T) {
+	const next = hashring.FeatureMax + 1
+	nodes := lifeCluster(t, 1, 0)
+	n := nodes[0]
+	n.change = func(c *Config) { c.Feature = next }
+	n.start()
+	awaitRing(t, nodes, 1, 1)
+	lifeEventually(t, "the level rises", func() bool { return n.life.Ring().Feature == next })
+	n.stop()
+
+	n.change = nil
+	if err := n.tryStart(); !errors.Is(err, errBuildTooOld) {
+		t.Fatalf("a start with the previous build: got %v, want %v", err, errBuildTooOld)
+	}
+}
+
+// The level may rise while a node is down, and the node may come back with its previous build.
+func TestLifeARingAtAHigherFeatureLevelIsNotAdopted(t *testing.T) {
+	nodes := lifeCluster(t, 1, 0)
+	n := nodes[0]
+	n.start()
+	awaitRing(t, nodes, 1, 1)
+
+	raised := *n.life.Ring().State
+	raised.Version += 100
+	raised.Feature++
+	raised.Stores = slices.Clone(raised.Stores)
+	raised.Stores[0].FeatureMax++
+	n.life.rings.learn(&raised)
+	if got := n.life.Ring().Feature; got != hashring.FeatureMax {
+		t.Fatalf("the node runs at level %d, but supports only %d", got, hashring.FeatureMax)
+	}
+	if err := <-n.fatal; !errors.Is(err, errBuildTooOld) {
+		t.Fatalf("got %v, want %v", err, errBuildTooOld)
+	}
+}

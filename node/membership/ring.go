@@ -74,7 +74,8 @@ func (rc *ringCopy) take(newer func(known *hashring.Ring) (*hashring.Ring, error
 	return nil
 }
 
-// mayTake refuses another cluster's ring, and stops the node if the ring shows a newer start of its store.
+// mayTake refuses another cluster's ring. It stops the node if the ring shows a newer start of its store, or needs a
+// newer build.
 func (rc *ringCopy) mayTake(st *hashring.State) bool {
 	if own := rc.self.cluster(); st.Cluster != own || own.IsZero() {
 		rc.log.status(slog.LevelError, "a ring state of another cluster was refused",
@@ -82,6 +83,10 @@ func (rc *ringCopy) mayTake(st *hashring.State) bool {
 		return false
 	}
 	if err := rc.outdated(st); err != nil {
+		rc.self.fatal(err)
+		return false
+	}
+	if err := rc.self.checkFeature(st); err != nil {
 		rc.self.fatal(err)
 		return false
 	}

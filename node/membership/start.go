@@ -12,6 +12,8 @@ import (
 	"github.com/quoratedb/quorate/node/peer"
 )
 
+var errBuildTooOld = errors.New("this build is too old for the cluster")
+
 // start is one start of a store: who this process is, and whether the cluster has accepted it.
 type start struct {
 	cfg *Config
@@ -160,4 +162,14 @@ func (me *start) fatal(err error) {
 func randomSID() (s hashring.SID) {
 	_, _ = rand.Read(s[:]) // never fails
 	return s
+}
+
+// checkFeature refuses a ring whose feature level this build lacks. The ring would refuse the registration too, but a
+// start can be confirmed and serve without one, and would meet messages and rows that it cannot read.
+func (me *start) checkFeature(st *hashring.State) error {
+	if st.Feature <= me.cfg.Feature {
+		return nil
+	}
+	return fmt.Errorf("%w: it supports feature level %d, and the cluster has moved on to %d; start the node with the newer build",
+		errBuildTooOld, me.cfg.Feature, st.Feature)
 }
