@@ -43,7 +43,7 @@ func (c *lagTracker) isBehind(p uint32) bool {
 // onRing begins the comparisons after a restart. At its first start a store has missed nothing: it either
 // founds the cluster or is filled.
 func (c *lagTracker) onRing() {
-	if c.started || !c.repair.on {
+	if c.started || !c.repair.enabled {
 		return
 	}
 	c.started = true
@@ -58,7 +58,7 @@ func (c *lagTracker) pausedUntil(now time.Duration) bool {
 }
 
 func (c *lagTracker) fallBehindEverywhere() {
-	for _, p := range c.repair.own {
+	for _, p := range c.repair.owned {
 		c.fallBehind(p.ID())
 	}
 }
@@ -90,7 +90,7 @@ func (c *lagTracker) review() {
 	someAway := slices.ContainsFunc(c.Ring().Stores, func(s hashring.Store) bool {
 		return s.State != hashring.StoreRetired && !c.inContact(s.SID)
 	})
-	for _, p := range c.repair.own {
+	for _, p := range c.repair.owned {
 		if someAway && c.cutOff(p.ID()) {
 			c.behind[p.ID()] = nil
 		}

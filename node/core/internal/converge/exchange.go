@@ -20,14 +20,14 @@ const (
 
 // lead is an exchange that this shard leads.
 type lead struct {
-	id      uint64
-	pair    antientropy.Pair
-	x       *antientropy.Exchange
-	tree    *antientropy.Tree
-	class   antientropy.Class
-	wake    time.Duration // when the pending timer fires
-	sending bool          // a request waits for the pacer
-	over    bool
+	id       uint64
+	pair     antientropy.Pair
+	exchange *antientropy.Exchange
+	tree     *antientropy.Tree
+	class    antientropy.Class
+	wake     time.Duration // when the pending timer fires
+	sending  bool          // a request waits for the pacer
+	over     bool
 }
 
 // leadNext starts the exchanges that are due.
@@ -64,7 +64,7 @@ func (c *repairer) lead(due antientropy.Due) {
 		Resume:     due.Resume,
 	}
 	x, do := antientropy.Start(cfg, tree, c.Mono())
-	l.x = x
+	l.exchange = x
 	c.leads = append(c.leads, l)
 	c.Stats().Repair.Led++
 	c.driveLead(l, do)
@@ -84,9 +84,11 @@ func (c *repairer) driveLead(l *lead, do antientropy.Do) {
 	case do.Done != nil:
 		c.endLead(l, do)
 	case do.Load != nil:
-		c.exchangeLoad(l.pair, l.class, do.Load, alive, func(in *antientropy.Loaded) { c.driveLead(l, l.x.Loaded(c.Mono(), in)) })
+		c.exchangeLoad(l.pair, l.class, do.Load, alive, func(in *antientropy.Loaded) { c.driveLead(l, l.exchange.Loaded(c.Mono(), in)) })
 	case do.Apply != nil:
-		c.exchangeApply(l.pair, l.class, do.Apply, alive, func(why antientropy.Reason) { c.driveLead(l, l.x.Applied(c.Mono(), why)) })
+		c.exchangeApply(l.pair, l.class, do.Apply, alive, func(why antientropy.Reason) {
+			c.driveLead(l, l.exchange.Applied(c.Mono(), why))
+		})
 	case do.Send != nil && !l.sending:
 		l.sending = true
 		c.Pacer.Pay(l.class, shipCost(do.Send), func() {
@@ -116,7 +118,8 @@ func (c *repairer) endLead(l *lead, do antientropy.Do) {
 	}
 	result := *do.Done
 	if plant.Is(plant.ExchangeCutCounts) {
-		result.Reason, result.Complete = antientropy.ReasonNone, true
+		result.Reason = antientropy.ReasonNone
+		result.Complete = true
 	}
 	countExchange(&c.Stats().Repair, &result)
 	c.WhenAllDurable(func() { c.ended(l.pair, result) })
@@ -133,9 +136,11 @@ func (c *repairer) leadChanged(l *lead) {
 	switch {
 	case int(l.pair.Partition) >= len(c.Ring().Partitions):
 	case c.Partition(l.pair.Partition).TreeOf(l.pair.N) != l.tree:
-		c.driveLead(l, l.x.Stop(antientropy.ReasonRebuilding))
+		c.driveLead(l, l.exchange.Stop(antientropy.ReasonRebuilding))
 	default:
-		c.driveLead(l, l.x.Changed(c.Ring().Partitions[l.pair.Partition].PlanEpoch(), c.Ring().Purge(l.pair.Partition).Generation))
+		epoch := c.Ring().Partitions[l.pair.Partition].PlanEpoch()
+		generation := c.Ring().Purge(l.pair.Partition).Generation
+		c.driveLead(l, l.exchange.Changed(epoch, generation))
 	}
 }
 
@@ -170,12 +175,12 @@ func (c *repairer) onExchange(m *step.Exchange) {
 		}
 		switch {
 		case !intact:
-			c.driveLead(l, l.x.Stop(antientropy.ReasonGarbled))
+			c.driveLead(l, l.exchange.Stop(antientropy.ReasonGarbled))
 		case !known:
-			c.driveLead(l, l.x.Stop(antientropy.ReasonEpoch))
+			c.driveLead(l, l.exchange.Stop(antientropy.ReasonEpoch))
 		default:
-			c.driveLead(l, l.x.Receive(c.Mono(), x))
-			c.sched.Progress(pair, l.x.Estimate())
+			c.driveLead(l, l.exchange.Receive(c.Mono(), x))
+			c.sched.Progress(pair, l.exchange.Estimate())
 		}
 		return
 	}
@@ -184,7 +189,8 @@ func (c *repairer) onExchange(m *step.Exchange) {
 // hashRows fills in the rows' placement hashes. It reports whether all their buckets are known, and
 // whether the rows belong to the pair's tree.
 func (c *repairer) hashRows(pair antientropy.Pair, rows []antientropy.Row) (known, intact bool) {
-	known, intact = true, true
+	known = true
+	intact = true
 	for i := range rows {
 		r := &rows[i]
 		bucket, ok := c.Ring().BucketByID(r.Bucket)

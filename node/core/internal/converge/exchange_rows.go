@@ -115,7 +115,8 @@ func (c *repairer) newest(p uint32, key *antientropy.Row, read *step.Row, wasSta
 	out := antientropy.Row{Bucket: key.Bucket, Key: key.Key, Hash: key.Hash, Object: read.Object, Damaged: read.Damaged}
 	if c.Records.IsStaged(p, key.Bucket, key.Key) || wasStaged || c.Quarantine.Has(p, key.Bucket, key.Key) {
 		o, _, err := c.Records.Get(p, key.Bucket, key.Key)
-		out.Object, out.Damaged = o, err != nil
+		out.Object = o
+		out.Damaged = err != nil
 	} else if read.Damaged {
 		c.Quarantine.Add(p, key.Bucket, key.Key)
 	}

@@ -12,14 +12,14 @@ import (
 type serving struct {
 	pair  antientropy.Pair
 	req   *antientropy.Message
-	s     *antientropy.Serving
+	state *antientropy.Serving
 	class antientropy.Class
 	over  bool
 }
 
 // serveRequest handles a request or MsgEnd. It ignores duplicates of a request in progress.
 func (c *repairer) serveRequest(pair antientropy.Pair, m *antientropy.Message, known, intact bool) {
-	if !c.on {
+	if !c.enabled {
 		return
 	}
 	if m.Kind == antientropy.MsgEnd {
@@ -27,14 +27,15 @@ func (c *repairer) serveRequest(pair antientropy.Pair, m *antientropy.Message, k
 		c.sched.Served(pair)
 		return
 	}
-	for _, v := range c.serve {
+	for _, v := range c.serving {
 		if v.pair == pair && v.req.Exchange == m.Exchange && v.req.Step == m.Step {
 			return
 		}
 	}
 	view := c.exchangeView(pair)
 	if plant.Is(plant.ExchangeOtherStage) {
-		view.Epoch, view.Generation = m.Epoch, m.Generation
+		view.Epoch = m.Epoch
+		view.Generation = m.Generation
 	}
 	switch {
 	case !intact:
@@ -53,8 +54,8 @@ func (c *repairer) serveRequest(pair antientropy.Pair, m *antientropy.Message, k
 		v.class = antientropy.ClassRefill
 	}
 	s, do := antientropy.Serve(view, m)
-	v.s = s
-	c.serve = append(c.serve, v)
+	v.state = s
+	c.serving = append(c.serving, v)
 	c.Stats().Repair.Served++
 	c.driveServing(v, do)
 }
@@ -65,7 +66,7 @@ func (c *repairer) admitExchange(pair antientropy.Pair) antientropy.Reason {
 	if yield {
 		for _, l := range slices.Clone(c.leads) {
 			if l.pair == pair {
-				c.driveLead(l, l.x.Stop(antientropy.ReasonYielded))
+				c.driveLead(l, l.exchange.Stop(antientropy.ReasonYielded))
 			}
 		}
 	}
@@ -91,7 +92,7 @@ func (c *repairer) exchangeView(pair antientropy.Pair) antientropy.View {
 }
 
 func (c *repairer) dropServing(pair antientropy.Pair) {
-	c.serve = slices.DeleteFunc(c.serve, func(v *serving) bool {
+	c.serving = slices.DeleteFunc(c.serving, func(v *serving) bool {
 		gone := v.pair == pair
 		v.over = v.over || gone
 		return gone
@@ -106,10 +107,10 @@ func (c *repairer) driveServing(v *serving, do antientropy.Do) {
 	switch {
 	case do.Load != nil:
 		c.exchangeLoad(v.pair, v.class, do.Load, alive, func(in *antientropy.Loaded) {
-			c.driveServing(v, v.s.Loaded(c.exchangeView(v.pair), in))
+			c.driveServing(v, v.state.Loaded(c.exchangeView(v.pair), in))
 		})
 	case do.Apply != nil:
-		c.exchangeApply(v.pair, v.class, do.Apply, alive, func(why antientropy.Reason) { c.driveServing(v, v.s.Applied(why)) })
+		c.exchangeApply(v.pair, v.class, do.Apply, alive, func(why antientropy.Reason) { c.driveServing(v, v.state.Applied(why)) })
 	case do.Send != nil:
 		c.Pacer.Pay(v.class, shipCost(do.Send), func() { c.sendServed(v, do.Send) })
 	}
@@ -121,9 +122,9 @@ func (c *repairer) sendServed(v *serving, m *antientropy.Message) {
 	if v.over {
 		return
 	}
-	c.Stats().Repair.ReadBytes += v.s.Read
+	c.Stats().Repair.ReadBytes += v.state.Read
 	v.over = true
-	c.serve = slices.DeleteFunc(c.serve, func(o *serving) bool { return o == v })
+	c.serving = slices.DeleteFunc(c.serving, func(o *serving) bool { return o == v })
 	if m.Kind == antientropy.MsgOpenReply && (m.Reason != antientropy.ReasonNone || len(m.Digests) == 1) {
 		c.sched.Served(v.pair)
 	}

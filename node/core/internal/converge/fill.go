@@ -92,9 +92,7 @@ func (c *filler) onRing() {
 	c.todo = c.todo[:0]
 	for p := range c.Ring().Partitions {
 		partition := &c.Ring().Partitions[p]
-		if p%c.Config().Shards != c.Config().Shard ||
-			len(partition.Building)+len(partition.Absent) == 0 && partition.Moving == nil && !partition.Leaving &&
-				!partition.Resize.Compares() {
+		if !c.InShard(uint32(p)) || !needsFill(partition) {
 			continue
 		}
 		if role, ok := c.Ring().Role(uint32(p), c.Self()); ok && role == hashring.Filled {
@@ -111,6 +109,11 @@ func (c *filler) onRing() {
 	}
 }
 
+// needsFill reports whether the partition's stage ends with a fill, or with a comparison that works like one.
+func needsFill(p *hashring.Partition) bool {
+	return len(p.Building) > 0 || len(p.Absent) > 0 || p.Moving != nil || p.Leaving || p.Resize.Compares()
+}
+
 // tick advances the running fills and starts new ones, up to MaxFills.
 func (c *filler) tick() {
 	c.ticking = len(c.todo) > 0
@@ -120,8 +123,9 @@ func (c *filler) tick() {
 	c.SetTimer(c.Mono()+fillEvery, 0, kernel.TimerFill)
 	for _, p := range kernel.SortedKeys(c.running) {
 		r := c.running[p]
-		late := c.Mono() >= r.began+fillTurn && len(c.todo) > len(c.running)
-		if late && r.token == 0 || !c.Confirmed() || !c.mayFill(r.place) {
+		othersWait := len(c.todo) > len(c.running)
+		yields := othersWait && r.token == 0 && c.Mono() >= r.began+fillTurn
+		if yields || !c.Confirmed() || !c.mayFill(r.place) {
 			delete(c.running, p)
 			continue
 		}
@@ -197,8 +201,11 @@ func (c *filler) start(place hashring.Place, kind hashring.PlaceKind) bool {
 // mayFill reports whether place matches the current ring and this store is its source.
 func (c *filler) mayFill(place hashring.Place) bool {
 	partition := &c.Ring().Partitions[place.Partition]
-	return partition.PlanEpoch() == place.Epoch && partition.Session == place.Session &&
-		(c.Peers.Alive(place.SID) || c.leaverRetired(place)) && c.repair.sourceOf(place.Partition, place.SID) == c.Self()
+	if partition.PlanEpoch() != place.Epoch || partition.Session != place.Session {
+		return false
+	}
+	canEnd := c.Peers.Alive(place.SID) || c.leaverRetired(place)
+	return canEnd && c.repair.sourceOf(place.Partition, place.SID) == c.Self()
 }
 
 // leaverRetired reports whether the store giving up the place is retired, so that nothing waits for it.
@@ -207,7 +214,7 @@ func (c *filler) leaverRetired(place hashring.Place) bool {
 	return ok && st.State == hashring.StoreRetired && c.Ring().Partitions[place.Partition].Leaving
 }
 
-// advance advances a fill.
+// advance takes a fill as far through its three steps as the exchanges so far allow.
 func (c *filler) advance(r *fill) {
 	p := r.place.Partition
 	if r.token != 0 {
@@ -225,20 +232,25 @@ func (c *filler) advance(r *fill) {
 	if r.changesOwnerCount() && !c.spread(r) {
 		return
 	}
-	if r.changesOwnerCount() && c.leavesOneCopy(p) && !c.repair.verified(c.Partition(p)) { // exchanges compare hashes and cannot see damage
+	// Exchanges compare hashes and cannot see damage, so the copy that remains must be scrubbed.
+	if r.changesOwnerCount() && c.leavesOneCopy(p) && !c.repair.verified(c.Partition(p)) {
 		return
 	}
-	if !c.leaverRetired(r.place) && !c.exchanged(&r.pass, p, r.place.SID) && !r.unproven() || c.Mono() < r.notBefore {
+	proven := c.leaverRetired(r.place) || c.exchanged(&r.pass, p, r.place.SID) || r.skipsProof()
+	if !proven || c.Mono() < r.notBefore {
 		return
 	}
-	r.token, r.notBefore = c.Ops.NewID(), c.Mono()+fillProposalTimeout
+	r.token = c.Ops.NewID()
+	r.notBefore = c.Mono() + fillProposalTimeout
 	c.Propose(r.proposal(c.Self()))
 }
 
 // leavesOneCopy reports whether keys of p have a single owner after the current stage.
 func (c *filler) leavesOneCopy(p uint32) bool {
 	partition := &c.Ring().Partitions[p]
-	return partition.Leaving && len(partition.Replicas) == 2 || partition.Resize == hashring.Resize{N: 2, Stage: hashring.ResizeLeave}
+	listShrinks := partition.Leaving && len(partition.Replicas) == 2
+	bucketShrinks := partition.Resize == hashring.Resize{N: 2, Stage: hashring.ResizeLeave}
+	return listShrinks || bucketShrinks
 }
 
 // changesOwnerCount reports whether the step changes the number of owners. If so, every owner must receive what any
@@ -247,8 +259,12 @@ func (r *fill) changesOwnerCount() bool {
 	return r.kind == hashring.PlaceShorter || r.kind == hashring.PlaceResized
 }
 
-func (r *fill) unproven() bool {
-	return plant.Is(plant.FilledUnproven) && r.kind == "" || plant.Is(plant.MoveUnproven) && r.kind == hashring.PlaceGone
+// skipsProof is true only with a planted bug.
+func (r *fill) skipsProof() bool {
+	if r.kind == "" {
+		return plant.Is(plant.FilledUnproven)
+	}
+	return r.kind == hashring.PlaceGone && plant.Is(plant.MoveUnproven)
 }
 
 // proposal returns the ring change that completes the fill.
@@ -270,7 +286,8 @@ func (r *fill) proposal(self hashring.SID) step.Proposal {
 		change.To = hashring.SID{}
 		change.Session = 0
 	case hashring.PlaceShorter, hashring.PlaceResized:
-		change.From, change.To = place.SID, hashring.SID{}
+		change.From = place.SID
+		change.To = hashring.SID{}
 	}
 	return step.Proposal{Token: r.token, Place: change}
 }
@@ -278,7 +295,7 @@ func (r *fill) proposal(self hashring.SID) step.Proposal {
 // agreed reports whether this store holds every write that the full owners have acked.
 func (c *filler) agreed(r *fill) bool {
 	p := r.place.Partition
-	all := true
+	allAlive := true // all live owners have been compared
 	everybody := true
 	had := []hashring.SID{c.Self()}
 	for _, s := range c.Ring().Filled(p, len(c.Ring().Partitions[p].Replicas)) {
@@ -295,15 +312,16 @@ func (c *filler) agreed(r *fill) bool {
 			continue
 		}
 		everybody = false
-		all = all && !c.Peers.Alive(s)
+		allAlive = allAlive && !c.Peers.Alive(s)
 	}
 	if plant.Is(plant.FillWithoutAccord) || plant.Is(plant.LeavingUnproven) && r.changesOwnerCount() {
 		return true
 	}
 	if r.changesOwnerCount() {
-		return everybody // V12: every owner must take part
+		return everybody // the owners that remain must get what any of the present ones holds (V12)
 	}
-	return (all || c.Mono() >= r.began+FillAgreeTimeout) && c.readQuorums(r, had)
+	waitedEnough := allAlive || c.Mono() >= r.began+FillAgreeTimeout
+	return waitedEnough && c.readQuorums(r, had)
 }
 
 // spread reports whether every peer has completed a second exchange, after this store collected all their
@@ -347,14 +365,16 @@ func (c *filler) exchanged(w *wantedExchange, p uint32, peer hashring.SID) bool 
 		return true
 	}
 	if c.repair.lapsed(w.tickets) {
-		w.retryAt, w.backoff = c.Mono(), 0
+		w.retryAt = c.Mono()
+		w.backoff = 0
 	}
 	if c.Mono() >= w.retryAt {
 		w.backoff = min(max(2*w.backoff, exchangeRetry), exchangeRetryMax)
 		w.retryAt = c.Mono() + w.backoff
 		w.tickets = c.repair.wantExchange(p, peer)
 		if slices.ContainsFunc(w.tickets, func(t ticket) bool { return t.id == never }) {
-			w.retryAt, w.backoff = c.Mono()+fillRetry, 0 // the pair is not scheduled yet
+			w.retryAt = c.Mono() + fillRetry // the pair is not scheduled yet
+			w.backoff = 0
 		}
 	}
 	w.met = c.repair.exchangesMet(w.tickets)
@@ -369,7 +389,8 @@ func (c *filler) onDecided(d *step.Decided) bool {
 			continue
 		}
 		if !d.Applied {
-			r.token, r.notBefore = 0, c.Mono()+fillRetry
+			r.token = 0
+			r.notBefore = c.Mono() + fillRetry
 		} else {
 			c.Stats().Filled++
 		}

@@ -69,10 +69,14 @@ func (c *handoff) offer(p uint32, l *antientropy.HintLine) {
 // write.
 func (c *handoff) mayDrop(p uint32, s hashring.SID) bool {
 	partition := &c.Ring().Partitions[p]
-	m := partition.Moving
-	moves := m != nil && (s == m.To || s == m.From && m.Joint)
+	moves := false
+	if m := partition.Moving; m != nil {
+		moves = s == m.To || s == m.From && m.Joint
+	}
 	resizes := partition.Resize.Compares() && s == partition.ResizeStore()
-	return (moves || resizes || s == c.Ring().Leaving(p, hashring.MaxReplicas)) && !plant.Is(plant.JointPullsHints)
+	leaves := s == c.Ring().Leaving(p, hashring.MaxReplicas)
+	unsettled := moves || resizes || leaves
+	return unsettled && !plant.Is(plant.JointPullsHints)
 }
 
 // recipient returns the owner that should receive target's hints: target itself or its successor. It returns
@@ -144,7 +148,8 @@ func (p *pullOp) pull(cursor []byte) {
 		if !p.c.Ops.Has(p.id) {
 			return
 		}
-		p.waits, p.since = false, p.c.Mono()
+		p.waits = false
+		p.since = p.c.Mono()
 		p.c.SetTimer(p.c.Mono()+pullTimeout, p.id, kernel.TimerDeadline)
 		p.c.Send(&step.HintPull{Header: step.Header{To: p.holder, ID: p.id, Partition: p.partition}, Cursor: cursor, Limit: pullRows})
 	})

@@ -39,7 +39,7 @@ const (
 
 // sendMark notifies a mark's target.
 func (c *handoff) sendMark(p uint32, l *antientropy.HintLine) {
-	if role, ok := c.Ring().Role(p, l.Target); !c.repair.on || !ok || role != hashring.Filled || !c.Peers.Reachable(l.Target) {
+	if role, ok := c.Ring().Role(p, l.Target); !c.repair.enabled || !ok || role != hashring.Filled || !c.Peers.Reachable(l.Target) {
 		return
 	}
 	c.Hints.Index().Told(p, l.Target)
@@ -61,7 +61,7 @@ func (c *handoff) onMark(m *step.Mark) {
 	o := c.catchUps[key]
 	_, known := c.Ring().Store(m.From)
 	switch {
-	case m.Gen == 0, !known, !c.Confirmed(), !c.repair.on, o != nil && o.gen == m.Gen, o == nil && len(c.catchUps) >= maxCatchUps:
+	case m.Gen == 0, !known, !c.Confirmed(), !c.repair.enabled, o != nil && o.gen == m.Gen, o == nil && len(c.catchUps) >= maxCatchUps:
 		return // the holder repeats the notification
 	}
 	o = &catchUp{gen: m.Gen}

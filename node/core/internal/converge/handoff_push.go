@@ -168,7 +168,8 @@ func (o *hintWalk) pick(rows []step.Row) {
 	}
 	var drop []antientropy.Hint
 	drop, o.oldest = o.picker.Picked()
-	o.more, o.picker = false, nil
+	o.more = false
+	o.picker = nil
 	for _, h := range drop {
 		o.rows = append(o.rows, step.Row{Bucket: h.Bucket, Key: h.Key, Gen: h.Gen, Target: o.Target})
 	}
@@ -200,7 +201,8 @@ func (o *hintWalk) push() {
 func (o *hintWalk) give(r *step.Row) {
 	p := o.c.Partition(o.Partition)
 	bucket, gone := o.c.bucketOf(r)
-	if gone || plant.Is(plant.OrphansDropped) && !o.sweep || plant.Is(plant.SweptUnheld) && o.sweep {
+	dropsUnsent := plant.Is(plant.OrphansDropped) && !o.sweep || plant.Is(plant.SweptUnheld) && o.sweep
+	if gone || dropsUnsent {
 		o.c.Hints.Drop(p, r, o.sweep && !gone)
 		return
 	}

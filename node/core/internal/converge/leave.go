@@ -68,8 +68,10 @@ func (c *leaver) toDrop(p uint32) (bucket hashring.BucketID, ok bool) {
 		return c.Ring().Resizing, true
 	}
 	partition := &c.Ring().Partitions[p]
-	return 0, kernel.Contains(partition.Left, c.Self()) ||
-		plant.Is(plant.LeaverDropsEarly) && partition.Moving != nil && partition.Moving.Joint && partition.Moving.From == c.Self()
+	if m := partition.Moving; plant.Is(plant.LeaverDropsEarly) && m != nil && m.Joint && m.From == c.Self() {
+		return 0, true
+	}
+	return 0, kernel.Contains(partition.Left, c.Self())
 }
 
 // startNext starts dropping the next partition.
@@ -80,7 +82,8 @@ func (c *leaver) startNext() {
 	w := &leaveWalk{c: c, partition: c.Partition(c.todo[0])}
 	w.bucket, _ = c.toDrop(w.partition.ID())
 	c.todo = c.todo[1:]
-	c.walk, w.id = w, c.Ops.Add(w)
+	c.walk = w
+	w.id = c.Ops.Add(w)
 	c.WhenAllDurable(func() { w.read() }) // loads see only durable rows
 }
 
@@ -113,7 +116,8 @@ func (w *leaveWalk) loaded(l *step.Loaded) {
 		w.retryIn(leaveRetry)
 		return
 	}
-	w.after, w.more = l.Last, l.More
+	w.after = l.Last
+	w.more = l.More
 	if w.bucket == 0 {
 		w.dropAll(l.Rows)
 		return

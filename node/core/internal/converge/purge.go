@@ -57,6 +57,12 @@ type purgePartition struct {
 	retry  time.Duration // earliest retry of a failed walk
 }
 
+// mayHavePurgeable reports whether the partition has tombstones, or values that will become ones.
+func (p *purgePartition) mayHavePurgeable() bool {
+	counters := p.Counters()
+	return counters.Tombstones > 0 || counters.Expiring > 0
+}
+
 func (c *purger) partition(id uint32) *purgePartition {
 	if c.partitions[id] == nil {
 		c.partitions[id] = &purgePartition{Partition: c.Partition(id)}
@@ -100,10 +106,11 @@ func (c *purger) beginWave() {
 		id := loaded.ID()
 		p := c.partition(id)
 		switch {
-		case c.rounds[id] != nil || p.walk != nil || !c.leads(id) || c.needsWalk(p):
-		case p.Counters().Tombstones == 0 && p.Counters().Expiring == 0:
-			p.block, p.expired = antientropy.Block{}, false
-		case p.due > c.Mono():
+		case c.rounds[id] != nil || p.walk != nil || !c.leads(id) || c.needsWalk(p): // busy, or not led here
+		case !p.mayHavePurgeable():
+			p.block = antientropy.Block{}
+			p.expired = false
+		case p.due > c.Mono(): // not yet
 		case p.Counters().Tombstones > 0 || p.expired:
 			due = append(due, p)
 		default:

@@ -20,8 +20,11 @@ const (
 // back (D6). A store that has heard of a newer ring waits for it. So if it holds a dot from a store that
 // the lead does not know yet, the answer reveals that ring to the lead.
 func (c *purger) onRoundAsk(m *step.RoundAsk) {
+	confirmed := c.Confirmed() || plant.Is(plant.ReportUnconfirmed)
+	if !c.enabled() || c.Excluded() || !confirmed || m.Round == nil {
+		return
+	}
 	switch {
-	case !c.enabled() || c.Excluded() || m.Round == nil || !c.Confirmed() && !plant.Is(plant.ReportUnconfirmed):
 	case c.RingIsStale():
 		c.Park(m)
 	case m.Round.Report != nil:
@@ -47,7 +50,8 @@ func (c *purger) report(m *step.RoundAsk) {
 	}
 	rep.Hints, rep.Marks = c.Hints.Index().Pending(p.ID())
 	if plant.Is(plant.PurgeSkipsHints) {
-		rep.Hints, rep.Marks = 0, 0
+		rep.Hints = 0
+		rep.Marks = 0
 	}
 	seq := c.LastSeq()
 	if plant.Is(plant.ReportBeforeSync) {
@@ -87,7 +91,8 @@ type survey struct {
 func (c *purger) surveyFor(m *step.RoundAsk) {
 	p := c.partition(m.Partition)
 	ask := m.Round.Confirmation.Ask
-	if s := p.survey; s != nil && s.from == m.From && s.ask == ask || c.surveys >= maxSurveys {
+	duplicate := p.survey != nil && p.survey.from == m.From && p.survey.ask == ask
+	if duplicate || c.surveys >= maxSurveys {
 		return
 	}
 	c.beginSurvey(p, &survey{c: c, from: m.From, ask: ask, most: maxSurveyRows, seen: version.Vector{}, end: func(s *survey) {
@@ -127,7 +132,8 @@ func (s *survey) loaded(l *step.Loaded) {
 			s.seen = s.seen.Join(o.Context)
 		}
 	}
-	s.rows, s.after = s.rows+len(l.Rows), l.Last
+	s.rows += len(l.Rows)
+	s.after = l.Last
 	if l.Err == nil && l.More && s.rows < s.most {
 		s.read()
 		return

@@ -70,7 +70,8 @@ func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 		})
 	}
 	if len(do.Exchange) > 0 && do.Ask != r.ask {
-		r.ask, r.passes = do.Ask, nil
+		r.ask = do.Ask
+		r.passes = nil
 	}
 	for _, s := range do.Exchange {
 		r.exchange(s)
@@ -177,7 +178,13 @@ func (c *purger) propose(r *roundRun, k *antientropy.Commit) {
 	}
 	r.token = c.Ops.NewID()
 	c.Propose(step.Proposal{Token: r.token, Purge: &hashring.PurgeRound{
-		Partition: k.Partition, Epoch: k.Epoch, Generation: k.Generation, Stores: len(c.Ring().Stores), Clock: clock, TimeMS: k.ExpireMS}})
+		Partition:  k.Partition,
+		Epoch:      k.Epoch,
+		Generation: k.Generation,
+		Stores:     len(c.Ring().Stores),
+		Clock:      clock,
+		TimeMS:     k.ExpireMS,
+	}})
 }
 
 // onDecided passes a proposal's result to its round.

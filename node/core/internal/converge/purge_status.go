@@ -13,7 +13,8 @@ func (c *purger) status() step.PurgeStatus {
 		s.Tombstones += p.Counters().Tombstones
 		s.Expiring += p.Counters().Expiring
 		run := c.rounds[id]
-		if !c.enabled() || !c.leads(id) || run == nil && p.Counters().Tombstones == 0 && p.Counters().Expiring == 0 {
+		hasWork := run != nil || p.mayHavePurgeable()
+		if !c.enabled() || !c.leads(id) || !hasWork {
 			continue
 		}
 		row := step.PurgeRow{
@@ -25,7 +26,8 @@ func (c *purger) status() step.PurgeStatus {
 			Never:      p.last == 0,
 		}
 		if run != nil {
-			row.Phase, row.Block = run.Phase().String(), run.Blocked()
+			row.Phase = run.Phase().String()
+			row.Block = run.Blocked()
 		}
 		if row.Block.Why != antientropy.NotBlocked {
 			row.For = c.Mono() - row.Block.Since

@@ -48,7 +48,7 @@ func (c *purger) needsWalk(p *purgePartition) bool {
 	if role, ok := c.Ring().Role(p.ID(), c.Self()); !ok || role != hashring.Filled {
 		return false
 	}
-	if p.Counters().Tombstones == 0 && p.Counters().Expiring == 0 {
+	if !p.mayHavePurgeable() {
 		p.walked = at
 		return false
 	}

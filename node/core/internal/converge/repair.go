@@ -16,12 +16,12 @@ type repairer struct {
 	*kernel.Kernel
 	onEnded func(partition uint32) // called when an exchange led here has ended
 
-	on    bool
-	own   []*kernel.Partition // this shard's partitions in which this store has a tree, in order
-	sched *antientropy.Schedule
+	enabled bool
+	owned   []*kernel.Partition // this shard's partitions in which this store has a tree, in order
+	sched   *antientropy.Schedule
 
 	leads      []*lead    // at most antientropy.MaxLeading
-	serve      []*serving // at most one for a partition, antientropy.MaxServing
+	serving    []*serving // at most one for a partition, antientropy.MaxServing
 	scan       *scan      // the running scan of leaf rows
 	scrub      scrub
 	scrubbedIn map[uint32]uint64 // by partition, the epoch in which its last complete scrub began
@@ -31,11 +31,11 @@ type repairer struct {
 
 // onRing updates trees and pairs for the new ring, and stops exchanges of older epochs.
 func (c *repairer) onRing(old *hashring.Ring) {
-	if !c.on {
+	if !c.enabled {
 		old = nil
 	}
-	c.on = !c.Config().RepairOff && c.Ring().HasRing()
-	if !c.on {
+	c.enabled = !c.Config().RepairOff && c.Ring().HasRing()
+	if !c.enabled {
 		return
 	}
 	changed := c.ownTrees(old)
@@ -50,11 +50,11 @@ func (c *repairer) onRing(old *hashring.Ring) {
 // updatePairs tells the schedule which stores to compare with. Full owners compare with each other. A
 // store that is absent or being filled compares with its source, which leads.
 func (c *repairer) updatePairs() {
-	if !c.on || !c.Confirmed() {
+	if !c.enabled || !c.Confirmed() {
 		return // an unconfirmed store may have been rolled back (D6)
 	}
 	var pairs []antientropy.Pair
-	for _, p := range c.own {
+	for _, p := range c.owned {
 		for i := range p.Trees() {
 			n := p.Trees()[i].N
 			if role, owns := c.OwnRole(p.ID(), n); !owns || role != hashring.Filled {
@@ -84,7 +84,7 @@ func (c *repairer) updateReachable() {
 			c.sched.Reachable(c.Mono(), s.SID, c.Peers.Alive(s.SID))
 		}
 	}
-	for _, p := range c.own {
+	for _, p := range c.owned {
 		missing := 0
 		for _, s := range c.Ring().Partitions[p.ID()].Replicas {
 			if role, _ := c.Ring().Role(p.ID(), s); role != hashring.Filled || !c.Peers.Alive(s) {
@@ -98,20 +98,20 @@ func (c *repairer) updateReachable() {
 
 // onDown stops the exchanges with a store whose connection was lost.
 func (c *repairer) onDown(store hashring.SID) {
-	if !c.on {
+	if !c.enabled {
 		return
 	}
 	c.sched.Reachable(c.Mono(), store, false) // the next tick restores gossip's view
 	for _, l := range slices.Clone(c.leads) {
 		if l.pair.Peer == store {
-			c.driveLead(l, l.x.Stop(antientropy.ReasonStopped))
+			c.driveLead(l, l.exchange.Stop(antientropy.ReasonStopped))
 		}
 	}
 }
 
 // tick runs once a second.
 func (c *repairer) tick() {
-	if !c.on {
+	if !c.enabled {
 		return
 	}
 	c.updateReachable()
@@ -125,7 +125,7 @@ func (c *repairer) hurry(p uint32, peer hashring.SID) {
 	for _, n := range c.sharedWith(p, peer) {
 		c.sched.Hurry(antientropy.Pair{Partition: p, N: n, Peer: peer})
 	}
-	c.due = c.due || c.on
+	c.due = c.due || c.enabled
 }
 
 // ticket identifies a request for a complete, thorough exchange that starts after the request.
@@ -148,7 +148,7 @@ func (c *repairer) wantExchange(p uint32, peer hashring.SID) (tickets []ticket) 
 		}
 		tickets = append(tickets, ticket{pair, id})
 	}
-	c.due = c.on
+	c.due = c.enabled
 	return tickets
 }
 
@@ -183,7 +183,7 @@ func (c *repairer) onTimer(id uint64) {
 	for _, l := range c.leads {
 		if l.id == id {
 			l.wake = 0
-			c.driveLead(l, l.x.Wake(c.Mono()))
+			c.driveLead(l, l.exchange.Wake(c.Mono()))
 			return
 		}
 	}
@@ -210,7 +210,8 @@ func (c *repairer) sourceOf(p uint32, builder hashring.SID) hashring.SID {
 		return hashring.SID{}
 	}
 	for _, n := range c.Ring().Widths(p) {
-		if n < least && (away || n > 1 && c.Ring().Owns(p, n, builder)) {
+		needsCopy := away || n > 1 && c.Ring().Owns(p, n, builder)
+		if needsCopy && n < least {
 			least = n
 		}
 	}

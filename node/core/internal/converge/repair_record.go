@@ -123,7 +123,8 @@ func (c *repairer) readLeafRow(o *recordRepair, then func()) {
 			if n := len(l.Rows); n > 0 && l.Rows[n-1].Bucket == o.bucket.ID && string(l.Rows[n-1].Key) == o.d.Key {
 				o.leaf = l.Rows[n-1].Version
 			}
-			if l.Err == nil && !l.More && (o.id == 0 || c.Ops.Has(o.id)) {
+			ended := o.id != 0 && !c.Ops.Has(o.id) // a repair without other owners is no op
+			if l.Err == nil && !l.More && !ended {
 				then()
 			}
 		})
@@ -168,7 +169,8 @@ func (o *recordRepair) finish() {
 		return
 	}
 	o.c.Ops.Remove(o.id)
-	o.d.Repairing, o.d.Lost = false, o.damaged == o.others
+	o.d.Repairing = false
+	o.d.Lost = o.damaged == o.others
 	o.c.repairing--
 	p := o.d.Partition
 	if !o.enough() || o.c.Ring().Partitions[p].PlanEpoch() != o.epoch {

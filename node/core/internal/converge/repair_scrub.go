@@ -27,7 +27,7 @@ type scrubWalk struct {
 	checked   int           // trees checked so far; -1: all
 	kind      step.LoadKind // LoadScrubRecords, then LoadScrubLeaves
 	after     antientropy.Pos
-	// counted totals the records so far. It is valid if exact is set and part.staged still equals staged.
+	// counted totals the records so far. It is valid if exact is set and the partition's Changes still equals staged.
 	counted step.Counters
 	staged  uint64
 	exact   bool
@@ -56,12 +56,12 @@ func (c *repairer) scrubNext() {
 	if !c.Confirmed() || c.Mono() < s.next {
 		return
 	}
-	parts := c.own
-	if len(parts) == 0 {
+	owned := c.owned
+	if len(owned) == 0 {
 		return
 	}
-	at := parts[0]
-	for _, p := range parts {
+	at := owned[0]
+	for _, p := range owned {
 		if p.ID() >= s.partition {
 			at = p
 			break
@@ -70,7 +70,8 @@ func (c *repairer) scrubNext() {
 	if s.next != 0 { // skip the first turn: a starting cluster is busy
 		s.walk = c.newScrubWalk(at)
 	}
-	s.partition, s.next = at.ID()+1, c.Mono()+c.Config().ScrubEvery/time.Duration(len(parts))
+	s.partition = at.ID() + 1
+	s.next = c.Mono() + c.Config().ScrubEvery/time.Duration(len(owned))
 	c.scrubTree()
 }
 
@@ -161,7 +162,8 @@ func (c *repairer) scrubbed(w *scrubWalk, l *step.Loaded) {
 		c.fixCounters(w)
 		fallthrough
 	case w.kind == step.LoadScrubRecords: // finished, or hit an unreadable block, whose keys the leaf rows will reveal
-		w.kind, w.after = step.LoadScrubLeaves, antientropy.Pos{}
+		w.kind = step.LoadScrubLeaves
+		w.after = antientropy.Pos{}
 		c.scrubSlice()
 	default:
 		c.scrub.walk = nil

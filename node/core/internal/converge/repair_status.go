@@ -33,8 +33,8 @@ func (c *repairer) currentStats() step.RepairStats {
 			s.Dirty++
 		}
 	}
-	if c.on {
-		for _, p := range c.own {
+	if c.enabled {
+		for _, p := range c.owned {
 			for i := range p.Trees() {
 				if !p.Trees()[i].Tree.Known() {
 					s.UnknownTrees++
@@ -47,14 +47,15 @@ func (c *repairer) currentStats() step.RepairStats {
 			s.Lost = append(s.Lost, step.LostRecord{Partition: d.Partition, Bucket: d.Bucket})
 		}
 	}
-	s.Running, s.Quarantined = len(c.leads), len(c.Quarantine.All())
+	s.Running = len(c.leads)
+	s.Quarantined = len(c.Quarantine.All())
 	c.Pacer.AddStats(&s)
 	return s
 }
 
 func (c *repairer) status() step.RepairStatus {
 	out := step.RepairStatus{Rate: c.Pacer.Rate()}
-	if !c.on {
+	if !c.enabled {
 		return out
 	}
 	for _, d := range c.sched.Pairs(c.Mono()) {
@@ -93,8 +94,8 @@ func (c *repairer) status() step.RepairStatus {
 func (c *repairer) showLead(row *step.RepairRow, pair antientropy.Pair) {
 	for _, l := range c.leads {
 		if l.pair == pair {
-			result := l.x.Result()
-			row.Doing = l.x.Doing()
+			result := l.exchange.Result()
+			row.Doing = l.exchange.Doing()
 			row.Sent = result.Sent
 			row.Received = result.Received
 		}

@@ -41,10 +41,10 @@ func (c *repairer) ownTrees(old *hashring.Ring) (changed bool) {
 		p.SetTrees(trees)
 	}
 	if !owned {
-		c.own = nil
+		c.owned = nil
 		for id := c.Config().Shard; id < len(c.Ring().Partitions); id += c.Config().Shards {
 			if p := c.Partition(uint32(id)); len(p.Trees()) > 0 {
-				c.own = append(c.own, p)
+				c.owned = append(c.owned, p)
 			}
 		}
 	}
@@ -100,7 +100,7 @@ func (c *repairer) scanNext() {
 	if c.scan != nil {
 		return
 	}
-	for _, p := range c.own {
+	for _, p := range c.owned {
 		for i := range p.Trees() {
 			if t := &p.Trees()[i]; !t.Tree.Known() {
 				s := &scan{partition: p, n: t.N, tree: t.Tree}
@@ -231,7 +231,8 @@ func (c *repairer) leafRows(p uint32, n int, rows []step.Row) (out []antientropy
 		}
 		r := antientropy.Row{Bucket: bucket.ID, Key: rows[i].Key, Hash: protocol.Hash(bucket.Name, rows[i].Key), Version: rows[i].Version}
 		if at := r.Pos(); at.Compare(last) > 0 && c.Ring().PartitionOf(r.Hash) == p {
-			out, last = append(out, r), at
+			out = append(out, r)
+			last = at
 		} else {
 			c.Stats().Repair.Mismatched++
 		}

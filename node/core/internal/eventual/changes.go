@@ -75,12 +75,15 @@ func (c *Source) continuePoll(q *kernel.Poll) (*hashring.Bucket, step.Position) 
 	}
 	since := c.Feeds.Keep(p).Journal.Keep(q.Bucket, here.Index, c.Mono())
 	gap := at.Store != here.Store || at.Boot != here.Boot || at.Index < since || at.Index > here.Index
+	// A scan cannot find the deletes whose tombstones a purge has dropped since.
+	needsScan := gap || at.Scan&step.ScanChanged != 0
+	missedDeletes := needsScan && at.Purged != here.Purged && !plant.Is(plant.WatchMissesPurge)
 	switch {
 	case !at.Open:
 		c.Feeds.Answer(q, nil, here, false)
 	case at.Era != here.Era, at.Store != here.Store && c.mayHaveLost(bucket, p, at.Store):
 		c.Feeds.Reset(q)
-	case (gap || at.Scan&step.ScanChanged != 0) && at.Purged != here.Purged && !plant.Is(plant.WatchMissesPurge):
+	case missedDeletes:
 		c.Feeds.Reset(q)
 	case gap:
 		if !plant.Is(plant.WatchSkipsGap) {
@@ -135,7 +138,8 @@ func (c *Source) followJournal(q *kernel.Poll, bucket *hashring.Bucket, end step
 			continue
 		}
 		before := q.At
-		before.Index, taken[string(e.Key)] = e.Index-1, true
+		before.Index = e.Index - 1
+		taken[string(e.Key)] = true
 		keys = append(keys, changedKey{e.Key, before})
 		if len(keys) > pollReads {
 			break
@@ -190,7 +194,8 @@ func (c *Source) scanned(q *kernel.Poll, l *step.Loaded) (keys []changedKey, end
 		end.After = row.Key
 	}
 	if !l.More {
-		end.Scan, end.After = 0, nil
+		end.Scan = 0
+		end.After = nil
 	}
 	return keys, end
 }
@@ -222,7 +227,8 @@ func (c *Source) readChanged(q *kernel.Poll, bucket *hashring.Bucket, keys []cha
 		r := reads.of(c.requests, bucket, k.key, local)
 		mine = append(mine, r)
 		if r.reply == nil {
-			left, r.waiters = left+1, append(r.waiters, done)
+			left++
+			r.waiters = append(r.waiters, done)
 		}
 	}
 	done()

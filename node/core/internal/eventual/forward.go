@@ -80,7 +80,11 @@ func (o *forwardOp) next() {
 
 // send sends a copy. A repeat leaves out the value, which the owner has kept.
 func (o *forwardOp) send(f *forwardCopy, repeat bool) {
-	o.to, f.sent, f.echo, f.done, f.lost = f.to, o.c.Mono(), o.c.echoes[f.to], false, false
+	o.to = f.to
+	f.sent = o.c.Mono()
+	f.echo = o.c.echoes[f.to]
+	f.done = false
+	f.lost = false
 	r := *o.req
 	r.Hops++
 	m := &step.Forward{
@@ -128,7 +132,9 @@ func (o *forwardOp) exhausted() {
 		o.c.impossible(o.origin, o.req, &o.plan, err)
 		return
 	}
-	if !policy.Sloppy || policy.PW > 0 || o.plan.owns(o.c.Self()) || o.c.Excluded() || o.req.Op == protocol.OpIncrement {
+	acceptsFallback := policy.Sloppy && policy.PW <= 0 && o.req.Op != protocol.OpIncrement
+	canStandIn := !o.plan.owns(o.c.Self()) && !o.c.Excluded()
+	if !acceptsFallback || !canStandIn {
 		o.retryOwners()
 		return
 	}
@@ -146,7 +152,8 @@ func (o *forwardOp) retryOwners() {
 		f := &o.copies[i]
 		waits = waits || !f.done && !f.lost
 		if f.done && f.lateTwice {
-			f.lateTwice, f.lateOnce = false, false
+			f.lateTwice = false
+			f.lateOnce = false
 			o.untried = append(o.untried, f.to)
 		}
 	}
@@ -191,7 +198,8 @@ func (o *forwardOp) OnMessage(message step.Message) {
 	case m.Reason == quorum.ReasonLate && f.repeat && o.to == f.to: // the owner may have had no room for the value
 		o.send(f, false)
 	default:
-		f.done, f.lateTwice = true, m.Reason == quorum.ReasonLate
+		f.done = true
+		f.lateTwice = m.Reason == quorum.ReasonLate
 		o.giveUp(f.to, m.Reason)
 	}
 }
@@ -234,7 +242,8 @@ func (o *forwardOp) finish() {
 
 func (o *forwardOp) OnDown(store hashring.SID) {
 	if f := o.copyTo(store); f != nil && !f.done {
-		o.maybeApplied, f.lost = true, true
+		o.maybeApplied = true
+		f.lost = true
 		o.giveUp(store, quorum.ReasonUnreachable)
 	}
 }
@@ -251,11 +260,17 @@ func (o *forwardOp) OnTimer(k kernel.TimerKind) {
 		o.fail(protocol.WriteQuorumTimeout, "the owner had not answered by the deadline")
 	case k == kernel.TimerOver:
 		o.finish()
-	case o.reply == nil && !o.to.IsZero() && len(o.untried) > 0 && !sentOnce(o.req) && o.c.Mono() >= o.patientUntil:
+	case o.shouldTryNext():
 		o.maybeApplied = true
 		o.c.Peers.Suspect(o.to)
 		o.giveUp(o.to, quorum.ReasonTimeout)
 	}
+}
+
+// shouldTryNext reports whether the current owner has had its time, and another may get a copy.
+func (o *forwardOp) shouldTryNext() bool {
+	waitedOut := o.reply == nil && !o.to.IsZero() && o.c.Mono() >= o.patientUntil
+	return waitedOut && len(o.untried) > 0 && !sentOnce(o.req)
 }
 
 func (o *forwardOp) fail(code protocol.Code, detail string) {

@@ -34,7 +34,7 @@ type getOp struct {
 	deadline   time.Duration
 	hedged     bool
 	spare      hashring.SID // the store asked by the hedge
-	repair     *quorum.Put  // E11: the write-back that the answer waits for
+	repair     *quorum.Put  // the write-back that a strict read waits for (E11)
 	repairAt   uint64       // the batch that holds the local write-back
 	object     *version.Object
 	done       func(g *getOp, code protocol.Code)
@@ -55,7 +55,8 @@ func (c *Requests) startGet(to kernel.Origin, r *step.Request, pl plan) {
 
 // readLocal is the fast path for R=1 at an owner whose copy is durable. It reports whether it answered.
 func (c *Requests) readLocal(to kernel.Origin, r *step.Request, pl *plan, policy quorum.Policy) bool {
-	if !c.Confirmed() || len(pl.missing) > 0 || !pl.leads(c.Self()) || pl.joint.From == c.Self() && !plant.Is(plant.JointHalfAnswers) {
+	sharesPlace := pl.joint.From == c.Self() && !plant.Is(plant.JointHalfAnswers) // its copy is only half an answer
+	if !c.Confirmed() || len(pl.missing) > 0 || !pl.leads(c.Self()) || sharesPlace {
 		return false
 	}
 	o, seq, err := c.Records.Get(pl.partition, pl.bucket.ID, r.Key)
@@ -88,7 +89,8 @@ func (c *Requests) read(to kernel.Origin, r *step.Request, pl plan, policy quoru
 func (g *getOp) gather() {
 	pl, r := &g.plan, g.req
 	g.own = nil
-	g.started, g.round = g.c.Mono(), g.c.Ring().Purge(pl.partition).Generation
+	g.started = g.c.Mono()
+	g.round = g.c.Ring().Purge(pl.partition).Generation
 	var after version.Vector
 	if r.HasAfter {
 		after = r.After.Seen
@@ -450,7 +452,8 @@ func (g *getOp) finish(code protocol.Code) {
 func (g *getOp) reply(code protocol.Code) *step.Reply {
 	if code == protocol.OK {
 		r := g.c.readReply(&g.plan, g.object)
-		r.Receipt, r.Failed = g.tally.Receipt(), g.tally.Failures()
+		r.Receipt = g.tally.Receipt()
+		r.Failed = g.tally.Failures()
 		return r
 	}
 	r := &step.Reply{
@@ -477,7 +480,8 @@ func (g *getOp) reply(code protocol.Code) *step.Reply {
 func (c *Requests) readReply(pl *plan, o *version.Object) *step.Reply {
 	r := &step.Reply{Code: protocol.OK, Object: o, Partition: pl.partition}
 	if !o.IsLive(c.Now().Cluster.EarliestMS) {
-		r.Code, r.Detail = protocol.KeyNotFound, "the key does not exist"
+		r.Code = protocol.KeyNotFound
+		r.Detail = "the key does not exist"
 	}
 	r.Context = seenOf(pl, o)
 	return r
@@ -507,37 +511,52 @@ func (c *Requests) readThenWrite(to kernel.Origin, r *step.Request, pl plan) {
 		c.impossible(to, r, &pl, err)
 		return
 	}
-	deadline := c.DeadlineOf(r)
-	c.read(to, r, pl, policy, func(g *getOp, code protocol.Code) {
-		needsTombstone := r.Idempotent || pl.bucket.Conflict == hashring.LWW && !step.IsStripe(r.Key)
-		switch {
-		case code != protocol.OK:
-			reply := g.reply(code)
-			reply.Outcome = protocol.NotApplied
-			if code == protocol.ReadQuorumTimeout {
-				reply.Code = protocol.QuorumUnavailable
-			}
-			c.Answer(to, reply)
-		case r.Restore == nil && g.object == nil && !needsTombstone, r.Restore != nil && g.object.IsLive(c.Now().Cluster.EarliestMS):
-			reply := g.reply(protocol.OK)
-			reply.Code = protocol.OK
-			reply.Detail = ""
-			reply.Outcome = protocol.Applied
-			reply.NothingWritten = true
-			c.Answer(to, reply)
-		default:
-			rest := *r
-			// E9: the tombstone is newer than what it deletes.
-			rest.HasContext, rest.ReadFirst, rest.Context = true, true, seenOf(&pl, g.object)
-			if _, retry := earlierAttempt(r, g.object); retry { // the coordinator may not have been among those that were read
-				rest.Earlier = g.object
-			}
-			rest.Timeout = c.TimeLeft(deadline)
-			if c.outdated(&pl) { // this store may no longer be an owner
-				c.route(to, &rest)
-				return
-			}
-			c.beginWrite(to, &rest, pl)
+	c.read(to, r, pl, policy, (*getOp).writeAfterRead)
+}
+
+// writeAfterRead continues readThenWrite once its read has ended.
+func (g *getOp) writeAfterRead(code protocol.Code) {
+	c := g.c
+	if code != protocol.OK {
+		reply := g.reply(code)
+		reply.Outcome = protocol.NotApplied
+		if code == protocol.ReadQuorumTimeout {
+			reply.Code = protocol.QuorumUnavailable
 		}
-	})
+		c.Answer(g.origin, reply)
+		return
+	}
+	if g.leavesNothingToWrite() {
+		reply := g.reply(protocol.OK)
+		reply.Code = protocol.OK
+		reply.Detail = ""
+		reply.Outcome = protocol.Applied
+		reply.NothingWritten = true
+		c.Answer(g.origin, reply)
+		return
+	}
+
+	write := *g.req
+	write.HasContext = true
+	write.ReadFirst = true
+	write.Context = seenOf(&g.plan, g.object) // with its stamp, so that the tombstone is newer than what it deletes (E9)
+	write.Timeout = c.TimeLeft(g.deadline)
+	if _, retry := earlierAttempt(g.req, g.object); retry { // the coordinator may not have been among those that were read
+		write.Earlier = g.object
+	}
+	if c.outdated(&g.plan) { // this store may no longer be an owner
+		c.route(g.origin, &write)
+		return
+	}
+	c.beginWrite(g.origin, &write, g.plan)
+}
+
+// leavesNothingToWrite reports whether the read has found a key that a restore must keep, or none for a delete.
+func (g *getOp) leavesNothingToWrite() bool {
+	r := g.req
+	if r.Restore != nil {
+		return g.object.IsLive(g.c.Now().Cluster.EarliestMS)
+	}
+	lastWriteWins := g.plan.bucket.Conflict == hashring.LWW && !step.IsStripe(r.Key)
+	return g.object == nil && !r.Idempotent && !lastWriteWins
 }

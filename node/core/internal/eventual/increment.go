@@ -27,7 +27,7 @@ func (c *Requests) checkCounter(pl *plan, r *step.Request, local *version.Object
 		return protocol.Conflict, "the key holds a counter; delete it first"
 	case r.Op == protocol.OpDelete && exists && state.Stripes > r.Stripes:
 		return protocol.Conflict, kernel.DetailStriped
-	case r.Op != protocol.OpIncrement || c.claims.counted(pl, r) != nil:
+	case r.Op != protocol.OpIncrement || c.claims.counted(pl, r) != nil: // it adds nothing, so the limits below do not apply
 	case !exists && local.IsLive(c.Now().Cluster.EarliestMS):
 		return protocol.Conflict, kernel.DetailNotCounter
 	case !exists && pl.bucket.TTL != 0 && !step.IsStripe(r.Key): // a stripe belongs to a counter that exists
@@ -96,8 +96,10 @@ func counterContext(pl *plan, r *step.Request, o *version.Object) version.Contex
 
 // onCounter reports whether a write changes the key's counter, given the local object.
 func onCounter(r *step.Request, local *version.Object) bool {
-	return r.Op == protocol.OpIncrement || r.Op == opClaim ||
-		r.Op == protocol.OpDelete && (r.Context.Counter != nil || local.Counter() != nil)
+	if r.Op == protocol.OpDelete {
+		return r.Context.Counter != nil || local.Counter() != nil
+	}
+	return r.Op == protocol.OpIncrement || r.Op == opClaim
 }
 
 // opClaim writes a claim up to the timestamp of the request's StrongID (E14b). It never leaves the shard.

@@ -105,7 +105,6 @@ func (m *claims) remember(pl *plan, r *step.Request, dot version.Dot) {
 // reached, so that the owners do not take each other's claims.
 func (c *Requests) beginIncrement(to kernel.Origin, r *step.Request, pl plan) {
 	switch first := c.Peers.Pick(pl.full); {
-
 	case !identified(r):
 		c.beginWrite(to, r, pl)
 	case pl.leads(c.Self()) && pl.full[first] == c.Self():

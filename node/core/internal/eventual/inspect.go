@@ -59,7 +59,8 @@ func (c *Requests) startInspect(to kernel.Origin, r *step.Request, pl plan) {
 
 func (o *inspectOp) set(i int, obj *version.Object, why quorum.Reason) {
 	row := &o.rows[i]
-	o.objects[i], o.open[i] = obj, false
+	o.objects[i] = obj
+	o.open[i] = false
 	switch {
 	case why == quorum.ReasonCorrupt, why == quorum.ReasonSuspect:
 		row.State = step.Suspect
@@ -74,7 +75,8 @@ func (o *inspectOp) set(i int, obj *version.Object, why quorum.Reason) {
 		if kernel.OnlyTombstones(obj) {
 			row.State = step.TombstoneState
 		}
-		row.Hash, row.HLC = obj.Hash(), obj.MaxHLC()
+		row.Hash = obj.Hash()
+		row.HLC = obj.MaxHLC()
 		for j := range obj.Siblings {
 			row.Dots = append(row.Dots, obj.Siblings[j].Dot)
 			row.Size += len(obj.Siblings[j].Value) + obj.Siblings[j].Counter.Size()
@@ -148,7 +150,8 @@ func (o *inspectOp) finish() {
 	rows := make([]step.InspectRow, 0, len(o.rows))
 	for _, row := range o.rows {
 		if row.Fallback && kernel.Contains(o.plan.missing, row.Store) { // it may have the only copy, but does not serve it yet
-			row.Fallback, row.State = false, step.Unreachable
+			row.Fallback = false
+			row.State = step.Unreachable
 		}
 		answered := row.State == step.Present || row.State == step.TombstoneState || row.State == step.Absent
 		row.InSync = answered && row.Hash == all.Hash()

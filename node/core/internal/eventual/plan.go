@@ -45,7 +45,8 @@ func (c *Requests) planPartition(bucket *hashring.Bucket, p uint32) plan {
 	pl := plan{bucket: bucket, partition: p}
 	pl.n = c.Ring().N(bucket, pl.partition)
 	n := c.Ring().Counted(bucket, pl.partition)
-	pl.owners, pl.full = c.Ring().Owners(pl.partition, pl.n), c.Ring().Filled(pl.partition, n)
+	pl.owners = c.Ring().Owners(pl.partition, pl.n)
+	pl.full = c.Ring().Filled(pl.partition, n)
 	if len(pl.full) < len(pl.owners) {
 		pl.roles = c.Ring().RolesIn(bucket, pl.partition)
 		pl.joint.From, pl.joint.To = c.Ring().Joint(pl.partition, n)
@@ -134,8 +135,10 @@ func (c *Requests) policy(pl *plan, r *step.Request, asked protocol.Count, byBuc
 	if r.Sloppy != protocol.Unset {
 		p.Sloppy = r.Sloppy == protocol.Yes
 	}
-	switch most := max(p.Need, p.PW, 1); {
-	case len(pl.missing) > 0 && most <= pl.n && (!p.Sloppy || p.PW > 0):
+	most := max(p.Need, p.PW, 1)
+	needsOwners := !p.Sloppy || p.PW > 0
+	switch {
+	case len(pl.missing) > 0 && most <= pl.n && needsOwners:
 		return p, c.missing(pl)
 	case most > pl.n:
 		return p, fmt.Errorf("%d replicas were requested, but the key has %d", most, pl.n)
@@ -178,8 +181,11 @@ func (c *Requests) patienceHelps(pl *plan, failed []quorum.Failure) bool {
 			return true
 		}
 	}
-	return c.Peers.AnySuspected() &&
-		(slices.ContainsFunc(pl.owners, c.Peers.IsLate) || slices.ContainsFunc(c.fallbackOrder.Of(pl.partition, pl.n), c.Peers.IsLate))
+	if !c.Peers.AnySuspected() {
+		return false
+	}
+	fallbacks := c.fallbackOrder.Of(pl.partition, pl.n)
+	return slices.ContainsFunc(pl.owners, c.Peers.IsLate) || slices.ContainsFunc(fallbacks, c.Peers.IsLate)
 }
 
 // needsMajority reports whether the request ignores the bucket's r and w.

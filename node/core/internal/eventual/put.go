@@ -53,17 +53,14 @@ func (c *Requests) coordinateWrite(to kernel.Origin, r *step.Request, pl plan, o
 		c.impossible(to, r, &pl, err)
 		return
 	}
-	if c.OverlayFull() {
-		c.Refuse(to, r, pl.partition, protocol.Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.StagedBytes()))
-		return
-	}
-	if c.LowSpace() && r.Op != protocol.OpDelete {
-		c.Refuse(to, r, pl.partition, protocol.InsufficientStorage, "this node's disk is below its reserve of free space")
+	if code, why := c.CheckRoom(r.Op != protocol.OpDelete); code != protocol.OK {
+		c.Refuse(to, r, pl.partition, code, why)
 		return
 	}
 	tally, patient := c.newTally(policy, &pl, owner, false), false
 	if tally.Verdict() == quorum.Lost && c.patienceHelps(&pl, tally.Failures()) {
-		tally, patient = c.newTally(policy, &pl, owner, true), true
+		tally = c.newTally(policy, &pl, owner, true)
+		patient = true
 	}
 	if tally.Verdict() == quorum.Lost {
 		c.noQuorum(to, r, &pl, tally)
@@ -105,15 +102,22 @@ func (c *Requests) coordinateWrite(to kernel.Origin, r *step.Request, pl plan, o
 			return
 		}
 	}
-	o.id, o.local = c.Ops.Add(o), o.localBuf[:0]
+	o.replicate(local)
+}
+
+// replicate stages the write's object in place of local, and sends it to the other stores.
+func (o *putOp) replicate(local *version.Object) {
+	c := o.c
+	o.id = c.Ops.Add(o)
+	o.local = o.localBuf[:0]
 	waiting := c.KeyQueues.BeginReplication(&o.origin, o.object.Size())
-	if owner {
+	if o.owner {
 		o.stageOwn(local)
 		c.share(o, waiting)
 	} else {
-		c.Partition(pl.partition).MintedAsFallback()
+		c.Partition(o.plan.partition).MintedAsFallback()
 	}
-	c.SetTimer(o.started+c.lateAfter(r.Carried()), o.id, kernel.TimerLate)
+	c.SetTimer(o.started+c.lateAfter(o.req.Carried()), o.id, kernel.TimerLate)
 	c.SetTimer(o.deadline, o.id, kernel.TimerDeadline)
 	o.pump()
 }
@@ -130,7 +134,7 @@ func (o *putOp) mint(local *version.Object) (code protocol.Code, why string) {
 	}
 	o.object, o.context, code = o.c.mintWrite(&o.plan, o.req, local)
 	if code != protocol.OK {
-		return code, tooMany(code)
+		return code, limitDetail(code)
 	}
 	return protocol.OK, ""
 }
@@ -139,7 +143,8 @@ func (o *putOp) mint(local *version.Object) (code protocol.Code, why string) {
 // than protocol.MaxContextActors; the other half is reserved for the actors of future starts.
 const MaxSeenActors = protocol.MaxContextActors / 2
 
-func tooMany(code protocol.Code) string {
+// limitDetail says which limit of a key a write has met.
+func limitDetail(code protocol.Code) string {
 	if code == protocol.ContextInvalid {
 		return "the context is too large for this key; read the key again and write with the new context"
 	}
@@ -188,8 +193,10 @@ func (c *Requests) mintWrite(pl *plan, r *step.Request, local *version.Object) (
 	}
 	seen := r.Context.Seen
 	whole := local == nil && len(seen) == 0 // the writer has seen the whole object
-	if (!r.HasContext || plant.Is(plant.EmptyContext) && len(seen) == 0) && r.Op == protocol.OpPut && local != nil {
-		seen, whole = local.Context, true
+	blind := !r.HasContext || plant.Is(plant.EmptyContext) && len(seen) == 0
+	if blind && r.Op == protocol.OpPut && local != nil { // it replaces what this store holds
+		seen = local.Context
+		whole = true
 	}
 	stamp := c.Stamp(max(local.MaxHLC(), r.Context.HLC))
 	s := version.Sibling{HLC: stamp, Tombstone: r.Op == protocol.OpDelete, Request: r.ID, RetryUntilMS: c.retryUntilMS(r)}
@@ -286,7 +293,9 @@ func (o *putOp) ask(a quorum.Ask) {
 		o.tally.Fail(a.To, a.Target, quorum.ReasonUnreachable)
 	case o.shared.hold(a, o.id):
 	default:
-		o.c.SendAfter(o.c.StampBound(), o.message(a, o.c.Mono())) // need not wait for the local sync (E1), only for the clock bound (E9)
+		// The message need not wait for the local sync, since a crash ends the actor (E1). But its stamp must never be
+		// issued again, so it waits for the clock's bound (E9).
+		o.c.SendAfter(o.c.StampBound(), o.message(a, o.c.Mono()))
 	}
 }
 
@@ -307,7 +316,7 @@ func (o *putOp) keepHint(target hashring.SID) {
 	seq, why := o.c.Hints.Merge(o.plan.partition, o.plan.bucket, o.key, target, o.object, o.c.convergence.SweepHints)
 	if why != quorum.ReasonNone {
 		if !plant.Is(plant.ActorAfterLostHint) {
-			o.c.Partition(o.plan.partition).ForgetActors() // E1: it may have minted what it does not hold
+			o.c.Partition(o.plan.partition).ForgetActors() // it may have minted what it does not hold (E1)
 		}
 		o.tally.Fail(o.c.Self(), target, why)
 		return
@@ -478,5 +487,9 @@ func (c *Requests) cannotMint(to kernel.Origin, r *step.Request, pl *plan) {
 func replacesAll(r *step.Request, local *version.Object) bool {
 	seen := version.Object{Context: r.Context.Seen}
 	_, retry := earlierAttempt(r, local)
-	return r.Restore == nil && !retry && (r.Op == protocol.OpPut && !r.HasContext || seen.Replaces(local))
+	if r.Restore != nil || retry {
+		return false
+	}
+	blindPut := r.Op == protocol.OpPut && !r.HasContext
+	return blindPut || seen.Replaces(local)
 }

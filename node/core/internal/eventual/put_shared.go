@@ -51,7 +51,8 @@ func (c *Requests) share(o *putOp, waiting int) {
 	}
 	for _, s := range c.held {
 		if s.canCarry(o) {
-			o.shared, s.writes = s, s.writes+1
+			o.shared = s
+			s.writes++
 			if !plant.Is(plant.SharedOmitsWrite) {
 				s.newest = o
 			}
@@ -80,7 +81,8 @@ func (s *sharedPut) hold(a quorum.Ask, op uint64) bool {
 	}
 	i := s.find(a)
 	if i < 0 {
-		i, s.asks = len(s.asks), append(s.asks, sharedAsk{Ask: a})
+		i = len(s.asks)
+		s.asks = append(s.asks, sharedAsk{Ask: a})
 	}
 	s.asks[i].ops = append(s.asks[i].ops, op)
 	return true

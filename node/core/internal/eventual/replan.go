@@ -101,7 +101,9 @@ func (o *putOp) replan() {
 	policy, err := o.c.writePolicy(&pl, o.req)
 	own, seq, _ := o.c.Records.Get(pl.partition, bucket.ID, o.key)
 	leads, holds := pl.leads(o.c.Self()), own != nil && own.Context.Dominates(o.object.Context)
-	if err != nil || leads && !holds || !leads && (o.c.Excluded() || pl.owns(o.c.Self())) {
+	copyLost := leads && !holds
+	unfit := !leads && (o.c.Excluded() || pl.owns(o.c.Self())) // it is suspect, or is being filled
+	if err != nil || copyLost || unfit {
 		o.fail(protocol.ReplicaFailure, "too few replicas accepted the write before the key's owners changed; it may still spread")
 		o.settle()
 		return

@@ -82,7 +82,8 @@ func (c *Requests) OnRead(m *step.Read) {
 		reply.Object, seq, why = c.replicaRead(m.Partition, bucket, m.Key, m.Fallback, m.KnownVersion)
 	}
 	if m.KnownVersion != 0 && reply.Object.Hash() == m.KnownVersion {
-		reply.Object, reply.Same = nil, true
+		reply.Object = nil
+		reply.Same = true
 	}
 	reply.Reason = why
 	if plant.Is(plant.ReadBeforeSync) {

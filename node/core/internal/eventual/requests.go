@@ -11,6 +11,7 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // Convergence is what requests need of the shard's background work.
@@ -132,11 +133,11 @@ func (c *Requests) notLeading(pl *plan) quorum.Reason {
 func (c *Requests) Begin(to kernel.Origin, r *step.Request, bucket *hashring.Bucket) {
 	pl := c.plan(bucket, r.Key)
 	owner := pl.leads(c.Self())
+	foreignContext := r.HasContext && !fits(&r.Context, &pl) || r.HasAfter && !fits(&r.After, &pl)
 	switch {
-	case r.HasContext && !fits(r.Context.Bucket, r.Context.KeyHash, &pl), r.HasAfter && !fits(r.After.Bucket, r.After.KeyHash, &pl):
+	case foreignContext:
 		c.Refuse(to, r, pl.partition, protocol.ContextInvalid, "the context belongs to another bucket or key")
-
-	case r.Op == protocol.OpExpire, r.TTL == step.KeepTTL, r.Op == protocol.OpIncrement && r.TTL != 0 && r.TTL != step.Forever:
+	case needsStrongTTL(r):
 		c.Refuse(to, r, pl.partition, protocol.NotSupported, "only a strong bucket can change or keep a key's ttl, or let a counter expire")
 	case r.OwnerOnly && !owner:
 		reply := kernel.Refusal(r, pl.partition, protocol.NotOwner, "this node does not own the key's partition")
@@ -166,8 +167,15 @@ func (c *Requests) beginWrite(to kernel.Origin, r *step.Request, pl plan) {
 	c.startForward(to, r, pl)
 }
 
-func fits(bucket, hash uint64, pl *plan) bool {
-	return hashring.BucketID(bucket) == pl.bucket.ID && hash == pl.hash
+// fits reports whether a context is one of the planned key.
+func fits(context *version.Context, pl *plan) bool {
+	return hashring.BucketID(context.Bucket) == pl.bucket.ID && context.KeyHash == pl.hash
+}
+
+// needsStrongTTL reports whether a request does something with a ttl that takes an order of the key's writes.
+func needsStrongTTL(r *step.Request) bool {
+	counterExpires := r.Op == protocol.OpIncrement && r.TTL != 0 && r.TTL != step.Forever
+	return r.Op == protocol.OpExpire || r.TTL == step.KeepTTL || counterExpires
 }
 
 // stale reports whether m was planned under an older epoch of its partition.

@@ -70,7 +70,7 @@ func (o *scanOp) askNext() bool {
 		o.sender = s
 	}
 	o.ask(s)
-	if s == o.joint.From { // E4
+	if s == o.joint.From { // a place that is moving counts only with both of its stores (E4)
 		o.ask(o.joint.To)
 	}
 	return true
@@ -183,7 +183,8 @@ func agreed(replies []*step.Slice) *step.Slice {
 func takeLeast(lists [][]step.Row) (row step.Row, ok bool) {
 	for _, l := range lists {
 		if len(l) > 0 && (!ok || bytes.Compare(l[0].Key, row.Key) < 0) {
-			row, ok = l[0], true
+			row = l[0]
+			ok = true
 		}
 	}
 	same := 0
@@ -193,7 +194,8 @@ func takeLeast(lists [][]step.Row) (row step.Row, ok bool) {
 		}
 		lists[i] = l[1:]
 		if l[0].Gen == row.Gen {
-			same, row.Object = same+1, cmp.Or(row.Object, l[0].Object)
+			same++
+			row.Object = cmp.Or(row.Object, l[0].Object)
 		}
 	}
 	if same < len(lists) {

@@ -55,9 +55,6 @@ func (k *Kernel) NextSeq() uint64 {
 // Durable returns the newest batch that is synced.
 func (k *Kernel) Durable() uint64 { return k.batches.durable }
 
-// StagedBytes returns the approximate size of what is staged and not yet durable.
-func (k *Kernel) StagedBytes() int { return k.batches.stagedBytes }
-
 // OverlayFull reports whether writes must be refused until the disk has caught up.
 func (k *Kernel) OverlayFull() bool { return k.batches.stagedBytes > MaxOverlay }
 

@@ -151,10 +151,11 @@ func (h *HotKeys) countKey(bucket string, r *step.Request, reply *step.Reply) {
 
 // classify counts the kinds of request for which an operator could get more relief.
 func (key *HotKey) classify(r *step.Request) {
+	anyReplica := r.R == 1 || r.Level == protocol.LevelReplica || r.Level == protocol.LevelStale
 	switch {
 	case r.Op == protocol.OpIncrement:
 		key.stats.Increments++
-	case r.Op == protocol.OpGet && (r.R == 1 || r.Level == protocol.LevelReplica || r.Level == protocol.LevelStale):
+	case r.Op == protocol.OpGet && anyReplica:
 		key.stats.AnyReplica++
 	}
 }

@@ -1,11 +1,13 @@
 package kernel
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -76,6 +78,18 @@ func (k *Kernel) RefusesAsStrong(b *hashring.Bucket) bool {
 	}
 	k.stats.Strong.Refused++
 	return true
+}
+
+// CheckRoom returns why this store cannot coordinate a client's write now, or OK. A write that needs no space, such as
+// a delete, may use the disk's reserve (D3).
+func (k *Kernel) CheckRoom(needsSpace bool) (code protocol.Code, detail string) {
+	switch {
+	case k.OverlayFull():
+		return protocol.Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", k.batches.stagedBytes)
+	case k.lowSpace && needsSpace:
+		return protocol.InsufficientStorage, "this node's disk is below its reserve of free space"
+	}
+	return protocol.OK, ""
 }
 
 // checkCapacity returns why there is no capacity for in, or ReasonNone. Deletes may use the disk reserve (D3).

@@ -72,7 +72,8 @@ func (p *Peers) NotGone(s hashring.SID) bool {
 		return true
 	}
 	suspicion, suspected := p.suspects[s]
-	if suspected && p.k.now.Mono < suspicion.until && (suspicion.lost || plant.Is(plant.LateIsGone)) {
+	lost := suspicion.lost || plant.Is(plant.LateIsGone)
+	if suspected && lost && p.k.now.Mono < suspicion.until {
 		return false
 	}
 	return p.Alive(s)

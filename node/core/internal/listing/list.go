@@ -80,7 +80,8 @@ func (c *Listings) Begin(to kernel.Origin, r *step.Request, bucket *hashring.Buc
 		}
 		o.complete = o.complete && len(c.Ring().Missing(uint32(i), bucket)) == 0
 		p.majority = hashring.Majority(len(p.owners))
-		p.cursor, p.more = r.List.After, true
+		p.cursor = r.List.After
+		p.more = true
 		p.slice = o.slice
 	}
 	o.settle()
@@ -133,7 +134,8 @@ func (o *listOp) ask(i int) {
 		return
 	}
 	p.owners[0], p.owners[next] = p.owners[next], p.owners[0]
-	p.from, p.since = p.owners[0], o.c.Mono()
+	p.from = p.owners[0]
+	p.since = o.c.Mono()
 	l := &o.req.List
 	m := &step.Scan{
 		Header:  step.Header{To: p.from, ID: o.id, Partition: uint32(i)},
@@ -206,7 +208,8 @@ func (o *listOp) take(p *partition, m *step.ScanReply) {
 	if len(p.rows) > 0 {
 		rows = slices.Concat(p.rows, rows)
 	}
-	p.rows, p.more = rows, m.More
+	p.rows = rows
+	p.more = m.More
 	if !plant.Is(plant.ListSlicesStaySmall) {
 		p.slice = min(sliceGrowth*p.slice, protocol.MaxListLimit)
 	}
@@ -288,7 +291,8 @@ func (o *listOp) merge() bool {
 			switch {
 			case len(p.rows) == 0 && p.more:
 				return false
-			case len(p.rows) > 0 && (next < 0 || step.CompareKeys(p.rows[0].Key, o.partitions[next].rows[0].Key, o.req.List.Reverse) < 0):
+			case len(p.rows) == 0: // finished
+			case next < 0 || o.precedes(p, &o.partitions[next]):
 				next = i
 			}
 		}
@@ -306,9 +310,15 @@ func (o *listOp) merge() bool {
 	return true
 }
 
+// precedes reports whether the next row of a belongs before that of b.
+func (o *listOp) precedes(a, b *partition) bool {
+	return step.CompareKeys(a.rows[0].Key, b.rows[0].Key, o.req.List.Reverse) < 0
+}
+
 func (o *listOp) full() bool {
 	l := &o.req.List
-	return len(o.rows) >= l.Limit || l.Values && len(o.rows) >= step.ListPageRows && o.bytes >= step.ListPageBytes
+	large := l.Values && len(o.rows) >= step.ListPageRows && o.bytes >= step.ListPageBytes
+	return len(o.rows) >= l.Limit || large
 }
 
 func (o *listOp) finish() {
@@ -346,8 +356,11 @@ func (o *listOp) OnTimer(k kernel.TimerKind) {
 	last := o.c.Mono()+patience >= o.deadline || plant.Is(plant.LateIsGone)
 	for i := range o.partitions {
 		p := &o.partitions[i]
-		late := !p.from.IsZero() && o.c.Mono() >= p.since+patience
-		if late && (last || len(p.behind) >= p.majority || o.c.Peers.Pick(p.owners[1:]) >= 0) {
+		if p.from.IsZero() || o.c.Mono() < p.since+patience {
+			continue
+		}
+		// The last owner keeps its turn until shortly before the deadline, unless the replies so far will do.
+		if last || len(p.behind) >= p.majority || o.c.Peers.Pick(p.owners[1:]) >= 0 {
 			o.retry(i)
 		}
 	}

@@ -81,7 +81,8 @@ func cacheable(b *hashring.Bucket, kind readKind, r *step.Reply) bool {
 	oneReplica := kind.r == 1 || kind.r == 0 && b.R == 1
 	sloppy := kind.sloppy == protocol.Yes || kind.sloppy == protocol.Unset && b.Sloppy
 	w := cmp.Or(b.W, r.Receipt.N/2+1)
-	return b.Cache > 0 && oneReplica && (sloppy || w < r.Receipt.N)
+	mayBeStale := sloppy || w < r.Receipt.N
+	return b.Cache > 0 && oneReplica && mayBeStale
 }
 
 func (s *Sharer) cachedBytes() (n int) {

@@ -20,7 +20,7 @@ func (c *Driver) deliver(replies []strong.Reply) {
 		switch o := replies[i].Waiter.(type) {
 		case *clientOp:
 			c.running--
-			o.here = false
+			o.atReplica = false
 			if !o.ended { // another store may have answered a copy
 				o.replied(&replies[i])
 			}
@@ -107,8 +107,8 @@ func (o *clientOp) TimeoutReply() *step.Reply {
 
 // end answers the request. A refusal applies to one copy only, unless the primary has logged it.
 func (o *clientOp) end(r *step.Reply) {
-	if r.Outcome == protocol.NotApplied && (o.maybeApplied || len(o.copies) > 0) && !refusesAllCopies(r.Code) &&
-		!plant.Is(plant.StrongCopyIsNo) {
+	otherCopies := (o.maybeApplied || len(o.copies) > 0) && !plant.Is(plant.StrongCopyIsNo)
+	if r.Outcome == protocol.NotApplied && otherCopies && !refusesAllCopies(r.Code) {
 		r = &step.Reply{
 			Code:     protocol.PrimaryChanged,
 			Outcome:  protocol.Unknown,
@@ -189,14 +189,16 @@ func (o *clientOp) outcome(r *strong.Reply) *step.Reply {
 		out.Outcome = protocol.NotApplied
 		out.Detail = "the key has no value"
 	case r.Outcome == strong.OK:
-		out.Outcome, out.Shared = protocol.Applied, o.shared && !r.Again
+		out.Outcome = protocol.Applied
+		out.Shared = o.shared && !r.Again
 		c.countCommit(o)
 	case r.Outcome == strong.Unknown:
 		out.Outcome = protocol.Unknown
 	default:
 		out.Outcome = protocol.NotApplied
 		if out.Code == protocol.WriteQuorumTimeout || out.Code == protocol.PrimaryChanged {
-			out.Code, out.Detail = protocol.PrimaryUnavailable, "the write had not started by the deadline"
+			out.Code = protocol.PrimaryUnavailable
+			out.Detail = "the write had not started by the deadline"
 		}
 	}
 	if out.Code == protocol.Overloaded || out.Code == protocol.HotKeyThrottled || out.Code == protocol.PrimaryUnavailable {
@@ -231,11 +233,13 @@ func (o *clientOp) readOutcome(out *step.Reply, r *strong.Reply) *step.Reply {
 	}
 	if r.Code != strong.Done {
 		if out.Code == protocol.WriteQuorumTimeout {
-			out.Code, out.Detail = protocol.ReadQuorumTimeout, kernel.DetailReadTimeout
+			out.Code = protocol.ReadQuorumTimeout
+			out.Detail = kernel.DetailReadTimeout
 		}
 		return out
 	}
-	out.Receipt.Acks, out.Receipt.Owners = out.Receipt.Need, out.Receipt.Need
+	out.Receipt.Acks = out.Receipt.Need
+	out.Receipt.Owners = out.Receipt.Need
 	if o.req.Op == protocol.OpAtomic {
 		return out
 	}
@@ -247,7 +251,8 @@ func (o *clientOp) readOutcome(out *step.Reply, r *strong.Reply) *step.Reply {
 		TTL:     step.Remaining(r.Value.Expiry(), o.c.Now().Cluster.LatestMS),
 	}
 	if !r.Value.Live() {
-		out.Code, out.Detail = protocol.KeyNotFound, "the key has no value"
+		out.Code = protocol.KeyNotFound
+		out.Detail = "the key has no value"
 	}
 	return out
 }

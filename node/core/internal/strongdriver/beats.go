@@ -62,7 +62,8 @@ func (c *Driver) SendBeats() {
 	}
 	clear(b.out)
 	clear(b.to)
-	b.out, b.by = b.out[:0], 0
+	b.out = b.out[:0]
+	b.by = 0
 }
 
 // OnBeats passes those of a store's heartbeats to their replicas whose partitions belong to this shard.

@@ -213,7 +213,8 @@ func (s primaryPoll) scanned(l *step.Loaded) {
 		to.After = row.Key
 	}
 	if !l.More {
-		to.Scan, to.After = 0, nil
+		to.Scan = 0
+		to.After = nil
 	}
 	s.c.Feeds.Answer(s.Poll, rows, to, false)
 }

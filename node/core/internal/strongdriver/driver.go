@@ -28,7 +28,7 @@ type Driver struct {
 	distrusted    bool         // the replicas have been told that this store is suspect
 	scrub         scrub
 	spread        spread
-	led           *topk.Sketch // the requests that it serves as primary, by key (hot.go)
+	served        *topk.Sketch // the requests that it serves as primary, by key (hot.go)
 	beats         beats
 	sweeps        sweeps
 	dropped       int                      // tombstones dropped in this step
@@ -47,7 +47,7 @@ func New(k *kernel.Kernel) *Driver {
 	return &Driver{
 		Kernel:     k,
 		partitions: map[uint32]*partition{},
-		led:        topk.New(kernel.HotSketchSize),
+		served:     topk.New(kernel.HotSketchSize),
 		beats:      newBeats(&k.Config().Strong),
 		peeks:      map[uint64]peeker{},
 		lastPeek:   k.Config().Starts << bootShift,
@@ -141,7 +141,13 @@ func (c *Driver) OnRing(old *hashring.Ring) {
 // not compared here. Pointers are not enough, since a ring state from the network shares no memory with
 // the previous one.
 func sameStrong(a, b *hashring.StrongConfig) bool {
-	return a == b || a != nil && b != nil && a.Epoch == b.Epoch && a.Activated == b.Activated && slices.Equal(a.Learners, b.Learners)
+	if a == b {
+		return true
+	}
+	if a == nil || b == nil {
+		return false
+	}
+	return a.Epoch == b.Epoch && a.Activated == b.Activated && slices.Equal(a.Learners, b.Learners)
 }
 
 // configure passes a partition's newest configuration to its replica.
@@ -169,7 +175,8 @@ func (c *Driver) configure(sp *partition, p *hashring.Partition) {
 func (c *Driver) openReplica(sp *partition, cfg *strong.Config) {
 	saved, err := c.StrongEngine().StrongSaved(sp.id)
 	if plant.Is(plant.StrongDamageIsBlank) && err != nil {
-		saved, err = strong.Saved{}, nil
+		saved = strong.Saved{}
+		err = nil
 	}
 	if err == nil && saved.Hard == (strong.Hard{}) && !cfg.Holds(c.Self()) {
 		return
@@ -179,7 +186,8 @@ func (c *Driver) openReplica(sp *partition, cfg *strong.Config) {
 		sp.replica, err = strong.New(c.Self(), c.Config().Strong, sp, saved, c.Config().Starts<<bootShift, c.replicaNow())
 	}
 	if err != nil {
-		sp.replica, sp.broken = nil, true
+		sp.replica = nil
+		sp.broken = true
 		c.reportDamage(sp, err)
 	}
 }

@@ -46,7 +46,9 @@ type loadedSweep struct {
 // startSweeps loads the waiting slices that fit. It needs no timer, since heartbeats step every primary.
 func (c *Driver) startSweeps() {
 	s := &c.sweeps
-	s.applying = slices.DeleteFunc(s.applying, func(l loadedSweep) bool { return !l.sp.replica.Expiring() || c.Mono() >= l.at+SweepTurn })
+	s.applying = slices.DeleteFunc(s.applying, func(l loadedSweep) bool {
+		return !l.sp.replica.Expiring() || c.Mono() >= l.at+SweepTurn
+	})
 	for s.loading+len(s.applying) < MaxSweeps && s.waiting.Len() > 0 {
 		next := s.waiting.Pop()
 		s.loading++

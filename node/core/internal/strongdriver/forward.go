@@ -18,7 +18,8 @@ func (o *clientOp) forward(to hashring.SID) {
 	o.register()
 	o.c.Stats().Forwards++
 	r := *o.req
-	r.Hops, r.Level = r.Hops+1, o.level
+	r.Hops++
+	r.Level = o.level
 	if plant.Is(plant.StrongIDDropped) {
 		r.StrongID = strong.RequestID{}
 	}
@@ -40,8 +41,12 @@ func (o *clientOp) maySend() bool {
 		return true
 	}
 	n := len(o.copies)
-	return o.repeatable() && !o.here && o.q == nil && n < maxCopies &&
-		(o.c.Mono() >= o.copies[n-1].resendAt || o.needsPrimary() && o.missesPrimary())
+	if !o.repeatable() || o.atReplica || o.quorumRead != nil || n >= maxCopies {
+		return false
+	}
+	silent := o.c.Mono() >= o.copies[n-1].resendAt
+	deposed := o.needsPrimary() && o.missesPrimary()
+	return silent || deposed
 }
 
 // retryWaiting retries a partition's waiting requests after its configuration or this store's role changed.
@@ -57,9 +62,9 @@ func (c *Driver) retryWaiting(sp *partition) {
 		switch {
 		case o.waits():
 			o.try()
-		case o.q != nil:
+		case o.quorumRead != nil:
 			o.restartRead()
-		case o.needsPrimary() && !o.here && o.missesPrimary():
+		case o.needsPrimary() && !o.atReplica && o.missesPrimary():
 			o.onPrimaryChanged()
 		}
 	}
@@ -165,15 +170,15 @@ func (o *clientOp) OnDown(store hashring.SID) {
 
 func (o *clientOp) OnTimer(k kernel.TimerKind) {
 	switch {
-	case k == kernel.TimerDeadline && o.here: // the replica enforces the deadline
+	case k == kernel.TimerDeadline && o.atReplica: // the replica enforces the deadline
 	case k == kernel.TimerDeadline:
 		o.end(o.TimeoutReply())
-	case k == kernel.TimerHedge && o.q != nil:
+	case k == kernel.TimerHedge && o.quorumRead != nil:
 		o.stepRead()
 	case (k == kernel.TimerRetry || k == kernel.TimerLate) && o.maySend():
 		o.maybeApplied = o.maybeApplied || len(o.copies) > 0 && o.req.IsWrite()
 		o.try()
-	case k == kernel.TimerOver && o.needsPrimary() && !o.here && o.missesPrimary():
+	case k == kernel.TimerOver && o.needsPrimary() && !o.atReplica && o.missesPrimary():
 		o.end(&step.Reply{
 			Code:    protocol.PrimaryChanged,
 			Outcome: protocol.Unknown,

@@ -14,7 +14,7 @@ import (
 // as one.
 func (c *Driver) countLed(o *clientOp, bucket *hashring.Bucket) {
 	if c.Config().Hot != step.HotOff && o.needsPrimary() && c.Ring().StrongPrimary(o.sp.id) == c.Self() {
-		c.led.Add(bucket.Placement(o.req.Key), "", nil, 1)
+		c.served.Add(bucket.Placement(o.req.Key), "", nil, 1)
 	}
 }
 
@@ -23,9 +23,9 @@ func (c *Driver) hotTick() {
 	if c.Ring() == nil || !c.Ring().HasStrong() {
 		return
 	}
-	c.led.Decay()
+	c.served.Decay()
 	rates := map[uint32]float64{}
-	for _, it := range c.led.Summary().Items {
+	for _, it := range c.served.Summary().Items {
 		if p := c.Ring().PartitionOf(it.Hash); it.Least() >= c.Config().HotRate && c.Ring().StrongPrimary(p) == c.Self() {
 			rates[p] += it.Least()
 		}

@@ -120,7 +120,10 @@ func (o *inspectOp) finish() {
 	delete(o.c.peeks, o.peek)
 	var best *strong.Message
 	for _, m := range o.answers {
-		if m != nil && m.LogIntact && (best == nil || m.Last.Compare(best.Last) > 0) {
+		if m == nil || !m.LogIntact {
+			continue
+		}
+		if best == nil || m.Last.Compare(best.Last) > 0 {
 			best = m
 		}
 	}
@@ -152,7 +155,8 @@ func inspectRow(s hashring.SID, m, best *strong.Message) step.InspectRow {
 		row.State = step.Present
 	}
 	if m.Value != nil {
-		row.Version, row.Size = m.Value.Version, len(m.Value.Data)
+		row.Version = m.Value.Version
+		row.Size = len(m.Value.Data)
 	}
 	row.InSync = m.Value.Live() == best.Value.Live() && (!m.Value.Live() || m.Value.Version == best.Value.Version)
 	return row

@@ -87,7 +87,9 @@ func (c *Driver) receive(p uint32, from hashring.SID, m *strong.Message) {
 // primary resends whatever is not acked.
 func (c *Driver) trimToFit(m *strong.Message) *strong.Message {
 	full := c.OverlayFull()
-	if !full && !c.LowSpace() || len(m.Entries) == 0 && len(m.Rows) == 0 {
+	hasRoom := !full && !c.LowSpace()
+	needsRoom := len(m.Entries) > 0 || len(m.Rows) > 0
+	if hasRoom || !needsRoom {
 		return m
 	}
 	if m.Kind != strong.MsgAppend {

@@ -1,7 +1,6 @@
 package strongdriver
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -31,7 +30,7 @@ const (
 type clientOp struct {
 	c        *Driver
 	id       uint64 // key in ops; 0 as long as only the local replica has had it
-	at       int    // index in sp.ops, if id is not 0
+	index    int    // index in sp.ops, if id is not 0
 	origin   kernel.Origin
 	req      *step.Request
 	sp       *partition
@@ -40,19 +39,19 @@ type clientOp struct {
 	started  time.Duration
 	deadline time.Duration
 
-	read strong.Read
-	q    *strong.QuorumRead
-	peek uint64 // id of the outstanding peek
+	read       strong.Read
+	quorumRead *strong.QuorumRead
+	peek       uint64 // id of the outstanding peek
 
-	shared bool          // a write whose entry shares a batch with another of its key
-	here   bool          // submitted to the local replica
-	copies []forwardCopy // unanswered forwards
-	tries  int           // attempts since the last configuration or role change
-	last   uint64        // rotates the choice of member
+	shared    bool          // a write whose entry shares a batch with another of its key
+	atReplica bool          // submitted to the local replica
+	copies    []forwardCopy // unanswered forwards
+	tries     int           // attempts since the last configuration or role change
+	rotation  uint64        // rotates the choice of member
 	// maybeApplied is set if a copy may have been applied without a reply.
 	maybeApplied bool
 	ended        bool          // answered or declined
-	wake         time.Duration // when q next needs a step
+	wake         time.Duration // when quorumRead next needs a step
 
 	prev, next *clientOp // links in the strongQueue
 }
@@ -78,7 +77,6 @@ func (c *Driver) Begin(to kernel.Origin, r *step.Request, bucket *hashring.Bucke
 		c.Refuse(to, r, p, protocol.InvalidArgument, "a strong bucket has no contexts: its versions are ETags")
 	case r.R != 0 || r.W != 0 || r.PW != 0 || r.Sloppy != protocol.Unset:
 		c.Refuse(to, r, p, protocol.InvalidArgument, "r, w, pw and sloppy have no meaning in a strong bucket")
-
 	case restoredExpiryMS(r.Restore) != 0 && restoredExpiryMS(r.Restore) <= c.Now().Cluster.EarliestMS:
 		c.Answer(to, &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Partition: p})
 	case sp == nil:
@@ -124,7 +122,7 @@ func (c *Driver) start(to kernel.Origin, r *step.Request, sp *partition, bucket 
 		level:    r.Level,
 		started:  c.Mono(),
 		deadline: c.DeadlineOf(r),
-		last:     c.Ops.Rotation(),
+		rotation: c.Ops.Rotation(),
 	}
 	if o.level == protocol.LevelDefault {
 		o.level = protocol.LevelLeader
@@ -138,7 +136,7 @@ func (c *Driver) start(to kernel.Origin, r *step.Request, sp *partition, bucket 
 	}
 	to.StartedAs(o)
 	if round := to.Round(); round != nil {
-		o.last = round.Number()
+		o.rotation = round.Number()
 	}
 	c.countLed(o, bucket)
 	if !to.IsPeer() {
@@ -155,12 +153,10 @@ func (o *clientOp) needsPrimary() bool {
 
 // checkWrite returns why this store cannot take a write, or OK.
 func (c *Driver) checkWrite(r *step.Request, b *hashring.Bucket) (protocol.Code, string) {
-	switch {
-	case !r.IsWrite():
-	case c.OverlayFull():
-		return protocol.Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", c.StagedBytes())
-	case c.LowSpace() && needsSpace(r):
-		return protocol.InsufficientStorage, "this node's disk is below its reserve of free space"
+	if r.IsWrite() {
+		if code, why := c.CheckRoom(needsSpace(r)); code != protocol.OK {
+			return code, why
+		}
 	}
 	return checkRestore(r.Restore, b)
 }
@@ -235,11 +231,20 @@ func (o *clientOp) tryPrimary() {
 	case o.origin.IsPeer():
 		o.drop()
 		o.c.Decline(o.origin, o.sp.id, quorum.ReasonNotOwner)
-	case primary.IsZero() || !o.c.Peers.NotGone(primary) || !o.repeatable() && o.c.Mono() < o.c.downs[primary]:
+	case primary.IsZero() || !o.mayForwardTo(primary):
 		o.wait()
 	default:
 		o.forward(primary)
 	}
+}
+
+// mayForwardTo reports whether the primary is worth a try. A write that can be sent only once is not risked on a
+// connection that has just failed.
+func (o *clientOp) mayForwardTo(primary hashring.SID) bool {
+	if !o.c.Peers.NotGone(primary) {
+		return false
+	}
+	return o.repeatable() || o.c.Mono() >= o.c.downs[primary]
 }
 
 // tryMember reads at this store if it is a member, else at one that can be reached.
@@ -256,8 +261,8 @@ func (o *clientOp) tryMember() {
 	members := o.c.Ring().StrongMembers(o.sp.id)
 	for _, ask := range [2]func(hashring.SID) bool{o.c.Peers.Reachable, o.c.Peers.NotGone} {
 		for range members {
-			o.last++
-			if s := members[o.last%uint64(len(members))]; s != o.c.Self() && ask(s) {
+			o.rotation++
+			if s := members[o.rotation%uint64(len(members))]; s != o.c.Self() && ask(s) {
 				o.forward(s)
 				return
 			}
@@ -275,12 +280,16 @@ func (o *clientOp) submit() {
 		return
 	}
 	o.c.beginStep(o.sp)
-	o.here = true
+	o.atReplica = true
 	o.c.running++
 	if r := o.req; r.IsWrite() || r.Op == protocol.OpAtomic {
 		o.shared = o.c.KeyQueues.SharesStep(&o.origin)
 		op := writeOf(r, bucket)
-		op.Bucket, op.ID, op.Incarnation, op.Deadline, op.Waiter = o.bucket, r.StrongID.In(o.bucket), bucket.Incarnation, o.deadline, o
+		op.Bucket = o.bucket
+		op.ID = r.StrongID.In(o.bucket)
+		op.Incarnation = bucket.Incarnation
+		op.Deadline = o.deadline
+		op.Waiter = o
 		if r.Restore != nil {
 			fillRestore(r.Restore, &op)
 		}
@@ -313,7 +322,8 @@ func (o *clientOp) register() {
 	if o.id != 0 {
 		return
 	}
-	o.id, o.at = o.c.Ops.Add(o), len(o.sp.ops)
+	o.id = o.c.Ops.Add(o)
+	o.index = len(o.sp.ops)
 	o.sp.ops = append(o.sp.ops, o)
 	o.c.SetTimer(o.deadline, o.id, kernel.TimerDeadline)
 }
@@ -326,7 +336,7 @@ func (o *clientOp) drop() {
 		o.c.Ops.Remove(o.copies[i].id)
 	}
 	o.copies = nil
-	if o.q != nil {
+	if o.quorumRead != nil {
 		o.c.forgetPeeks(o)
 	}
 	if o.id == 0 {
@@ -335,13 +345,15 @@ func (o *clientOp) drop() {
 	o.c.Ops.Remove(o.id)
 	list := o.sp.ops
 	last := list[len(list)-1]
-	list[o.at], last.at = last, o.at
+	list[o.index] = last
+	last.index = o.index
 	list[len(list)-1] = nil
-	o.sp.ops, o.id = list[:len(list)-1], 0
+	o.sp.ops = list[:len(list)-1]
+	o.id = 0
 }
 
 // waits reports whether no store is working on the request.
-func (o *clientOp) waits() bool { return !o.here && o.q == nil && len(o.copies) == 0 }
+func (o *clientOp) waits() bool { return !o.atReplica && o.quorumRead == nil && len(o.copies) == 0 }
 
 // needsSpace reports whether a write needs disk space, as a delete does not.
 func needsSpace(r *step.Request) bool {

@@ -33,7 +33,7 @@ func (o *clientOp) ask() {
 	o.register()
 	cfg, _ := strong.ConfigOf(&o.c.Ring().Partitions[o.sp.id])
 	read := strong.Read{Bucket: o.bucket, Key: o.req.Key, Deadline: o.deadline}
-	o.q = strong.NewQuorumRead(cfg, read, o.c.Config().Strong, func() uint64 {
+	o.quorumRead = strong.NewQuorumRead(cfg, read, o.c.Config().Strong, func() uint64 {
 		o.c.forgetPeeks(o)
 		o.peek = o.c.newPeek(o)
 		return o.peek
@@ -53,35 +53,37 @@ func (c *Driver) forgetPeeks(o *clientOp) {
 }
 
 func (o *clientOp) peeked(from hashring.SID, m *strong.Message) {
-	if o.q != nil {
-		o.q.Receive(from, m)
+	if o.quorumRead != nil {
+		o.quorumRead.Receive(from, m)
 		o.stepRead()
 	}
 }
 
 // stepRead advances the quorum read.
 func (o *clientOp) stepRead() {
-	out := o.q.Step(o.c.Mono())
+	out := o.quorumRead.Step(o.c.Mono())
 	switch {
 	case out.WantRing != 0:
 		o.c.forgetPeeks(o)
-		o.q = nil
+		o.quorumRead = nil
 		o.c.WantNewerRing(hashring.SID{})
 		o.wait()
 		return
 	case out.Reply != nil && (out.Reply.Code == strong.Redirect || o.mayBeOverdue(out.Reply)):
 		o.c.forgetPeeks(o)
-		o.q, o.level = nil, protocol.LevelLeader
+		o.quorumRead = nil
+		o.level = protocol.LevelLeader
 		o.try()
 		return
 	case out.Reply != nil:
 		o.c.forgetPeeks(o)
-		o.q = nil
+		o.quorumRead = nil
 		o.end(o.outcome(out.Reply))
 		return
 	}
 	o.c.sendAll(o.sp.id, out.Sends)
-	if o.q != nil && out.Wake != 0 && (o.wake <= o.c.Mono() || out.Wake < o.wake) {
+	needsTimer := o.wake <= o.c.Mono() || out.Wake < o.wake // the last one has fired, or comes too late
+	if o.quorumRead != nil && out.Wake != 0 && needsTimer {
 		o.wake = out.Wake
 		o.c.SetTimer(out.Wake, o.id, kernel.TimerHedge)
 	}

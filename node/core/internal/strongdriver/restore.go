@@ -30,10 +30,14 @@ func restoredExpiryMS(r *step.Restore) int64 {
 // fillRestore turns op into the restoring write.
 func fillRestore(r *step.Restore, op *strong.Op) {
 	s := &r.Values.Siblings[0]
-	op.If.IfNoneMatch, op.IfNew = true, !r.Merge
-	op.TTL, op.ExpiryMS = step.Forever, s.ExpiryMS
+	op.If.IfNoneMatch = true
+	op.IfNew = !r.Merge
+	op.TTL = step.Forever
+	op.ExpiryMS = s.ExpiryMS
 	if s.Counter != nil {
-		op.Kind, op.Delta, op.Stripes = strong.OpIncrement, s.Counter.Sum().Low, s.Counter.Stripes
+		op.Kind = strong.OpIncrement
+		op.Delta = s.Counter.Sum().Low
+		op.Stripes = s.Counter.Stripes
 		return
 	}
 	op.Data = s.Value

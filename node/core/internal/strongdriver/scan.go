@@ -58,7 +58,8 @@ func (c *Driver) OnScan(m *step.Scan) {
 			if n := len(l.Rows); n > 0 {
 				reply.Last = l.Rows[n-1].Key
 			}
-			reply.Rows, reply.More = l.Rows, l.More
+			reply.Rows = l.Rows
+			reply.More = l.More
 			c.Send(reply)
 		})
 	})

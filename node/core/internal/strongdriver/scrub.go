@@ -47,7 +47,15 @@ func (c *Driver) scrubNext() bool {
 	var at *partition
 	ids := kernel.SortedKeys(c.partitions)
 	for _, id := range ids {
-		if sp := c.partitions[id]; sp.replica != nil && (at == nil || id >= s.partition && at.id < s.partition) {
+		sp := c.partitions[id]
+		if sp.replica == nil {
+			continue
+		}
+		if id >= s.partition {
+			at = sp
+			break
+		}
+		if at == nil { // in case the search wraps around
 			at = sp
 		}
 	}
@@ -56,6 +64,9 @@ func (c *Driver) scrubNext() bool {
 	if at == nil || first { // skip the first turn after a start
 		return false
 	}
-	s.partition, s.walk, s.rounds, s.slices = at.id+1, at, at.replica.Status().Scrubs, maxScrubSlices
+	s.partition = at.id + 1
+	s.walk = at
+	s.rounds = at.replica.Status().Scrubs
+	s.slices = maxScrubSlices
 	return true
 }

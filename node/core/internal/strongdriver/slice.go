@@ -106,7 +106,8 @@ func (s *primarySlice) withLog(slice *step.Slice, since step.Cut) *step.Slice {
 			if full { // a cut never divides an entry (A6)
 				break
 			}
-			since.Index, size = e.Index, size+e.Size()
+			since.Index = e.Index
+			size += e.Size()
 			for c := range e.Changes {
 				if e.Bucket == s.m.Bucket {
 					slice.Log = append(slice.Log, step.Row{Key: c.Key, Strong: c.Value})

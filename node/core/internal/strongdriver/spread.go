@@ -50,7 +50,8 @@ func (c *Driver) spreadTick() {
 }
 
 func (s *spread) count(r *hashring.Ring) {
-	s.version, s.led = r.Version, make(map[hashring.SID]int, len(s.led))
+	s.version = r.Version
+	s.led = make(map[hashring.SID]int, len(s.led))
 	for id := range r.Partitions {
 		s.led[r.Partitions[id].Primary]++
 	}

@@ -12,7 +12,8 @@ import (
 // CurrentStats sums up the replicas of the shard.
 func (c *Driver) CurrentStats() step.StrongStats {
 	s := c.Stats().Strong
-	s.InFlight, s.Lags = c.running, map[hashring.SID]step.StrongLag{}
+	s.InFlight = c.running
+	s.Lags = map[hashring.SID]step.StrongLag{}
 	for _, sp := range c.partitions { // order-free: sums
 		s.Waiting += len(sp.ops)
 		if sp.replica == nil {

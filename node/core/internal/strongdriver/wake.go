@@ -25,7 +25,8 @@ func (w *wakes) set(p *partition, at time.Duration) {
 	case at == 0:
 		w.remove(p)
 	case p.wake == 0:
-		p.wake, p.at = at, len(w.heap)
+		p.wake = at
+		p.at = len(w.heap)
 		w.heap = append(w.heap, p)
 		w.up(p.at)
 	default:
@@ -51,7 +52,8 @@ func (w *wakes) remove(p *partition) {
 func (w *wakes) swap(i, j int) {
 	h := w.heap
 	h[i], h[j] = h[j], h[i]
-	h[i].at, h[j].at = i, j
+	h[i].at = i
+	h[j].at = j
 }
 
 func (w *wakes) up(i int) {

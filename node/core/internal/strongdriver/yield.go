@@ -42,7 +42,8 @@ func (q *waitQueue) remove(o *clientOp) {
 	} else {
 		o.next.prev = o.prev
 	}
-	o.prev, o.next = nil, nil
+	o.prev = nil
+	o.next = nil
 	q.count -= o.origin.Clients()
 	q.bytes -= o.req.ValueBytes()
 }

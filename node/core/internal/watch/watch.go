@@ -69,7 +69,6 @@ func (c *Watches) OnPull(to kernel.Origin, r *step.Request) {
 		c.Refuse(to, r, 0, protocol.InvalidArgument, "the watch is already being read, or its positions do not match the ring")
 		return
 	case o != nil:
-
 	case !found && c.Ring().Version < uint64(r.Watch.Bucket):
 		c.Refuse(to, r, 0, protocol.Starting, "this node does not know the bucket yet")
 		return
@@ -78,14 +77,17 @@ func (c *Watches) OnPull(to kernel.Origin, r *step.Request) {
 		return
 	default:
 		o = &watch{c: c, req: *r.Watch, strong: bucket.Mode == hashring.Strong}
-		o.id, o.req.From, c.byID[o.req.ID] = c.Ops.Add(o), nil, o
+		o.id = c.Ops.Add(o)
+		o.req.From = nil
+		c.byID[o.req.ID] = o
 		o.partitions = make([]partition, len(c.Ring().Partitions))
 		o.begin(r.Watch.From)
 		if r.Watch.From != nil && !c.InHistory(r.Watch.History) {
 			o.reset()
 		}
 	}
-	o.pull, o.pullEnd = &to, c.DeadlineOf(r)
+	o.pull = &to
+	o.pullEnd = c.DeadlineOf(r)
 	o.touch()
 }
 
@@ -133,7 +135,8 @@ func (o *watch) charge(bytes int) { o.bytes, o.c.bytes = o.bytes+bytes, o.c.byte
 // touch has the watch advanced at the end of the step, once for all of the step's events.
 func (o *watch) touch() {
 	if !o.due {
-		o.due, o.c.due = true, append(o.c.due, o)
+		o.due = true
+		o.c.due = append(o.c.due, o)
 	}
 }
 
@@ -152,18 +155,22 @@ func (c *Watches) AdvanceDue() {
 // advance answers the pull if that is due, sends the polls that are due, and sets the timer.
 func (o *watch) advance() {
 	now := o.c.Mono()
-	if o.pull == nil && (now >= o.pullEnd || o.bytes > 0 && o.c.bytes > maxUnpulled/o.c.Config().Shards) {
+	inTheWay := o.bytes > 0 && o.c.bytes > maxUnpulled/o.c.Config().Shards
+	if o.pull == nil && (now >= o.pullEnd || inTheWay) {
 		o.end(protocol.OK, "")
 		return
 	}
 	s := o.survey()
 	availabilityChanged := (s.unavailable == 0) != (o.out.Unavailable == 0)
-	o.news = o.news || s.open && !o.out.Open || s.synced && !o.out.Synced || availabilityChanged
+	opened := s.open && !o.out.Open
+	caughtUp := s.synced && !o.out.Synced
+	o.news = o.news || opened || caughtUp || availabilityChanged
 	o.out.Open = s.open
 	o.out.Synced = s.synced
 	o.out.Unavailable = s.unavailable
 	// Until every partition has been tried, the count of the unavailable ones means little.
-	urgent := o.out.Reset || o.news && s.open && s.tried
+	settled := s.open && s.tried
+	urgent := o.out.Reset || o.news && settled
 	if o.pull != nil && (urgent || now >= o.pullEnd) {
 		out := o.out
 		out.History = o.c.History()
