@@ -59,7 +59,7 @@ func TestContextsAreExactForManyWriters(t *testing.T) {
 	for i := range replies {
 		replies[i] = w.put("a", "strict", "k", fmt.Sprintf("old%02d", i), emptyHanded)
 		if replies[i].Code != protocol.OK {
-			t.Fatalf("writer %d: %s", i, w.show(replies[i]))
+			t.Fatalf("writer %d got %s, want applied", i, w.show(replies[i]))
 		}
 	}
 	for i := len(replies) - 1; i >= 0; i-- { // the later dots first: their contexts must not cover the earlier
@@ -67,11 +67,11 @@ func TestContextsAreExactForManyWriters(t *testing.T) {
 		live := values(w.get("b", "strict", "k", rOf(protocol.All)).Object, w.wall())
 		if n := protocol.MaxSiblings - i; len(live) != protocol.MaxSiblings || live[0] != fmt.Sprintf("new%02d", i) ||
 			live[n-1] != fmt.Sprintf("new%02d", protocol.MaxSiblings-1) {
-			t.Fatalf("after writer %d: %v", i, live)
+			t.Fatalf("after writer %d the values are %v, want each writer to have replaced only its own", i, live)
 		}
 	}
 	if n := len(w.node("a").core.kernel.Partition(0).Minted()); n > protocol.MaxSiblings {
-		t.Errorf("%d actors", n)
+		t.Errorf("got %d actors, want at most one for each sibling", n)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestACorruptRecordIsNeitherAbsentNorMintedOn(t *testing.T) {
 	all := w.get("a", "strict", "k", rOf(protocol.All))
 	w.expect("r=3", w.show(all), "quorum_unavailable")
 	if len(all.Failed) != 1 || all.Failed[0].Reason.String() != "corrupt" {
-		t.Errorf("failed %v", all.Failed)
+		t.Errorf("the failures are %v, want one corrupt replica", all.Failed)
 	}
 	r := w.put("a", "strict", "k", "v2")
 	w.expect("put at a", w.show(r), "applied")
@@ -151,7 +151,7 @@ func TestAllCopiesCorrupt(t *testing.T) {
 	for _, n := range w.nodes {
 		w.expect("get at "+n.name, w.show(w.get(n.name, "sloppy", "k", rOf(1))), "quorum_unavailable")
 		if got := w.show(w.put(n.name, "sloppy", "k", "v2", strictly)); got != "quorum_unavailable not_applied" {
-			t.Errorf("put at %s: %s", n.name, got)
+			t.Errorf("a put at %s got %s, want quorum_unavailable not_applied", n.name, got)
 		}
 	}
 	w.expect("a list says that something is missing", fmt.Sprint(w.do(w.node("d"), listOf("sloppy")).List.Complete), "false")
@@ -182,7 +182,7 @@ func TestStampsOfALostWriteAreNotIssuedAgain(t *testing.T) {
 	w.start(a, true)
 	w.expect("v2", w.show(w.put("a", "lww", "other", "v2")), "applied")
 	if now := w.get("a", "lww", "other").Object.MaxHLC(); now <= highest {
-		t.Errorf("%d after %d", now, highest)
+		t.Errorf("the new stamp %d must be above %d, which was issued before the crash", now, highest)
 	}
 }
 
@@ -215,7 +215,7 @@ func TestARefusedWriteDoesNotEatTheBound(t *testing.T) {
 	w.start(a, true)
 	w.put("a", "sloppy", "k2", "v")
 	if now := w.get("a", "sloppy", "k2").Object.MaxHLC(); now <= highest {
-		t.Errorf("%d after %d", now, highest)
+		t.Errorf("the new stamp %d must be above %d, which was issued before the restart", now, highest)
 	}
 }
 
@@ -255,7 +255,7 @@ func TestLWWKeepsOne(t *testing.T) {
 	dropped := uint64(0)
 	for _, n := range w.nodes {
 		if o := n.disk.records[rowKey{bucket: 4, key: "k"}]; len(o.Siblings) != 1 {
-			t.Errorf("%s holds %v", n.name, o)
+			t.Errorf("%s holds %v, want one sibling", n.name, o)
 		}
 		dropped += n.core.Stats().LWWDropped
 	}

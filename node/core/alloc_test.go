@@ -140,7 +140,7 @@ func TestAllocations(t *testing.T) {
 		"read":    {b.read, allocsRead},
 	} {
 		if got := testing.AllocsPerRun(300, c.do); got > c.want*1.1 {
-			t.Errorf("%s: %v allocations, were %v", what, got, c.want)
+			t.Errorf("%s: got %v allocations, want about %v", what, got, c.want)
 		}
 	}
 	if s := b.core.Stats(); s.Ops != 0 || s.OverlayBytes != 0 || s.Writes < 300 || s.Reads < 600 {

@@ -158,7 +158,7 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 				Header:  step.Header{RingVersion: w.ring.Version, Partition: p},
 				Request: &req,
 			}, tagged), p == w.partition("s", "t"); got != want {
-				t.Errorf("%s in partition %d: %v", req.Key, p, got)
+				t.Errorf("a forward of %s for partition %d: accepted is %v, want it accepted only for its tag's partition", req.Key, p, got)
 			}
 		}
 	}

@@ -22,7 +22,7 @@ func TestMaxOps(t *testing.T) {
 	r := w.put("a", "strict", "k", "v")
 	w.expect("one more", w.show(r), "overloaded not_applied")
 	if r.RetryAfter == 0 || w.node("a").core.Stats().Ops != kernel.MaxOps {
-		t.Errorf("%+v, %d in flight", r, w.node("a").core.Stats().Ops)
+		t.Errorf("got %+v with %d in flight, want a Retry-After and MaxOps in flight", r, w.node("a").core.Stats().Ops)
 	}
 	w.fate = nil
 	w.expect("forwarded there", w.bySID(w.put("d", "sloppy", "other", "v").ServedBy).name, "b")
@@ -45,7 +45,7 @@ func TestMaxLoads(t *testing.T) {
 		events[i] = scan
 	}
 	if r := c.Step(step.Now{Mono: w.now}, events); len(r.Loads) != kernel.MaxLoads || len(r.Now) != 0 {
-		t.Fatalf("%d loads, %d answers", len(r.Loads), len(r.Now))
+		t.Fatalf("got %d loads and %d answers, want MaxLoads and none", len(r.Loads), len(r.Now))
 	}
 	r := c.Step(step.Now{Mono: w.now}, []step.Event{scan})
 	if len(r.Loads) != 0 || len(r.Now) != 1 || step.RefusalOf(r.Now[0].Message) != quorum.ReasonOverloaded {
@@ -72,7 +72,7 @@ func TestMaxOverlay(t *testing.T) {
 	w.expect("at it", w.show(w.put("a", "strict", "k", "v")), "overloaded not_applied")
 	r := w.put("b", "strict", "k", "v", wOf(3))
 	if len(r.Failed) == 0 || r.Failed[0] != (quorum.Failure{Store: sidOf("a"), Reason: quorum.ReasonOverloaded}) {
-		t.Errorf("as a replica: %v %v", w.show(r), r.Failed)
+		t.Errorf("as a replica: got %v with failures %v, want a to be overloaded", w.show(r), r.Failed)
 	}
 	w.expect("a read", w.show(w.get("a", "strict", "before", rOf(1))), "v")
 	w.release(a)
@@ -98,12 +98,12 @@ func TestMaxSiblings(t *testing.T) {
 	over := w.put("b", "strict", "k", "v", emptyHanded)
 	w.expect("one more", w.show(over), "sibling_limit not_applied")
 	if !strings.Contains(over.Detail, fmt.Sprint(protocol.MaxSiblings)) {
-		t.Errorf("says %q", over.Detail)
+		t.Errorf("the detail %q does not name the limit", over.Detail)
 	}
 	w.expect("a delete that has seen nothing", w.show(w.del("b", "strict", "k", emptyHanded)), "sibling_limit not_applied")
 	w.expect("one that replaces one", w.show(w.put("b", "strict", "k", "new", having(first))), "applied")
 	if n := len(w.get("c", "strict", "k", rOf(protocol.All)).Object.Siblings); n != protocol.MaxSiblings {
-		t.Errorf("%d siblings", n)
+		t.Errorf("got %d siblings, want MaxSiblings", n)
 	}
 	w.expect("another key", w.show(w.put("b", "strict", "k2", "v", emptyHanded)), "applied")
 	w.expect("lww has no cap", w.show(w.put("b", "lww", "k", "v", emptyHanded)), "applied")
@@ -124,7 +124,7 @@ func TestJoinsMayExceedTheCap(t *testing.T) {
 	w.run(10 * time.Second)
 	all := w.get("c", "sloppy", "k", rOf(protocol.All))
 	if n := len(all.Object.Siblings); n != 2*protocol.MaxSiblings {
-		t.Fatalf("%d siblings", n)
+		t.Fatalf("got %d siblings, want those of both sides", n)
 	}
 	w.run(time.Second)
 	w.expect("one more", w.show(w.put("a", "sloppy", "k", "v", emptyHanded)), "sibling_limit not_applied")

@@ -77,7 +77,7 @@ func TestAConcurrentPutAndIncrementBothSurvive(t *testing.T) {
 		w.run(10 * time.Millisecond)
 		w.expect("increment", w.add("b", bucket, 1, wOf(3)), "4")
 		if live := w.get("c", bucket, "n").Object.Live(0); len(live) != 2 {
-			t.Errorf("%s: %d values", bucket, len(live))
+			t.Errorf("%s: got %d values, want the counter and the put", bucket, len(live))
 		}
 		w.del("c", bucket, "n")
 		w.expect("deleted", w.get("c", bucket, "n").Code.String(), "key_not_found")
@@ -141,7 +141,7 @@ func TestTwoOwnersClaimOneID(t *testing.T) {
 	w.add("b", "strict", 1, key)
 	w.wait(first)
 	if sum := w.get("c", "strict", "n", rOf(3)).Object.Counter().Sum(); sum.Low > 1 {
-		t.Errorf("counted %v times", sum)
+		t.Errorf("the id was counted %v times, want at most once", sum)
 	}
 }
 

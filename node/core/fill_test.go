@@ -259,10 +259,10 @@ func TestAStageBeginsTheFillAnew(t *testing.T) {
 	w.until("full", w.settled)
 	last := slices.Clone(w.passes) // the one with z that counts is the last one
 	if n := len(last); n < 3 || last[n-1] != "az" || !slices.Contains(last[:n-1], "ac") || !slices.Contains(last[:n-1], "ad") {
-		t.Errorf("passes since: %v", w.passes)
+		t.Errorf("the exchanges of the new stage were %v, want a with c and d, and last with z", w.passes)
 	}
 	if w.ring.Partitions[0].Epoch != epoch+2 {
-		t.Errorf("epoch %d after %d", w.ring.Partitions[0].Epoch, epoch)
+		t.Errorf("the epoch went to %d from %d, want two changes of stage", w.ring.Partitions[0].Epoch, epoch)
 	}
 }
 
@@ -281,7 +281,7 @@ func TestProposalsAreMadeAgain(t *testing.T) {
 		w.replace("c")
 		w.until(name, w.settled)
 		if v == lost && tries != 4 {
-			t.Errorf("%s: %d tries", name, tries)
+			t.Errorf("%s: got %d proposals, want 4", name, tries)
 		}
 	}
 	w := newFillWorld(t, "abc", 1, 3)

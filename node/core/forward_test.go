@@ -21,7 +21,7 @@ func TestForwardGoesOnWhenTheOwnerIsDown(t *testing.T) {
 	w.step(w.node("d"), step.PeerDown(sidOf("a")))
 	w.expect("put", w.show(w.wait(c)), "applied")
 	if by := w.bySID(c.reply.ServedBy).name; by != "b" {
-		t.Errorf("coordinated by %s", by)
+		t.Errorf("coordinated by %s, want b", by)
 	}
 	if took := w.now - time.Second; took < eventual.ForwardOver || took > eventual.ForwardOver+30*time.Millisecond {
 		t.Errorf("took %v: the copy that was on its way must be too old by then, and no older", took)
@@ -119,7 +119,7 @@ func TestAnAnswerWaitsForTheOtherCopies(t *testing.T) {
 	w.expect("served by", w.bySID(c.reply.ServedBy).name, "a")
 	if took := w.now - time.Second; took < eventual.ForwardAfter+eventual.ForwardOver ||
 		took > eventual.ForwardAfter+eventual.ForwardOver+5*time.Millisecond {
-		t.Errorf("took %v", took)
+		t.Errorf("took %v, want the wait for the first owner and then for its copy to expire", took)
 	}
 }
 
@@ -191,7 +191,7 @@ func TestNeverNotAppliedAfterAPossibleApply(t *testing.T) {
 		w.fate = cut(drop, "abc", "d")
 		w.expect("put", w.show(w.put("d", "sloppy", "k", "v", in(700*time.Millisecond))), "write_quorum_timeout unknown")
 		if took := w.now - time.Second; took != 700*time.Millisecond {
-			t.Errorf("took %v", took)
+			t.Errorf("took %v, want the request's timeout of 700 ms", took)
 		}
 	})
 }
@@ -205,7 +205,7 @@ func TestDeclinesAreDefinite(t *testing.T) {
 	r := w.put("d", "sloppy", "k", "v", strictly)
 	w.expect("put", w.show(r), "quorum_unavailable not_applied")
 	if len(r.Failed) != 3 || r.Failed[0].Reason.String() != "overloaded" {
-		t.Errorf("failed %v", r.Failed)
+		t.Errorf("the failures are %v, want all three owners overloaded", r.Failed)
 	}
 	w.expect("at a draining node", w.show(w.put("a", "sloppy", "k", "v")), "draining not_applied")
 }
@@ -234,7 +234,7 @@ func TestAResentDeleteClaimsOnlyWhatItDeleted(t *testing.T) {
 	r := w.wait(gone)
 	w.expect("deleted", w.show(r), "applied")
 	if by := w.bySID(r.ServedBy).name; by != "b" {
-		t.Fatalf("answered by %s", by)
+		t.Fatalf("answered by %s, want b", by)
 	}
 	w.put("b", "strict", "k", "v2", having(r))
 	w.expect("in the end", w.settle("strict", "k"), "v1 v2")
@@ -339,7 +339,7 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 			if out.Message.Kind() == step.MsgForwarded && out.Message.Head().ID == uint64(id) &&
 				out.Message.(*step.Forwarded).Reply == nil {
 				if out.Message.(*step.Forwarded).Echo != (step.Echo{c.kernel.Config().Boot, w.now}) {
-					t.Errorf("echoes %v", out.Message.(*step.Forwarded).Echo)
+					t.Errorf("the answer echoes %v, want the owner's present clock", out.Message.(*step.Forwarded).Echo)
 				}
 				return step.RefusalOf(out.Message).String()
 			}

@@ -99,7 +99,7 @@ func TestTheOwnCopyCountsInAWriteBackAfterItsSync(t *testing.T) {
 	}
 	first := a.pending[:1:1]
 	if len(a.pending) < 2 {
-		t.Fatalf("%d batches wait", len(a.pending))
+		t.Fatalf("%d batches wait for the disk, want at least 2", len(a.pending))
 	}
 	a.disk.apply(first) // the older copy becomes durable, the joined one does not
 	a.pending = a.pending[1:]
@@ -147,7 +147,7 @@ func TestReadAfter(t *testing.T) {
 	g := w.get("a", "sloppy", "k", rOf(1), readAfter(token))
 	w.expect("r=1 at a, with", w.show(g), "v")
 	if g.Receipt.Acks < 2 {
-		t.Errorf("receipt %v", g.Receipt)
+		t.Errorf("the receipt is %v, want at least 2 acks", g.Receipt)
 	}
 	token = w.onlyAt("b", "sloppy", "k2", "v", "acde")
 	w.view("a", "acde")
@@ -180,12 +180,12 @@ func TestHedgeAndSuspicion(t *testing.T) {
 	begin := w.now
 	w.expect("hedged", w.show(w.get("a", "strict", "k")), "v")
 	if took := w.now - begin; took < eventual.HedgeMin || took > 10*time.Millisecond {
-		t.Errorf("took %v", took)
+		t.Errorf("took %v, want between the least delay of a hedge and 10 ms", took)
 	}
 	w.fate = cut(drop, "bc", "a", step.MsgReadReply)
 	w.expect("nobody", w.show(w.get("a", "strict", "k", in(time.Second))), "read_quorum_timeout")
 	if s := w.node("a").core.Stats(); s.Suspicions != 2 || s.Hedges != 2 {
-		t.Errorf("%+v", s)
+		t.Errorf("want 2 suspicions and 2 hedges; stats: %+v", s)
 	}
 	w.fate = nil
 	w.expect("while suspected", w.show(w.get("a", "strict", "k")), "v")
@@ -225,7 +225,7 @@ func TestDeletes(t *testing.T) {
 		r := w.del(at, "strict", "none")
 		w.expect("absent", w.show(r), "applied")
 		if !r.NothingWritten || len(r.Context.Seen) != 0 || r.Context.KeyHash == 0 {
-			t.Errorf("%+v", r)
+			t.Errorf("want nothing written, and an empty context for the key; got %+v", r)
 		}
 		w.run(time.Second)
 		w.expect("nothing is written", w.has("a", "strict", "none"), "-")
@@ -236,7 +236,7 @@ func TestDeletes(t *testing.T) {
 		g := w.get(at, "strict", "k", rOf(protocol.All))
 		w.expect("one live sibling beside a tombstone is the value", w.show(g), "v2")
 		if len(g.Object.Siblings) != 2 {
-			t.Errorf("holds %v", g.Object)
+			t.Errorf("the key holds %v, want 2 siblings", g.Object)
 		}
 		w.expect("with the new one", w.show(w.del(at, "strict", "k", having(newer))), "applied")
 		g = w.get(at, "strict", "k")

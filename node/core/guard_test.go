@@ -101,14 +101,14 @@ func TestPurgedStaysGone(t *testing.T) {
 	for _, n := range []string{"a", "b", "c"} {
 		for _, o := range []*version.Object{old, tomb} {
 			if why := w.late(n, "sloppy", "k", o); why != quorum.ReasonNone {
-				t.Errorf("%s: %v", n, why)
+				t.Errorf("%s refused the late copy: %v", n, why)
 			}
 		}
 		w.late(n, "sloppy", "live", live)
 		w.expect("k", w.has(n, "sloppy", "k"), "-")
 		w.expect("live", w.has(n, "sloppy", "live"), "v")
 		if w.node(n).core.Stats().Guarded != 2 {
-			t.Errorf("%s has counted %d", n, w.node(n).core.Stats().Guarded)
+			t.Errorf("%s has guarded against %d objects, want 2", n, w.node(n).core.Stats().Guarded)
 		}
 	}
 	w.expect("read", w.show(w.get("b", "sloppy", "k", rOf(protocol.All))), "key_not_found")
@@ -238,7 +238,7 @@ func TestABuildingStoreDoesNotStrip(t *testing.T) {
 	w.expect("and it guards as others do", w.late("e", "sloppy", "gone", dead).String()+w.has("e", "sloppy", "gone"), "none-")
 	w.expect("in the end", w.settle("sloppy", "k"), "beside old")
 	if got := w.show(w.get("e", "sloppy", "k", readAfter(first))); got != "beside old" {
-		t.Errorf("the session: %s", got)
+		t.Errorf("a read in the session got %s, want both values", got)
 	}
 }
 
@@ -254,7 +254,7 @@ func TestThePurgeClockIsConvertedOnce(t *testing.T) {
 	w.purge()
 	first := c.kernel.Records.PurgeClock(0)
 	if len(first) == 0 || !first.Valid() {
-		t.Fatalf("clock %v", first)
+		t.Fatalf("the purge clock %v is empty or not valid", first)
 	}
 	w.reshape(func(*hashring.State) {})
 	if again := c.kernel.Records.PurgeClock(0); &again[0] != &first[0] {

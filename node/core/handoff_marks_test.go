@@ -130,7 +130,7 @@ func TestAMarkIsClearedByItsOwnGenerationOnly(t *testing.T) {
 	met("c", second)
 	w.expect("after its own", w.marks(), "")
 	if s := w.node("a").core.Stats(); s.MarksCleared != 1 || s.Marks != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("want one mark cleared and none left; stats: %+v", s)
 	}
 	w.crash(w.node("a"), false)
 	w.start(w.node("a"), true)
@@ -171,7 +171,7 @@ func TestWhoIsToldOfMarks(t *testing.T) {
 			w.view("", c.alive)
 			w.run(5 * time.Second)
 			if (told.n > 0) != c.told {
-				t.Errorf("told %d times", told.n)
+				t.Errorf("the target was told %d times, which is not what this case expects", told.n)
 			}
 			w.expect("the mark", w.marks(), "a>c")
 		})
@@ -192,7 +192,7 @@ func TestARefusedHintIsMarked(t *testing.T) {
 	w.run(time.Second)
 	w.expect("marks", w.marks(), "a>c d>c")
 	if s := w.node("d").core.Stats(); s.HintsRefused == 0 || s.MarksMade != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("want a hint refused and one mark made; stats: %+v", s)
 	}
 }
 

@@ -79,7 +79,7 @@ func TestAHintThatMayBeTheOnlyCopyStays(t *testing.T) {
 	w.run(time.Minute)
 	w.expect("d keeps", w.keys("d"), before)
 	if s := w.node("d").core.Stats(); s.HintsDropped != 0 || s.HintsRefused == 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("want no hint dropped, and new ones refused; stats: %+v", s)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestASuccessorPullsTheHintsOfTheStoreBefore(t *testing.T) {
 	w.expect("d keeps", w.keeps("d"), "")
 	w.expect("e has", w.has("e", "sloppy", "k1")+w.has("e", "sloppy", "k299"), "vv")
 	if s := d.core.Stats(); s.HintsMoved != 0 || s.HintsDropped != 0 || s.Marks != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("want no hint moved or dropped, and one mark; stats: %+v", s)
 	}
 }
 
@@ -180,7 +180,7 @@ func TestAPullGoesOnIntoTheNextLine(t *testing.T) {
 	}
 	w.run(time.Second)
 	if c, e := w.line("d", "c"), w.line("d", "e"); c.Hints != 130 || e.Hints != 140 {
-		t.Fatalf("d keeps %+v and %+v", c, e)
+		t.Fatalf("d keeps %+v and %+v, want 130 and 140 hints", c, e)
 	}
 	pages := w.count("d", "e", step.MsgHintPage)
 	notices := w.count("d", "e", step.MsgHintNotice)
@@ -213,7 +213,7 @@ func orphans(t testing.TB) {
 	w.expect("they are at all owners", w.has("a", "sloppy", "k")+w.has("b", "sloppy", "k")+w.has("e", "sloppy", "k"), "v1v1v1")
 	w.expect("the mark is theirs", w.marks(), "d>a d>b d>e")
 	if s := d.core.Stats(); s.HintsMoved != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("want one hint moved; stats: %+v", s)
 	}
 	w.fate = nil
 	w.run(3 * time.Second)

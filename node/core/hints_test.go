@@ -163,7 +163,7 @@ func TestPullsEndAndAreBounded(t *testing.T) {
 	for range 200 {
 		w.one(w.now + time.Second)
 		if c.core.converge.Backlog().Pulls > converge.MaxPulls {
-			t.Fatalf("%d pulls", c.core.converge.Backlog().Pulls)
+			t.Fatalf("%d pulls are running, want at most MaxPulls", c.core.converge.Backlog().Pulls)
 		}
 	}
 	first := c.core.kernel.Ops.IDs()
@@ -231,7 +231,7 @@ func TestAWriteThatWasKeptNowhereHandsOutNoContext(t *testing.T) {
 	r := w.put("d", "sloppy", "k", "v2", wOf(1))
 	w.expect("v2", w.show(r), "replica_failure unknown")
 	if len(r.Context.Seen) != 0 {
-		t.Errorf("context %v", r.Context.Seen)
+		t.Errorf("the reply has the context %v, want none", r.Context.Seen)
 	}
 }
 
@@ -253,7 +253,7 @@ func TestHintBudget(t *testing.T) {
 		found = found || f.Store == sidOf("d") && f.Reason == quorum.ReasonHintBudget
 	}
 	if !found {
-		t.Errorf("failed: %v", r.Failed)
+		t.Errorf("the failures are %v, want one for the budget of hints", r.Failed)
 	}
 	w.expect("d keeps one", w.keeps("d"), "c="+strings.Repeat("\x00", 2000))
 	w.view("", "abcd")
@@ -325,7 +325,7 @@ func TestRolesAreChecked(t *testing.T) {
 		"hint to a fallback":          {ask("d", &step.Hint{Object: object, Target: sidOf("a")}), quorum.ReasonNone},
 	} {
 		if c.got != c.want {
-			t.Errorf("%s: %v", what, c.got)
+			t.Errorf("%s: got the wrong reason, %v", what, c.got)
 		}
 	}
 }
@@ -341,7 +341,7 @@ func TestAHintOfABucketNotKnownYetIsKept(t *testing.T) {
 		notice := &step.HintNotice{Header: step.Header{From: sidOf("d"), RingVersion: 10, Epoch: 5}}
 		out := c.Step(step.Now{Mono: w.now}, []step.Event{notice}).Now
 		if len(out) != 1 || out[0].Message.Kind() != step.MsgHintPull {
-			t.Fatalf("no pull: %v", out)
+			t.Fatalf("sent %v, want only the next pull", out)
 		}
 		page := &step.HintPage{
 			Header: step.Header{From: sidOf("d"), ID: out[0].Message.Head().ID, RingVersion: 10, Epoch: 5},
@@ -379,7 +379,7 @@ func TestADamagedHintGoesUnderAMark(t *testing.T) {
 	w.expect("c has", w.has("c", "sloppy", "k0")+w.has("c", "sloppy", "k3")+w.has("c", "sloppy", "k4"), "-vv")
 	w.expect("marks", w.marks(), "d>c")
 	if s := d.core.Stats(); s.HintBytes != 0 || d.core.kernel.Hints.Index().Bytes() != 0 {
-		t.Errorf("%+v, %d bytes", s, d.core.kernel.Hints.Index().Bytes())
+		t.Errorf("want no bytes of hints left; stats: %+v, and %d bytes in the index", s, d.core.kernel.Hints.Index().Bytes())
 	}
 	w.fate = nil
 	w.until("exchanges have made up for them", func() bool { return w.marks() == "" })

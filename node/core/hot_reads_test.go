@@ -96,7 +96,8 @@ func TestOnlyReadsOfOneKindShare(t *testing.T) {
 	w.startGet("d", "sloppy", "k", rOf(2), strictly)
 	w.expect("in progress", fmt.Sprint(w.node("d").core.sharing.Pending()), "[4 kinds of shared read]")
 	if w.wait(two).Receipt.Acks != 2 || w.wait(three).Receipt.Acks != 3 || w.wait(owner).Code != protocol.NotOwner {
-		t.Errorf("r=2: %v; r=3: %v; owner only: %v", two.reply.Receipt, three.reply.Receipt, owner.reply.Code)
+		t.Errorf("each read must keep its own options; r=2 got %v, r=3 got %v, owner only got %v",
+			two.reply.Receipt, three.reply.Receipt, owner.reply.Code)
 	}
 }
 
@@ -110,7 +111,7 @@ func TestAStuckRoundDoesNotHoldUpLaterReaders(t *testing.T) {
 	c := w.startGet("a", "strict", "k", rOf(protocol.All))
 	w.expect("get", w.show(w.wait(c)), "v")
 	if c.ended-c.began > sharing.GatherFor+2*w.delay() {
-		t.Errorf("it took %v", c.ended-c.began)
+		t.Errorf("took %v, want at most GatherFor and a round trip", c.ended-c.began)
 	}
 }
 
@@ -139,7 +140,7 @@ func TestSharedReadersCountAgainstMaxOps(t *testing.T) {
 	w.heat("a", "strict", "k")
 	calls := w.startGets(kernel.MaxOps+1, "a", "strict")
 	if r := calls[kernel.MaxOps].reply; r == nil || r.Code != protocol.Overloaded {
-		t.Errorf("read %d: %+v", kernel.MaxOps+1, r)
+		t.Errorf("read %d got %+v, want overloaded", kernel.MaxOps+1, r)
 	}
 }
 
@@ -256,7 +257,7 @@ func TestWhichBucketsCache(t *testing.T) {
 		w.heat("a", c.bucket, "k")
 		w.get("a", c.bucket, "k", rOf(1))
 		if r := w.get("a", c.bucket, "k", rOf(1)); r.Code != protocol.KeyNotFound || (r.Receipt.AgeMS != 0) != c.cached {
-			t.Errorf("%+v: %v, %v", c, r.Code, r.Receipt)
+			t.Errorf("case %+v got %v with receipt %v", c, r.Code, r.Receipt)
 		}
 	}
 }

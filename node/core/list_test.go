@@ -41,15 +41,15 @@ func (w *world) pages(at string, l step.ListRequest, bucket string) (keys []stri
 	for {
 		r := w.do(w.node(at), &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: bucket}, List: l})
 		if r.Code != protocol.OK || !r.List.Complete {
-			w.t.Fatalf("page %d: %v, %+v", pages, r.Code, r.List)
+			w.t.Fatalf("page %d got %v and %+v, want a complete page", pages, r.Code, r.List)
 		}
 		if len(r.List.Rows) > l.Limit {
-			w.t.Fatalf("%d rows, limit %d", len(r.List.Rows), l.Limit)
+			w.t.Fatalf("got %d rows, want at most %d", len(r.List.Rows), l.Limit)
 		}
 		for _, row := range r.List.Rows {
 			keys = append(keys, string(row.Key))
 			if got := values(row.Object, w.wall()); l.Values && (len(got) != 1 || got[0] != string(row.Key)) {
-				w.t.Fatalf("%s has %v", row.Key, got)
+				w.t.Fatalf("key %s has the values %v, want its own name", row.Key, got)
 			}
 		}
 		pages++
@@ -69,7 +69,7 @@ func TestListsAreOrderedAndWhole(t *testing.T) {
 		for _, at := range []string{"a", "e"} {
 			got, _ := w.pages(at, step.ListRequest{Limit: limit, Values: true}, "strict")
 			if !slices.Equal(got, keys) {
-				t.Fatalf("limit %d at %s: %v", limit, at, got)
+				t.Fatalf("with limit %d at %s got %v, want all keys in order", limit, at, got)
 			}
 		}
 	}
@@ -138,10 +138,10 @@ func TestListsWithOwnersDown(t *testing.T) {
 	begin := w.now
 	got, _ := w.pages("e", step.ListRequest{Limit: listed}, "strict")
 	if !slices.Equal(got, keys) {
-		t.Errorf("%d of %d keys", len(got), len(keys))
+		t.Errorf("listed %d keys, want all %d in order", len(got), len(keys))
 	}
 	if took := w.now - begin; took > 2*listing.ScanTimeout {
-		t.Errorf("took %v", took)
+		t.Errorf("took %v, want at most two timeouts of a scan", took)
 	}
 	w.fate = nil
 	w.view("", "ae")
@@ -173,10 +173,10 @@ func TestListsGoOnWhenAnOwnerGoesDown(t *testing.T) {
 	w.step(w.node("e"), step.PeerDown(sidOf("a")))
 	r := w.wait(c)
 	if len(r.List.Rows) != len(keys) || !r.List.Complete {
-		t.Errorf("%d rows, complete %v", len(r.List.Rows), r.List.Complete)
+		t.Errorf("got %d rows (complete: %v), want all of them", len(r.List.Rows), r.List.Complete)
 	}
 	if took := c.ended - c.began; took > 50*time.Millisecond {
-		t.Errorf("took %v", took)
+		t.Errorf("took %v, want the next owner to be asked at once", took)
 	}
 }
 
@@ -192,7 +192,7 @@ func TestListsEndAtTheirDeadline(t *testing.T) {
 	w.expect("list", w.show(r), "read_quorum_timeout")
 	w.run(5 * time.Second)
 	if s := w.node("e").core.Stats(); s.Ops != 0 {
-		t.Errorf("%d in flight", s.Ops)
+		t.Errorf("%d requests are still in flight after the deadline", s.Ops)
 	}
 	c = w.ask(w.node("e"), &step.Request{
 		Request: protocol.Request{Op: protocol.OpList, Bucket: "strict", Timeout: time.Minute},
@@ -210,7 +210,7 @@ func TestListsDoNotSkipCorruptRecords(t *testing.T) {
 	w.put("a", "strict", "k2", "k2", wOf(3))
 	w.node("a").disk.corrupt[rowKey{bucket: 3, key: "k1"}] = true
 	if got, _ := w.pages("a", step.ListRequest{Limit: 10}, "strict"); len(got) != 2 {
-		t.Errorf("listed %v", got)
+		t.Errorf("listed %v, want both keys", got)
 	}
 }
 
@@ -222,7 +222,7 @@ func TestInspect(t *testing.T) {
 		var out []string
 		r := w.do(w.node(at), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte(key)}})
 		if r.Code != protocol.OK {
-			t.Fatalf("inspect: %v", r.Code)
+			t.Fatalf("the inspection failed: %v", r.Code)
 		}
 		for _, row := range r.Inspect {
 			s := string(row.Store[:1]) + ":" + row.State.String()
@@ -233,7 +233,7 @@ func TestInspect(t *testing.T) {
 				s = "(" + s + ")"
 			}
 			if row.State == step.Present && (row.Size == 0 || row.Hash == 0 || row.HLC == 0 || len(row.Dots) == 0) {
-				t.Errorf("%+v", row)
+				t.Errorf("a present copy lacks its size, hash, stamp or dots: %+v", row)
 			}
 			out = append(out, s)
 		}
@@ -261,10 +261,10 @@ func TestInspect(t *testing.T) {
 	w.fate = cut(drop, "a", "e")
 	begin := w.now
 	if got := look("e", "k"); !strings.HasPrefix(got, "a:unreachable b:suspect c:unreachable") {
-		t.Errorf("a is silent: %s", got)
+		t.Errorf("while a is silent got %s, want a and c unreachable and b suspect", got)
 	}
 	if took := w.now - begin; took != kernel.InspectTimeout {
-		t.Errorf("took %v", took)
+		t.Errorf("took %v, want the timeout of an inspection", took)
 	}
 	c := w.ask(w.node("e"), &step.Request{Request: protocol.Request{Op: protocol.OpInspect, Bucket: "sloppy", Key: []byte("k")}})
 	w.run(10 * time.Millisecond)
@@ -277,7 +277,7 @@ func TestInspect(t *testing.T) {
 	if r := w.do(w.node("a"), &step.Request{
 		Request: protocol.Request{Op: protocol.OpInspect, Bucket: "lww", Key: []byte("k")},
 	}); len(r.Inspect) != 3 || !r.Inspect[0].InSync {
-		t.Errorf("lww: %+v", r.Inspect)
+		t.Errorf("in the last-write-wins bucket got %+v, want three rows, the first in sync", r.Inspect)
 	}
 }
 
@@ -299,7 +299,7 @@ func TestListsJumpOverStripes(t *testing.T) {
 		return deliver
 	}
 	if got, _ := w.pages("x", step.ListRequest{Limit: 3}, "strict"); !slices.Equal(got, keys) || scans != 2 {
-		t.Errorf("%q in %d scans", got, scans)
+		t.Errorf("listed %q in %d scans, want all keys in 2", got, scans)
 	}
 	scans = 0
 	slices.Reverse(keys)
@@ -392,7 +392,7 @@ func TestListsIgnoreRepeatedSlices(t *testing.T) {
 			got = append(got, string(row.Key))
 		}
 		if !slices.Equal(got, keys[:4]) {
-			t.Errorf("reverse %v: %q", reverse, got)
+			t.Errorf("with reverse=%v got %q, want the first four keys once each", reverse, got)
 		}
 		slices.Reverse(keys)
 	}

@@ -115,7 +115,7 @@ func (r *reached) check(t *testing.T) {
 		"fallback coordinators": r.Fallback,
 	} {
 		if n < 20 {
-			t.Errorf("only %d times: %s", n, what)
+			t.Errorf("the runs reached this only %d times, want at least 20: %s", n, what)
 		}
 	}
 }

@@ -436,7 +436,7 @@ func onlyAway(w *fillWorld) {
 	missing("absent")
 	if rows := w.do(w.node("b"), w.request(protocol.OpInspect, strict, "old", "", nil)).Inspect; len(rows) != 2 ||
 		rows[0].State != step.Absent || rows[1].State != step.Unreachable || rows[1].Fallback {
-		w.t.Errorf("inspected: %+v", rows)
+		w.t.Errorf("the inspection shows %+v, want one absent copy and one unreachable owner", rows)
 	}
 	if r := w.get("b", strict, "old"); !strings.Contains(r.Detail, "node a ") {
 		w.t.Errorf("who is missing is not said: %s", r.Detail)

@@ -38,7 +38,7 @@ func TestRefillAtTheFloor(t *testing.T) {
 	load()
 	w.run(2 * time.Second)
 	if s := w.nodes[1].core.Stats().Repair; s.P99 == 0 || s.Rate != 1<<20 {
-		t.Errorf("%+v", s)
+		t.Errorf("want the clients' latency measured and the rate at its floor; stats: %+v", s)
 	}
 	began := w.now
 	w.until("it has them all", func() bool { return len(w.node("a").disk.records) > 3000 })

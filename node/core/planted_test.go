@@ -16,7 +16,7 @@ func shows(t *testing.T, bug plant.Bug, wrong func(t *testing.T) bool) {
 			plant.Set(b)
 			defer plant.Set(plant.None)
 			if got := wrong(t); got != (b != plant.None) {
-				t.Errorf("went wrong: %v", got)
+				t.Errorf("the scenario went wrong: %v; it must do so exactly with the bug", got)
 			}
 		})
 	}

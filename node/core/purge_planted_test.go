@@ -42,7 +42,7 @@ func TestPlantedPurge(t *testing.T) {
 				plant.Set(b)
 				defer plant.Set(plant.None)
 				if wrong := failure(test); (wrong != "") != (b != plant.None) {
-					t.Errorf("went wrong: %q", wrong)
+					t.Errorf("the scenario's failure is %q; it must have one exactly with the bug", wrong)
 				}
 			})
 		}

@@ -27,7 +27,7 @@ func TestPurgeDropsEverywhere(t *testing.T) {
 	w.expect("the other", w.everywhere("sloppy", "stays"), "vvv-")
 	s := w.node("a").core.Stats()
 	if w.rounds != 1 || s.Purge.Begun != 1 || s.Purge.Committed != 1 || s.Purge.Dropped != 1 || s.Tombstones != 0 {
-		t.Errorf("%d rounds, %+v", w.rounds, s.Purge)
+		t.Errorf("got %d purge rounds, want 1; stats: %+v", w.rounds, s.Purge)
 	}
 	for _, n := range w.nodes {
 		n.disk.checkCounters(t, n.name)
@@ -84,7 +84,8 @@ func halfRead(t *testing.T) (*purgeWorld, *call) {
 }
 
 // A read has seen the value at one owner; before another one answers it is deleted, and the
-// tombstone goes everywhere. What that owner has not any more must not make the value stand.
+// tombstone goes everywhere. The read must not return the old value just because the second owner has
+// purged its tombstone.
 func TestPurgeOvertakesARead(t *testing.T) {
 	w, read := halfRead(t)
 	w.purged("a round")
@@ -148,7 +149,7 @@ func purgeWaitsForHints(t testing.TB) {
 	w.run(5 * time.Second)
 	w.expect("with a hint at d", w.status("a"), "gather: hints undelivered d")
 	if row := w.node("a").core.PurgeStatus().Rows[0]; row.Block.Count != 1 || row.For == 0 || row.Tombstones != 1 || !row.Never {
-		t.Errorf("%+v", row)
+		t.Errorf("want a round that one hint has blocked for a while, with one tombstone; got %+v", row)
 	}
 	w.fate = nil
 	w.purged("the hint is delivered")
@@ -206,11 +207,11 @@ func purgeIsBlocked(t testing.TB, name string) {
 	w.expect("status", seen, c.want)
 	w.run(5 * time.Second)
 	if w.rounds != 0 || strings.Count(w.everywhere("sloppy", "k"), "x") != 3 {
-		t.Errorf("%d rounds, %s", w.rounds, w.everywhere("sloppy", "k"))
+		t.Errorf("got %d purge rounds and the copies %s, want no round and three tombstones", w.rounds, w.everywhere("sloppy", "k"))
 	}
 	s := w.node("a").core.Stats().Purge
 	if s.Running+s.Waits() != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("want one round running or blocked; stats: %+v", s)
 	}
 }
 
@@ -321,7 +322,7 @@ func TestPurgeOfUnknownOutcome(t *testing.T) {
 	w.purged("a round")
 	w.expect("gone", w.everywhere("sloppy", "k"), "----")
 	if w.rounds != 1 {
-		t.Errorf("%d rounds", w.rounds)
+		t.Errorf("got %d purge rounds, want 1", w.rounds)
 	}
 }
 
@@ -337,7 +338,7 @@ func TestPurgeOfWhatExpired(t *testing.T) {
 	w.del("d", "sloppy", "other")
 	w.purged("a round before it expires")
 	if w.rounds != 1 || w.now > 6*time.Second {
-		t.Fatalf("%d rounds, %v", w.rounds, w.now)
+		t.Fatalf("got %d purge rounds by %v, want 1 within 6 s", w.rounds, w.now)
 	}
 	w.expect("still there", w.everywhere("sloppy", "k"), "vvv-")
 	for w.now < 8700*time.Millisecond { // by the clock of a, 9.1 s
@@ -358,10 +359,10 @@ func TestPurgeOfWhatExpired(t *testing.T) {
 	w.run(time.Second)
 	w.expect("gone", w.everywhere("sloppy", "k"), "----")
 	if r := w.get("b", "sloppy", "k"); r.Code != protocol.KeyNotFound || r.Context.IsZero() || len(r.Context.Seen) != 0 {
-		t.Errorf("purged: %v %v", r.Code, r.Context)
+		t.Errorf("after the purge got %v with context %v, want key_not_found and an empty context", r.Code, r.Context)
 	}
 	if s := w.node("a").core.Stats(); s.Purge.Dropped != 2 || w.rounds != 2 {
-		t.Errorf("%d rounds, %+v", w.rounds, s.Purge)
+		t.Errorf("got %d purge rounds, want 2 that drop 2 keys; stats: %+v", w.rounds, s.Purge)
 	}
 }
 
@@ -393,7 +394,7 @@ func TestPurgeConvertsASibling(t *testing.T) {
 	for _, n := range w.nodes[:3] {
 		o := n.disk.records[rowKey{partition: 0, bucket: 2, key: "k"}]
 		if len(o.Siblings) != 2 || o.Siblings[0].Tombstone == o.Siblings[1].Tombstone || hash != 0 && o.Hash() != hash {
-			t.Errorf("%s: %v", n.name, o)
+			t.Errorf("%s holds %v, want a value and a tombstone, the same at every owner", n.name, o)
 		}
 		hash = o.Hash()
 		n.disk.checkCounters(t, n.name)
@@ -423,10 +424,10 @@ func reportsWaitForTheirSync(t testing.TB) {
 	b.holdSync = true
 	w.put("a", "sloppy", "k", "v", wOf(1))
 	w.run(10 * time.Millisecond)
-	var words int
+	var answers int
 	w.fate = func(from, _ *wnode, m step.Message) fate {
 		if from == b && m.Kind() == step.MsgRoundAnswer {
-			words++
+			answers++
 		}
 		return deliver
 	}
@@ -434,13 +435,13 @@ func reportsWaitForTheirSync(t testing.TB) {
 		w.step(b, &step.RoundAsk{Header: step.Header{From: sidOf("a"), RingVersion: 10, Epoch: 5}, Round: ask})
 	}
 	w.run(time.Second)
-	if words != 0 {
-		t.Fatal("it has left")
+	if answers != 0 {
+		t.Fatal("an answer has left before the sync")
 	}
 	w.release(b)
 	w.run(10 * time.Millisecond)
-	if words != 2 {
-		t.Errorf("%d words", words)
+	if answers != 2 {
+		t.Errorf("got %d answers after the sync, want 2", answers)
 	}
 }
 
@@ -451,20 +452,20 @@ func TestAnswersWaitForTheNewestRing(t *testing.T) {
 	ring := w.ring
 	w.ring = nil // nobody can be asked for one
 	w.step(b, &step.WriteAck{Header: step.Header{From: sidOf("d"), RingVersion: 11, Epoch: 5}})
-	var words []step.Message
-	w.fate = func(from, _ *wnode, m step.Message) fate { words = append(words, m); return drop }
+	var answers []step.Message
+	w.fate = func(from, _ *wnode, m step.Message) fate { answers = append(answers, m); return drop }
 	w.step(b, &step.RoundAsk{
 		Header: step.Header{From: sidOf("a"), RingVersion: 10, Epoch: 5},
 		Round:  &step.RoundMessage{Report: &antientropy.Report{Ask: 1}},
 	})
-	if len(words) != 0 {
+	if len(answers) != 0 {
 		t.Fatal("it answered under the old one")
 	}
 	s := *ring.State
 	s.Version = 11
 	w.step(b, step.RingChanged{Ring: hashring.NewRing(&s)})
-	if len(words) != 1 || words[0].Head().RingVersion != 11 || words[0].(*step.RoundAnswer).Round.Report == nil {
-		t.Errorf("%v", words)
+	if len(answers) != 1 || answers[0].Head().RingVersion != 11 || answers[0].(*step.RoundAnswer).Round.Report == nil {
+		t.Errorf("got the answers %v, want one report at ring 11", answers)
 	}
 }
 
@@ -522,7 +523,7 @@ func TestPurgeRoundsAreBounded(t *testing.T) {
 	}
 	for _, n := range w.nodes {
 		if n.core.converge.Backlog().Surveys != 0 || n.core.PurgeStatus().Walks != 0 {
-			t.Errorf("%s: %d surveys, %d walks", n.name, n.core.converge.Backlog().Surveys, n.core.PurgeStatus().Walks)
+			t.Errorf("%s still runs %d surveys and %d walks", n.name, n.core.converge.Backlog().Surveys, n.core.PurgeStatus().Walks)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func TestWritesOfOneKeyShareMessages(t *testing.T) {
 		}
 		got := values(w.get("b", c.bucket, "k", rOf(1)).Object, w.wall())
 		if len(got) != c.siblings || !slices.Contains(got, strconv.Itoa(writes-1)) {
-			t.Errorf("%s: a replica has %v", c.bucket, got)
+			t.Errorf("%s: a replica has %v, want the case's number of siblings, the last write among them", c.bucket, got)
 		}
 		w.checkNoQueues()
 	}
@@ -97,7 +97,7 @@ func TestSharedWritesEndSeparately(t *testing.T) {
 	last := w.startPut("a", "strict", "k", "last")
 	w.expect("w=2", w.show(w.wait(last)), "applied")
 	if !last.reply.Shared || !w.wait(first[eventual.ShareFrom-1]).Shared || all.reply != nil {
-		t.Fatalf("%+v, %+v", last.reply, all.reply)
+		t.Fatalf("want shared writes answered while the one with w=all waits; got %+v and %+v", last.reply, all.reply)
 	}
 	w.expect("w=all", w.show(w.wait(all)), "write_quorum_timeout unknown")
 	w.checkNoQueues()
@@ -119,7 +119,7 @@ func TestHeldMessagesLeave(t *testing.T) {
 		before := len(w.held)
 		then(w)
 		if len(w.held) != before+2 || w.held[before].m.Head().RingVersion != w.ring.Version {
-			t.Errorf("%s: %d messages, then %d", name, before, len(w.held))
+			t.Errorf("%s: %d messages were held, then %d; want two more, planned under the ring of their write", name, before, len(w.held))
 		}
 	}
 }
@@ -130,7 +130,7 @@ func TestWritesAreNotSharedWithoutRelief(t *testing.T) {
 	w.node("a").core.kernel.Config().KeyWrites = 2
 	for _, c := range w.writeBurst("a", protocol.OpPut, "strict", 10) {
 		if r := w.wait(c); r.Code != protocol.OK || r.Shared {
-			t.Fatalf("%+v", r)
+			t.Fatalf("got %+v, want a write that is applied and not shared", r)
 		}
 	}
 }
@@ -158,7 +158,8 @@ func TestStrongWritesOfOneKeyPipeline(t *testing.T) {
 		r := w.wait(c)
 		if r.Code != protocol.OK || r.Strong.Count != int64(i+1) || r.Shared != (i > 0) || c.ended-c.began > 5*time.Millisecond ||
 			i > 0 && r.Strong.Version == calls[i-1].reply.Strong.Version {
-			t.Fatalf("increment %d after %v: %+v %+v", i, c.ended-c.began, r, r.Strong)
+			t.Fatalf("increment %d must have a sum and a version of its own within one round; after %v got %+v %+v",
+				i, c.ended-c.began, r, r.Strong)
 		}
 	}
 	if appends != 2 {

@@ -26,7 +26,7 @@ func TestPutAndGetThroughAnyNode(t *testing.T) {
 				t.Errorf("asked %s, coordinated by %s", n.name, by)
 			}
 			if r.RingVersion != 10 || r.Epoch != 5 || len(r.Context.Seen) == 0 || r.Object == nil {
-				t.Errorf("%+v", r)
+				t.Errorf("want ring 10, epoch 5, a context and an object; got %+v", r)
 			}
 			for _, m := range w.nodes {
 				for _, need := range []protocol.Count{0, 1, 2, protocol.All} {
@@ -38,7 +38,7 @@ func TestPutAndGetThroughAnyNode(t *testing.T) {
 						2:            2,
 						protocol.All: 3,
 					}[need]; g.Receipt.Need != want || g.Receipt.Owners < want {
-						t.Errorf("r=%d: %v", need, g.Receipt)
+						t.Errorf("r=%d got the receipt %v, which has another quorum", need, g.Receipt)
 					}
 				}
 			}
@@ -149,7 +149,7 @@ func TestStepsGoOnWhileBatchesSync(t *testing.T) {
 	}
 	w.expect("get", w.show(w.wait(g)), "v49")
 	if w.now > time.Second+5*time.Millisecond {
-		t.Errorf("took %v", w.now)
+		t.Errorf("the writes ended at %v, want them within 5 ms of their start", w.now)
 	}
 }
 
@@ -219,7 +219,7 @@ func TestDownMovesTheSlotAtOnce(t *testing.T) {
 	r := w.wait(c)
 	w.expect("receipt", r.Receipt.String(), "n=3, need=3, acks=3, owners=1, fallbacks=2, synced=3")
 	if w.now > time.Second+20*time.Millisecond {
-		t.Errorf("took %v", w.now)
+		t.Errorf("the write ended at %v, want the fallback to be asked at once", w.now)
 	}
 }
 
@@ -229,7 +229,7 @@ func TestAShortDeadlineSuspectsNobody(t *testing.T) {
 	w.expect("put", w.show(w.put("a", "strict", "k", "v", in(time.Millisecond))), "write_quorum_timeout unknown")
 	w.expect("at once after it", w.show(w.put("a", "strict", "k", "v2")), "applied")
 	if s := w.node("a").core.Stats(); s.Suspicions != 0 {
-		t.Errorf("%d suspicions", s.Suspicions)
+		t.Errorf("got %d suspicions, want none", s.Suspicions)
 	}
 }
 
@@ -297,7 +297,7 @@ func TestBadBucketsContextsAndRoutes(t *testing.T) {
 		w.expect(what, c.got, c.want)
 	}
 	if r := w.put("d", "sloppy", "k", "v", ownerOnly); len(r.Owners) != 3 {
-		t.Errorf("owners named: %v", r.Owners)
+		t.Errorf("the reply names the owners %v, want all three", r.Owners)
 	}
 }
 

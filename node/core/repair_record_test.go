@@ -42,16 +42,16 @@ func TestMendWhatAReadFinds(t *testing.T) {
 	a := w.node("a")
 	w.run(5 * time.Second)
 	if s := a.core.Stats().Repair; s.Damaged != 0 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("damage was found before any read; stats: %+v", s)
 	}
 	r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1}})
 	if r.Code != protocol.OK || r.ServedBy != a.sid || string(r.Object.Siblings[0].Value) != "v" {
-		t.Fatalf("%+v", r)
+		t.Fatalf("want a to serve the value from the other owners; got %+v", r)
 	}
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
 	s := a.core.Stats().Repair
 	if s.Damaged != 1 || s.Repaired != 1 || s.Quarantined != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("want one record found damaged and repaired; stats: %+v", s)
 	}
 	w.converge(time.Second)
 }
@@ -74,7 +74,7 @@ func TestScrubFinds(t *testing.T) {
 			})
 			w.run(15 * time.Second)
 			if s := a.core.Stats().Repair; s.Damaged+s.Received == 0 || s.Quarantined != 0 || s.Scrubs == 0 || s.Scrubbed == 0 {
-				t.Errorf("%+v", s)
+				t.Errorf("want the scrub to find the damage, and none left; stats: %+v", s)
 			}
 			w.converge(time.Second)
 		})
@@ -91,7 +91,7 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 	w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte("key-5"), R: 1}})
 	w.run(time.Minute)
 	if s := a.core.Stats().Repair; len(a.disk.corrupt) == 0 || s.Repaired != 0 || s.RepairsPostponed < 2 || s.Quarantined != 1 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("want the repair postponed and the record still quarantined; stats: %+v", s)
 	}
 	if r := w.do(a, &step.Request{Request: protocol.Request{
 		Op:     protocol.OpGet,
@@ -99,7 +99,7 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 		Key:    []byte("other"),
 		R:      1,
 	}}); r.Code != protocol.KeyNotFound {
-		t.Errorf("another key: %+v", r)
+		t.Errorf("another key must still be readable; got %+v", r)
 	}
 	w.start(w.node("b"), true)
 	w.view("", "abc")
@@ -111,7 +111,7 @@ func TestMendNeedsAReadQuorum(t *testing.T) {
 	w.fate = nil
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
 	if s := a.core.Stats().Repair; s.RepairedShort != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("the record was repaired from less than a read quorum; stats: %+v", s)
 	}
 }
 
@@ -125,12 +125,12 @@ func TestMendRecounts(t *testing.T) {
 		Bucket: "strict",
 		Key:    []byte("key-5"),
 	}}); r.Code != protocol.OK {
-		t.Fatalf("%+v", r)
+		t.Fatalf("the delete failed: %+v", r)
 	}
 	w.until("it is mended", func() bool { return len(a.disk.corrupt) == 0 })
 	w.run(5 * time.Second)
 	if s := a.core.Stats(); s.Tombstones != 1 || s.Keys != 19 || s.Repair.Recounted != 1 {
-		t.Errorf("%+v", s)
+		t.Errorf("want 19 keys and 1 tombstone after one recount; stats: %+v", s)
 	}
 	w.converge(10 * time.Second)
 }
@@ -190,7 +190,7 @@ func TestMendAlone(t *testing.T) {
 		st := a.core.Stats().Repair
 		if (r.Code == protocol.OK) != mended ||
 			(a.disk.leaves[k].version != 0 && len(a.disk.corrupt) == 0) != mended || (st.Unrepairable == 0) != mended {
-			t.Errorf("%s: %+v, %+v", name, r, st)
+			t.Errorf("%s: reply, disk and stats must agree on whether the record is repaired; got %+v and %+v", name, r, st)
 		}
 	}
 }
@@ -222,7 +222,7 @@ func TestMendEndsWithThePlace(t *testing.T) {
 		w.release(a)
 		w.run(time.Second)
 		if st := a.core.Stats().Repair; st.Repaired != mended {
-			t.Errorf("%s: %+v", name, st)
+			t.Errorf("%s: the wrong number of records was repaired; stats: %+v", name, st)
 		}
 	}
 }
@@ -240,7 +240,7 @@ func TestTreeDrift(t *testing.T) {
 	})
 	w.run(30 * time.Second)
 	if s := a.core.Stats().Repair; s.Drift != 1 || s.TreeChecks < 2 || s.Damaged != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("want one leaf that drifted, a second check and no damaged record; stats: %+v", s)
 	}
 	w.converge(time.Second)
 }
@@ -263,7 +263,7 @@ func TestScrubUnderWrites(t *testing.T) {
 	for _, n := range w.nodes {
 		if s := n.core.Stats().Repair; s.Scrubs < 5 || s.Drift != 0 || s.Damaged != 0 || s.Mismatched != 0 ||
 			s.Recounted != 0 || s.ReadErrors != 0 {
-			t.Errorf("%s: %+v", n.name, s)
+			t.Errorf("%s: want at least 5 scrubs that find nothing; stats: %+v", n.name, s)
 		}
 	}
 }
@@ -293,7 +293,7 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	}
 	w.run(time.Minute)
 	if s := a.core.Stats().Repair; s.Repaired != 0 || s.RepairsPostponed < 2 || s.Quarantined != 1 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("want the repair postponed and the record still quarantined; stats: %+v", s)
 	}
 	w.start(c, true)
 	w.view("", "abc")
@@ -302,7 +302,7 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 		t.Errorf("%d were mended from fewer than a read quorum", short)
 	}
 	if r := ask(); r.Code != protocol.OK || string(r.Object.Siblings[0].Value) != "v" {
-		t.Errorf("%+v", r)
+		t.Errorf("want the value to be served again; got %+v", r)
 	}
 	w.converge(10 * time.Second)
 	for _, n := range w.nodes {
@@ -315,7 +315,7 @@ func TestMendWhereOthersAreDamagedToo(t *testing.T) {
 	}
 	for _, n := range w.nodes {
 		if s := n.core.Stats().Repair; len(n.disk.corrupt) != 1 || s.Quarantined != 1 {
-			t.Errorf("%s: %+v", n.name, s)
+			t.Errorf("%s: a record without an intact copy must stay quarantined; stats: %+v", n.name, s)
 		}
 	}
 }
@@ -336,7 +336,7 @@ func TestLostRecordHoldsUpAMove(t *testing.T) {
 		w.run(time.Minute)
 		lost := func() []step.LostRecord { return w.node("a").core.Stats().Repair.Lost }
 		if got := lost(); w.settled() || len(got) != 1 || got[0].Bucket != id {
-			t.Fatalf("%s: settled %v, lost %v", bucket, w.settled(), got)
+			t.Fatalf("%s: the move must wait for the one lost record; settled: %v, lost: %v", bucket, w.settled(), got)
 		}
 		w.expect("another key", w.show(w.get("b", bucket, "k3")), "v")
 		w.mustApply(hashring.Command{Kind: hashring.KindDeleteBucket, DeleteBucket: &hashring.DeleteBucket{Name: bucket}})

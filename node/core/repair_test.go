@@ -166,7 +166,7 @@ func TestExchangeConverges(t *testing.T) {
 		s.Add(&one)
 	}
 	if s.Complete == 0 || s.Sent == 0 || s.Received == 0 || s.Merged == 0 || s.UnknownTrees != 0 || s.DebtKeys != 0 {
-		t.Errorf("%+v", s)
+		t.Errorf("want complete exchanges in both directions, and no debt; stats: %+v", s)
 	}
 }
 
@@ -224,11 +224,11 @@ func TestExchangeOfEquals(t *testing.T) {
 	seen := w.countExchange()
 	w.run(60 * time.Second)
 	if n := seen[antientropy.MsgOpen]; n < 24 || n > seen[antientropy.MsgOpenReply]+12 || len(seen) != 2 {
-		t.Errorf("%v", seen)
+		t.Errorf("want at least 24 opens with their replies, and no other message; got %v", seen)
 	}
 	for _, n := range w.nodes {
 		if s := n.core.Stats().Repair; s.Equal == 0 || s.ReadBytes != 0 || s.Behind > 30*time.Second || s.Lagging != 0 {
-			t.Errorf("%s: %+v", n.name, s)
+			t.Errorf("%s: want equal trees found without reading anything; stats: %+v", n.name, s)
 		}
 	}
 }
@@ -263,7 +263,7 @@ func TestExchangeUnderWrites(t *testing.T) {
 	for key, value := range acked {
 		r := w.do(w.nodes[0], &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "strict", Key: []byte(key)}})
 		if !slices.ContainsFunc(r.Object.Siblings, func(s version.Sibling) bool { return string(s.Value) == value }) {
-			t.Fatalf("%s: %v, acked was %s", key, r.Object, value)
+			t.Fatalf("key %s holds %v, which lacks the acknowledged value %s", key, r.Object, value)
 		}
 	}
 }
@@ -367,11 +367,11 @@ func TestExchangeDroppedBucket(t *testing.T) {
 	w.converge(30 * time.Second)
 	w.run(20 * time.Second)
 	if n := len(w.node("b").disk.records); n != 50 {
-		t.Errorf("b has %d records", n)
+		t.Errorf("b has %d records, want 50", n)
 	}
 	for _, n := range w.nodes {
 		if s := n.core.Stats().Repair; s.Lagging != 0 {
-			t.Errorf("%s: %+v", n.name, s)
+			t.Errorf("%s still has partitions that lag; stats: %+v", n.name, s)
 		}
 	}
 }
@@ -387,7 +387,7 @@ func TestASilentPeerDelaysLittle(t *testing.T) {
 	began := w.now
 	w.until("a has it", func() bool { return len(w.node("a").disk.records) > 0 })
 	if took := w.now - began; took > 12*time.Second {
-		t.Errorf("it took %v", took)
+		t.Errorf("took %v, want at most 12 s", took)
 	}
 	worst := w.now
 	for i := range 10 { // and again, each time

@@ -50,10 +50,11 @@ func TestARequestIsPlannedAnew(t *testing.T) {
 					began := w.now
 					got := w.do(behind, &req)
 					if got.Code != protocol.OK || w.now-began > late+200*time.Millisecond {
-						t.Fatalf("%v %q after %v: %+v", got.Code, got.Detail, w.now-began, got.Failed)
+						t.Fatalf("want the request to succeed soon after the ring arrives; got %v %q after %v, failures %+v",
+							got.Code, got.Detail, w.now-began, got.Failed)
 					}
 					if req.Op == protocol.OpGet && got.Object.Siblings[0].Dot != before.Object.Siblings[0].Dot {
-						t.Errorf("read %v", got.Object)
+						t.Errorf("read %v, want the value that was written before", got.Object)
 					}
 					w.run(time.Second)
 					if req.Op == protocol.OpPut {

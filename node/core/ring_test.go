@@ -37,10 +37,10 @@ func TestStaleEpochIsRefused(t *testing.T) {
 	r := w.put("a", "strict", "k", "v2", in(10*time.Second)) // it waits for that ring, which nobody gives it
 	w.expect("put with the old ring", w.show(r), "replica_failure unknown")
 	if took := w.now - began; took < kernel.MinParkedFor || took > kernel.MinParkedFor+time.Second {
-		t.Errorf("it took %v", took)
+		t.Errorf("took %v, want the wait for a newer ring", took)
 	}
 	if len(r.Failed) == 0 || r.Failed[0].Reason != quorum.ReasonStaleEpoch {
-		t.Errorf("failed %v", r.Failed)
+		t.Errorf("the failures are %v, want a stale epoch", r.Failed)
 	}
 	w.expect("nothing there", w.has("b", "strict", "k")+w.has("c", "strict", "k"), "vv")
 	w.expect("get with the old ring", w.show(w.get("a", "strict", "k")), "quorum_unavailable")
@@ -50,7 +50,7 @@ func TestStaleEpochIsRefused(t *testing.T) {
 	again := w.put("a", "strict", "k", "v3")
 	w.expect("put with the new one", w.show(again), "applied")
 	if again.RingVersion != newer.Version || again.Epoch != 6 {
-		t.Errorf("ring %d, epoch %d", again.RingVersion, again.Epoch)
+		t.Errorf("the reply is of ring %d and epoch %d, want the newer ones", again.RingVersion, again.Epoch)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestStaleEpochIsRefusedByEveryKind(t *testing.T) {
 		w.step(w.bySID(m.Head().To), m)
 		if len(got) != 1 || step.RefusalOf(got[0]) != quorum.ReasonStaleEpoch || got[0].Head().RingVersion != 11 ||
 			got[0].Head().Epoch != 6 || got[0].Head().ID != 9 {
-			t.Errorf("%v: answered %+v", m.Kind(), got)
+			t.Errorf("%v was answered with %+v, want one refusal as stale, with the newer ring and epoch", m.Kind(), got)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestMessagesOfANewerRingWait(t *testing.T) {
 	c := w.startPut("a", "strict", "k", "v", wOf(3), in(time.Second))
 	w.run(20 * time.Millisecond)
 	if s := w.node("c").core.Stats(); s.Parked != 1 || c.reply != nil {
-		t.Fatalf("%d messages wait, %v", s.Parked, c.reply)
+		t.Fatalf("%d messages are parked and the reply is %v, want one and none yet", s.Parked, c.reply)
 	}
 	if wanted != newer.Version || from != sidOf("a") {
 		t.Errorf("asked %s for ring %d", from.Short(), wanted)
@@ -139,7 +139,7 @@ func TestOnlyWhatChangedWaits(t *testing.T) {
 		})
 	}
 	if r := w.wait(ask("a", "strict")); r.Code != protocol.OK {
-		t.Errorf("same epoch: %v", r.Code)
+		t.Errorf("a request under the same epoch got %v, want it served at once", r.Code)
 	}
 	c := ask("a", "fresh")
 	w.run(20 * time.Millisecond)
@@ -150,7 +150,7 @@ func TestOnlyWhatChangedWaits(t *testing.T) {
 		w.step(w.node(string(n)), step.RingChanged{Ring: newer})
 	}
 	if r := w.wait(c); r.Code != protocol.OK {
-		t.Errorf("then: %v", r.Code)
+		t.Errorf("once the ring had come the request got %v, want ok", r.Code)
 	}
 	w.ring = held
 }
@@ -168,11 +168,11 @@ func TestParkedMessagesAreBounded(t *testing.T) {
 		})
 	}
 	if s := c.core.Stats(); s.Parked != kernel.MaxParked || s.ParkedDropped != 10 {
-		t.Errorf("%+v", s)
+		t.Errorf("want MaxParked messages parked and 10 dropped; stats: %+v", s)
 	}
 	w.run(kernel.MinParkedFor + kernel.TickEvery)
 	if s := c.core.Stats(); s.Parked != 0 || s.ParkedDropped != kernel.MaxParked+10 {
-		t.Errorf("later: %+v", s)
+		t.Errorf("want all parked messages dropped after their time; stats: %+v", s)
 	}
 }
 
@@ -183,7 +183,7 @@ func TestAnOlderRingIsIgnored(t *testing.T) {
 	w.step(w.node("a"), step.RingChanged{Ring: w.nextRing(true)})
 	w.step(w.node("a"), step.RingChanged{Ring: old})
 	if v := w.node("a").core.kernel.Ring().Version; v != 11 {
-		t.Errorf("ring %d", v)
+		t.Errorf("the shard has ring %d, want 11", v)
 	}
 }
 
@@ -201,7 +201,7 @@ func TestStarting(t *testing.T) {
 			Bucket: "sloppy",
 			Key:    []byte("k"),
 		}}); r.Code != protocol.Starting || r.RetryAfter == 0 {
-			t.Errorf("op %d: %v", op, r.Code)
+			t.Errorf("op %d got %v, want starting with a Retry-After", op, r.Code)
 		}
 	}
 	p := w.ask(w.node("a"), &step.Request{Request: protocol.Request{
@@ -223,7 +223,7 @@ func TestStarting(t *testing.T) {
 	w.ring = ring
 	w.step(c, step.RingChanged{Ring: ring})
 	if r := w.wait(p); r.Code != protocol.OK || r.Receipt.Acks != 3 {
-		t.Errorf("what waited: %v %v", r.Code, r.Receipt)
+		t.Errorf("the write that waited got %v with receipt %v, want three acks", r.Code, r.Receipt)
 	}
 	w.step(c, step.Drain{})
 	if r := w.do(c, &step.Request{Request: protocol.Request{
@@ -231,7 +231,7 @@ func TestStarting(t *testing.T) {
 		Bucket: "sloppy",
 		Key:    []byte("k"),
 	}}); r.Code != protocol.Draining {
-		t.Errorf("draining: %v", r.Code)
+		t.Errorf("a draining node answered %v, want draining", r.Code)
 	}
 }
 
@@ -245,7 +245,7 @@ func TestAnUnconfirmedStoreIsNoOwner(t *testing.T) {
 	w.start(a, false)
 	list := w.do(a, listOf("strict"))
 	if len(list.List.Rows) != 1 || !list.List.Complete {
-		t.Errorf("listed: %+v", list.List)
+		t.Errorf("listed %+v, want a complete page with one key", list.List)
 	}
 	w.expect("r=1 at it", w.show(w.get("a", "strict", "k", rOf(1))), "v")
 	w.expect("r=2 at it", w.show(w.get("a", "strict", "k")), "v")
@@ -293,7 +293,7 @@ func TestLowSpace(t *testing.T) {
 	r := w.put("b", "strict", "k", "v2", wOf(3))
 	w.expect("as a replica", w.show(r), "replica_failure unknown")
 	if len(r.Failed) == 0 || r.Failed[0] != (quorum.Failure{Store: sidOf("a"), Reason: quorum.ReasonNoSpace}) {
-		t.Errorf("failed %v", r.Failed)
+		t.Errorf("the failures are %v, want a to have no space", r.Failed)
 	}
 	w.expect("a stand-in takes it", w.put("b", "sloppy", "k", "v", wOf(3)).Receipt.String(),
 		"n=3, need=3, acks=3, owners=2, fallbacks=1, synced=3")

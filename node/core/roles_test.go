@@ -100,13 +100,13 @@ func TestABuildingStoreCoordinatesNothing(t *testing.T) {
 	r := w.put("c", "strict", "k", "v")
 	w.expect("put", w.show(r), "applied")
 	if by := w.bySID(r.ServedBy).name; by == "c" {
-		t.Errorf("coordinated by %s", by)
+		t.Errorf("coordinated by %s, which is being filled", by)
 	}
 	w.expect("get", w.show(w.get("c", "strict", "k", rOf(1))), "v")
 	only := w.put("c", "strict", "k", "v", ownerOnly)
 	w.expect("owner only", w.show(only), "not_owner not_applied")
 	if !slices.Equal(only.Owners, []hashring.SID{sidOf("a"), sidOf("b")}) {
-		t.Errorf("owners %v", only.Owners)
+		t.Errorf("the reply names the owners %v, want only a and b", only.Owners)
 	}
 	w.view("", "cd") // no full owner can be reached: it is no fallback either, it owns the key
 	w.expect("alone", w.show(w.put("c", "sloppy", "k", "v")), "quorum_unavailable not_applied")
@@ -175,11 +175,11 @@ func TestReadsAskFullOwners(t *testing.T) {
 		}
 		list := w.do(w.node(at), listOf("strict"))
 		if len(list.List.Rows) != 1 || !list.List.Complete {
-			t.Errorf("at %s: %+v", at, list.List)
+			t.Errorf("%s listed %+v, want a complete page with one key", at, list.List)
 		}
 	}
 	if asked["c"] != 0 || asked["a"] == 0 || asked["b"] == 0 {
-		t.Errorf("asked %v", asked)
+		t.Errorf("the stores were asked %v times, want a and b but never c", asked)
 	}
 	w.view("", "cd")
 	w.expect("r=1, no full owner", w.show(w.get("c", "strict", "old", rOf(1))), "quorum_unavailable")
@@ -275,11 +275,11 @@ func TestInspectShowsBuilding(t *testing.T) {
 		}}).Inspect[2]
 	}
 	if row := at(); row.State != step.Building || row.InSync || row.Size != 0 {
-		t.Errorf("%+v", row)
+		t.Errorf("want the store shown as building, without its copy; got %+v", row)
 	}
 	w.reshape(building())
 	if row := at(); row.State != step.Present || !row.InSync {
-		t.Errorf("%+v", row)
+		t.Errorf("want the copy present and in sync; got %+v", row)
 	}
 }
 
@@ -304,7 +304,7 @@ func TestAStandInMintsAnewWhenTheOwnersChange(t *testing.T) {
 	o := w.node("d").disk.hints
 	for k, h := range o { // order-free: each by itself
 		if len(h.object.Context) != 1 || h.object.Context[0].Counter != 1 {
-			t.Errorf("%v: %v", k.target.Short(), h.object)
+			t.Errorf("the hint for %v is %v, want the first dot of a new actor", k.target.Short(), h.object)
 		}
 	}
 }

@@ -187,6 +187,6 @@ func TestOptionsAreUsed(t *testing.T) { // the words above must say what they me
 		[]opt{rOf(1), wOf(2), pwOf(1), in(time.Second), strictly, id(3), ttl(time.Minute), emptyHanded, ownerOnly})
 	if r.R != 1 || r.W != 2 || r.PW != 1 || r.Timeout != time.Second || r.Sloppy != protocol.No || r.ID[1] != 3 || r.TTL != time.Minute ||
 		!r.HasContext || r.Context.Bucket != 2 || r.Context.KeyHash == 0 || !r.OwnerOnly || string(r.Value) != "v" {
-		t.Errorf("%+v", r)
+		t.Errorf("an option is missing from the request: %+v", r)
 	}
 }

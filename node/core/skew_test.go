@@ -31,7 +31,7 @@ func TestAStampFarAheadIsRefusedByItsCoordinator(t *testing.T) {
 			r := w.do(w.node(c.at), w.request(op, "lww", c.key, "v", c.opts))
 			w.expect(c.what, w.show(r), "clock_skew not_applied")
 			if r.RetryAfter == 0 || r.Detail == "" {
-				t.Errorf("%s: %+v", c.what, r)
+				t.Errorf("%s: want a detail and a Retry-After; got %+v", c.what, r)
 			}
 		}
 	}
@@ -70,7 +70,7 @@ func TestAStampFarAheadIsRefusedByReplicas(t *testing.T) {
 	w.expect("put", w.show(r), "replica_failure unknown")
 	for _, f := range r.Failed {
 		if f.Reason != quorum.ReasonClockSkew {
-			t.Errorf("failed %v", r.Failed)
+			t.Errorf("the failures are %v, want only clock skew", r.Failed)
 		}
 	}
 	w.expect("siblings are not looked at", w.show(w.put("a", "strict", "k", "v", wOf(3))), "applied")
@@ -110,7 +110,7 @@ func TestAStampFarAheadMovesNoClock(t *testing.T) {
 		next := w.put("b", "sloppy", "k", "next", having(first))
 		w.expect("what replaces it", w.show(next), "applied")
 		if next.Context.HLC <= first.Context.HLC && far == 0 {
-			t.Errorf("stamped %v over %v", next.Context.HLC, first.Context.HLC)
+			t.Errorf("the stamp %v is not above %v, which it replaces", next.Context.HLC, first.Context.HLC)
 		}
 		w.expect("b goes on", w.show(w.put("b", "lww", "other", "v", wOf(3), strictly)), "applied")
 		w.crash(w.node("b"), true)

@@ -53,6 +53,6 @@ func TestStrongBeatsStop(t *testing.T) {
 		return true
 	})
 	if took := w.now - began; took > 2500*time.Millisecond {
-		t.Errorf("it took %v", took)
+		t.Errorf("the failover took %v, want at most 2.5 s", took)
 	}
 }

@@ -33,13 +33,13 @@ func TestAPrimaryReportsItsHotPartition(t *testing.T) {
 				continue
 			}
 			if s.Partition != p || s.From != w.primary(p).sid || s.Rate < 5 || s.Rate > 11 {
-				t.Errorf("%+v", s)
+				t.Errorf("want a report from the partition's primary with a rate of 5 to 11; got %+v", s)
 			}
 			offered[s.Prefer] = true
 		}
 		delete(offered, hashring.SID{})
 		if len(offered) != c.want {
-			t.Errorf("%+v: offered %v", c, offered)
+			t.Errorf("case %+v: the wrong number of successors was offered: %v", c, offered)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestStrongLease(t *testing.T) {
 					protocol.LevelLease:  1,
 					protocol.LevelLeader: 2,
 				}[c.want]; got.Strong.Level != c.want || got.Receipt.Need != need {
-					t.Errorf("at %s: %+v, %v", n.name, got.Strong, got.Receipt)
+					t.Errorf("at %s got %+v with receipt %v, which is not the level that the case expects", n.name, got.Strong, got.Receipt)
 				}
 			}
 			for _, m := range seen {

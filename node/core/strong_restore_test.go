@@ -35,6 +35,6 @@ func TestARestoringWriteWaitsForItsIncarnation(t *testing.T) {
 	w.push()
 	w.run(100 * time.Millisecond)
 	if r := restore(); r.Code != protocol.OK || r.Strong.Version.Incarnation < incarnation {
-		t.Fatalf("afterwards: %v, %+v", r.Code, r.Strong)
+		t.Fatalf("once the primary knows of the restore got %v and %+v, want a version of its incarnation", r.Code, r.Strong)
 	}
 }

@@ -54,7 +54,7 @@ func TestStrongScrub(t *testing.T) {
 			w.expect("stale", strongShow(w.get(victim.name, "s", "k", at(protocol.LevelStale))), "right")
 			for _, n := range w.nodes {
 				if s := n.core.Stats().Strong; n != victim && s.Rebuilds != 0 || s.Diverged != 0 {
-					t.Errorf("%s: %+v", n.name, s)
+					t.Errorf("%s: only the damaged store may pull its values again, and none may stay diverged; stats: %+v", n.name, s)
 				}
 			}
 		})

@@ -33,7 +33,7 @@ func TestStrongSpread(t *testing.T) {
 			if s.Kind == strong.Spare {
 				if partition := &w.ring.Partitions[s.Partition]; s.From != partition.Primary ||
 					s.Epoch != partition.Strong.Epoch || !partition.Strong.IsMember(s.Prefer) {
-					t.Errorf("%+v", s)
+					t.Errorf("want a report from the primary, of its epoch, that prefers a member; got %+v", s)
 				}
 				named[s.Prefer]++
 			}
@@ -42,7 +42,7 @@ func TestStrongSpread(t *testing.T) {
 	}
 	lead(a, b, c)
 	if got := spares(); len(got) != 0 {
-		t.Errorf("even, and %v", got)
+		t.Errorf("the primaries are spread evenly, but there are reports: %v", got)
 	}
 	lead(a)
 	if got := spares(); got[b.sid] == 0 || got[a.sid] != 0 || got[b.sid] > 3*strong.SpreadBatch(6) {

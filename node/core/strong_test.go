@@ -61,7 +61,7 @@ func TestStrongAnyNode(t *testing.T) {
 			w.expect("put", strongShow(put), "applied")
 			if put.Receipt.N != 3 || put.Receipt.Need != 2 || put.Receipt.Acks < 2 || put.Strong.Version.IsZero() ||
 				put.Epoch != put.Strong.Version.Epoch {
-				t.Fatalf("%+v %+v", put.Receipt, put)
+				t.Fatalf("want a majority of three and a version of the reply's epoch; got %+v %+v", put.Receipt, put)
 			}
 			for _, level := range []protocol.Level{protocol.LevelDefault, protocol.LevelLeader, protocol.LevelQuorum,
 				protocol.LevelReplica} {
@@ -69,7 +69,7 @@ func TestStrongAnyNode(t *testing.T) {
 					got := w.get(other.name, "s", key, at(level))
 					w.expect(fmt.Sprint("get ", level), strongShow(got), value)
 					if got.Strong.Version != put.Strong.Version {
-						t.Fatalf("%v, not %v", got.Strong.Version, put.Strong.Version)
+						t.Fatalf("read version %v, want %v", got.Strong.Version, put.Strong.Version)
 					}
 				}
 			}
@@ -79,7 +79,7 @@ func TestStrongAnyNode(t *testing.T) {
 		got := w.get("e", "s", key, at(protocol.LevelStale))
 		w.expect("stale", strongShow(got), "e"+key)
 		if got.Strong.Level != protocol.LevelStale || got.Strong.Applied == 0 || got.Receipt.Need != 1 {
-			t.Errorf("%+v", got.Strong)
+			t.Errorf("want a stale read from one replica, with its applied index; got %+v", got.Strong)
 		}
 		w.expect("delete", strongShow(w.del("d", "s", key)), "applied")
 		w.expect("deleted", strongShow(w.get("b", "s", key)), "key_not_found")
@@ -102,7 +102,7 @@ func TestStrongAnyNode(t *testing.T) {
 	}
 	if sum.Led != 8 || sum.Active != 8 || sum.Partitions != 24 || sum.Commits != 16*6 || sum.Rounds == 0 ||
 		sum.CommitTime < time.Duration(sum.Commits)*time.Millisecond || sum.Waiting != 0 {
-		t.Errorf("%+v", sum)
+		t.Errorf("want 8 active primaries, 24 replicas and 96 commits, with nothing waiting; stats: %+v", sum)
 	}
 }
 
@@ -128,7 +128,7 @@ func TestStrongConditions(t *testing.T) {
 	again := w.put("b", "s", "k", "2", ifAbsent)
 	w.expect("created again", strongShow(again), "precondition_failed not_applied")
 	if again.Strong.Version != first.Strong.Version {
-		t.Errorf("%+v", again.Strong)
+		t.Errorf("the refusal must name the version that the key has; got %+v", again.Strong)
 	}
 	second := w.put("c", "s", "k", "2", ifMatch(first.Strong.Version))
 	w.expect("replaced", strongShow(second), "applied")
@@ -159,14 +159,14 @@ func TestStrongCounters(t *testing.T) {
 	w.active()
 	for i, n := range w.nodes {
 		if r := w.count(n.name, "s", "n", by(10)); r.Code != protocol.OK || r.Strong.Count != int64(10*(i+1)) {
-			t.Fatalf("%s %+v", strongShow(r), r.Strong)
+			t.Fatalf("the increment got %s with %+v, want the running sum", strongShow(r), r.Strong)
 		}
 	}
 	id := w.key(1)
 	once := w.count("a", "s", "n", by(1), id)
 	twice := w.count("d", "s", "n", by(1), id)
 	if once.Strong.Count != 41 || twice.Strong.Count != 41 || !twice.Strong.Again || twice.Strong.Version != once.Strong.Version {
-		t.Errorf("%+v, %+v", once.Strong, twice.Strong)
+		t.Errorf("a repeated increment must count once and return the same version; got %+v and %+v", once.Strong, twice.Strong)
 	}
 	w.expect("another request", strongShow(w.count("b", "s", "n", by(2), id)), "idempotency_mismatch not_applied")
 	w.put("a", "s", "text", "x")
@@ -194,7 +194,7 @@ func TestStrongForwardOfDeadPrimary(t *testing.T) {
 		r := w.get("b", "s", "n")
 		w.expect("it acted once", strongShow(r), "1")
 		if answered == (r.Strong.Version.Epoch != 6) {
-			t.Errorf("answered %v: %v", answered, r.Strong.Version)
+			t.Errorf("the old primary had applied it: %v; the version %v is of the wrong epoch", answered, r.Strong.Version)
 		}
 	}
 }
@@ -234,7 +234,7 @@ func TestStrongWaitsForAPrimary(t *testing.T) {
 	w.wait(get)
 	w.expect("too short", strongShow(w.wait(short)), "primary_unavailable not_applied")
 	if took := short.ended - short.began; took > 310*time.Millisecond {
-		t.Errorf("it took %v", took)
+		t.Errorf("took %v, want the request's timeout of 300 ms", took)
 	}
 	w.run(300 * time.Millisecond)
 	w.frozen = true
@@ -245,7 +245,7 @@ func TestStrongWaitsForAPrimary(t *testing.T) {
 	w.expect("nobody decides", strongShow(w.put("d", "s", "k", "x")), "primary_unavailable not_applied")
 	w.expect("reads by quorum neither", strongShow(w.get("d", "s", "k", at(protocol.LevelQuorum))), "read_quorum_timeout")
 	if got := strongShow(w.get("d", "s", "k")); got != "primary_unavailable" && got != "read_quorum_timeout" {
-		t.Errorf("leader reads: %s", got)
+		t.Errorf("a leader read got %s, want primary_unavailable or a timeout", got)
 	}
 	w.expect("stale ones go on", strongShow(w.get("d", "s", "k", at(protocol.LevelStale))), "v")
 }
@@ -324,7 +324,7 @@ func TestStrongTakesNoEventualMessages(t *testing.T) {
 		w.step(w.bySID(m.Head().To), m)
 		w.fate = nil
 		if n := w.bySID(m.Head().To).core; n.Stats().Strong.Refused != before+1 || !slices.Contains(why, "not_owner") {
-			t.Errorf("%v: %v, %d refused", m.Kind(), why, n.Stats().Strong.Refused)
+			t.Errorf("%v got %v with %d refusals counted, want not_owner and one more", m.Kind(), why, n.Stats().Strong.Refused)
 		}
 	}
 	w.run(time.Second)
@@ -335,7 +335,7 @@ func TestStrongTakesNoEventualMessages(t *testing.T) {
 			}
 		}
 		if len(n.disk.hints) != 0 {
-			t.Errorf("%s keeps hints", n.name)
+			t.Errorf("%s keeps hints of a strong bucket", n.name)
 		}
 	}
 }
@@ -417,7 +417,7 @@ func TestStrongInspect(t *testing.T) {
 	w.run(100 * time.Millisecond)
 	seen := draw()
 	if questions > 100 { // each answer of two members must not become a question to both
-		t.Errorf("%d questions", questions)
+		t.Errorf("the inspection sent %d peeks, want at most 100", questions)
 	}
 	w.expect("what is not committed is not shown, and who has it is there",
 		seen, "a present 5 true, b present 5 true, c unreachable 0 false")

@@ -43,7 +43,7 @@ func newLeaseWorld(t testing.TB, names string, partitions int, lease time.Durati
 		}
 	}
 	w.ring = hashring.NewRing(s)
-	w.words = w.take
+	w.onReport = w.take
 	for _, n := range w.nodes {
 		w.start(n, true)
 	}
@@ -83,38 +83,38 @@ func (w *strongWorld) move(p uint32, to hashring.SID) {
 	})
 }
 
-func (w *strongWorld) take(n *wnode, word strong.Report) {
-	w.said = append(w.said, word)
-	partition := &w.ring.Partitions[word.Partition]
-	if w.frozen || word.Epoch != partition.Strong.Epoch || word.From != n.sid {
+func (w *strongWorld) take(n *wnode, report strong.Report) {
+	w.said = append(w.said, report)
+	partition := &w.ring.Partitions[report.Partition]
+	if w.frozen || report.Epoch != partition.Strong.Epoch || report.From != n.sid {
 		return
 	}
 	members := partition.Strong.Sets[0]
-	switch word.Kind {
+	switch report.Kind {
 	case strong.Activate:
-		w.change(word.Partition, func(_ *hashring.Partition, conf *hashring.StrongConfig) { conf.Activated = true })
+		w.change(report.Partition, func(_ *hashring.Partition, conf *hashring.StrongConfig) { conf.Activated = true })
 	case strong.AskOut:
-		to := word.Prefer
+		to := report.Prefer
 		if i := slices.Index(members, partition.Primary); to.IsZero() {
 			to = members[(i+1)%len(members)]
 		}
-		w.move(word.Partition, to)
+		w.move(report.Partition, to)
 	case strong.Silent:
-		if w.silent[word.Partition] == nil {
-			w.silent[word.Partition] = map[hashring.SID]strong.Report{}
+		if w.silent[report.Partition] == nil {
+			w.silent[report.Partition] = map[hashring.SID]strong.Report{}
 		}
-		heard := w.silent[word.Partition]
-		heard[n.sid] = word
+		heard := w.silent[report.Partition]
+		heard[n.sid] = report
 		if 2*len(heard) <= len(members) {
 			return
 		}
-		best := word
+		best := report
 		for _, s := range members {
 			if h, ok := heard[s]; ok && h.LogIntact && h.Last.Compare(best.Last) > 0 {
 				best = h
 			}
 		}
-		w.move(word.Partition, best.From)
+		w.move(report.Partition, best.From)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestStrongFailover(t *testing.T) {
 		return w.ring.Partitions[0].Primary != sidOf("a") && w.ring.Partitions[0].Strong.Activated
 	})
 	if took := w.now - was; took > 4e9 {
-		t.Errorf("it took %v", took)
+		t.Errorf("the failover took %v, want at most 4 s", took)
 	}
 	w.start(w.node("a"), true)
 	w.run(5e9)

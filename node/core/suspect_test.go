@@ -44,11 +44,12 @@ func TestSlowOwnersRefuseNothing(t *testing.T) {
 			}
 			for _, c := range calls {
 				if r := w.wait(c); r.Code != protocol.OK && r.Code != protocol.KeyNotFound {
-					t.Fatalf("%v of %q after %v: %s %s (%v)", c.req.Op, c.req.Key, c.ended-c.began, w.show(r), r.Detail, r.Failed)
+					t.Fatalf("%v of %q must succeed though the owners are slow; after %v got %s %s (%v)",
+						c.req.Op, c.req.Key, c.ended-c.began, w.show(r), r.Detail, r.Failed)
 				}
 			}
 			if took := w.now - began; took > 5*time.Second {
-				t.Errorf("took %v", took)
+				t.Errorf("took %v, want at most 5 s", took)
 			}
 			if w.node(tc.at).core.Stats().Suspicions == 0 && tc.at == "a" {
 				t.Error("nobody was ever late")
@@ -65,7 +66,7 @@ func TestAConnectionThatReturnsEndsTheSuspicion(t *testing.T) {
 	began := w.now
 	w.expect("while both are gone", w.show(w.put("a", "strict", "k", "v")), "quorum_unavailable not_applied")
 	if w.now != began {
-		t.Errorf("refused after %v", w.now-began)
+		t.Errorf("refused after %v, want it at once", w.now-began)
 	}
 	w.step(w.node("a"), step.PeerUp(sidOf("b")))
 	w.expect("with one again", w.show(w.put("a", "strict", "k", "v")), "applied")
@@ -106,7 +107,7 @@ func TestAForwardIsTriedUntilItsDeadline(t *testing.T) {
 	w.at(w.now+3*time.Second, func() { busy(0) })
 	w.expect("put", w.show(w.put("d", "strict", "k", "v", in(5*time.Second))), "applied")
 	if took := w.now - time.Second; took < 3*time.Second || took > 3300*time.Millisecond {
-		t.Errorf("took %v", took)
+		t.Errorf("took %v, want about 3 s", took)
 	}
 }
 
@@ -126,6 +127,6 @@ func TestAListingWaitsForTheLastOwner(t *testing.T) {
 		List:    step.ListRequest{Limit: 100},
 	})
 	if r.Code != protocol.OK || !r.List.Complete || len(r.List.Rows) != 8 {
-		t.Errorf("%v, complete: %v, %d rows", r.Code, r.List.Complete, len(r.List.Rows))
+		t.Errorf("got %v (complete: %v) with %d rows, want all 8", r.Code, r.List.Complete, len(r.List.Rows))
 	}
 }

@@ -42,7 +42,7 @@ func TestLargeReadsTakeTurns(t *testing.T) {
 		w.letGo()
 		for i, c := range calls {
 			if r := w.wait(c); r.Code != protocol.OK {
-				t.Fatalf("%s %d: %v", key, i, r.Code)
+				t.Fatalf("%s: read %d got %v, want ok", key, i, r.Code)
 			}
 		}
 		w.run(time.Second)
@@ -110,7 +110,7 @@ func TestTurnThatDoesNotCome(t *testing.T) {
 	r := w.get("a", "strict", "k", in(100*time.Millisecond))
 	w.expect("reply", w.show(r), "overloaded")
 	if took := w.now - began; took != 100*time.Millisecond || r.RetryAfter == 0 {
-		t.Errorf("after %v: %+v", took, r)
+		t.Errorf("refused after %v with %+v, want its timeout of 100 ms and a Retry-After", took, r)
 	}
 	w.letGo()
 	w.run(time.Second)
@@ -128,7 +128,7 @@ func TestStuckReadsLetOthersPass(t *testing.T) {
 	began := w.now
 	r := w.get("a", "strict", "k", rOf(1), in(10*time.Second))
 	if took := w.now - began; r.Code != protocol.OK || took > 4*kernel.TurnFor { // some of the 30 had to wait as well
-		t.Errorf("%v after %v", r.Code, took)
+		t.Errorf("got %v after %v, want ok within two turns of the stuck reads", r.Code, took)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestListingsOfLargeValues(t *testing.T) {
 	for {
 		r := w.do(a, &step.Request{Request: protocol.Request{Op: protocol.OpList, Bucket: "strict"}, List: l})
 		if r.Code != protocol.OK || !r.List.Complete {
-			t.Fatalf("%+v", r)
+			t.Fatalf("want a complete page; got %+v", r)
 		}
 		rows += len(r.List.Rows)
 		l.After = r.List.Next

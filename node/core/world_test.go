@@ -44,8 +44,8 @@ type world struct {
 	deaf func(from, to *wnode, m step.Message) bool
 	// propose takes what a node wants committed to the ring.
 	propose func(n *wnode, p step.Proposal)
-	// words takes what a node says of strong partitions.
-	words func(n *wnode, word strong.Report)
+	// onReport takes what a node reports about strong partitions.
+	onReport func(n *wnode, report strong.Report)
 	// failsLoad says which loads end with an error; nil: none.
 	failsLoad func(n *wnode, l *step.Load) bool
 	// converges is set if the stores run exchanges and purge rounds. Without them, a test sees only what
@@ -330,9 +330,9 @@ func (w *world) step(n *wnode, events ...step.Event) {
 			w.propose(n, p)
 		}
 	}
-	for _, word := range r.Reports {
-		if w.words != nil {
-			w.words(n, word)
+	for _, report := range r.Reports {
+		if w.onReport != nil {
+			w.onReport(n, report)
 		}
 	}
 	if r.WantRing != 0 && w.ring != nil && !w.deafTo[n] {

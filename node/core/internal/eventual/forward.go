@@ -43,7 +43,7 @@ type forwardOp struct {
 func (c *Requests) startForward(to kernel.Origin, r *step.Request, pl plan) {
 	c.Stats().Forwards++
 	o := &forwardOp{c: c, origin: to, maybeApplied: to.MaybeApplied, req: r, plan: pl, deadline: c.DeadlineOf(r)}
-	for _, s := range pl.full {
+	for _, s := range pl.filled {
 		if s != c.Self() || identified(r) { // this store may hold the claim (E14b)
 			o.untried = append(o.untried, s)
 		}
@@ -286,7 +286,7 @@ func (o *forwardOp) fail(code protocol.Code, detail string) {
 		Detail:     detail,
 		Partition:  o.plan.partition,
 		Failed:     o.why,
-		Receipt:    protocol.Receipt{N: len(o.plan.full)},
+		Receipt:    protocol.Receipt{N: len(o.plan.filled)},
 		RetryAfter: kernel.RetryAfter,
 	})
 }

@@ -102,7 +102,7 @@ func (g *getOp) gather() {
 	g.tally = quorum.NewGet(g.policy, g.c.readOrder(pl), g.c.fallbacks(pl, g.patient), g.c.askable(g.patient), after, purged)
 	g.id = g.c.Ops.Add(g)
 	g.c.SetTimer(g.deadline, g.id, kernel.TimerDeadline)
-	if len(pl.full) > g.policy.Need {
+	if len(pl.filled) > g.policy.Need {
 		g.c.SetTimer(g.c.Mono()+g.c.hedger.hedgeAfter(g.waiting()), g.id, kernel.TimerHedge)
 		g.c.SetTimer(g.c.Mono()+g.c.lateAfter(g.c.Turns.ValueSize()), g.id, kernel.TimerLate)
 	} else {
@@ -115,14 +115,14 @@ func (g *getOp) gather() {
 // which spreads different coordinators' reads over the replicas. A slow store moves back, and a joint
 // place, which costs two messages, goes last. The result is valid until the next call.
 func (c *Requests) readOrder(pl *plan) []hashring.SID {
-	n := len(pl.full)
+	n := len(pl.filled)
 	at := int(c.Ops.Rotation()) % n
-	for i, s := range pl.full {
+	for i, s := range pl.filled {
 		if s == c.Self() {
 			at = i
 		}
 	}
-	c.order = append(append(c.order[:0], pl.full[at:]...), pl.full[:at]...)
+	c.order = append(append(c.order[:0], pl.filled[at:]...), pl.filled[:at]...)
 	c.hedger.demoteSlow(c.order)
 	if from := pl.joint.From; !from.IsZero() { // rare
 		if i := slices.Index(c.order, from); i >= 0 {
@@ -399,7 +399,7 @@ func (g *getOp) won() {
 		g.finish(protocol.OK)
 		return
 	}
-	n := len(g.plan.full)
+	n := len(g.plan.filled)
 	policy := quorum.Policy{N: n, Need: min(n, max(g.plan.write, g.plan.bucket.W)), Joint: g.plan.joint, Leaving: g.plan.leaving}
 	g.repair = quorum.NewPut(policy, g.plan.owners, g.plan.roles, nil, g.c.askable(g.patient))
 	for _, s := range g.tally.UpToDate(g.object) {

@@ -104,10 +104,10 @@ func (m *claims) remember(pl *plan, r *step.Request, dot version.Dot) {
 // beginIncrement starts a client's increment. Those with an id all go to the first owner that can be
 // reached, so that the owners do not take each other's claims.
 func (c *Requests) beginIncrement(to kernel.Origin, r *step.Request, pl plan) {
-	switch first := c.Peers.Pick(pl.full); {
+	switch first := c.Peers.Pick(pl.filled); {
 	case !identified(r):
 		c.beginWrite(to, r, pl)
-	case pl.leads(c.Self()) && pl.full[first] == c.Self():
+	case pl.leads(c.Self()) && pl.filled[first] == c.Self():
 		c.countOnce(to, r, pl)
 	default:
 		c.startForward(to, r, pl)

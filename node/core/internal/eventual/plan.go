@@ -21,7 +21,7 @@ type plan struct {
 	hash      uint64
 	partition uint32
 	owners    []hashring.SID  // they receive every write; shared with the ring
-	full      []hashring.SID  // the owners that count for quorums; shared with the ring
+	filled    []hashring.SID  // the owners that count for quorums; shared with the ring
 	roles     []hashring.Role // parallel to owners; nil when all are full
 	epoch     uint64
 	// The default R and W. They must come from the same ring as the owners, or a write could end up
@@ -46,8 +46,8 @@ func (c *Requests) planPartition(bucket *hashring.Bucket, p uint32) plan {
 	pl.n = c.Ring().N(bucket, pl.partition)
 	n := c.Ring().Counted(bucket, pl.partition)
 	pl.owners = c.Ring().Owners(pl.partition, pl.n)
-	pl.full = c.Ring().Filled(pl.partition, n)
-	if len(pl.full) < len(pl.owners) {
+	pl.filled = c.Ring().Filled(pl.partition, n)
+	if len(pl.filled) < len(pl.owners) {
 		pl.roles = c.Ring().RolesIn(bucket, pl.partition)
 		pl.joint.From, pl.joint.To = c.Ring().Joint(pl.partition, n)
 	}
@@ -62,7 +62,7 @@ func (pl *plan) owns(s hashring.SID) bool { return kernel.Contains(pl.owners, s)
 
 // leads reports whether s is a full owner, and so may coordinate writes and answer reads.
 func (pl *plan) leads(s hashring.SID) bool {
-	return kernel.Contains(pl.full, s) || plant.Is(plant.BuildingAnswers) && pl.owns(s)
+	return kernel.Contains(pl.filled, s) || plant.Is(plant.BuildingAnswers) && pl.owns(s)
 }
 
 // fallbacks returns the stores that may hold hints for the key. It filters out unreachable ones only when
@@ -119,7 +119,7 @@ func (c *Requests) writePolicy(pl *plan, r *step.Request) (quorum.Policy, error)
 
 // policy resolves a quorum. Asking for more replicas than the key has is a client error.
 func (c *Requests) policy(pl *plan, r *step.Request, asked protocol.Count, byBucket, byDefault int) (quorum.Policy, error) {
-	n := len(pl.full)
+	n := len(pl.filled)
 	p := quorum.Policy{N: n, Need: byBucket, PW: int(r.PW), Sloppy: pl.bucket.Sloppy, Joint: pl.joint, Leaving: pl.leaving}
 	switch {
 	case asked == protocol.All:

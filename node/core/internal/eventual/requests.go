@@ -141,7 +141,7 @@ func (c *Requests) Begin(to kernel.Origin, r *step.Request, bucket *hashring.Buc
 		c.Refuse(to, r, pl.partition, protocol.NotSupported, "only a strong bucket can change or keep a key's ttl, or let a counter expire")
 	case r.OwnerOnly && !owner:
 		reply := kernel.Refusal(r, pl.partition, protocol.NotOwner, "this node does not own the key's partition")
-		reply.Owners = pl.full
+		reply.Owners = pl.filled
 		c.Answer(to, reply)
 	case r.Op == protocol.OpGet:
 		c.startGet(to, r, pl)

@@ -30,6 +30,6 @@ func TestAgreed(t *testing.T) {
 	want := &step.Slice{Rows: []step.Row{row("a", 1, value), row("b", 2, nil), row("c", 4, nil), row("d", 5, nil), row("e", 6, value)},
 		Missing: []uint32{0, 1, 4}, End: []byte("e"), More: true, Walked: 4}
 	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v", got)
+		t.Errorf("the agreed slice is wrong: %+v", got)
 	}
 }

@@ -48,7 +48,7 @@ func TestAUniformLoadHasNoHotKeys(t *testing.T) {
 	h := newHotKeys(&step.Config{})
 	for range 3 {
 		if got := h.second(protocol.OpGet, nil, 50_000); got != "" {
-			t.Fatalf("hot keys %q", got)
+			t.Fatalf("got the hot keys %q, want none", got)
 		}
 	}
 	if got := h.second(protocol.OpGet, map[string]int{"x": 1000}, 50_000); got != "x" {
@@ -63,12 +63,12 @@ func TestACooledKeyStaysListedForAWhile(t *testing.T) {
 	}
 	for s := 1; s <= cooledFor; s++ {
 		if r := h.stats.Recent; len(r) != 1 || string(r[0].Key) != "x" || r[0].Seconds != s {
-			t.Fatalf("after %d s: %+v", s, r)
+			t.Fatalf("after %d s the recent keys are %+v, want x with that age", s, r)
 		}
 		h.second(protocol.OpGet, nil, 0)
 	}
 	if len(h.stats.Recent) != 0 {
-		t.Fatalf("still listed: %+v", h.stats.Recent)
+		t.Fatalf("a key is still listed after its time: %+v", h.stats.Recent)
 	}
 }
 
@@ -84,7 +84,7 @@ func TestRequestsAreCountedByBucket(t *testing.T) {
 	h.tick(200)
 	if got := h.stats.Buckets.Items; len(got) != 2 || got[0].Group != "a" || got[0].Least() != 150 ||
 		got[1].Group != "b" || got[1].Least() != 50 {
-		t.Errorf("%+v", got)
+		t.Errorf("the buckets are %+v, want a at 150 and b at 50", got)
 	}
 }
 
@@ -117,6 +117,6 @@ func TestKindsOfRequestForAHotKeyAreCounted(t *testing.T) {
 	}
 	h.tick(200)
 	if h.stats.Keys[0].AnyReplica != 1 || h.stats.Keys[0].Increments != 0.5 { // halved by the tick
-		t.Fatalf("%+v", h.stats.Keys[0])
+		t.Fatalf("want 1 read of any replica and 0.5 increments a second; got %+v", h.stats.Keys[0])
 	}
 }

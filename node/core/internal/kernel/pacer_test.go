@@ -31,12 +31,12 @@ func TestLatencies(t *testing.T) {
 	}
 	var none latencies
 	if p99, n := none.p99(); p99 != 0 || n != 0 {
-		t.Errorf("of nothing: %v, %d", p99, n)
+		t.Errorf("an empty histogram has a p99 of %v and %d samples, want zeros", p99, n)
 	}
 	none.add(time.Hour)
 	none.add(-time.Second)
 	if p99, _ := none.p99(); p99 < 30*time.Minute {
-		t.Errorf("an hour: %v", p99)
+		t.Errorf("with a sample of an hour the p99 is %v, want at least half of that", p99)
 	}
 }
 

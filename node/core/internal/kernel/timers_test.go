@@ -40,7 +40,7 @@ func TestTimersComeInOrder(t *testing.T) {
 				}
 				got, ok := ts.popDue(now)
 				if due := len(want) > 0 && want[0].at <= now; due != ok || ok && got != want[0] {
-					t.Fatalf("at %v: %v %v of %v", now, got, ok, want)
+					t.Fatalf("at %v got the timer %v (due: %v), want the first of %v", now, got, ok, want)
 				}
 				if !ok {
 					break

@@ -49,11 +49,11 @@ func TestStrongVerdicts(t *testing.T) {
 		}
 		if tells := r.Strong != nil; tells != (k.code == strong.Done || k.code == strong.PreconditionFailed) ||
 			tells && r.Strong.Version != held.Version {
-			t.Errorf("%v: %+v", k.code, r.Strong)
+			t.Errorf("%v: got %+v, want the version exactly if the write is done or its condition failed", k.code, r.Strong)
 		}
 		if retry := r.RetryAfter != 0; retry != (r.Code == protocol.Overloaded || r.Code == protocol.HotKeyThrottled ||
 			r.Code == protocol.PrimaryUnavailable) {
-			t.Errorf("%v: retry after %v", k.code, r.RetryAfter)
+			t.Errorf("%v: Retry-After is %v, want one exactly if a retry can help", k.code, r.RetryAfter)
 		}
 		if k.read != "" {
 			read := &clientOp{c: c, req: &step.Request{Request: protocol.Request{Op: protocol.OpGet}}, sp: sp, level: protocol.LevelLeader}
