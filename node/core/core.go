@@ -17,7 +17,8 @@ import (
 // Core is one shard. It wires the components together and passes each event to them in a fixed order.
 // It is not safe for concurrent use.
 type Core struct {
-	kernel kernel.Control
+	kernel  *kernel.Kernel
+	control kernel.Control
 
 	eventual *eventual.Requests
 	sources  *eventual.Source
@@ -31,8 +32,8 @@ type Core struct {
 
 // New returns a shard that has no ring yet and is not confirmed as an owner.
 func New(cfg step.Config, engine step.Engine) *Core {
-	c := &Core{kernel: kernel.New(cfg, engine)}
-	k := c.kernel.Kernel
+	k, control := kernel.New(cfg, engine)
+	c := &Core{kernel: k, control: control}
 	c.converge = converge.New(k)
 	c.strong = strongdriver.New(k)
 	c.eventual = eventual.NewRequests(k, c.route, c.converge)
@@ -48,15 +49,15 @@ func New(cfg step.Config, engine step.Engine) *Core {
 // Batch stays valid.
 func (c *Core) Step(now step.Now, events []step.Event) *step.Ready {
 	paused := c.converge.PausedUntil(now.Mono)
-	c.kernel.Begin(now)
+	c.control.Begin(now)
 	if paused {
 		c.converge.FallBehindEverywhere()
 	}
 	for _, e := range events {
 		c.onEvent(e)
 	}
-	c.kernel.FireTimers(c.onTimer)
-	c.kernel.StartWaitingReads(c.route)
+	c.control.FireTimers(c.onTimer)
+	c.control.StartWaitingReads(c.route)
 	wake := c.eventual.SendHeld()
 	c.sharing.BeginDue()
 	c.strong.WakeDue()
@@ -65,7 +66,7 @@ func (c *Core) Step(now step.Now, events []step.Event) *step.Ready {
 
 	wake = kernel.Soonest(wake, c.strong.Deadline())
 	wake = kernel.Soonest(wake, c.sharing.Deadline())
-	return c.kernel.Finish(wake)
+	return c.control.Finish(wake)
 }
 
 // finishWork runs what the step's events have made due, until nothing more is.
@@ -87,9 +88,9 @@ func (c *Core) finishWork() {
 
 // runBackground starts the exchanges that are due and runs the work that the pacer grants.
 func (c *Core) runBackground() {
-	for c.converge.ExchangesDue() || c.kernel.GrantDue() {
+	for c.converge.ExchangesDue() || c.control.GrantDue() {
 		c.converge.LeadExchanges()
-		c.kernel.Grant()
+		c.control.Grant()
 	}
 }
 
@@ -102,26 +103,26 @@ func (c *Core) onEvent(e step.Event) {
 	case step.Synced:
 		c.onSynced(e.Batch.Seq)
 	case *step.Loaded:
-		c.kernel.OnLoaded(e)
+		c.control.OnLoaded(e)
 	case step.PeerDown:
 		c.onDown(hashring.SID(e))
 	case step.PeerUp:
-		c.kernel.MarkHeard(hashring.SID(e))
+		c.control.MarkHeard(hashring.SID(e))
 		c.converge.OnHeard(hashring.SID(e))
 	case step.RingChanged:
 		c.onRing(e.Ring)
 	case *step.View:
-		c.kernel.SetView(e)
+		c.control.SetView(e)
 		c.converge.OnView()
 		c.watches.OnView()
 	case step.Confirmed:
-		c.kernel.Confirm()
+		c.control.Confirm()
 		c.converge.OnConfirmed()
 		c.strong.OnRing(nil)
 	case step.DiskEvent:
-		c.kernel.SetLowSpace(e == step.DiskLow)
+		c.control.SetLowSpace(e == step.DiskLow)
 	case step.Drain:
-		c.kernel.BeginDraining()
+		c.control.BeginDraining()
 		c.strong.Drain()
 		c.watches.Drain()
 	case *step.Decided:
@@ -131,19 +132,19 @@ func (c *Core) onEvent(e step.Event) {
 
 // onSynced records that batches up to seq are durable and resumes the work that waited for them.
 func (c *Core) onSynced(seq uint64) {
-	c.kernel.MarkDurable(seq)
+	c.control.MarkDurable(seq)
 	c.strong.SettleRows()
-	c.kernel.ResumeCallbacks()
+	c.control.ResumeCallbacks()
 	c.strong.OnSynced()
-	c.kernel.ResumeOps()
+	c.control.ResumeOps()
 }
 
 // onDown handles the loss of the connection to a store.
 func (c *Core) onDown(store hashring.SID) {
-	c.kernel.MarkGone(store)
+	c.control.MarkGone(store)
 	c.strong.OnDown(store)
 	c.converge.OnDown(store)
-	c.kernel.TellOpsDown(store)
+	c.control.TellOpsDown(store)
 }
 
 // onRing installs a newer ring state and ignores older ones.
@@ -153,7 +154,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 		return
 	}
 	c.eventual.SendAllHeld()
-	c.kernel.InstallRing(r)
+	c.control.InstallRing(r)
 	c.eventual.ResetPeers()
 	c.converge.OnRing(old)
 	c.strong.OnRing(old)
@@ -161,7 +162,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 	c.sources.OnRing(old)
 	c.watches.OnRing(old)
 	c.eventual.ResumeStalled()
-	c.kernel.ReleaseParked(c.dispatch)
+	c.control.ReleaseParked(c.dispatch)
 }
 
 // onTimer handles the timers that belong to no op.
@@ -175,14 +176,14 @@ func (c *Core) onTimer(kind kernel.TimerKind, id uint64) {
 
 // tick runs the shard's routine work, once per kernel.TickEvery.
 func (c *Core) tick() {
-	c.kernel.BeginTick()
+	c.control.BeginTick()
 	c.eventual.Tick()
 	c.strong.Shed()
-	c.kernel.MeasureClients()
+	c.control.MeasureClients()
 	c.strong.Tick()
 	c.converge.Tick()
 	c.reclaim.Tick()
-	c.kernel.ExpirePolls()
+	c.control.ExpirePolls()
 	c.sources.CheckContacts()
 	c.strong.CheckContacts()
 	c.converge.TickHints()

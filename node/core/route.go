@@ -137,10 +137,10 @@ func (c *Core) meansSameBucket(m *step.Forward, bucket *hashring.Bucket) bool {
 func (c *Core) onMessage(m step.Message) {
 	h := m.Head()
 	k := c.kernel
-	k.MarkHeard(h.From)
+	c.control.MarkHeard(h.From)
 	c.strong.OnHeard(h.From)
 	c.converge.OnHeard(h.From)
-	k.NoteRingOf(m)
+	c.control.NoteRingOf(m)
 	switch m := m.(type) {
 	case *step.StrongParcel:
 		c.strong.OnParcel(m)
@@ -154,7 +154,7 @@ func (c *Core) onMessage(m step.Message) {
 		if o := k.Ops.Get(h.ID); o != nil {
 			o.OnMessage(m)
 		}
-	case !k.HasPartitions() || k.IsAhead(m):
+	case !k.HasPartitions() || c.control.IsAhead(m):
 		k.Park(m)
 	case int(h.Partition) < len(k.Ring().Partitions):
 		c.dispatch(m)
@@ -199,14 +199,14 @@ func (c *Core) routePoll(m *step.Poll) {
 	case step.PollPong, step.PollPongLowSpace:
 		c.sources.OnPong(m)
 	default:
-		c.kernel.OnPoll(m)
+		c.control.OnPoll(m)
 	}
 }
 
 // servePolls passes the polls that are due to the component for their bucket's mode, and reports whether there
 // were any.
 func (c *Core) servePolls() bool {
-	due := c.kernel.TakeDuePolls()
+	due := c.control.TakeDuePolls()
 	if len(due) == 0 {
 		return false
 	}

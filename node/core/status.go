@@ -10,7 +10,7 @@ import (
 
 // Stats returns the shard's statistics. It is cheap enough to call once a second.
 func (c *Core) Stats() step.Stats {
-	s := c.kernel.CurrentStats()
+	s := c.control.CurrentStats()
 	s.Ops = c.inFlight()
 	s.Repair = c.converge.RepairStats()
 	s.Purge = c.converge.PurgeStats()
@@ -73,7 +73,7 @@ func (c *Core) Pending() string {
 		c.strong.Pending(),
 		c.sharing.Pending(),
 		c.converge.Pending(),
-		c.kernel.Pending(),
+		c.control.Pending(),
 	)
 	return strings.Join(work, ", ")
 }

@@ -76,7 +76,7 @@ func TestStrongSameRingAgain(t *testing.T) {
 		conf := *s.Partitions[i].Strong
 		s.Partitions[i].Strong = &conf
 	}
-	a.core.kernel.Begin(step.Now{Mono: w.now, WallMS: w.wall()})
+	a.core.control.Begin(step.Now{Mono: w.now, WallMS: w.wall()})
 	a.core.onRing(hashring.NewRing(&s))
 	if a.core.strong.Stepping() {
 		t.Error("partitions were touched")

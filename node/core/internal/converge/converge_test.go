@@ -6,7 +6,6 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/core/internal/kerneltest"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -14,7 +13,7 @@ import (
 )
 
 // newConverger returns the background work of one of the owners a, b and c, whose peers never answer.
-func newConverger(self string) (kernel.Control, *Converger) {
+func newConverger(self string) (kerneltest.Rig, *Converger) {
 	k := kerneltest.New(self, kerneltest.State("abc"))
 	c := New(k.Kernel)
 	c.OnRing(nil)

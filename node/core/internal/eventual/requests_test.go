@@ -13,7 +13,7 @@ import (
 )
 
 // newRequests returns the component at one store of a to e, whose peers never answer. The owners are a, b and c.
-func newRequests(self string) (kernel.Control, *Requests) {
+func newRequests(self string) (kerneltest.Rig, *Requests) {
 	k := kerneltest.New(self, kerneltest.State("abcde"))
 	var c *Requests
 	route := func(to kernel.Origin, r *step.Request) {

@@ -131,13 +131,13 @@ func (k *Kernel) closeBatch() {
 
 // MarkDurable records that the batches up to seq are synced. ResumeCallbacks and ResumeOps must follow.
 func (c Control) MarkDurable(seq uint64) {
-	b := &c.batches
+	b := &c.k.batches
 	if plant.Is(plant.SyncCountsAhead) {
 		seq = min(seq+1, b.last)
 	}
 	b.durable = max(b.durable, seq)
-	c.Records.staged.Settle(b.durable)
-	c.Hints.staged.Settle(b.durable)
+	c.k.Records.staged.Settle(b.durable)
+	c.k.Hints.staged.Settle(b.durable)
 	for b.sizes.Len() > 0 && b.sizes.First().seq <= b.durable {
 		b.stagedBytes -= b.sizes.Pop().what
 	}
@@ -145,7 +145,7 @@ func (c Control) MarkDurable(seq uint64) {
 
 // ResumeCallbacks calls the functions that WhenDurable has kept for batches that are durable now.
 func (c Control) ResumeCallbacks() {
-	b := &c.batches
+	b := &c.k.batches
 	for b.callbacks.Len() > 0 && b.callbacks.First().seq <= b.durable {
 		do := b.callbacks.Pop().what
 		do()
@@ -154,10 +154,10 @@ func (c Control) ResumeCallbacks() {
 
 // ResumeOps calls the ops that AwaitSync has kept for batches that are durable now.
 func (c Control) ResumeOps() {
-	b := &c.batches
+	b := &c.k.batches
 	for b.ops.Len() > 0 && b.ops.First().seq <= b.durable {
 		id := b.ops.Pop().what
-		if o := c.Ops.Get(id); o != nil {
+		if o := c.k.Ops.Get(id); o != nil {
 			o.OnDurable()
 		}
 	}

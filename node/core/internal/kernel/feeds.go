@@ -109,7 +109,7 @@ func (f *Feed) RetellDue(now, period time.Duration) bool {
 
 // OnPoll queues a poll for the end of the step.
 func (c Control) OnPoll(m *step.Poll) {
-	c.Feeds.due = append(c.Feeds.due, &Poll{
+	c.k.Feeds.due = append(c.k.Feeds.due, &Poll{
 		Partition: m.Partition,
 		Kind:      m.Purpose,
 		Bucket:    m.Bucket,
@@ -117,25 +117,25 @@ func (c Control) OnPoll(m *step.Poll) {
 		At:        *m.Position,
 		Limit:     int(min(max(m.MaxBytes, BriefBytes), PollBytes)),
 		SinceMS:   m.SinceMS,
-		Arrived:   c.now.Mono,
+		Arrived:   c.k.now.Mono,
 		from:      m.From,
 		id:        m.ID,
 		number:    m.Seq,
 		asked:     m.Position.Index,
-		until:     c.now.Mono + min(m.Wait, MaxPollWait),
+		until:     c.k.now.Mono + min(m.Wait, MaxPollWait),
 	})
 }
 
 // TakeDuePolls removes and returns the polls that must be served now.
 func (c Control) TakeDuePolls() []*Poll {
-	due := c.Feeds.due
-	c.Feeds.due = nil
+	due := c.k.Feeds.due
+	c.k.Feeds.due = nil
 	return due
 }
 
 // ExpirePolls makes the polls due that have waited long enough, and forgets what is no longer watched.
 func (c Control) ExpirePolls() {
-	fs, now := &c.Feeds, c.now.Mono
+	fs, now := &c.k.Feeds, c.k.now.Mono
 	for _, p := range fs.Partitions() {
 		f := fs.byPartition[p]
 		f.waiting = slices.DeleteFunc(f.waiting, func(q *Poll) bool {

@@ -23,6 +23,7 @@ const (
 	FinishFor = 5 * time.Second        // how long an answered write waits for the other owners
 )
 
+// The defaults of step.Config.
 const (
 	defaultHintBytes = 256 << 20
 	// defaultHintAge covers a typical outage. After a longer one, exchanges read less than delivering all

@@ -17,8 +17,8 @@ func (k *Kernel) LoadsFull() bool { return len(k.loads) >= MaxLoads }
 
 // OnLoaded passes the result of a load to the function that waits for it.
 func (c Control) OnLoaded(l *step.Loaded) {
-	if then := c.loads[l.Token]; then != nil {
-		delete(c.loads, l.Token)
+	if then := c.k.loads[l.Token]; then != nil {
+		delete(c.k.loads, l.Token)
 		then(l)
 	}
 }

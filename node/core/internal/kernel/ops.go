@@ -76,8 +76,8 @@ func (t *Ops) describe() (out []string) {
 
 // TellOpsDown tells every op that the connection to a store was lost.
 func (c Control) TellOpsDown(store hashring.SID) {
-	for _, id := range c.Ops.IDs() {
-		if o := c.Ops.Get(id); o != nil { // an earlier one may have ended it
+	for _, id := range c.k.Ops.IDs() {
+		if o := c.k.Ops.Get(id); o != nil { // an earlier one may have ended it
 			o.OnDown(store)
 		}
 	}

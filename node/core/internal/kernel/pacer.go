@@ -58,11 +58,11 @@ func (p *Pacer) AddStats(s *step.RepairStats) {
 }
 
 // GrantDue reports whether Grant may have work to run.
-func (c Control) GrantDue() bool { return c.Pacer.asked }
+func (c Control) GrantDue() bool { return c.k.Pacer.asked }
 
 // Grant runs the work that the pacer allows now, and sets a timer for the rest.
 func (c Control) Grant() {
-	p, now := &c.Pacer, c.now.Mono
+	p, now := &c.k.Pacer, c.k.now.Mono
 	p.asked = false
 	tickets, wake := p.rate.Grants(now)
 	for _, ticket := range tickets {
@@ -72,7 +72,7 @@ func (c Control) Grant() {
 	}
 	if wake > 0 && (p.wake <= now || wake < p.wake) {
 		p.wake = wake
-		c.SetTimer(wake, 0, timerPace)
+		c.k.SetTimer(wake, 0, timerPace)
 	}
 }
 

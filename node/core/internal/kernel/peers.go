@@ -36,13 +36,13 @@ type suspicion struct {
 }
 
 // SetView replaces gossip's view of which stores are alive.
-func (c Control) SetView(v *step.View) { c.Peers.view = v }
+func (c Control) SetView(v *step.View) { c.k.Peers.view = v }
 
 // MarkGone briefly marks a store as gone, after its connection failed.
-func (c Control) MarkGone(s hashring.SID) { c.Peers.suspect(s, true) }
+func (c Control) MarkGone(s hashring.SID) { c.k.Peers.suspect(s, true) }
 
 // MarkHeard ends the suspicion of a store that has sent a message, or is connected again.
-func (c Control) MarkHeard(s hashring.SID) { delete(c.Peers.suspects, s) }
+func (c Control) MarkHeard(s hashring.SID) { delete(c.k.Peers.suspects, s) }
 
 // Suspect briefly marks a store as late.
 func (p *Peers) Suspect(s hashring.SID) { p.suspect(s, p.suspects[s].lost) }

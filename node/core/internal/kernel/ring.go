@@ -9,15 +9,15 @@ import (
 
 // InstallRing replaces the ring state.
 func (c Control) InstallRing(r *hashring.Ring) {
-	old := c.ring
-	c.ring = r
-	self, known := r.Store(c.cfg.Self)
-	c.excluded = known && (self.State == hashring.StoreSuspect || self.State == hashring.StoreRetired)
+	old := c.k.ring
+	c.k.ring = r
+	self, known := r.Store(c.k.cfg.Self)
+	c.k.excluded = known && (self.State == hashring.StoreSuspect || self.State == hashring.StoreRetired)
 	if old != nil {
-		c.renewActors(old)
+		c.k.renewActors(old)
 	}
 	if old == nil || !old.HasRing() && r.HasRing() {
-		c.loadPartitions()
+		c.k.loadPartitions()
 	}
 }
 
@@ -38,9 +38,9 @@ func (k *Kernel) HasPartitions() bool { return k.ring != nil && k.ring.HasRing()
 // NoteRingOf has the sender's ring state fetched if it is newer than this shard's.
 func (c Control) NoteRingOf(m step.Message) {
 	h := m.Head()
-	if c.ring == nil || h.RingVersion > c.ring.Version {
-		c.newestRing = max(c.newestRing, h.RingVersion)
-		c.wantRing(h.RingVersion, h.From)
+	if c.k.ring == nil || h.RingVersion > c.k.ring.Version {
+		c.k.newestRing = max(c.k.newestRing, h.RingVersion)
+		c.k.wantRing(h.RingVersion, h.From)
 	}
 }
 
@@ -82,13 +82,13 @@ func (k *Kernel) expireParked() {
 
 // ReleaseParked passes the parked messages that the ring has caught up with to dispatch.
 func (c Control) ReleaseParked(dispatch func(step.Message)) {
-	parked := c.parked
-	c.parked = nil
+	parked := c.k.parked
+	c.k.parked = nil
 	for _, p := range parked {
 		switch {
 		case c.IsAhead(p.m):
-			c.parked = append(c.parked, p)
-		case int(p.m.Head().Partition) < len(c.ring.Partitions):
+			c.k.parked = append(c.k.parked, p)
+		case int(p.m.Head().Partition) < len(c.k.ring.Partitions):
 			dispatch(p.m)
 		}
 	}
@@ -97,18 +97,18 @@ func (c Control) ReleaseParked(dispatch func(step.Message)) {
 // IsAhead reports whether m was planned with ring state that this shard does not have yet.
 func (c Control) IsAhead(m step.Message) bool {
 	h := m.Head()
-	if h.RingVersion <= c.ring.Version {
+	if h.RingVersion <= c.k.ring.Version {
 		return false
 	}
-	if int(h.Partition) < len(c.ring.Partitions) && h.Epoch > c.ring.Partitions[h.Partition].PlanEpoch() {
+	if int(h.Partition) < len(c.k.ring.Partitions) && h.Epoch > c.k.ring.Partitions[h.Partition].PlanEpoch() {
 		return true
 	}
 	if forward, ok := m.(*step.Forward); ok {
-		_, known := c.ring.Bucket(forward.Request.Bucket)
+		_, known := c.k.ring.Bucket(forward.Request.Bucket)
 		return !known
 	}
 	bucket := step.BucketOf(m)
-	_, known := c.ring.BucketByID(bucket)
+	_, known := c.k.ring.BucketByID(bucket)
 	return !known && bucket != 0
 }
 

@@ -31,16 +31,16 @@ func (k *Kernel) SetTimer(at time.Duration, id uint64, kind TimerKind) {
 // FireTimers runs the timers that are due. Those that belong to no op go to shard.
 func (c Control) FireTimers(shard func(kind TimerKind, id uint64)) {
 	for {
-		t, ok := c.timers.popDue(c.now.Mono)
+		t, ok := c.k.timers.popDue(c.k.now.Mono)
 		switch {
 		case !ok:
 			return
 		case t.kind == timerPace:
-			c.Pacer.asked = true
+			c.k.Pacer.asked = true
 		case !t.belongsToOp():
 			shard(t.kind, t.id)
 		default:
-			if o := c.Ops.Get(t.id); o != nil {
+			if o := c.k.Ops.Get(t.id); o != nil {
 				o.OnTimer(t.kind)
 			}
 		}

@@ -67,7 +67,7 @@ func (recorder) OnDown(hashring.SID) {}
 func (recorder) Activity() string { return "recorders" }
 
 // stepAt runs a step without events, and returns when the next one is due.
-func stepAt(k Control, now time.Duration) time.Duration {
+func stepAt(k bare, now time.Duration) time.Duration {
 	k.Begin(step.Now{Mono: now})
 	k.FireTimers(func(TimerKind, uint64) {})
 	return k.Finish(0).Deadline

@@ -84,17 +84,17 @@ func (t *Turns) Take(to *Origin, r *step.Request) bool {
 
 // StartWaitingReads passes the queued reads that fit the budget to start, each with the time that it has left.
 func (c Control) StartWaitingReads(start func(Origin, *step.Request)) {
-	for queue := &c.Turns.waiting; queue.Len() > 0; queue.Pop() {
+	for queue := &c.k.Turns.waiting; queue.Len() > 0; queue.Pop() {
 		w := *queue.First()
-		if !c.Ops.Has(w.id) {
+		if !c.k.Ops.Has(w.id) {
 			continue // its deadline has passed
 		}
-		if !c.Turns.reserve(&w.origin, w.keys) {
+		if !c.k.Turns.reserve(&w.origin, w.keys) {
 			return
 		}
-		c.Ops.Remove(w.id)
+		c.k.Ops.Remove(w.id)
 		r := *w.req
-		r.Timeout = c.TimeLeft(w.deadline)
+		r.Timeout = c.k.TimeLeft(w.deadline)
 		start(w.origin, &r)
 	}
 }

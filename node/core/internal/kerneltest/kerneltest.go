@@ -41,10 +41,17 @@ func State(names string) *hashring.State {
 	return s
 }
 
+// Rig is a kernel together with its control, since a test plays the part of Step.
+type Rig struct {
+	*kernel.Kernel
+	kernel.Control
+}
+
 // New returns the kernel of a confirmed store with an empty disk, in the middle of its first step.
-func New(self string, state *hashring.State) kernel.Control {
+func New(self string, state *hashring.State) Rig {
 	cfg := step.Config{Self: SID(self), Shards: 1, Starts: 1, Rand: rand.New(rand.NewPCG(1, 2))}
-	k := kernel.New(cfg, emptyDisk{})
+	var k Rig
+	k.Kernel, k.Control = kernel.New(cfg, emptyDisk{})
 	k.Begin(step.Now{Mono: time.Second, WallMS: 1_700_000_000_000})
 	k.InstallRing(hashring.NewRing(state))
 	k.Confirm()
