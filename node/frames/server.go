@@ -26,7 +26,9 @@ const (
 
 	// helloGrace is how long a connection without a hello is safe from eviction. A real client sends it at once.
 	helloGrace = 250 * time.Millisecond
-	// idleGrace is the same for a connection without a request. It is short, so that a client that keeps reconnecting
+	// helloFlood is how many such connections are a flood, which must not push out clients that have logged in.
+	helloFlood = 64
+	// idleGrace is like helloGrace for a connection without a request. It is short, so that a client that keeps reconnecting
 	// without sending requests cannot lock others out.
 	idleGrace = 2 * time.Second
 )
@@ -99,6 +101,7 @@ func Serve(l net.Listener, cfg Config) *Server {
 		MaxConns:      cfg.MaxConns,
 		StrangerGrace: helloGrace,
 		IdleGrace:     idleGrace,
+		Flood:         helloFlood,
 		Refuses:       true,
 	})
 	s.port.Counter("garbage_total", "Connections that spoke another protocol or sent no hello in time.", s.garbage.Load)

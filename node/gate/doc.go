@@ -20,7 +20,8 @@
 // # Invariants
 //
 //  1. The requests of all ports together hold at most MaxInFlight slots. A request with many keys holds one for
-//     each key that it serves at a time. Administration may use a few more, and probes need none.
+//     each key that it serves at a time. Administration may use a few more, and probes need none. A call of a backup
+//     and a request for a striped counter hold one, however many shards they ask. A watch has a limit of its own.
 //  2. A slot is held only while the node works, never while it waits for the client. So a slow or silent client
 //     holds none, and cannot starve another port.
 //  3. Memory that waits for a client can be taken away by a faster one, whichever ports the two use.

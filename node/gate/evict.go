@@ -27,7 +27,7 @@ const (
 // takes the one that has waited longest among:
 //
 //  1. strangers
-//  2. strangers within their grace, if they are the majority and therefore a flood
+//  2. strangers within their grace, if they are a flood: the majority, or as many as PortConfig.Flood
 //  3. idle connections
 //  4. stalled connections
 //
@@ -56,7 +56,7 @@ func (p *Port) chooseVictim() *Conn {
 		}
 	}
 
-	flooded := 2*newcomers.count > scanned
+	flooded := 2*newcomers.count > scanned || p.cfg.Flood > 0 && newcomers.count >= p.cfg.Flood
 	switch {
 	case strangers.count > 0:
 		return strangers.conn

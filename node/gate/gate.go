@@ -147,35 +147,48 @@ func (g *Gate) Draining() context.Context { return g.draining }
 // Context returns the parent of all requests' contexts. It is done once Shutdown has stopped waiting for them.
 func (g *Gate) Context() context.Context { return g.serving }
 
+// abandonAfter is how long Shutdown waits for requests that it has given up. Only one that hangs, say on a disk, takes
+// so long.
+const abandonAfter = 5 * time.Second
+
 // Shutdown stops accepting connections on all ports, and ends each connection once the requests that it has read
 // are answered. If ctx ends first, it closes the remaining connections, gives their requests up and returns ctx's
-// error. No goroutine of the gate outlives it. It may be called more than once.
+// error. No goroutine of the gate outlives it, unless a request hangs although it was given up. It may be called more
+// than once.
 func (g *Gate) Shutdown(ctx context.Context) error {
 	g.mu.Lock()
 	g.beginDrain()
 	ports := g.ports
 	g.mu.Unlock()
-
 	for _, port := range ports {
 		port.drain()
 	}
-	var cutShort atomic.Bool
-	stopWatching := context.AfterFunc(ctx, func() {
-		for _, port := range ports {
-			if port.closeAll() > 0 {
-				cutShort.Store(true)
-			}
-		}
+
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		g.connections.Wait()
 		g.giveUp()
-	})
-	g.connections.Wait()
-	if stopWatching() {
-		g.giveUp()
+		g.stopFetching()
+		g.background.Wait()
+	}()
+	select {
+	case <-ended:
+		return nil
+	case <-ctx.Done():
 	}
-	<-g.serving.Done()
-	g.stopFetching()
-	g.background.Wait()
-	if cutShort.Load() {
+
+	cutShort := 0
+	for _, port := range ports {
+		cutShort += port.closeAll()
+	}
+	g.giveUp()
+	select {
+	case <-ended:
+	case <-time.After(abandonAfter):
+		return fmt.Errorf("requests were still in flight, and some hang: %w", ctx.Err())
+	}
+	if cutShort > 0 {
 		return fmt.Errorf("requests were still in flight: %w", ctx.Err())
 	}
 	return nil

@@ -43,6 +43,8 @@ type PortConfig struct {
 	// StrangerGrace and IdleGrace are how long a connection that waits in that way is safe from eviction.
 	StrangerGrace time.Duration
 	IdleGrace     time.Duration
+	// Flood, if positive, is how many strangers lose their grace even if they are not the majority.
+	Flood int
 	// Refuses is set if the protocol can tell a client that there is no room. Such a client then gets a session,
 	// whose connection is Unwelcome. Otherwise it waits until there is room, and later ones wait in the backlog.
 	Refuses bool

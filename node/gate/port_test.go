@@ -121,6 +121,42 @@ func TestShutdownDrainsAllPorts(t *testing.T) {
 	}
 }
 
+// A handler that ignores its context must not keep the node from leaving the cluster and closing its store.
+func TestShutdownAbandonsAHungSession(t *testing.T) {
+	inGate(t, Config{}, func(t *testing.T, g *Gate, _ *fakeNode) {
+		session := &fakeSession{hang: make(chan struct{})}
+		defer close(session.hang)
+		newFakePort(t, g, PortConfig{Name: "p", MaxConns: 1}).connect(session)
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		began := time.Now()
+		err := g.Shutdown(ctx)
+		if !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != time.Minute+abandonAfter {
+			t.Errorf("got %v after %v, want the context's error soon after a minute", err, time.Since(began))
+		}
+	})
+}
+
+// Strangers that are too few to be the majority must not push out the clients that have logged in.
+func TestAPortMayCallFewerStrangersAFlood(t *testing.T) {
+	inGate(t, Config{}, func(t *testing.T, g *Gate, _ *fakeNode) {
+		port := newFakePort(t, g, PortConfig{Name: "p", MaxConns: 20, StrangerGrace: time.Second, Flood: 2, Refuses: true})
+		var clients []*fakeSession
+		for range 18 {
+			clients = append(clients, port.waiting(Idle))
+		}
+		for range 20 {
+			port.waiting(Stranger)
+		}
+		for i, client := range clients {
+			if client.ended.Load() {
+				t.Errorf("client %d was evicted", i)
+			}
+		}
+	})
+}
+
 // A client that stays although it was asked to leave is cut off.
 func TestATLSConnectionLivesAtMostAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -70,12 +70,16 @@ type fakeSession struct {
 	conn     *Conn
 	wait     Wait
 	since    time.Time
-	stubborn bool // it ignores Evict and Drain
+	stubborn bool          // it ignores Evict and Drain
+	hang     chan struct{} // if set, it does not end before this is closed
 	ended    atomic.Bool
 }
 
 func (s *fakeSession) Serve() {
 	_, _ = io.Copy(io.Discard, s.conn.Stream())
+	if s.hang != nil {
+		<-s.hang
+	}
 	s.ended.Store(true)
 }
 

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -169,6 +171,52 @@ func TestUntakenAnswersHoldNoPlace(t *testing.T) {
 	})
 	if got := r.gate.Memory().Stats().GaveWay; got == 0 || got > 4 {
 		t.Errorf("%d gave way", got)
+	}
+}
+
+// unreadResponse is the writer of a response whose client keeps the node waiting.
+type unreadResponse struct {
+	*httptest.ResponseRecorder
+	meanwhile func()
+}
+
+func (w unreadResponse) Write(p []byte) (int, error) {
+	w.meanwhile()
+	return w.ResponseRecorder.Write(p)
+}
+
+// The console's files need no credentials, so a slot for their readers would let anybody starve all ports.
+func TestUnreadPagesHoldNoSlot(t *testing.T) {
+	r := newRig(t)
+	slots := -1
+	w := unreadResponse{httptest.NewRecorder(), func() { slots = r.h.port.Stats().InFlight }}
+	r.h.ServeHTTP(w, httptest.NewRequest("GET", "/console/style.css", nil))
+	if w.Code != 200 || slots != 0 {
+		t.Errorf("got status %d and %d slots during the write, want 200 and none", w.Code, slots)
+	}
+}
+
+// A batch keeps its body until its response is written, so a slow reader must lose that memory too.
+func TestTheBodyOfAnUnreadBatchGivesWay(t *testing.T) {
+	const limit = 1 << 20
+	var age atomic.Int64
+	memory := intake.New(limit, func() time.Time { return time.Unix(age.Load(), 0) })
+	r := newRig(t, func(o *rigOptions) { o.Memory = memory })
+	r.b.answer(okReply(object(sibling(1, 1, 1, "", "value"))))
+	other := memory.Open(func() {})
+	defer other.Close()
+	other.Complete() // so that its speed does not decay
+
+	gaveWay := false
+	w := unreadResponse{httptest.NewRecorder(), func() {
+		age.Add(10)
+		gaveWay = gaveWay || other.TryGrow(limit)
+	}}
+	request := httptest.NewRequest("POST", "/v1/kv/default:get", strings.NewReader(`{"keys":["k"]}`+strings.Repeat(" ", limit/2)))
+	request.Header.Set("Content-Type", web.TypeJSON)
+	r.h.ServeHTTP(w, request)
+	if w.Code != 200 || !gaveWay {
+		t.Errorf("got status %d and gave way %v, want 200 and true", w.Code, gaveWay)
 	}
 }
 

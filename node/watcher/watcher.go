@@ -144,7 +144,7 @@ func (w *Watcher) pull(timeout time.Duration) (*step.Changes, *render.Fault) {
 
 // Close frees the watch in its shard, which would otherwise do so after a while.
 func (w *Watcher) Close() {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.ctx), protocol.DefaultDeadline)
+	ctx, cancel := context.WithTimeout(w.cfg.Gate.Context(), protocol.DefaultDeadline)
 	defer cancel()
 	// The prefix is for the gate, which checks every request against the caller's rules.
 	w.cfg.Visit.Do(ctx, w.request(step.WatchRequest{ID: w.req.ID, Prefix: w.req.Prefix, Close: true}))

@@ -199,16 +199,26 @@ func (c *conn) resetBuffer() {
 // short, the connections with the slowest heads are closed.
 func (c *conn) grow() ([]byte, error) {
 	if c.large == nil {
-		c.large = c.s.gate.Memory().Open(func() {
-			c.endIdle() // it may be the first head
-			c.giveUp()
-		})
+		c.large = c.s.gate.Memory().Open(c.loseBuffer)
 	}
 	c.large.Await()
 	if err := c.large.Grow(len(c.buf)); err != nil {
 		return nil, err
 	}
 	return make([]byte, 2*len(c.buf)), nil
+}
+
+// loseBuffer ends a connection whose enlarged buffer has been evicted.
+func (c *conn) loseBuffer() {
+	c.giveUp()
+	c.Evict() // for the phases that giveUp leaves alone
+}
+
+// moved tells the memory budget that the client has sent or read n bytes.
+func (c *conn) moved(n int) {
+	if c.large != nil {
+		c.large.Moved(n)
+	}
 }
 
 func (c *conn) releaseBuffer() {
@@ -235,9 +245,7 @@ func (c *conn) fill() error {
 	n, err := c.nc.Read(c.buf[c.w:])
 	c.w += n
 	if n > 0 {
-		if c.large != nil {
-			c.large.Moved(n)
-		}
+		c.moved(n)
 		return nil
 	}
 	if err == nil {
@@ -302,6 +310,7 @@ func (c *conn) write(body []byte, taken func(int)) (ok bool) {
 		if _, err = both.WriteTo(c.nc); err == nil && taken != nil {
 			taken(len(part))
 		}
+		c.moved(len(part))
 		body = body[len(part):]
 	}
 	c.out = c.out[:0]

@@ -207,6 +207,7 @@ func (x *Exchange) readSome(p []byte) (n int, err error) {
 		c.r += n
 	} else {
 		n, err = c.nc.Read(p)
+		c.moved(n)
 	}
 	x.left -= int64(n)
 	if n > 0 {

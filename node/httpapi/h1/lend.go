@@ -118,7 +118,9 @@ func (l *lent) body(p []byte) (n int, err error) {
 func (l *lent) write(p []byte) (int, error) {
 	l.c.enter(phaseLentWrite, 0)
 	defer l.c.enter(phaseLent, 0)
-	return l.Conn.Write(p)
+	n, err := l.Conn.Write(p)
+	l.c.moved(n)
+	return n, err
 }
 
 // recode reads part of a chunked body and re-encodes it as one chunk, so that net/http sees the body end

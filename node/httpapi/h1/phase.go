@@ -25,6 +25,14 @@ const (
 	tickMask  = 1<<tickBits - 1
 )
 
+func (p phase) waitsForClient() bool {
+	switch p {
+	case phaseNew, phaseIdle, phaseRead, phaseWrite, phaseLentRead, phaseLentWrite:
+		return true
+	}
+	return false
+}
+
 // watchAfter is how long a request runs before the server watches for a disconnect. Shorter requests are
 // not worth a goroutine.
 const watchAfter = time.Second
@@ -41,7 +49,13 @@ func fromOf(word int64) int64  { return word >> (phaseBits + tickBits) }
 var longAgo = time.Unix(1, 0)
 
 // enter switches to phase p with timeout d. It returns false if the connection has been ended.
+//
+// An enlarged buffer can be evicted in every phase that waits for the client. Anybody can send a long head, and could
+// otherwise hold the memory of all ports by stalling after it.
 func (c *conn) enter(p phase, d time.Duration) bool {
+	if c.large != nil && !p.waitsForClient() {
+		c.large.Complete()
+	}
 	tick := c.s.now.Load().tick
 	next := word(p, tick, tick+ticks(d))
 	for {
@@ -53,9 +67,13 @@ func (c *conn) enter(p phase, d time.Duration) bool {
 			c.unwatch()
 		}
 		if c.state.CompareAndSwap(was, next) {
-			return true
+			break
 		}
 	}
+	if c.large != nil && p.waitsForClient() {
+		c.large.Await() // only now, so that an eviction finds the phase that it must end
+	}
+	return true
 }
 
 // check ends the current phase if it has timed out. The ticker calls it.

@@ -336,6 +336,48 @@ func TestHalfHeadsGiveWay(t *testing.T) {
 	}
 }
 
+// A long head that is complete gives way too, whatever its client then keeps the node waiting for. Anybody can send
+// one, and all ports need the memory.
+func TestWholeHeadsGiveWay(t *testing.T) {
+	long := " HTTP/1.1\r\nHost: n\r\nX-Long: " + strings.Repeat("x", 12<<10) + "\r\n"
+	for name, c := range map[string]struct {
+		request string
+		reads   bool
+	}{
+		"a body":                {request: "PUT /fast" + long + "Content-Length: 1\r\n\r\n"},
+		"a body for net/http":   {request: "PUT /other" + long + "Content-Length: 1\r\n\r\n"},
+		"a reader":              {request: "GET /fast" + long + "\r\n"},
+		"a reader for net/http": {request: "GET /other" + long + "\r\n"},
+		"the next head":         {request: "GET /fast" + long + "\r\nGET /fa", reads: true},
+	} {
+		bubble(t, func(t *testing.T) {
+			const limit = 64 << 10
+			memory := intake.New(limit, nil)
+			r := newRig(t, func(cfg *rigConfig) { cfg.Memory = memory })
+			defer r.close()
+			slow := r.dial()
+			slow.send(c.request)
+			if c.reads {
+				slow.want(fastAnswer)
+			}
+			time.Sleep(2 * time.Second)
+
+			other := memory.Open(func() {})
+			defer other.Close()
+			if !other.TryGrow(limit) {
+				t.Errorf("waiting for %s: the head has kept its memory", name)
+				return
+			}
+			synctest.Wait()
+			go io.Copy(io.Discard, slow) // there may be an error response
+			synctest.Wait()
+			if open := r.port.Stats().Conns; open != 0 {
+				t.Errorf("waiting for %s: the connection is still open, with memory that is no longer counted", name)
+			}
+		})
+	}
+}
+
 // A panic costs its own connection only.
 func TestPanic(t *testing.T) {
 	bubble(t, func(t *testing.T) {

@@ -35,6 +35,9 @@ func (a *Answer) Open() {
 	a.close()
 	a.memory = a.call.port.gate.Memory().Open(a.call.link.stopWriting)
 	a.memory.Complete()
+	if body := a.call.bodyMemory; body != nil {
+		body.Complete()
+	}
 }
 
 func (a *Answer) close() {
@@ -56,8 +59,16 @@ func (a *Answer) Charge(n int) *render.Fault {
 func (a *Answer) Deliver(valueBytes int, write func() error) bool {
 	a.call.Visit.Leave()
 	a.call.link.allowWriting(2 * valueBytes) // allows for base64 and JSON
-	a.memory.Await()
+	a.awaitClient()
 	return write() == nil
+}
+
+// awaitClient lets faster clients evict the part, and the request's body, which the handler may still hold.
+func (a *Answer) awaitClient() {
+	a.memory.Await()
+	if body := a.call.bodyMemory; body != nil {
+		body.Await()
+	}
 }
 
 // Begin sends the status 200 and the headers.
@@ -83,12 +94,20 @@ func (a *Answer) Write(p []byte) (written int, err error) {
 		var n int
 		n, err = a.call.link.w.Write(p[written:min(len(p), written+writePart)])
 		written += n
-		if a.memory != nil {
-			a.memory.Moved(n)
-		}
+		a.moved(n)
 	}
 	a.call.moved += written
 	return written, err
+}
+
+// moved tells the memory budget that the client has read n bytes.
+func (a *Answer) moved(n int) {
+	if a.memory != nil {
+		a.memory.Moved(n)
+	}
+	if body := a.call.bodyMemory; body != nil {
+		body.Moved(n)
+	}
 }
 
 // Flush sends what net/http has buffered.

@@ -82,6 +82,7 @@ func (c *Call) readBody(limit int) ([]byte, *render.Fault) {
 	}
 
 	evicted := c.bodyMemory != nil && !c.bodyMemory.Complete()
+	c.bodyRead = true
 	switch {
 	case evicted: // which may be why the read has failed
 		return nil, c.bodyDoesNotFit()
@@ -101,9 +102,18 @@ func (c *Call) readBody(limit int) ([]byte, *render.Fault) {
 // growBody returns a larger buffer with the same content, and charges the difference.
 func (c *Call) growBody(body []byte, most int) ([]byte, error) {
 	if c.bodyMemory == nil {
-		c.bodyMemory = c.port.gate.Memory().Open(c.link.stopReading)
+		c.bodyMemory = c.port.gate.Memory().Open(c.loseBody)
 	}
 	return c.bodyMemory.Extend(body, most)
+}
+
+// loseBody stops waiting for a client whose body has been evicted from the gate's memory.
+func (c *Call) loseBody() {
+	if c.bodyRead {
+		c.link.stopWriting()
+	} else {
+		c.link.stopReading()
+	}
 }
 
 func (c *Call) bodyDoesNotFit() *render.Fault {

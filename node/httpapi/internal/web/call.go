@@ -46,6 +46,7 @@ type callState struct {
 	auditTarget   string
 
 	bodyMemory *intake.Account // nil for a small body
+	bodyRead   bool            // it changes only while bodyMemory cannot be evicted
 	moved      int             // body bytes, in either direction, that are not yet charged to the caller's token
 	served     gate.Served
 }

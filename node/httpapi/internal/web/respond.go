@@ -62,8 +62,12 @@ func (c *Call) Status(status int) *render.Fault {
 	return c.send(status, h, nil)
 }
 
-// Native returns the call as net/http has it, for a handler from elsewhere that responds by itself.
-func (c *Call) Native() (http.ResponseWriter, *http.Request) { return c.link.w, c.link.r }
+// Native returns the call as net/http has it, for a handler from elsewhere that responds by itself. It frees the
+// in-flight slot, because that handler may wait for the client.
+func (c *Call) Native() (http.ResponseWriter, *http.Request) {
+	c.Visit.Leave()
+	return c.link.w, c.link.r
+}
 
 // SetLocalHeaders sets the headers that name this node and the request, for a response through Native.
 func (c *Call) SetLocalHeaders() {
@@ -145,7 +149,7 @@ func (c *Call) send(status int, h *Headers, body []byte) *render.Fault {
 		if fault := c.holdResponse(len(body)); fault != nil {
 			return fault
 		}
-		onProgress = c.Answer.memory.Moved
+		onProgress = c.Answer.moved
 	}
 	if x := c.link.fast; x != nil {
 		c.moved += len(body)
@@ -167,7 +171,7 @@ func (c *Call) holdResponse(n int) *render.Fault {
 	fault := c.Answer.Charge(n)
 	switch {
 	case fault == nil:
-		c.Answer.memory.Await()
+		c.Answer.awaitClient()
 	case c.write: // it may have been applied, which overloaded would deny
 		return render.Refuse(protocol.Internal, "the response could not be sent: "+fault.Detail)
 	}
