@@ -36,6 +36,27 @@ func (s *Store) readBounds() (bound version.HLC, err error) {
 	return bound, nil
 }
 
+// checkCounters seeks to the counters row of every partition, and fails if one lies in a damaged table. A shard cannot
+// run without its counters, so such a store must be refused when it opens, and not stop the process at every start.
+func (s *Store) checkCounters() error {
+	it := s.db.NewIterator(nil)
+	defer it.Release()
+	for next := uint32(0); it.Seek(appendHead(nil, next, 0)); {
+		key, err := DecodeKey(it.Key())
+		if err != nil || key.Partition == NoPartition { // store-wide rows come last
+			break
+		}
+		if !it.Seek(appendCountersKey(nil, key.Partition)) {
+			break
+		}
+		next = key.Partition + 1
+	}
+	if err := it.Error(); err != nil {
+		return s.damagedRow("the counters", readError(err))
+	}
+	return nil
+}
+
 // damagedRow wraps an error from reading a row that the store cannot run without.
 func (s *Store) damagedRow(what string, err error) error {
 	if errors.Is(err, step.ErrCorrupt) {

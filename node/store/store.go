@@ -130,6 +130,9 @@ func (s *Store) boot(id Identity) error {
 		return err
 	}
 	s.hlcBound = bound
+	if err := s.checkCounters(); err != nil {
+		return err
+	}
 	if err := s.logs.load(s, s.db); err != nil {
 		return err
 	}
