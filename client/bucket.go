@@ -171,7 +171,7 @@ func NewIdempotencyKey() string {
 func (k *call) check() *Error {
 	q := &k.req
 	for _, h := range [...]string{q.ContextToken, q.AfterToken, q.IfNoneMatch, q.IfMatch, q.IdempotencyKey, q.ContentType} {
-		if !printable(h) {
+		if !fitsHeader(h) {
 			return invalidArgument("a context, ETag, idempotency key or content type contains bytes not allowed in a header")
 		}
 	}
@@ -199,9 +199,11 @@ func invalidArgument(detail string) *Error {
 // invalid ends a call that is not sent.
 func (c *Client) invalid(k *call, detail string) *Error { return c.end(k, invalidArgument(detail)) }
 
-func printable(s string) bool {
+// fitsHeader reports whether s can be the value of an HTTP header. Whether it is a valid one is for the node to say.
+func fitsHeader(s string) bool {
 	for i := range len(s) {
-		if s[i] < ' ' || s[i] > '~' {
+		isControl := s[i] < ' ' || s[i] == 0x7f
+		if isControl && s[i] != '\t' {
 			return false
 		}
 	}

@@ -213,10 +213,14 @@ func (c *Client) addSeeds() error {
 		if t.tls {
 			scheme = "https"
 		}
-		if c.scheme != "" && c.scheme != scheme {
-			return fmt.Errorf("quorate: Endpoints mixes http and https")
+		switch {
+		case c.scheme == "" || c.scheme == scheme:
+			c.scheme = scheme
+		case c.cfg.Failover != nil: // it uses no address from the ring, which would need one scheme
+			c.scheme = "http" // so that no token is sent
+		default:
+			return errors.New("quorate: Endpoints mixes http and https")
 		}
-		c.scheme = scheme
 		c.seeds = append(c.seeds, &node{target: t})
 	}
 	return nil
@@ -241,6 +245,7 @@ func parseEndpoint(e string) (t target, err error) {
 		t.addr = net.JoinHostPort(u.Hostname(), port)
 	}
 	t.base = u.Scheme + "://" + t.addr
+	t.host = u.Host
 	return t, nil
 }
 

@@ -66,11 +66,11 @@ func (c *Client) Cluster(ctx context.Context) (*ClusterStatus, error) {
 
 // Location names the nodes responsible for a key, whether or not the key exists.
 type Location struct {
-	Partition uint32
-	Epoch     uint64
-	Primary   string // for strong buckets; "" until one is chosen
-	Replicas  []string
-	Fallbacks []string // in order of preference
+	Partition uint32   `json:"partition"`
+	Epoch     uint64   `json:"epoch"`
+	Primary   string   `json:"primary"` // for strong buckets; "" until one is chosen
+	Replicas  []string `json:"replicas"`
+	Fallbacks []string `json:"fallbacks"` // in order of preference
 }
 
 // Locate returns the nodes responsible for a key.
@@ -166,6 +166,7 @@ func value[T any](p *T) (v T) {
 	return v
 }
 
+// unlessZero returns an optional member of a document, which is absent for the zero value.
 func unlessZero[T comparable](v T) *T {
 	var zero T
 	if v == zero {

@@ -13,9 +13,10 @@ import (
 // Failover replaces routing by the ring with a fixed order of Config.Endpoints. It suits tools, whose user names the
 // nodes and expects exactly those to be asked: the client sends nothing of its own accord, not even a probe.
 //
-// A call asks each endpoint at most once, in the order given, but those that have failed lately last. The usual rules
-// say whether it may move on after an error. Config.Timeout limits each attempt, not the call, and MaxAttempts and
-// RetryShare do not apply. A call that fails returns the error that says most, with the Outcome that the node stated.
+// A call asks each endpoint at most once, in the order given, but those that have failed lately last. It moves on
+// after an error that would otherwise be retried, and after an answer that is not a node's if repeating it is safe.
+// Config.Timeout limits each attempt, not the call, and MaxAttempts and RetryShare do not apply. A call that fails
+// returns the error that says most, with the Outcome that the node stated.
 type Failover struct {
 	// LongTimeout replaces Config.Timeout, if it is longer, for changes of the ring and for puts of 128 KiB or more.
 	LongTimeout time.Duration
@@ -63,7 +64,7 @@ func (c *Client) failOver(ctx context.Context, k *call) *Error {
 			report = f
 		}
 		k.note(f)
-		if !decide(k.req.Op, k.once, f).again {
+		if !k.movesOn(f) {
 			break
 		}
 		if k.attempts%len(order) == 0 {
@@ -87,6 +88,16 @@ func (c *Client) failOver(ctx context.Context, k *call) *Error {
 		report.Outcome = stated // supersedes has chosen an attempt that speaks for the whole call
 	}
 	return report
+}
+
+// movesOn reports whether a call with Failover may ask the next endpoint after f.
+func (k *call) movesOn(f *Error) bool {
+	// A node's internal error ends a write. If something else has answered, the next endpoint may still lead to a node.
+	notFromNode := f.NoDocument || f.Code == codeBadAnswer
+	if notFromNode && f.Retryable && !k.once {
+		return true
+	}
+	return decide(k.req.Op, k.once, f).again
 }
 
 // endpointOrder returns all endpoints in the order in which a call asks them.
@@ -145,5 +156,5 @@ func (k *call) supersedes(later, earlier *Error) bool {
 		return false
 	}
 	// One node's silence says less than another's answer. Tools take silence for the loss of the whole cluster.
-	return earlier.Status == 0 || !later.Is(ErrNoResponse)
+	return earlier.Is(ErrNoResponse) || !later.Is(ErrNoResponse)
 }

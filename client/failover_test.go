@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -51,6 +52,14 @@ func hangsUp(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
+// answersGarbage is a server of another protocol, or a connection that damages the response.
+func answersGarbage(w http.ResponseWriter, _ *http.Request) {
+	if conn, _, err := w.(http.Hijacker).Hijack(); err == nil {
+		_, _ = io.WriteString(conn, "-ERR unknown command\r\n")
+		conn.Close()
+	}
+}
+
 func answersProblem(status int, code, outcome string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
@@ -63,6 +72,7 @@ func TestFailoverChoosesTheNextNodeAndTheError(t *testing.T) {
 	unknown := answersProblem(504, "write_quorum_timeout", "unknown")
 	invalid := answersProblem(400, "invalid_argument", "not_applied")
 	redirect := http.RedirectHandler("/elsewhere", http.StatusMovedPermanently).ServeHTTP
+	proxyFault := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusInternalServerError) }
 	reading := read("/x")
 	repeatable := change(http.MethodPost, "/x", nil)
 	once := repeatable.sentOnce()
@@ -83,11 +93,14 @@ func TestFailoverChoosesTheNextNodeAndTheError(t *testing.T) {
 		{"no retry helps", repeatable, nodes{invalid, answersOK}, 1, "invalid_argument not_applied"},
 		{"nobody is there", once, nodes{nil, nil}, 0, "unreachable not_applied"},
 		{"a proxy has no route", once, nodes{http.NotFound, answersOK}, 2, ""},
+		{"a proxy fails, and it may be repeated", repeatable, nodes{proxyFault, answersOK}, 2, ""},
+		{"a proxy fails, and it may not", once, nodes{proxyFault, answersOK}, 1, "internal unknown"},
 		{"a redirect is not followed", once, nodes{redirect}, 1, "bad_answer unknown"},
 
 		// Tools give up once no node answers. A node that is down must not make a failure of one partition look like that.
 		{"an answer, then a lost read", reading, nodes{refusal, hangsUp}, 2, "quorum_unavailable not_applied"},
 		{"an answer, then a read that is not sent", reading, nodes{refusal, nil}, 1, "quorum_unavailable not_applied"},
+		{"an unusable answer, then a read that is not sent", reading, nodes{redirect, nil}, 1, "bad_answer none"},
 		{"an answer, then a write that is not sent", once, nodes{refusal, nil}, 1, "quorum_unavailable not_applied"},
 		{"an answer, then a lost write", once, nodes{refusal, hangsUp}, 2, "unreachable unknown"},
 	} {
@@ -113,6 +126,59 @@ func TestFailoverChoosesTheNextNodeAndTheError(t *testing.T) {
 				t.Errorf("got %q after %d requests, want %q after %d", got, asked.Load(), test.want, test.asked)
 			}
 		})
+	}
+}
+
+func TestFailoverRepeatsAPutPastAnAnswerThatIsNotHTTP(t *testing.T) {
+	var asked atomic.Int32
+	c := tool(t, Failover{}, 5*time.Second, endpoint(t, &asked, answersGarbage), endpoint(t, &asked, answersOK))
+	if _, err := c.Bucket("b").Put(t.Context(), "k", nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFailoverMayMixSchemesWithoutAToken(t *testing.T) {
+	var asked atomic.Int32
+	plain := endpoint(t, &asked, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			t.Error("a token was sent without TLS")
+		}
+		answersOK(w, r)
+	})
+	const secure = "https://127.0.0.1:1"
+	for _, endpoints := range [][]string{{plain, secure}, {secure, plain}} {
+		c, err := New(Config{Endpoints: endpoints, Failover: &Failover{}, TokenSource: func() string { return "secret" }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if _, err := c.Admin().Status(t.Context()); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// Some proxies choose the route by the exact text of Host, so a default port must not be added to it.
+func TestHostIsSentAsItWasGiven(t *testing.T) {
+	var asked atomic.Int32
+	proxy := endpoint(t, &asked, func(w http.ResponseWriter, r *http.Request) {
+		if r.Host != "kv.example" {
+			t.Errorf("%s has the Host %q", r.URL, r.Host)
+		}
+		answersOK(w, r)
+	})
+	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, strings.TrimPrefix(proxy, "http://"))
+	}
+	c, err := New(Config{Endpoints: []string{"http://kv.example"}, Failover: &Failover{}, Dial: dial})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, errKey := c.Bucket("b").Get(t.Context(), "k")
+	_, errAdmin := c.Admin().Status(t.Context())
+	if err := errors.Join(errKey, errAdmin); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -45,7 +45,7 @@ func appendRequest(b []byte, to *target, q *protocol.Request) []byte {
 	}
 	b = appendTarget(b, q)
 	b = append(b, " HTTP/1.1\r\nHost: "...)
-	b = append(b, to.addr...)
+	b = append(b, to.host...)
 	b = append(b, "\r\nQuorate-Timeout: "...)
 	b = strconv.AppendInt(b, max(1, q.Timeout.Milliseconds()), 10)
 	b = append(b, "ms\r\n"...)

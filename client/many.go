@@ -335,9 +335,9 @@ func (d *Done) fail(f *Error) {
 func (o *Operation) document() protocol.BatchOperation {
 	doc := protocol.BatchOperation{
 		ContentType: o.ContentType,
-		TTLMS:       ifGiven(ttlMS(o.TTL)),
-		Context:     ifGiven(string(o.Context)),
-		IfMatch:     ifGiven(string(o.IfMatch)),
+		TTLMS:       unlessZero(ttlMS(o.TTL)),
+		Context:     unlessZero(string(o.Context)),
+		IfMatch:     unlessZero(string(o.IfMatch)),
 	}
 	if o.IfAbsent {
 		doc.IfNoneMatch = new("*")
@@ -357,13 +357,4 @@ func (o *Operation) document() protocol.BatchOperation {
 		doc.Value = new(base64.StdEncoding.EncodeToString(o.Data))
 	}
 	return doc
-}
-
-// ifGiven returns an optional member of a document, which is absent for the zero value.
-func ifGiven[T comparable](v T) *T {
-	var zero T
-	if v == zero {
-		return nil
-	}
-	return &v
 }

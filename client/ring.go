@@ -275,6 +275,7 @@ func (c *Client) ringNode(old *view, x *RingNode) *node {
 		base:   c.scheme + "://" + x.API,
 		tls:    c.scheme == "https",
 		addr:   x.API,
+		host:   x.API,
 		peer:   x.Peer,
 		frames: x.Frames,
 	}}

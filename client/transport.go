@@ -30,6 +30,7 @@ type target struct {
 	base   string // URL of the HTTP API without a path, "http://127.0.0.1:7400"
 	tls    bool   // base is https
 	addr   string // host:port of base
+	host   string // the Host header: addr as it was given, because some proxies route by the exact text
 	peer   string // peer address from the ring; "" for an endpoint
 	frames string // frames address from the ring; "" if disabled
 }

@@ -83,6 +83,7 @@ func (w *web) send(ctx context.Context, to *target, q *webRequest) (*http.Respon
 	if err != nil {
 		return nil, nil, &netError{err: err}
 	}
+	req.Host = to.host
 	for name, v := range q.header {
 		req.Header.Set(name, v)
 	}

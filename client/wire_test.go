@@ -97,7 +97,7 @@ func cannedClient(t testing.TB, text string) (*Client, *lastSent) {
 
 // TestAllocations limits the allocations of one request. Encoding makes none.
 func TestAllocations(t *testing.T) {
-	to := &target{addr: "10.0.0.1:7400"}
+	to := &target{addr: "10.0.0.1:7400", host: "10.0.0.1:7400"}
 	q := &protocol.Request{
 		Op:             protocol.OpPut,
 		Bucket:         "carts",
@@ -194,6 +194,9 @@ func TestRequestsAsAServerReadsThem(t *testing.T) {
 		"put": {func() error {
 			return second(c.Bucket("b").Put(ctx, "k", []byte("v"), Majority(), PW(1)))
 		}, conn, "PUT", "/v1/kv/b/k", "pw=1&consistency=quorum", map[string]string{"Content-Length": "1"}},
+		"content type beyond ASCII": {func() error {
+			return second(c.Bucket("b").Put(ctx, "k", nil, ContentType("text/plain;\tname=é")))
+		}, conn, "PUT", "/v1/kv/b/k", "", map[string]string{"Content-Type": "text/plain;\tname=é"}},
 		"delete": {func() error {
 			return second(c.Bucket("B\r\n").Delete(ctx, "k", With("seen"), W(3)))
 		}, conn, "DELETE", "/v1/kv/B%0D%0A/k", "w=3", map[string]string{"Quorate-Context": "seen"}},

@@ -73,12 +73,12 @@ func exitOfCall(e *client.Error) int {
 	proxyFailed := e.NoDocument && (e.Retryable || e.Status == http.StatusNotFound)
 	nodeIsAway := e.Is(client.ErrNoResponse) || proxyFailed
 	switch {
-	case e.Status == 0 && !nodeIsAway: // something answered, but not in the API's terms
-		return exitOther
 	case e.Outcome == client.Unknown:
 		return exitUnknown
 	case nodeIsAway:
 		return exitUnavailable
+	case e.Status == 0: // something answered, but not in the API's terms
+		return exitOther
 	}
 	switch e.Status {
 	case http.StatusUnauthorized, http.StatusForbidden:

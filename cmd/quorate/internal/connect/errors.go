@@ -46,6 +46,8 @@ func describe(e *client.Error) string {
 		return describeRefusal(e)
 	case e.Is(client.ErrNoConnection):
 		return "no node answered: " + cause(e)
+	case !e.Is(client.ErrNoResponse) && e.Outcome == client.Unknown:
+		return "unusable answer, the write may or may not have happened: " + cause(e)
 	case !e.Is(client.ErrNoResponse):
 		return cause(e)
 	case e.Outcome == client.Unknown:
