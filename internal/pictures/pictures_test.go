@@ -124,7 +124,7 @@ func (e example) drawRequestPath() string {
 		s.line(x, 90, x, 600, lifeline, style)
 		s.note(x, 50, 108, colour, label...)
 	}
-	lane(client, panel, "", "client", "HTTP or frames")
+	lane(client, panel, "", "client", "any port")
 	lane(receiver, colour(e.fallbacks[1]), "", name(e.fallbacks[1]), "not an owner")
 	lane(coordinator, colour(e.owners[0]), "", name(e.owners[0]), "owner")
 	lane(owner, colour(e.owners[1]), "", name(e.owners[1]), "owner")
@@ -132,7 +132,7 @@ func (e example) drawRequestPath() string {
 	lane(fallback, colour(e.fallbacks[0]), "", name(e.fallbacks[0]), "fallback")
 
 	s.arrow(client, receiver, 125, "", "PUT "+key)
-	s.note(receiver, 137, 230, panel, "front end: parse, check limits", fmt.Sprintf("shard: look up the owners of p%d", e.partition))
+	s.note(receiver, 137, 230, panel, "port: parse; gate: validate, admit", fmt.Sprintf("shard: look up the owners of p%d", e.partition))
 	s.arrow(receiver, coordinator, 210, "", "forward")
 	s.note(coordinator, 222, 230, panel, "shard: assign a dot, merge,", "stage the record in a batch")
 	s.arrow(coordinator, owner, 295, "", "replicate")

@@ -23,13 +23,13 @@ func (p planted) source() string {
 
 var plants = []planted{
 	// The table of levels.
-	{"import upwards", "quorum/x.go", `import _ "` + module + `/node/step" // !`, "level 20 imports node/step of level 25"},
+	{"import upwards", "quorum/x.go", `import _ "` + module + `/node/step" // !`, "level 4 imports node/step of level 5"},
 	{"a component imports another", "node/core/internal/watch/x.go", `import _ "` + module + `/node/core/internal/eventual" // !`, "its own level"},
 	{"a port imports the core", "node/resp/x.go", `import _ "` + module + `/node/core" // !`, "belongs to node and sim"},
 	{"import downwards", "node/core/x.go", `import _ "` + module + `/quorum"`, ""},
-	{"import of a neighbour", "node/store/x.go", `import _ "` + module + `/node/peer" // !`, "its own level 5"},
-	{"import of a neighbour by gossip", "gossip/x.go", `import _ "` + module + `/hashring/ringraft" // !`, "its own level 5"},
-	{"root imports a composition", "hashring/x.go", `import _ "` + module + `/node" // !`, "level 10 imports node of level 70"},
+	{"import of a neighbour", "node/store/x.go", `import _ "` + module + `/node/peer" // !`, "its own level 15"},
+	{"import of a neighbour by gossip", "gossip/x.go", `import _ "` + module + `/hashring/ringraft" // !`, "its own level 15"},
+	{"root imports a composition", "hashring/x.go", `import _ "` + module + `/node" // !`, "level 3 imports node of level 19"},
 	{"a package of no row", "misc/x.go", ``, "in no row of the table"},
 	{"import of no row", "node/x.go", `import _ "` + module + `/misc" // !`, "in no row of the table"},
 	{"import of a test package", "node/x.go", `import _ "` + module + `/internal/tidy" // !`, "for tests only"},
@@ -37,9 +37,9 @@ var plants = []planted{
 		"belongs to node/store and hashring/ringraft"},
 	{"import of the disk library by its owner", "node/store/x.go", `import _ "` + module + `/internal/leveldisk"`, ""},
 	{"the disk library stays below", "internal/leveldisk/x.go", `import _ "` + module + `/node/store" // !`,
-		"level 30 imports node/store of level 50"},
+		"level 8 imports node/store of level 15"},
 	{"packages of one tree", "cmd/quorate/internal/demo/x.go", `import _ "` + module + `/cmd/quorate/internal/bench"`, ""},
-	{"a composition imports a command", "node/x.go", `import _ "` + module + `/cmd/quorate/internal/bench" // !`, "level 70 imports"},
+	{"a composition imports a command", "node/x.go", `import _ "` + module + `/cmd/quorate/internal/bench" // !`, "level 19 imports"},
 	{"tests import what they need", "node/core/x_test.go", `import _ "` + module + `/node/wire"`, ""},
 
 	// Purity.
