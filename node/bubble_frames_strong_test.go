@@ -49,7 +49,7 @@ func readStrong(t *testing.T, q protocol.Request, r *protocol.Reply, h http.Head
 	}
 }
 
-// The suite for strong buckets, on full nodes, over both front ends.
+// The suite for strong buckets, on full nodes, over both ports.
 func TestBubbleBothWaysStrong(t *testing.T) {
 	const put, get, head, del, add = protocol.OpPut, protocol.OpGet, protocol.OpHead, protocol.OpDelete, protocol.OpIncrement
 	type Q = protocol.Request
@@ -240,7 +240,7 @@ func (w *twoWays) nameOf(sid [16]byte) string {
 	return self.NodeName(w.nodes[0].node.ring.Load(), sid)
 }
 
-// strongOnce checks that an idempotency key identifies one write across front ends and nodes.
+// strongOnce checks that an idempotency key identifies one write across ports and nodes.
 func (w *twoWays) strongOnce(n *bubbleNode, stamp string) {
 	w.t.Helper()
 	q := protocol.Request{Op: protocol.OpIncrement, Bucket: "s", Key: []byte("once"), Delta: 3, IdempotencyKey: stamp + "-once"}

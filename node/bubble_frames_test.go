@@ -24,16 +24,16 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Both front ends implement one contract. The suite sends each request over HTTP and over frames, to full
+// Both ports implement one contract. The suite sends each request over HTTP and over frames, to full
 // nodes in virtual time, and compares the replies field by field.
 
-// twoWays is a cluster that is queried over both front ends.
+// twoWays is a cluster that is queried over both ports.
 type twoWays struct {
 	*bubble
 	conns map[string]*client.FramesConn
 }
 
-// way is one front end.
+// way is one port.
 type way func(n *bubbleNode, q protocol.Request) protocol.Reply
 
 func inTwoWays(t *testing.T, nodes int, f func(w *twoWays)) {
@@ -308,7 +308,7 @@ func blur(r protocol.Reply, twoKeys bool) protocol.Reply {
 	return r
 }
 
-// oneCase is one request of the suite. Its key gets a different suffix for each front end.
+// oneCase is one request of the suite. Its key gets a different suffix for each port.
 type oneCase struct {
 	name   string
 	before func(do way, key []byte) (context string) // prepares the key; its result goes where use says
@@ -316,16 +316,16 @@ type oneCase struct {
 	q      protocol.Request
 	status uint16
 	code   string
-	// sameKey marks a read-only request: both front ends use one key, and all fields must match.
+	// sameKey marks a read-only request: both ports use one key, and all fields must match.
 	sameKey bool
-	// noDetail marks a reply whose detail text depends on the front end.
+	// noDetail marks a reply whose detail text depends on the port.
 	noDetail bool
 	asIs     bool // the key is sent as it stands
 	// pick returns a key with the given prefix. By default it is one that the node owns.
 	pick func(prefix string) []byte
 }
 
-// run sends the request over both front ends.
+// run sends the request over both ports.
 func (c *oneCase) run(w *twoWays, n *bubbleNode) {
 	w.t.Helper()
 	ask := func(do way, end string) protocol.Reply {
@@ -382,7 +382,7 @@ func (c *oneCase) run(w *twoWays, n *bubbleNode) {
 	}
 }
 
-// key returns the request's key with the front end's suffix.
+// key returns the request's key with the port's suffix.
 func (c *oneCase) key(n *bubbleNode, end string) []byte {
 	if c.pick != nil {
 		return c.pick("case " + c.name + end)
@@ -612,7 +612,7 @@ func TestBubbleBothWays(t *testing.T) {
 	})
 }
 
-// expiry checks that an expired key is gone on both front ends.
+// expiry checks that an expired key is gone on both ports.
 func (w *twoWays) expiry(n *bubbleNode) {
 	w.t.Helper()
 	gone := oneCase{name: "expired", q: protocol.Request{Op: protocol.OpGet, R: 3}, status: 404, code: "key_not_found", sameKey: true,
@@ -624,7 +624,7 @@ func (w *twoWays) expiry(n *bubbleNode) {
 	gone.run(w, n)
 }
 
-// notOwner sends an owner-only request to a non-owner. Without that flag both front ends forward.
+// notOwner sends an owner-only request to a non-owner. Without that flag both ports forward.
 func (w *twoWays) notOwner() {
 	w.t.Helper()
 	for _, n := range w.nodes {
@@ -648,7 +648,7 @@ func (w *twoWays) notOwner() {
 	w.t.Error("everybody owns the key")
 }
 
-// idempotent checks that an idempotency key identifies one write across front ends.
+// idempotent checks that an idempotency key identifies one write across ports.
 func (w *twoWays) idempotent(n *bubbleNode) {
 	w.t.Helper()
 	q := protocol.Request{

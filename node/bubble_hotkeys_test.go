@@ -28,7 +28,7 @@ type hotKeysView struct {
 	Nodes []struct{ Answered bool }
 }
 
-// A key's life, through every front end: it gets hot, any node shows it, and it cools.
+// A key's life, through every port: it gets hot, any node shows it, and it cools.
 func TestBubbleHotKeyIsSeen(t *testing.T) {
 	inTwoWays(t, 3, func(w *twoWays) {
 		for _, n := range w.nodes {

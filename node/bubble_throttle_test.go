@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// A primary is cut off for a moment, so the writes of one key pile up. Every front end then reports the
+// A primary is cut off for a moment, so the writes of one key pile up. Every port then reports the
 // throttle, and the writes within the limit succeed.
 func TestBubbleOneKeyIsThrottled(t *testing.T) {
 	inTwoWays(t, 3, func(w *twoWays) {

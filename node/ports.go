@@ -89,7 +89,7 @@ func (p *ports) allowedHosts(cfg Config) []string {
 
 func (p *ports) close() error { return errors.Join(p.peer.Close(), p.closeClients()) }
 
-// closeClients closes the listeners of all front ends.
+// closeClients closes the listeners of all ports.
 func (p *ports) closeClients() error { return errors.Join(p.api.Close(), p.closeOptional()) }
 
 // closeOptional closes the frames and Redis listeners, if they are open.

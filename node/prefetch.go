@@ -173,7 +173,7 @@ func (p *prefetcher) release(f *fetch, now time.Time) {
 	for _, e := range f.events {
 		p.held, p.bytes = p.held-1, p.bytes-e.size
 		if req, ok := e.Event.(*step.Request); ok {
-			r := *req // copied because the front end may still read the original
+			r := *req // copied because the port may still read the original
 			r.Timeout = max(p.left(req, now.Sub(e.since)), time.Millisecond)
 			e.Event = &r
 		}

@@ -88,7 +88,7 @@ func (r *router) shardOf(ring *hashring.Ring, req *step.Request) int {
 	return int(ring.Locate(req.Bucket, req.Key)) % len(r.shards)
 }
 
-// waiting is a front end's goroutine that waits for its reply.
+// waiting is a port's goroutine that waits for its reply.
 type waiting struct{ ch chan *step.Reply }
 
 // waiter returns a waiting from the pool.

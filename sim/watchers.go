@@ -12,7 +12,7 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// Watchers (W19) follow buckets while the other clients write. Each is a front end together with its client: it
+// Watchers (W19) follow buckets while the other clients write. Each is a port together with its client: it
 // reads slowly at times, loses its connection, and continues at any node from a cursor that may be old.
 // watchers_truth.go and watchers_contact.go have the checks.
 
@@ -168,7 +168,7 @@ func (p *watchPull) replied(r *step.Reply) {
 // retryPause is how long a watcher waits after an error.
 const retryPause = 300 * time.Millisecond
 
-// take does what the front end and the client do with a reply.
+// take does what the port and the client do with a reply.
 func (x *watcher) take(ch *step.Changes) {
 	if ch.Reset {
 		x.forget()

@@ -170,7 +170,7 @@ func TestForwardThatWasPlacedOtherwise(t *testing.T) {
 	}
 }
 
-// A front end whose ring is behind may hand a key to a shard that does not serve its partition.
+// A port whose ring is behind may hand a key to a shard that does not serve its partition.
 func TestRequestAtAnotherShard(t *testing.T) {
 	w := newTaggedWorld(t, 8)
 	n := w.node("a")

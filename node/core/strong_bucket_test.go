@@ -111,7 +111,7 @@ func TestStrongBucketOfAnotherMode(t *testing.T) {
 	}
 }
 
-// A front end may have checked a request against a strong bucket that the shard knows as an eventual one.
+// A port may have checked a request against a strong bucket that the shard knows as an eventual one.
 func TestAConditionIsNeverIgnored(t *testing.T) {
 	w := newStrongWorld(t, "abc", 1)
 	w.active()

@@ -25,7 +25,7 @@ func newWatchWorld(t *testing.T, prefix []byte) *watchWorld {
 	return w
 }
 
-// pull does what a front end does.
+// pull does what a port does.
 func (w *watchWorld) pull() *step.Changes {
 	req := w.req
 	r := w.do(w.a, &step.Request{Request: protocol.Request{Op: protocol.OpWatch, Bucket: "s", Timeout: 5 * time.Second}, Watch: &req})

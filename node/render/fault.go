@@ -33,7 +33,7 @@ type Fault struct {
 
 func (f *Fault) Error() string { return f.Code.String() + ": " + f.Detail }
 
-// Refuse returns a fault that originates in the front end.
+// Refuse returns a fault that originates in the port.
 func Refuse(c protocol.Code, detail string) *Fault { return &Fault{Code: c, Detail: detail} }
 
 // FromReply returns the fault in a reply, or nil if the request succeeded.

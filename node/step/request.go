@@ -114,7 +114,7 @@ func (r *Request) Carried() int {
 	return r.ValueBytes()
 }
 
-// Client identifies the host that sent a request. Front ends make one for each connection.
+// Client identifies the host that sent a request. Ports make one for each connection.
 type Client struct {
 	Host string
 	Hash uint64

@@ -7,7 +7,7 @@ import (
 // WatchRequest pulls the next changes of a watch. If the shard does not have the watch, it begins it. The reply
 // comes once there is something to tell and every partition has been tried, or else at the request's deadline.
 type WatchRequest struct {
-	ID      uint64 // chosen by the front end, which pulls one at a time
+	ID      uint64 // chosen by the port, which pulls one at a time
 	Bucket  hashring.BucketID
 	Prefix  []byte
 	Values  bool       // only the caller's rules depend on it: rows always have their values

@@ -22,14 +22,14 @@ func (sp *splitter) appendSteps(dst []byte, steps []step.Request) []byte {
 
 const minStep = 16 // the fixed fields of a request
 
-func (d *decoder) steps() []step.Request {
+func readSteps(d *decoder) []step.Request {
 	steps := make([]step.Request, d.nonZero(uint64(d.count(strong.MaxSteps, minStep))))
 	for i := range steps {
 		if len(d.b) == 0 || protocol.Op(d.b[0]) == protocol.OpAtomic { // batches do not nest
 			d.fail()
 			return nil
 		}
-		step := d.request()
+		step := readRequest(d)
 		if d.bad {
 			return nil
 		}
@@ -50,11 +50,11 @@ func (sp *splitter) appendValues(dst []byte, values []*strong.Value) []byte {
 	return dst
 }
 
-func (d *decoder) stepValues() []*strong.Value {
+func readStepValues(d *decoder) []*strong.Value {
 	values := make([]*strong.Value, d.nonZero(uint64(d.count(strong.MaxSteps, 1))))
 	for i := range values {
 		if d.flags(1) != 0 {
-			values[i] = d.strongValue()
+			values[i] = readStrongValue(d)
 		}
 	}
 	return values
@@ -72,7 +72,7 @@ func (sp *splitter) appendChanges(dst []byte, changes []strong.Change) []byte {
 
 const minChange = 2 + 8 + 1 + 1 // key of one byte, old sum and expiry, flags of the value
 
-func (d *decoder) changes(version strong.Version) []strong.Change {
+func readChanges(d *decoder, version strong.Version) []strong.Change {
 	changes := make([]strong.Change, d.nonZero(uint64(d.count(strong.MaxSteps-1, minChange))))
 	for i := range changes {
 		changes[i] = strong.Change{
@@ -81,7 +81,7 @@ func (d *decoder) changes(version strong.Version) []strong.Change {
 			OldExpiryMS: int64(d.uvarintTo(math.MaxInt64)),
 			Value:       &strong.Value{Version: version},
 		}
-		d.valueBody(changes[i].Value)
+		readValueBody(d, changes[i].Value)
 	}
 	return changes
 }

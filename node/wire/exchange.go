@@ -102,7 +102,7 @@ func (sp *splitter) appendExchange(dst []byte, n uint8, m *antientropy.Message) 
 	return dst
 }
 
-func (d *decoder) exchange() (n uint8, m *antientropy.Message) {
+func readExchange(d *decoder) (n uint8, m *antientropy.Message) {
 	m = &antientropy.Message{}
 	n, m.Kind = d.u8(), antientropy.Kind(d.upTo(byte(antientropy.KindCount-1)))
 	f := d.flags(exThorough | bitIf(m.Kind == antientropy.MsgCompare, exTheirs))
@@ -118,25 +118,25 @@ func (d *decoder) exchange() (n uint8, m *antientropy.Message) {
 		m.Level = d.upTo(antientropy.LeafTier)
 	}
 	if has&exNodes != 0 {
-		m.Nodes = d.nodes()
+		m.Nodes = readNodes(d)
 	}
 	if has&exDigests != 0 {
-		m.Digests = d.digests()
+		m.Digests = readDigests(d)
 	}
 	if has&exAfter != 0 {
-		m.After = d.pos()
+		m.After = readPos(d)
 	}
 	if has&exUpto != 0 {
-		m.Upto = d.pos()
+		m.Upto = readPos(d)
 	}
 	if has&exRows != 0 {
-		m.Rows = d.exchangeRows(m.Kind == antientropy.MsgLook)
+		m.Rows = readExchangeRows(d, m.Kind == antientropy.MsgLook)
 	}
 	if has&exWant != 0 {
-		m.Want = d.indexes()
+		m.Want = readIndexes(d)
 	}
 	if has&exMoving != 0 {
-		m.Moving = d.indexes()
+		m.Moving = readIndexes(d)
 	}
 	if has&exLimit != 0 {
 		m.Limit = uint16(d.uvarintTo(math.MaxUint16))
@@ -155,7 +155,7 @@ func appendNodes(dst []byte, nodes []uint16) []byte {
 	return dst
 }
 
-func (d *decoder) nodes() []uint16 {
+func readNodes(d *decoder) []uint16 {
 	n := d.count(maxNodes, 1)
 	if n == 0 {
 		return nil
@@ -185,7 +185,7 @@ func appendDigests(dst []byte, digests []antientropy.Digest) []byte {
 	return dst
 }
 
-func (d *decoder) digests() []antientropy.Digest {
+func readDigests(d *decoder) []antientropy.Digest {
 	n := d.count(maxNodes, 1)
 	if n == 0 {
 		return nil
@@ -205,7 +205,7 @@ func appendPos(dst []byte, p antientropy.Pos) []byte {
 	return appendBytes(binary.AppendUvarint(dst, uint64(p.Bucket)), p.Key)
 }
 
-func (d *decoder) pos() antientropy.Pos {
+func readPos(d *decoder) antientropy.Pos {
 	return antientropy.Pos{
 		Leaf:   uint16(d.uvarintTo(antientropy.Leaves)),
 		Bucket: hashring.BucketID(d.uvarint()),
@@ -221,7 +221,7 @@ func appendIndexes(dst []byte, indexes []uint16) []byte {
 	return dst
 }
 
-func (d *decoder) indexes() []uint16 {
+func readIndexes(d *decoder) []uint16 {
 	n := d.count(maxIndexes, 1)
 	if n == 0 {
 		return nil
@@ -255,7 +255,7 @@ func (sp *splitter) appendExchangeRows(dst []byte, rows []antientropy.Row, clock
 	return dst
 }
 
-func (d *decoder) exchangeRows(clocks bool) []antientropy.Row {
+func readExchangeRows(d *decoder, clocks bool) []antientropy.Row {
 	n := d.count(maxExchangeRows, 1+1+2) // flags, bucket, key of one byte
 	if n == 0 {
 		return nil
@@ -272,9 +272,9 @@ func (d *decoder) exchangeRows(clocks bool) []antientropy.Row {
 		switch {
 		case f&exObject == 0:
 		case clocks:
-			r.Object = d.clock()
+			r.Object = readClock(d)
 		default:
-			r.Object = d.object()
+			r.Object = readObject(d)
 		}
 	}
 	return rows
@@ -289,13 +289,13 @@ func appendClock(dst []byte, o *version.Object) []byte {
 	return dst
 }
 
-func (d *decoder) clock() *version.Object {
-	o := &version.Object{Context: d.vector(MaxActors)}
+func readClock(d *decoder) *version.Object {
+	o := &version.Object{Context: readVector(d, MaxActors)}
 	if n := d.count(MaxSiblings, minDot); n > 0 {
 		o.Siblings = make([]version.Sibling, n)
 	}
 	for i := range o.Siblings {
-		o.Siblings[i].Dot = d.dot()
+		o.Siblings[i].Dot = readDot(d)
 	}
 	if d.bad || !o.Valid() {
 		d.fail()

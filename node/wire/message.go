@@ -115,7 +115,7 @@ func DecodeMessage(b []byte) (step.Message, error) {
 		Partition:   uint32(d.uvarintTo(math.MaxUint32)),
 		ID:          d.u64(),
 	}
-	m := d.body(kind, h)
+	m := readBody(&d, kind, h)
 	if m == nil {
 		return nil, fmt.Errorf("%w: message kind %d", ErrMalformed, b[1])
 	}
@@ -125,73 +125,73 @@ func DecodeMessage(b []byte) (step.Message, error) {
 	return m, nil
 }
 
-// body reads what follows the header. It returns nil for an unknown kind.
-func (d *decoder) body(kind step.Kind, h step.Header) step.Message {
+// readBody reads what follows the header. It returns nil for an unknown kind.
+func readBody(d *decoder, kind step.Kind, h step.Header) step.Message {
 	switch kind {
 	case step.MsgWrite:
 		m := &step.Write{Header: h}
-		m.Bucket, m.Hash, m.Key = d.key()
+		m.Bucket, m.Hash, m.Key = readKey(d)
 		m.Timeout = d.duration()
-		m.Object = d.object()
+		m.Object = readObject(d)
 		return m
 	case step.MsgHint:
 		m := &step.Hint{Header: h}
-		m.Bucket, m.Hash, m.Key = d.key()
+		m.Bucket, m.Hash, m.Key = readKey(d)
 		m.Target = d.sid()
-		m.Object = d.object()
+		m.Object = readObject(d)
 		return m
 	case step.MsgWriteAck:
-		return &step.WriteAck{Header: h, Reason: d.reason(), Target: d.sid()}
+		return &step.WriteAck{Header: h, Reason: readReason(d), Target: d.sid()}
 	case step.MsgRead:
-		return d.read(h)
+		return readReadRequest(d, h)
 	case step.MsgReadReply:
-		return d.readReply(h)
+		return readReadReply(d, h)
 	case step.MsgForward:
-		return d.forward(h)
+		return readForward(d, h)
 	case step.MsgForwarded:
-		return d.forwarded(h)
+		return readForwarded(d, h)
 	case step.MsgScan:
-		return d.scan(h)
+		return readScan(d, h)
 	case step.MsgScanReply:
-		return d.scanReply(h)
+		return readScanReply(d, h)
 	case step.MsgHintNotice:
 		return &step.HintNotice{Header: h}
 	case step.MsgHintPull:
 		return &step.HintPull{Header: h, Limit: uint32(d.uvarintTo(MaxRows)), Cursor: d.bytes(MaxCursor)}
 	case step.MsgHintPage:
-		return &step.HintPage{Header: h, Reason: d.reason(), More: d.flags(msgMore) != 0, Rows: d.rows(rowObject)}
+		return &step.HintPage{Header: h, Reason: readReason(d), More: d.flags(msgMore) != 0, Rows: readRows(d, rowObject)}
 	case step.MsgHintDone:
-		return &step.HintDone{Header: h, Rows: d.rows(0)}
+		return &step.HintDone{Header: h, Rows: readRows(d, 0)}
 	case step.MsgExchange:
 		m := &step.Exchange{Header: h}
-		m.N, m.Body = d.exchange()
+		m.N, m.Body = readExchange(d)
 		return m
 	case step.MsgRoundAsk:
-		return &step.RoundAsk{Header: h, Round: d.round(false)}
+		return &step.RoundAsk{Header: h, Round: readRound(d, false)}
 	case step.MsgRoundAnswer:
-		return &step.RoundAnswer{Header: h, Round: d.round(true)}
+		return &step.RoundAnswer{Header: h, Round: readRound(d, true)}
 	case step.MsgMark:
 		return &step.Mark{Header: h, Gen: d.uvarint()}
 	case step.MsgMarkMet:
 		return &step.MarkMet{Header: h, Gen: d.uvarint()}
 	case step.MsgStrong:
-		return &step.StrongParcel{Header: h, Messages: d.strong(false)}
+		return &step.StrongParcel{Header: h, Messages: readStrong(d, false)}
 	case step.MsgBeats:
-		return &step.Beats{Header: h, Messages: d.strong(true)}
+		return &step.Beats{Header: h, Messages: readStrong(d, true)}
 	case step.MsgSlice:
-		return d.sliceRead(h)
+		return readSliceRequest(d, h)
 	case step.MsgSliceReply:
-		return &step.SliceReply{Header: h, Reason: d.reason(), Slice: d.slice()}
+		return &step.SliceReply{Header: h, Reason: readReason(d), Slice: readSlice(d)}
 	case step.MsgPoll:
-		return d.poll(h)
+		return readPoll(d, h)
 	case step.MsgPollReply:
-		return d.pollReply(h)
+		return readPollReply(d, h)
 	}
 	return nil
 }
 
-// reason rejects unknown reasons, because reasons are used as metric labels.
-func (d *decoder) reason() quorum.Reason {
+// readReason rejects unknown reasons, because reasons are used as metric labels.
+func readReason(d *decoder) quorum.Reason {
 	r := quorum.Reason(d.u8())
 	if r.String() == unknownReason {
 		d.fail()
@@ -208,7 +208,7 @@ func appendKey(dst []byte, bucket hashring.BucketID, hash uint64, key []byte) []
 	return appendBytes(dst, key)
 }
 
-func (d *decoder) key() (bucket hashring.BucketID, hash uint64, key []byte) {
+func readKey(d *decoder) (bucket hashring.BucketID, hash uint64, key []byte) {
 	return hashring.BucketID(d.uvarint()), d.u64(), d.nonEmpty(protocol.MaxKey)
 }
 
@@ -222,10 +222,10 @@ func appendRead(dst []byte, m *step.Read) []byte {
 	return dst
 }
 
-func (d *decoder) read(h step.Header) *step.Read {
+func readReadRequest(d *decoder, h step.Header) *step.Read {
 	f := d.flags(msgFallback | msgKnownVersion)
 	m := &step.Read{Header: h, Fallback: f&msgFallback != 0}
-	m.Bucket, m.Hash, m.Key = d.key()
+	m.Bucket, m.Hash, m.Key = readKey(d)
 	m.Timeout = d.duration()
 	if f&msgKnownVersion != 0 {
 		m.KnownVersion = d.nonZero(d.u64())
@@ -241,13 +241,13 @@ func (sp *splitter) appendReadReply(dst []byte, m *step.ReadReply) []byte {
 	return dst
 }
 
-func (d *decoder) readReply(h step.Header) *step.ReadReply {
-	m := &step.ReadReply{Header: h, Reason: d.reason()}
+func readReadReply(d *decoder, h step.Header) *step.ReadReply {
+	m := &step.ReadReply{Header: h, Reason: readReason(d)}
 	f := d.flags(msgObject | msgFallback | msgSame)
 	m.Fallback = f&msgFallback != 0
 	m.Same = f&msgSame != 0
 	if f&msgObject != 0 {
-		m.Object = d.object()
+		m.Object = readObject(d)
 	}
 	if m.Same && m.Object != nil {
 		d.fail()
@@ -262,13 +262,13 @@ func (sp *splitter) appendForward(dst []byte, m *step.Forward) []byte {
 	return sp.appendRequest(dst, m.Request)
 }
 
-func (d *decoder) forward(h step.Header) *step.Forward {
+func readForward(d *decoder, h step.Header) *step.Forward {
 	return &step.Forward{
 		Header:  h,
 		Repeat:  d.flags(msgSame) != 0,
 		Timeout: d.duration(),
-		Echo:    d.echo(),
-		Request: d.request(),
+		Echo:    readEcho(d),
+		Request: readRequest(d),
 	}
 }
 
@@ -281,10 +281,10 @@ func (sp *splitter) appendForwarded(dst []byte, m *step.Forwarded) []byte {
 	return dst
 }
 
-func (d *decoder) forwarded(h step.Header) *step.Forwarded {
-	m := &step.Forwarded{Header: h, Reason: d.reason(), Echo: d.echo()}
+func readForwarded(d *decoder, h step.Header) *step.Forwarded {
+	m := &step.Forwarded{Header: h, Reason: readReason(d), Echo: readEcho(d)}
 	if d.flags(1) != 0 {
-		m.Reply = d.reply()
+		m.Reply = readReply(d)
 	}
 	return m
 }
@@ -293,7 +293,7 @@ func appendEcho(dst []byte, e step.Echo) []byte {
 	return appendDuration(binary.BigEndian.AppendUint64(dst, e.Boot), e.At)
 }
 
-func (d *decoder) echo() step.Echo { return step.Echo{Boot: d.u64(), At: d.duration()} }
+func readEcho(d *decoder) step.Echo { return step.Echo{Boot: d.u64(), At: d.duration()} }
 
 func appendScan(dst []byte, m *step.Scan) []byte {
 	dst = append(dst, bitIf(m.Values, msgValues)|bitIf(len(m.End) > 0, msgEnd)|bitIf(m.Reverse, msgReverse))
@@ -309,7 +309,7 @@ func appendScan(dst []byte, m *step.Scan) []byte {
 	return dst
 }
 
-func (d *decoder) scan(h step.Header) *step.Scan {
+func readScan(d *decoder, h step.Header) *step.Scan {
 	f := d.flags(msgValues | msgEnd | msgReverse)
 	m := &step.Scan{
 		Header:  h,
@@ -337,12 +337,12 @@ func (sp *splitter) appendScanReply(dst []byte, m *step.ScanReply) []byte {
 	return sp.appendRows(dst, m.Rows, true)
 }
 
-func (d *decoder) scanReply(h step.Header) *step.ScanReply {
-	m := &step.ScanReply{Header: h, Reason: d.reason(), More: d.flags(msgMore) != 0, Behind: d.flags(1) != 0}
+func readScanReply(d *decoder, h step.Header) *step.ScanReply {
+	m := &step.ScanReply{Header: h, Reason: readReason(d), More: d.flags(msgMore) != 0, Behind: d.flags(1) != 0}
 	if m.Behind {
 		m.Applied = d.uvarint()
 	}
 	m.Last = d.bytes(MaxCursor)
-	m.Rows = d.rows(rowObject | rowStrong)
+	m.Rows = readRows(d, rowObject|rowStrong)
 	return m
 }

@@ -104,7 +104,7 @@ func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
 // DecodeObject decodes exactly one object or returns ErrMalformed. Its values alias b.
 func DecodeObject(b []byte) (*version.Object, error) {
 	d := decoder{b: b}
-	o := d.object()
+	o := readObject(&d)
 	if !d.done() {
 		return nil, fmt.Errorf("%w: object of %d bytes", ErrMalformed, len(b))
 	}
@@ -118,9 +118,9 @@ type small struct {
 	sibling [1]version.Sibling
 }
 
-func (d *decoder) object() *version.Object {
+func readObject(d *decoder) *version.Object {
 	before := len(d.b)
-	o := d.objectBody()
+	o := readObjectBody(d)
 	if before-len(d.b) > MaxEncodedObject {
 		d.fail()
 		return nil
@@ -128,7 +128,7 @@ func (d *decoder) object() *version.Object {
 	return o
 }
 
-func (d *decoder) objectBody() *version.Object {
+func readObjectBody(d *decoder) *version.Object {
 	actors := d.count(MaxActors, minDot)
 	space := new(small)
 	o := &space.object
@@ -138,7 +138,7 @@ func (d *decoder) objectBody() *version.Object {
 		o.Context = space.context[:actors:actors]
 	}
 	for i := range o.Context {
-		o.Context[i] = d.dot()
+		o.Context[i] = readDot(d)
 	}
 	count := d.uvarint()
 	siblings := d.fitting(count&^replacedFollow, MaxSiblings, minSibling)
@@ -148,10 +148,10 @@ func (d *decoder) objectBody() *version.Object {
 		o.Siblings = space.sibling[:siblings:siblings]
 	}
 	for i := range o.Siblings {
-		d.sibling(&o.Siblings[i])
+		readSibling(d, &o.Siblings[i])
 	}
 	if count&replacedFollow != 0 {
-		o.Replaced = d.replaced(o.Context)
+		o.Replaced = readReplaced(d, o.Context)
 	}
 	if d.bad || !o.Valid() {
 		d.fail()
@@ -160,8 +160,8 @@ func (d *decoder) objectBody() *version.Object {
 	return o
 }
 
-// replaced reads the replaced writes of an object with the given context. There must be at least one.
-func (d *decoder) replaced(context version.Vector) []version.Replaced {
+// readReplaced reads the replaced writes of an object with the given context. There must be at least one.
+func readReplaced(d *decoder, context version.Vector) []version.Replaced {
 	n := d.count(version.MaxReplaced, minReplaced)
 	if n == 0 || len(context) == 0 {
 		d.fail()
@@ -173,24 +173,24 @@ func (d *decoder) replaced(context version.Vector) []version.Replaced {
 		r.Request = d.u64()
 		r.Dot.Actor = context[d.uvarintTo(uint64(len(context)-1))].Actor
 		r.Dot.Counter = d.uvarint()
-		r.RetryUntilMS = d.expiryMS()
+		r.RetryUntilMS = readExpiryMS(d)
 	}
 	return list
 }
 
-func (d *decoder) dot() version.Dot {
+func readDot(d *decoder) version.Dot {
 	return version.Dot{Actor: version.Actor(d.u64()), Counter: d.uvarint()}
 }
 
-// vector reads a valid vector of at most limit actors.
-func (d *decoder) vector(limit int) version.Vector {
+// readVector reads a valid vector of at most limit actors.
+func readVector(d *decoder, limit int) version.Vector {
 	n := d.count(limit, minDot)
 	if n == 0 {
 		return nil
 	}
 	v := make(version.Vector, n)
 	for i := range v {
-		v[i] = d.dot()
+		v[i] = readDot(d)
 	}
 	if d.bad || !v.Valid() {
 		d.fail()
@@ -199,13 +199,13 @@ func (d *decoder) vector(limit int) version.Vector {
 	return v
 }
 
-func (d *decoder) sibling(s *version.Sibling) {
+func readSibling(d *decoder, s *version.Sibling) {
 	f := d.flags(sibKnown)
-	s.Dot = d.dot()
+	s.Dot = readDot(d)
 	s.HLC = version.HLC(d.u64())
 	s.Tombstone = f&sibTombstone != 0
 	if f&sibExpiry != 0 {
-		s.ExpiryMS = d.expiryMS()
+		s.ExpiryMS = readExpiryMS(d)
 	}
 	if f&sibRequest != 0 {
 		s.Request = d.id16()
@@ -214,19 +214,19 @@ func (d *decoder) sibling(s *version.Sibling) {
 		}
 	}
 	if f&sibRetryUntil != 0 {
-		s.RetryUntilMS = d.expiryMS()
+		s.RetryUntilMS = readExpiryMS(d)
 	}
 	if f&sibContentType != 0 {
 		s.ContentType = contentType(d.nonEmpty(protocol.MaxContentType))
 	}
 	if f&sibCounter != 0 {
-		s.Counter = d.counter()
+		s.Counter = readCounter(d)
 	}
 	s.Sum = d.u32()
 	s.Value = d.bytes(protocol.MaxValue)
 }
 
-func (d *decoder) counter() *version.Counter {
+func readCounter(d *decoder) *version.Counter {
 	c, rest := version.DecodeCounter(d.b)
 	d.b = rest
 	if c == nil {

@@ -75,11 +75,11 @@ func (sp *splitter) appendStrongReply(dst []byte, s *step.StrongReply) []byte {
 	return dst
 }
 
-func (d *decoder) strongReply() *step.StrongReply {
+func readStrongReply(d *decoder) *step.StrongReply {
 	f := d.flags(rpsKnown)
 	s := &step.StrongReply{Level: protocol.Level(d.upTo(byte(protocol.LevelLease))), Again: f&rpsAgain != 0}
 	if f&rpsVersion != 0 {
-		s.Version = d.version()
+		s.Version = readVersion(d)
 		if s.Version.IsZero() {
 			d.fail()
 		}
@@ -91,13 +91,13 @@ func (d *decoder) strongReply() *step.StrongReply {
 		s.Applied = d.nonZero(d.uvarint())
 	}
 	if f&rpsTTL != 0 {
-		s.TTL = d.positiveDuration()
+		s.TTL = readPositiveDuration(d)
 	}
 	if f&rpsValue != 0 {
-		s.Value = d.strongValue()
+		s.Value = readStrongValue(d)
 	}
 	if f&rpsValues != 0 {
-		s.Values = d.stepValues()
+		s.Values = readStepValues(d)
 	}
 	return s
 }
@@ -190,8 +190,8 @@ func (sp *splitter) appendList(dst []byte, l *step.ListPage) []byte {
 	return dst
 }
 
-// reply reads a reply.
-func (d *decoder) reply() *step.Reply {
+// readReply reads a reply.
+func readReply(d *decoder) *step.Reply {
 	r := &step.Reply{Code: protocol.Code(d.upTo(byte(protocol.CodeCount - 1))), Outcome: protocol.Outcome(d.upTo(byte(protocol.Unknown)))}
 	f := d.flags(repKnown)
 	if f&repComplete != 0 && f&repList == 0 {
@@ -218,40 +218,40 @@ func (d *decoder) reply() *step.Reply {
 		}
 	}
 	if f&repContext != 0 {
-		d.context(&r.Context)
+		readContext(d, &r.Context)
 		if r.Context.IsZero() {
 			d.fail()
 		}
 	}
-	r.Failed = d.failures()
-	r.Owners = d.sids()
-	r.Inspect = d.inspect()
+	r.Failed = readFailures(d)
+	r.Owners = readSids(d)
+	r.Inspect = readInspect(d)
 	if f&repList != 0 {
-		r.List = d.list()
+		r.List = readList(d)
 		r.List.Complete = f&repComplete != 0
 	}
 	if f&repObject != 0 {
-		r.Object = d.object()
+		r.Object = readObject(d)
 	}
 	if f&repStrong != 0 {
-		r.Strong = d.strongReply()
+		r.Strong = readStrongReply(d)
 	}
 	return r
 }
 
-func (d *decoder) failures() []quorum.Failure {
+func readFailures(d *decoder) []quorum.Failure {
 	n := d.count(MaxStores, minFailure)
 	if n == 0 {
 		return nil
 	}
 	out := make([]quorum.Failure, n)
 	for i := range out {
-		out[i] = quorum.Failure{Store: d.sid(), Reason: d.reason()}
+		out[i] = quorum.Failure{Store: d.sid(), Reason: readReason(d)}
 	}
 	return out
 }
 
-func (d *decoder) sids() []hashring.SID {
+func readSids(d *decoder) []hashring.SID {
 	n := d.count(MaxStores, 16)
 	if n == 0 {
 		return nil
@@ -263,7 +263,7 @@ func (d *decoder) sids() []hashring.SID {
 	return out
 }
 
-func (d *decoder) inspect() []step.InspectRow {
+func readInspect(d *decoder) []step.InspectRow {
 	n := d.count(MaxStores, minInspect)
 	if n == 0 {
 		return nil
@@ -278,9 +278,9 @@ func (d *decoder) inspect() []step.InspectRow {
 		r.Hash = d.u64()
 		r.HLC = version.HLC(d.u64())
 		r.Size = d.number()
-		r.Dots = d.dots()
+		r.Dots = readDots(d)
 		if f&insVersion != 0 {
-			r.Version = d.version()
+			r.Version = readVersion(d)
 			if r.Version.IsZero() {
 				d.fail()
 			}
@@ -289,20 +289,20 @@ func (d *decoder) inspect() []step.InspectRow {
 	return out
 }
 
-// dots reads sibling dots. Unlike in a vector, they are unordered and an actor may repeat.
-func (d *decoder) dots() []version.Dot {
+// readDots reads sibling dots. Unlike in a vector, they are unordered and an actor may repeat.
+func readDots(d *decoder) []version.Dot {
 	n := d.count(MaxSiblings, minDot)
 	if n == 0 {
 		return nil
 	}
 	out := make([]version.Dot, n)
 	for i := range out {
-		out[i] = d.dot()
+		out[i] = readDot(d)
 	}
 	return out
 }
 
-func (d *decoder) list() *step.ListPage {
+func readList(d *decoder) *step.ListPage {
 	l := &step.ListPage{Next: d.bytes(protocol.MaxKey)}
 	n := d.count(protocol.MaxListLimit, minListRow)
 	if n == 0 {
@@ -314,10 +314,10 @@ func (d *decoder) list() *step.ListPage {
 		r.Key = d.nonEmpty(protocol.MaxKey)
 		f := d.flags(lisObject | lisStrong)
 		if f&lisObject != 0 {
-			r.Object = d.object()
+			r.Object = readObject(d)
 		}
 		if f&lisStrong != 0 {
-			r.Strong = d.strongValue()
+			r.Strong = readStrongValue(d)
 		}
 	}
 	return l

@@ -86,19 +86,19 @@ func appendStrongRequest(dst []byte, r *step.Request) []byte {
 	return dst
 }
 
-func (d *decoder) strongRequest(r *step.Request) {
+func readStrongRequest(d *decoder, r *step.Request) {
 	f := d.flags(rqsKnown)
 	r.Level = protocol.Level(d.upTo(byte(protocol.LevelLease)))
 	c := &r.If
 	c.IfPresent, c.IfNoneMatch = f&rqsPresent != 0, f&rqsNone != 0
 	if f&rqsMatch != 0 {
-		c.IfMatch = d.version()
+		c.IfMatch = readVersion(d)
 	}
 	if f&rqsOr != 0 {
-		c.Or = d.versions()
+		c.Or = readVersions(d)
 	}
 	if f&rqsID != 0 {
-		r.StrongID = d.strongID()
+		r.StrongID = readStrongID(d)
 	}
 	if f&rqsDelta != 0 {
 		r.Delta = d.varint()
@@ -107,15 +107,15 @@ func (d *decoder) strongRequest(r *step.Request) {
 		r.Stripes = uint8(d.nonZero(uint64(d.upTo(step.MaxStripes))))
 	}
 	if f&rqsRestore != 0 {
-		r.Restore = d.restore()
+		r.Restore = readRestore(d)
 	}
 	if f != strongFlags(r) || !hasStrong(r) { // a flag announced an empty field
 		d.fail()
 	}
 }
 
-// versions reads the additional versions of a condition.
-func (d *decoder) versions() []strong.Version {
+// readVersions reads the additional versions of a condition.
+func readVersions(d *decoder) []strong.Version {
 	n := int(d.upTo(strong.MaxMatches))
 	if n == 0 {
 		d.fail()
@@ -123,7 +123,7 @@ func (d *decoder) versions() []strong.Version {
 	}
 	out := make([]strong.Version, n)
 	for i := range out {
-		out[i] = d.version()
+		out[i] = readVersion(d)
 	}
 	return out
 }
@@ -168,8 +168,8 @@ func (sp *splitter) appendRequest(dst []byte, r *step.Request) []byte {
 	return sp.appendValue(dst, r.Value)
 }
 
-// request reads a request.
-func (d *decoder) request() *step.Request {
+// readRequest reads a request.
+func readRequest(d *decoder) *step.Request {
 	r := &step.Request{Request: protocol.Request{Op: protocol.Op(d.upTo(byte(protocol.OpCheck)))}}
 	f := d.flags(reqKnown)
 	more := d.flags(reqMoreKnown)
@@ -181,9 +181,9 @@ func (d *decoder) request() *step.Request {
 		d.fail()
 		return nil
 	}
-	r.R = d.replicaCount()
-	r.W = d.replicaCount()
-	r.PW = d.replicaCount()
+	r.R = readReplicaCount(d)
+	r.W = readReplicaCount(d)
+	r.PW = readReplicaCount(d)
 	r.Sloppy = protocol.Tri(d.upTo(byte(protocol.Yes)))
 	r.Hops = d.u8()
 	r.OwnerOnly = f&reqOwnerOnly != 0
@@ -198,14 +198,14 @@ func (d *decoder) request() *step.Request {
 	r.ReadFirst = f&reqReadFirst != 0
 	r.HasContext = f&reqContext != 0
 	if r.HasContext {
-		d.context(&r.Context)
+		readContext(d, &r.Context)
 	}
 	r.HasAfter = f&reqAfter != 0
 	if r.HasAfter {
-		d.context(&r.After)
+		readContext(d, &r.After)
 	}
 	if more&reqEarlier != 0 {
-		r.Earlier = d.object()
+		r.Earlier = readObject(d)
 	}
 	r.TTL, r.Timeout = d.duration(), d.duration()
 	if isList {
@@ -219,18 +219,18 @@ func (d *decoder) request() *step.Request {
 	}
 	r.ContentType = contentType(d.bytes(protocol.MaxContentType))
 	if f&reqStrong != 0 {
-		d.strongRequest(r)
+		readStrongRequest(d, r)
 	}
 	if r.Op == protocol.OpAtomic {
-		r.Steps = d.steps()
+		r.Steps = readSteps(d)
 	}
 	r.Sum = d.u32()
 	r.Value = d.bytes(protocol.MaxValue)
 	return r
 }
 
-// replicaCount reads a replica count: All, 0 for the default, or a number.
-func (d *decoder) replicaCount() protocol.Count {
+// readReplicaCount reads a replica count: All, 0 for the default, or a number.
+func readReplicaCount(d *decoder) protocol.Count {
 	c := protocol.Count(int8(d.u8()))
 	if c < protocol.All {
 		d.fail()
@@ -253,13 +253,13 @@ func appendContext(dst []byte, c *version.Context) []byte {
 	return appendVector(dst, c.Seen)
 }
 
-func (d *decoder) context(c *version.Context) {
+func readContext(d *decoder, c *version.Context) {
 	if rest, ok := bytes.CutPrefix(d.b, []byte(contextCounter)); ok {
 		d.b = rest
-		c.Counter = d.counter()
+		c.Counter = readCounter(d)
 	}
 	c.Bucket = d.uvarint()
 	c.KeyHash = d.u64()
 	c.HLC = version.HLC(d.u64())
-	c.Seen = d.vector(MaxActors)
+	c.Seen = readVector(d, MaxActors)
 }

@@ -37,7 +37,7 @@ func appendRoundState(dst []byte, boot, epoch, generation uint64) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, boot), epoch), generation)
 }
 
-func (d *decoder) round(answer bool) *step.RoundMessage {
+func readRound(d *decoder, answer bool) *step.RoundMessage {
 	f := d.flags(roundKnown)
 	if f&roundConfirmation != 0 {
 		c := &antientropy.Confirmation{Ask: d.uvarint()}
@@ -45,7 +45,7 @@ func (d *decoder) round(answer bool) *step.RoundMessage {
 			c.Boot = d.uvarint()
 			c.Epoch = d.uvarint()
 			c.Generation = d.uvarint()
-			c.Seen = d.vector(MaxActors)
+			c.Seen = readVector(d, MaxActors)
 		}
 		return &step.RoundMessage{Confirmation: c, Survey: f&roundSurvey != 0}
 	}
@@ -58,7 +58,7 @@ func (d *decoder) round(answer bool) *step.RoundMessage {
 		r.Epoch = d.uvarint()
 		r.Generation = d.uvarint()
 		r.Hints, r.Marks = d.uvarint(), d.uvarint()
-		r.Cut = d.vector(MaxActors)
+		r.Cut = readVector(d, MaxActors)
 		r.WallMS = d.varint()
 	}
 	return &step.RoundMessage{Report: r}

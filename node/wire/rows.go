@@ -45,8 +45,8 @@ func (sp *splitter) appendRows(dst []byte, rows []step.Row, objects bool) []byte
 	return dst
 }
 
-// rows reads rows. values holds those of rowObject and rowStrong that they may have.
-func (d *decoder) rows(values byte) []step.Row {
+// readRows reads rows. values holds those of rowObject and rowStrong that they may have.
+func readRows(d *decoder, values byte) []step.Row {
 	n := d.count(MaxRows, minRow)
 	if n == 0 {
 		return nil
@@ -54,12 +54,12 @@ func (d *decoder) rows(values byte) []step.Row {
 	known := rowTarget | rowCursor | values
 	rows := make([]step.Row, n)
 	for i := 0; i < n && !d.bad; i++ {
-		d.row(&rows[i], known)
+		readRow(d, &rows[i], known)
 	}
 	return rows
 }
 
-func (d *decoder) row(r *step.Row, known byte) {
+func readRow(d *decoder, r *step.Row, known byte) {
 	f := d.flags(known)
 	r.Bucket = hashring.BucketID(d.uvarint())
 	r.Key = d.nonEmpty(protocol.MaxKey)
@@ -74,9 +74,9 @@ func (d *decoder) row(r *step.Row, known byte) {
 		r.Cursor = d.nonEmpty(MaxCursor)
 	}
 	if f&rowObject != 0 {
-		r.Object = d.object()
+		r.Object = readObject(d)
 	}
 	if f&rowStrong != 0 {
-		r.Strong = d.strongValue()
+		r.Strong = readStrongValue(d)
 	}
 }

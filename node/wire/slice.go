@@ -22,13 +22,13 @@ func appendSliceRead(dst []byte, m *step.SliceRead) []byte {
 	return dst
 }
 
-func (d *decoder) sliceRead(h step.Header) *step.SliceRead {
+func readSliceRequest(d *decoder, h step.Header) *step.SliceRead {
 	m := &step.SliceRead{Header: h, Values: d.flags(msgValues) != 0, Bucket: hashring.BucketID(d.uvarint())}
 	m.Scan = &step.ScanRequest{
 		Partition: h.Partition,
 		After:     d.bytes(protocol.MaxKey),
 		Limit:     int(d.uvarintTo(protocol.MaxListLimit)),
-		Since:     d.cut(),
+		Since:     readCut(d),
 	}
 	for range d.count(protocol.MaxListLimit, 8) {
 		m.Scan.Known = append(m.Scan.Known, d.u64())
@@ -43,7 +43,7 @@ func appendCut(dst []byte, c step.Cut) []byte {
 	return dst
 }
 
-func (d *decoder) cut() step.Cut {
+func readCut(d *decoder) step.Cut {
 	return step.Cut{Incarnation: d.uvarint(), Index: d.uvarint(), Era: d.uvarint(), History: d.uvarint()}
 }
 
@@ -68,7 +68,7 @@ func (sp *splitter) appendSlice(dst []byte, s *step.Slice) []byte {
 	return sp.appendRows(sp.appendRows(dst, s.Rows, true), s.Log, true)
 }
 
-func (d *decoder) slice() *step.Slice {
+func readSlice(d *decoder) *step.Slice {
 	f := d.flags(sliceSet | sliceMore | sliceBehind)
 	if f&sliceSet == 0 {
 		if f != 0 {
@@ -81,12 +81,12 @@ func (d *decoder) slice() *step.Slice {
 		Behind: f&sliceBehind != 0,
 		End:    d.bytes(protocol.MaxKey),
 		Walked: int(d.uvarintTo(protocol.MaxListLimit)),
-		Cut:    d.cut(),
+		Cut:    readCut(d),
 	}
 	for range d.count(protocol.MaxListLimit, 1) {
 		s.Missing = append(s.Missing, uint32(d.uvarintTo(protocol.MaxListLimit-1)))
 	}
-	s.Rows, s.Log = d.rows(rowObject|rowStrong), d.rows(rowObject|rowStrong)
+	s.Rows, s.Log = readRows(d, rowObject|rowStrong), readRows(d, rowObject|rowStrong)
 	return s
 }
 
@@ -94,8 +94,8 @@ func appendRestore(dst []byte, r *step.Restore) []byte {
 	return AppendObject(append(binary.AppendUvarint(dst, r.Incarnation), bitIf(r.Merge, 1)), r.Values)
 }
 
-func (d *decoder) restore() *step.Restore {
-	r := &step.Restore{Incarnation: d.uvarint(), Merge: d.flags(1) != 0, Values: d.object()}
+func readRestore(d *decoder) *step.Restore {
+	r := &step.Restore{Incarnation: d.uvarint(), Merge: d.flags(1) != 0, Values: readObject(d)}
 	if r.Values != nil && len(r.Values.Siblings) == 0 {
 		d.fail()
 	}

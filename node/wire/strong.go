@@ -172,7 +172,7 @@ func (sp *splitter) appendStrongMessage(dst []byte, m *strong.Message) []byte {
 	return dst
 }
 
-func (d *decoder) strong(several bool) []*strong.Message {
+func readStrong(d *decoder, several bool) []*strong.Message {
 	n := d.count(MaxStrongMessages, minStrongMessage)
 	if n == 0 {
 		d.fail() // an empty bundle is never sent
@@ -185,7 +185,7 @@ func (d *decoder) strong(several bool) []*strong.Message {
 		if several {
 			m.Partition = uint32(d.uvarintTo(math.MaxUint32))
 		}
-		d.strongMessage(m)
+		readStrongMessage(d, m)
 		if d.bad {
 			return nil
 		}
@@ -194,7 +194,7 @@ func (d *decoder) strong(several bool) []*strong.Message {
 	return out
 }
 
-func (d *decoder) strongMessage(m *strong.Message) {
+func readStrongMessage(d *decoder, m *strong.Message) {
 	m.Kind = strong.MessageKind(d.upTo(byte(strong.MessageKindCount - 1)))
 	if m.Kind == 0 {
 		d.fail()
@@ -253,28 +253,28 @@ func (d *decoder) strongMessage(m *strong.Message) {
 		m.SumAt, m.Sum = d.nonZero(d.uvarint()), d.u64()
 	}
 	if has(smAsked) && f&smHasAsked != 0 {
-		m.Asked = d.positiveDuration()
+		m.Asked = readPositiveDuration(d)
 		if has(smLease) {
-			m.Lease = d.positiveDuration()
+			m.Lease = readPositiveDuration(d)
 		}
 	}
 	if has(smValue) && f&smHasValue != 0 {
-		m.Value = d.strongValue()
+		m.Value = readStrongValue(d)
 	}
 	if has(smRows) {
-		m.Rows = d.strongRows()
+		m.Rows = readStrongRows(d)
 	}
 	if has(smEntries) {
 		after := m.Prev.Index
 		if m.Kind == strong.MsgSnapReply {
 			after = m.Match
 		}
-		m.Entries = d.strongEntries(after)
+		m.Entries = readStrongEntries(d, after)
 	}
 }
 
-// positiveDuration reads a duration above zero.
-func (d *decoder) positiveDuration() time.Duration {
+// readPositiveDuration reads a duration above zero.
+func readPositiveDuration(d *decoder) time.Duration {
 	return time.Duration(d.nonZero(d.uvarintTo(math.MaxInt64)))
 }
 
@@ -297,7 +297,7 @@ func (sp *splitter) appendStrongRows(dst []byte, rows []strong.Row) []byte {
 	return dst
 }
 
-func (d *decoder) strongRows() []strong.Row {
+func readStrongRows(d *decoder) []strong.Row {
 	n := d.count(MaxStrongRows, minStrongRow)
 	if n == 0 {
 		return nil
@@ -306,11 +306,11 @@ func (d *decoder) strongRows() []strong.Row {
 	for i := 0; i < n && !d.bad; i++ {
 		r := &rows[i]
 		if d.flags(rowDone) != 0 {
-			r.Done = d.completion(true)
+			r.Done = readCompletion(d, true)
 			continue
 		}
 		r.Bucket, r.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(protocol.MaxKey)
-		r.Value = d.strongValue()
+		r.Value = readStrongValue(d)
 	}
 	return rows
 }
@@ -331,8 +331,8 @@ func (sp *splitter) appendStrongEntries(dst []byte, entries []*strong.Entry) []b
 	return dst
 }
 
-// strongEntries reads the entries that follow index after. Their epochs must not decrease.
-func (d *decoder) strongEntries(after uint64) []*strong.Entry {
+// readStrongEntries reads the entries that follow index after. Their epochs must not decrease.
+func readStrongEntries(d *decoder, after uint64) []*strong.Entry {
 	n := d.count(MaxStrongEntries, minStrongEntry)
 	if n == 0 {
 		return nil
@@ -347,7 +347,7 @@ func (d *decoder) strongEntries(after uint64) []*strong.Entry {
 		if len(space) == 0 {
 			space = make([]effect, min(n-i, entriesPerAlloc))
 		}
-		e := d.entry(after+1+uint64(i), &space[0])
+		e := readEntry(d, after+1+uint64(i), &space[0])
 		space = space[1:]
 		if d.bad || e.Epoch < epoch {
 			d.fail()

@@ -65,8 +65,8 @@ type effect struct {
 	value strong.Value
 }
 
-// entry decodes the entry at index into space. It returns nil if the entry is malformed.
-func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
+// readEntry decodes the entry at index into space. It returns nil if the entry is malformed.
+func readEntry(d *decoder, index uint64, space *effect) *strong.Entry {
 	f := d.flags(entryKind | entryDone | entryOld | entryOldExpiry | entryMore)
 	e := &space.entry
 	kind := strong.Kind(f & entryKind)
@@ -81,16 +81,16 @@ func (d *decoder) entry(index uint64, space *effect) *strong.Entry {
 			e.Old = d.nonZero(d.u64())
 		}
 		if f&entryOldExpiry != 0 {
-			e.OldExpiryMS = d.expiryMS()
+			e.OldExpiryMS = readExpiryMS(d)
 		}
 		e.Value.Version = strong.Version{Incarnation: d.uvarint(), Epoch: e.Epoch, Index: index}
-		d.valueBody(e.Value)
+		readValueBody(d, e.Value)
 		if f&entryMore != 0 {
-			e.More = d.changes(e.Value.Version)
+			e.More = readChanges(d, e.Value.Version)
 		}
 	}
 	if f&entryDone != 0 {
-		e.Done = d.completion(kind != strong.Effect)
+		e.Done = readCompletion(d, kind != strong.Effect)
 		if kind == strong.Effect {
 			e.Done.Version = e.Value.Version
 		}
@@ -110,7 +110,7 @@ func appendVersion(dst []byte, v strong.Version) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(dst, v.Incarnation), v.Epoch), v.Index)
 }
 
-func (d *decoder) version() strong.Version {
+func readVersion(d *decoder) strong.Version {
 	return strong.Version{Incarnation: d.uvarint(), Epoch: d.uvarint(), Index: d.uvarint()}
 }
 
@@ -118,9 +118,9 @@ func (sp *splitter) appendStrongValue(dst []byte, v *strong.Value) []byte {
 	return sp.appendValueBody(appendVersion(dst, v.Version), v)
 }
 
-func (d *decoder) strongValue() *strong.Value {
-	v := &strong.Value{Version: d.version()}
-	d.valueBody(v)
+func readStrongValue(d *decoder) *strong.Value {
+	v := &strong.Value{Version: readVersion(d)}
+	readValueBody(d, v)
 	return v
 }
 
@@ -143,7 +143,7 @@ func (sp *splitter) appendValueBody(dst []byte, v *strong.Value) []byte {
 	return sp.appendValue(binary.BigEndian.AppendUint32(dst, v.Sum), v.Data)
 }
 
-func (d *decoder) valueBody(v *strong.Value) {
+func readValueBody(d *decoder, v *strong.Value) {
 	f := d.flags(valKnown)
 	v.Tombstone = f&valTombstone != 0
 	if v.Tombstone {
@@ -154,7 +154,7 @@ func (d *decoder) valueBody(v *strong.Value) {
 	}
 	v.Counter = f&valCounter != 0
 	if f&valExpiry != 0 {
-		v.ExpiryMS = d.expiryMS()
+		v.ExpiryMS = readExpiryMS(d)
 	}
 	if f&valStripes != 0 {
 		v.Stripes = uint8(d.nonZero(uint64(d.upTo(step.MaxStripes))))
@@ -166,8 +166,8 @@ func (d *decoder) valueBody(v *strong.Value) {
 	v.Data = d.bytes(protocol.MaxValue)
 }
 
-// expiryMS reads a time above zero.
-func (d *decoder) expiryMS() int64 { return int64(d.nonZero(d.uvarintTo(math.MaxInt64))) }
+// readExpiryMS reads a time above zero.
+func readExpiryMS(d *decoder) int64 { return int64(d.nonZero(d.uvarintTo(math.MaxInt64))) }
 
 // appendCompletion appends c. Callers omit the version if the enclosing entry implies it.
 func appendCompletion(dst []byte, c *strong.Completion, version bool) []byte {
@@ -180,15 +180,15 @@ func appendCompletion(dst []byte, c *strong.Completion, version bool) []byte {
 	return dst
 }
 
-func (d *decoder) completion(version bool) *strong.Completion {
-	c := &strong.Completion{ID: d.strongID(), Digest: d.u64(), Code: strong.Code(d.upTo(byte(strong.CodeCount - 1))), Count: d.varint()}
+func readCompletion(d *decoder, version bool) *strong.Completion {
+	c := &strong.Completion{ID: readStrongID(d), Digest: d.u64(), Code: strong.Code(d.upTo(byte(strong.CodeCount - 1))), Count: d.varint()}
 	if version {
-		c.Version = d.version()
+		c.Version = readVersion(d)
 	}
 	return c
 }
 
-func (d *decoder) strongID() strong.RequestID {
+func readStrongID(d *decoder) strong.RequestID {
 	return strong.RequestID{StampMS: int64(d.uvarintTo(math.MaxInt64)), Nonce: d.id16()}
 }
 
@@ -239,7 +239,7 @@ func DecodeStrongEntry(b []byte) (*strong.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := d.entry(d.uvarint(), new(effect))
+	e := readEntry(&d, d.uvarint(), new(effect))
 	return e, d.closeRow(what, len(b))
 }
 
@@ -256,7 +256,7 @@ func DecodeStrongValue(b []byte) (*strong.Value, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := d.strongValue()
+	v := readStrongValue(&d)
 	return v, d.closeRow(what, len(b))
 }
 
@@ -273,7 +273,7 @@ func DecodeCompletion(b []byte) (*strong.Completion, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := d.completion(true)
+	c := readCompletion(&d, true)
 	return c, d.closeRow(what, len(b))
 }
 
@@ -323,7 +323,7 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 		Sum:        d.u64(),
 	}
 	if f&hardLease != 0 {
-		h.Lease = d.positiveDuration()
+		h.Lease = readPositiveDuration(&d)
 	}
 	if f&hardKeys != 0 {
 		h.Keys = d.nonZero(d.uvarint())

@@ -35,7 +35,7 @@ func appendPoll(dst []byte, m *step.Poll) []byte {
 	return appendPosition(dst, m.Position)
 }
 
-func (d *decoder) poll(h step.Header) *step.Poll {
+func readPoll(d *decoder, h step.Header) *step.Poll {
 	return &step.Poll{
 		Header:   h,
 		Purpose:  step.PollKind(d.upTo(byte(step.PollPongLowSpace))),
@@ -45,7 +45,7 @@ func (d *decoder) poll(h step.Header) *step.Poll {
 		SinceMS:  int64(d.uvarint()),
 		Wait:     d.duration(),
 		Prefix:   d.bytes(protocol.MaxKey),
-		Position: d.position(),
+		Position: readPosition(d),
 	}
 }
 
@@ -59,14 +59,14 @@ func (sp *splitter) appendPollReply(dst []byte, m *step.PollReply) []byte {
 	return sp.appendRows(dst, m.Rows, true)
 }
 
-func (d *decoder) pollReply(h step.Header) *step.PollReply {
-	m := &step.PollReply{Header: h, Reason: d.reason(), More: d.flags(msgMore) != 0, Seq: d.uvarint()}
+func readPollReply(d *decoder, h step.Header) *step.PollReply {
+	m := &step.PollReply{Header: h, Reason: readReason(d), More: d.flags(msgMore) != 0, Seq: d.uvarint()}
 	flags := d.flags(replyHasPosition | replyBehind)
 	m.Behind = flags&replyBehind != 0
 	if flags&replyHasPosition != 0 {
-		m.Position = d.position()
+		m.Position = readPosition(d)
 	}
-	m.Rows = d.rows(rowObject | rowStrong)
+	m.Rows = readRows(d, rowObject|rowStrong)
 	return m
 }
 
@@ -75,8 +75,8 @@ func appendPosition(dst []byte, p *step.Position) []byte {
 	return appendBytes(binary.AppendUvarint(binary.AppendUvarint(dst, p.Index), p.Purged), p.After)
 }
 
-func (d *decoder) position() *step.Position {
-	f, s := d.flags(positionScan|positionOpen), d.source()
+func readPosition(d *decoder) *step.Position {
+	f, s := d.flags(positionScan|positionOpen), readSource(d)
 	return &step.Position{
 		Open:   f&positionOpen != 0,
 		Scan:   step.ScanSet(f & positionScan),
@@ -103,7 +103,7 @@ func appendSource(dst []byte, s source) []byte {
 	return binary.AppendUvarint(dst, s.era)
 }
 
-func (d *decoder) source() (s source) {
+func readSource(d *decoder) (s source) {
 	if d.flags(1) != 0 {
 		s.store, s.boot = d.sid(), d.u64()
 		if s.store.IsZero() {
@@ -148,7 +148,7 @@ func DecodePositions(b []byte) ([]step.Position, error) {
 	for i := range all {
 		head := d.uvarintTo(uint64(len(sources))<<2 | uint64(positionScan))
 		if int(head>>2) == len(sources) {
-			s := d.source()
+			s := readSource(&d)
 			if known[s] {
 				return nil, ErrMalformed
 			}

@@ -77,7 +77,7 @@ type Value struct {
 	Stripes     uint8 // of a counter: the number of other keys that belong to it (E14c)
 	Data        []byte
 	ContentType string
-	Sum         uint32 // CRC-32C of Data, computed by the front end and checked by every reader
+	Sum         uint32 // CRC-32C of Data, computed by the port and checked by every reader
 	ExpiryMS    int64  // in Unix milliseconds of the log's time; 0: never
 }
 

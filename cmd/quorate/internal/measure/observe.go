@@ -59,7 +59,7 @@ func Observe(ctx context.Context, nodes connect.Nodes, sample time.Duration) (*O
 	return &o, nil
 }
 
-// requests returns the requests with a label during the sample, over all front ends.
+// requests returns the requests with a label during the sample, over all ports.
 func (o *Observation) requests(label string) float64 {
 	return o.rise["http_requests_total,"+label] + o.rise["frames_requests_total,"+label] + o.rise["redis_requests_total,"+label]
 }
