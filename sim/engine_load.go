@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -13,29 +14,33 @@ import (
 // load reads one slice of durable rows, as node/store does.
 func (e *engine) load(l *step.Load) step.Loaded {
 	r := &e.parts[l.Partition]
-	switch l.Kind {
-	case step.LoadLeafRows:
-		return r.loadLeafRows(l)
-	case step.LoadObjects:
-		return r.loadObjects(l)
-	case step.LoadPurgeable:
-		return r.loadPurgeable(l)
-	case step.LoadScrubRecords, step.LoadScrubLeaves:
-		return r.loadScrub(l)
-	case step.LoadRecords:
-		return r.loadRecords(l)
-	case step.LoadStrong:
-		return r.loadStrong(l)
-	case step.LoadStrongLive:
-		return r.loadStrongLive(l)
+	switch q := l.Query.(type) {
+	case step.RecordsQuery:
+		return r.loadRecords(l, q)
+	case step.LiveValuesQuery:
+		return r.loadStrongLive(l, q)
+	case step.HintsQuery:
+		return r.loadHints(l, q)
+	case step.LeafRowsQuery:
+		return r.loadLeafRows(l, q)
+	case step.ObjectsQuery:
+		return r.loadObjects(l, q)
+	case step.PurgeableQuery:
+		return r.loadPurgeable(l, q)
+	case step.ScrubRecordsQuery:
+		return r.loadScrubRecords(l, q)
+	case step.ScrubLeavesQuery:
+		return r.loadScrubLeaves(l, q)
+	case step.StrongPartQuery:
+		return r.loadStrong(l, q)
 	}
-	return r.loadHints(l)
+	panic(fmt.Sprintf("unknown query %T", l.Query))
 }
 
-func (r *rows) loadRecords(l *step.Load) step.Loaded {
+func (r *rows) loadRecords(l *step.Load, q step.RecordsQuery) step.Loaded {
 	var found []step.Row
 	for k, o := range r.records { // order-free: sorted below
-		if k.bucket != l.Bucket || !l.Selects(k.key) {
+		if k.bucket != q.Bucket || !q.Selects(k.key) {
 			continue
 		}
 		if r.corrupt[k] {
@@ -43,19 +48,19 @@ func (r *rows) loadRecords(l *step.Load) step.Loaded {
 		}
 		found = append(found, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 	}
-	slices.SortFunc(found, l.Compare)
+	slices.SortFunc(found, q.Compare)
 	return cutSlice(l, found)
 }
 
 // loadHints reads a slice of hints. A cursor is the bucket id followed by the key.
-func (r *rows) loadHints(l *step.Load) step.Loaded {
+func (r *rows) loadHints(l *step.Load, q step.HintsQuery) step.Loaded {
 	var found []step.Row
 	for k, h := range r.hints { // order-free: sorted below
-		if k.target != l.Target {
+		if k.target != q.Target {
 			continue
 		}
 		cursor := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
-		if bytes.Compare(cursor, l.After) > 0 {
+		if bytes.Compare(cursor, q.After) > 0 {
 			found = append(found, step.Row{
 				Bucket: k.bucket,
 				Key:    cursor[8:],
@@ -87,14 +92,14 @@ func cutSlice(l *step.Load, found []step.Row) step.Loaded {
 	return step.Loaded{Token: l.Token, Rows: found[:n], More: n < len(found)}
 }
 
-func (r *rows) loadLeafRows(l *step.Load) step.Loaded {
+func (r *rows) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 	var places []antientropy.Pos
 	for k, leaf := range r.leaves { // order-free: sorted below
 		at := antientropy.Pos{Leaf: leaf.leaf, Bucket: k.bucket, Key: []byte(k.key)}
-		if at.Compare(l.LeafAfter) <= 0 || l.LeafUpto.Compare(antientropy.Pos{}) != 0 && at.Compare(l.LeafUpto) > 0 {
+		if at.Compare(q.After) <= 0 || q.Upto.Compare(antientropy.Pos{}) != 0 && at.Compare(q.Upto) > 0 {
 			continue
 		}
-		if _, in := slices.BinarySearch(l.Leaves, leaf.leaf); in || l.Leaves == nil {
+		if _, in := slices.BinarySearch(q.Leaves, leaf.leaf); in || q.Leaves == nil {
 			places = append(places, at)
 		}
 	}
@@ -121,18 +126,18 @@ func (r *rows) loadLeafRows(l *step.Load) step.Loaded {
 // leafRowBytes is the approximate size of a leaf row without its key.
 const leafRowBytes = 23
 
-func (r *rows) loadObjects(l *step.Load) step.Loaded {
+func (r *rows) loadObjects(l *step.Load, q step.ObjectsQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	size := 0
-	for i := range l.Keys {
+	for i := range q.Keys {
 		if isFull(l, len(out.Rows), size) {
 			out.More = true
 			break
 		}
-		row := step.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
+		row := step.Row{Bucket: q.Keys[i].Bucket, Key: q.Keys[i].Key}
 		if k := (recordKey{row.Bucket, string(row.Key)}); r.corrupt[k] {
 			row.Damaged = true
-		} else if l.Brief {
+		} else if q.Brief {
 			row.Object = brief(r.records[k])
 		} else {
 			row.Object = r.records[k]
@@ -157,9 +162,9 @@ func brief(o *version.Object) *version.Object {
 // purgeWalk is the number of records that one purge slice scans. It is small so that some are empty.
 const purgeWalk = 16
 
-func (r *rows) loadPurgeable(l *step.Load) step.Loaded {
+func (r *rows) loadPurgeable(l *step.Load, q step.PurgeableQuery) step.Loaded {
 	keys := r.keys()
-	at, found := slices.BinarySearchFunc(keys, recordKey{l.LeafAfter.Bucket, string(l.LeafAfter.Key)}, recordKey.compare)
+	at, found := slices.BinarySearchFunc(keys, recordKey{q.After.Bucket, string(q.After.Key)}, recordKey.compare)
 	if found {
 		at++
 	}
@@ -173,11 +178,11 @@ func (r *rows) loadPurgeable(l *step.Load) step.Loaded {
 		}
 		out.Last = antientropy.Pos{Bucket: k.bucket, Key: []byte(k.key)}
 		o := r.records[k]
-		if r.corrupt[k] || !concernsPurge(o, l.AtMS) {
+		if r.corrupt[k] || !concernsPurge(o, q.AtMS) {
 			continue
 		}
 		size += len(k.key) + o.Size()
-		if l.Brief {
+		if q.Brief {
 			o = brief(o)
 		}
 		out.Rows = append(out.Rows, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})

@@ -179,23 +179,23 @@ func (e *engine) StrongCompletion(p uint32, generation uint64, id strong.Request
 }
 
 // loadStrong reads a slice of a snapshot: values by bucket and key, completions by timestamp, or keys by expiry.
-func (r *rows) loadStrong(l *step.Load) step.Loaded {
+func (r *rows) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
 	type place struct {
 		at  []byte
 		row strong.Row
 	}
 	out := step.Loaded{Token: l.Token}
-	if r.strong == nil || r.strong.gens[l.Generation] == nil {
+	if r.strong == nil || r.strong.gens[q.Generation] == nil {
 		return out
 	}
-	s := r.strong.gens[l.Generation]
+	s := r.strong.gens[q.Generation]
 	var all []place
-	if l.Part == strong.PartValues {
+	if q.Part == strong.PartValues {
 		for k, v := range s.values { // order-free: sorted below
 			at := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
 			all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[8:], Value: v}})
 		}
-	} else if l.Part == strong.PartExpiries {
+	} else if q.Part == strong.PartExpiries {
 		for k := range s.expiries { // order-free: sorted below
 			at := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(k.atMS)), uint64(k.bucket)), k.key...)
 			all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[16:], Value: &strong.Value{ExpiryMS: k.atMS}}})
@@ -208,47 +208,47 @@ func (r *rows) loadStrong(l *step.Load) step.Loaded {
 	slices.SortFunc(all, func(a, b place) int { return bytes.Compare(a.at, b.at) })
 	size := 0
 	for i := range all {
-		if l.After != nil && bytes.Compare(all[i].at, l.After) <= 0 {
+		if q.After != nil && bytes.Compare(all[i].at, q.After) <= 0 {
 			continue
 		}
-		if isFull(l, len(out.Strong), size) {
+		if isFull(l, len(out.Strong.Rows), size) {
 			out.More = true
 			break
 		}
-		if v := all[i].row.Value; l.Part == strong.PartValues {
+		if v := all[i].row.Value; q.Part == strong.PartValues {
 			size += len(v.Data)
 			if s.rotten[recordKey{all[i].row.Bucket, string(all[i].row.Key)}] {
 				return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
 			}
 		}
 		size += len(all[i].at)
-		out.Strong, out.Next = append(out.Strong, all[i].row), all[i].at
+		out.Strong.Rows, out.Strong.Next = append(out.Strong.Rows, all[i].row), all[i].at
 	}
 	return out
 }
 
 // loadStrongLive lists the live values of a bucket.
-func (r *rows) loadStrongLive(l *step.Load) step.Loaded {
+func (r *rows) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	if r.strong == nil || r.strong.gens[l.Generation] == nil {
+	if r.strong == nil || r.strong.gens[q.Generation] == nil {
 		return out
 	}
 	var found []step.Row
-	for k, v := range r.strong.gens[l.Generation].values { // order-free: sorted below
-		if r.strong.gens[l.Generation].rotten[k] {
+	for k, v := range r.strong.gens[q.Generation].values { // order-free: sorted below
+		if r.strong.gens[q.Generation].rotten[k] {
 			return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
 		}
-		if k.bucket != l.Bucket || !v.Live() || !l.Selects(k.key) {
+		if k.bucket != q.Bucket || !v.Live() || !q.Selects(k.key) {
 			continue
 		}
-		if l.Brief {
+		if q.Brief {
 			short := *v
 			short.Data = nil
 			v = &short
 		}
 		found = append(found, step.Row{Bucket: k.bucket, Key: []byte(k.key), Strong: v})
 	}
-	slices.SortFunc(found, l.Compare)
+	slices.SortFunc(found, q.Compare)
 	n, size := 0, 0
 	for n < len(found) && !isFull(l, n, size) {
 		size += len(found[n].Key) + len(found[n].Strong.Data)

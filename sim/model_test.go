@@ -89,7 +89,7 @@ func TestEngineLoads(t *testing.T) {
 	b.Records = append(b.Records, step.RecordWrite{Partition: 1, Bucket: 8, Key: []byte("z"), Object: object(9, "z")})
 	b.Hints = append(b.Hints, step.HintWrite{Partition: 1, Bucket: 7, Key: []byte("no"), Target: hashring.SID{2}, Object: object(9, "z")})
 	e.apply(b)
-	walk := func(l step.Load, next func(step.Row) []byte) (keys []string) {
+	walk := func(l step.Load, next func(last step.Row) step.Query) (keys []string) {
 		for {
 			page := e.load(&l)
 			for _, r := range page.Rows {
@@ -98,23 +98,23 @@ func TestEngineLoads(t *testing.T) {
 			if !page.More {
 				return keys
 			}
-			l.After = next(page.Rows[len(page.Rows)-1])
+			l.Query = next(page.Rows[len(page.Rows)-1])
 		}
 	}
 	records := walk(step.Load{
-		Kind:      step.LoadRecords,
 		Partition: 1,
-		Bucket:    7,
 		MaxRows:   3,
 		MaxBytes:  1 << 20,
-	}, func(r step.Row) []byte { return r.Key })
+		Query:     step.RecordsQuery{Listing: step.Listing{Bucket: 7}},
+	}, func(last step.Row) step.Query {
+		return step.RecordsQuery{Listing: step.Listing{Bucket: 7, After: last.Key}}
+	})
 	hints := walk(step.Load{
-		Kind:      step.LoadHints,
 		Partition: 1,
-		Target:    target,
 		MaxRows:   1,
 		MaxBytes:  1,
-	}, func(r step.Row) []byte { return r.Cursor })
+		Query:     step.HintsQuery{Target: target},
+	}, func(last step.Row) step.Query { return step.HintsQuery{Target: target, After: last.Cursor} })
 	if got := strings.Join(records, " "); got != "a ab b c" {
 		t.Errorf("records %s", got)
 	}
@@ -322,28 +322,35 @@ func TestRepairLoads(t *testing.T) {
 			if !got.More {
 				return out
 			}
-			l.LeafAfter = got.Last
-			if l.Kind == step.LoadObjects {
-				l.Keys = l.Keys[len(got.Rows):]
+			switch q := l.Query.(type) {
+			case step.LeafRowsQuery:
+				q.After = got.Last
+				l.Query = q
+			case step.PurgeableQuery:
+				q.After = got.Last
+				l.Query = q
+			case step.ObjectsQuery:
+				q.Keys = q.Keys[len(got.Rows):]
+				l.Query = q
 			}
 		}
 		t.Fatal("the walk does not end")
 		return nil
 	}
-	rows := walk(step.Load{Kind: step.LoadLeafRows, MaxRows: 7})
+	rows := walk(step.Load{MaxRows: 7, Query: step.LeafRowsQuery{}})
 	if len(rows) != 50 || !slices.IsSortedFunc(rows, func(a, b step.Row) int {
 		return int(e.parts[0].leaves[recordKey{1, string(a.Key)}].leaf) - int(e.parts[0].leaves[recordKey{1, string(b.Key)}].leaf)
 	}) {
 		t.Errorf("%d leaf rows", len(rows))
 	}
-	if rows := walk(step.Load{Kind: step.LoadLeafRows, Leaves: []uint16{1, 3}, MaxRows: 4}); len(rows) != 20 {
+	if rows := walk(step.Load{MaxRows: 4, Query: step.LeafRowsQuery{Leaves: []uint16{1, 3}}}); len(rows) != 20 {
 		t.Errorf("%d rows of two leaves", len(rows))
 	}
-	objects := walk(step.Load{Kind: step.LoadObjects, Keys: keys, MaxRows: 9, Brief: true})
+	objects := walk(step.Load{MaxRows: 9, Query: step.ObjectsQuery{Keys: keys, Brief: true}})
 	if len(objects) != 50 || !objects[10].Damaged || objects[10].Object != nil || objects[11].Object == nil {
 		t.Errorf("%d objects, %+v", len(objects), objects[10])
 	}
-	if rows := walk(step.Load{Kind: step.LoadPurgeable, MaxRows: 2}); len(rows) != 4 {
+	if rows := walk(step.Load{MaxRows: 2, Query: step.PurgeableQuery{}}); len(rows) != 4 {
 		t.Errorf("%d purgeable rows", len(rows))
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -15,33 +14,23 @@ type leafRow struct {
 	version uint64
 }
 
-// loadRepair serves the loads that repair uses.
-func (d *disk) loadRepair(l step.Load) step.Loaded {
-	switch l.Kind {
-	case step.LoadLeafRows:
-		return d.loadLeafRows(l)
-	case step.LoadObjects:
-		return d.loadObjects(l)
-	case step.LoadScrubLeaves:
-		l.Leaves = nil
-		l.LeafUpto = antientropy.End
-		l.MaxRows = 100
-		l.MaxBytes = 1 << 20
-		out := d.loadLeafRows(l)
-		out.Walked = uint64(len(out.Rows))
-		out.Rows = slices.DeleteFunc(out.Rows, func(r step.Row) bool { return !d.wrong(l.Partition, r) })
-		return out
-	}
-	return d.loadWalk(l)
+// loadScrubLeaves returns the leaf rows whose records are wrong.
+func (d *disk) loadScrubLeaves(l step.Load, q step.ScrubLeavesQuery) step.Loaded {
+	l.MaxRows = 100
+	l.MaxBytes = 1 << 20
+	out := d.loadLeafRows(l, step.LeafRowsQuery{After: q.After, Upto: antientropy.End})
+	out.Scrub.Walked = uint64(len(out.Rows))
+	out.Rows = slices.DeleteFunc(out.Rows, func(r step.Row) bool { return !d.wrong(l.Partition, r) })
+	return out
 }
 
-func (d *disk) loadLeafRows(l step.Load) (out step.Loaded) {
+func (d *disk) loadLeafRows(l step.Load, q step.LeafRowsQuery) (out step.Loaded) {
 	out.Token = l.Token
 	var places []antientropy.Pos
 	for k, r := range d.leaves {
 		at := antientropy.Pos{Leaf: r.leaf, Bucket: k.bucket, Key: []byte(k.key)}
-		upto := l.LeafUpto.Compare(antientropy.Pos{}) == 0 || at.Compare(l.LeafUpto) <= 0
-		if k.partition == l.Partition && at.Compare(l.LeafAfter) > 0 && upto && (l.Leaves == nil || slices.Contains(l.Leaves, r.leaf)) {
+		upto := q.Upto.Compare(antientropy.Pos{}) == 0 || at.Compare(q.Upto) <= 0
+		if k.partition == l.Partition && at.Compare(q.After) > 0 && upto && (q.Leaves == nil || slices.Contains(q.Leaves, r.leaf)) {
 			places = append(places, at)
 		}
 	}
@@ -64,10 +53,10 @@ func (d *disk) loadLeafRows(l step.Load) (out step.Loaded) {
 	return out
 }
 
-func (d *disk) loadObjects(l step.Load) (out step.Loaded) {
+func (d *disk) loadObjects(l step.Load, q step.ObjectsQuery) (out step.Loaded) {
 	out.Token = l.Token
 	size := 0
-	for _, k := range l.Keys {
+	for _, k := range q.Keys {
 		if len(out.Rows) >= l.MaxRows || size > 0 && size >= l.MaxBytes {
 			out.More = true
 			break
@@ -88,13 +77,13 @@ func (d *disk) wrong(p uint32, r step.Row) bool {
 	return d.corrupt[k] || d.records[k].Hash() != d.leaves[k].version
 }
 
-// loadWalk serves the loads that scan all records, for purge rounds and the scrub.
-func (d *disk) loadWalk(l step.Load) (out step.Loaded) {
+// loadScrubRecords returns the records that are wrong, and counts the others.
+func (d *disk) loadScrubRecords(l step.Load, q step.ScrubRecordsQuery) (out step.Loaded) {
 	out.Token = l.Token
 	var rows []step.Row
 	for k, o := range d.records {
 		r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o}
-		if k.partition == l.Partition && (antientropy.Pos{Bucket: r.Bucket, Key: r.Key}).Compare(l.LeafAfter) > 0 {
+		if k.partition == l.Partition && (antientropy.Pos{Bucket: r.Bucket, Key: r.Key}).Compare(q.After) > 0 {
 			rows = append(rows, r)
 		}
 	}
@@ -102,28 +91,16 @@ func (d *disk) loadWalk(l step.Load) (out step.Loaded) {
 		return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), slices.Compare(a.Key, b.Key))
 	})
 	for _, r := range rows {
-		if out.Walked == 100 {
+		if out.Scrub.Walked == 100 {
 			out.More = true
 			break
 		}
-		out.Walked++
+		out.Scrub.Walked++
 		out.Last = antientropy.Pos{Bucket: r.Bucket, Key: r.Key}
-		wrong := d.wrong(l.Partition, r)
-		if l.Kind == step.LoadScrubRecords {
-			if !wrong {
-				out.Counted.Count(r.Object)
-			}
-			r.Object, r.Damaged = nil, wrong
+		if d.wrong(l.Partition, r) {
+			out.Rows = append(out.Rows, step.Row{Bucket: r.Bucket, Key: r.Key, Damaged: true})
 		} else {
-			gone := antientropy.Expire(r.Object, l.AtMS)
-			wrong = !d.corrupt[rowKey{
-				partition: l.Partition,
-				bucket:    r.Bucket,
-				key:       string(r.Key),
-			}] && (gone != r.Object || kernel.OnlyTombstones(gone))
-		}
-		if wrong {
-			out.Rows = append(out.Rows, r)
+			out.Scrub.Counted.Count(r.Object)
 		}
 	}
 	return out

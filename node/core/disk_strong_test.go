@@ -93,18 +93,18 @@ func (d *disk) StrongCompletion(p uint32, g uint64, id strong.RequestID) (*stron
 }
 
 // loadStrong reads a slice of a generation in the order of its keys.
-func (d *disk) loadStrong(l step.Load) step.Loaded {
+func (d *disk) loadStrong(l step.Load, q step.StrongPartQuery) step.Loaded {
 	type place struct {
 		at  []byte
 		row strong.Row
 	}
 	var all []place
-	g := d.strongPart(l.Partition).gen(l.Generation)
-	if l.Part == strong.PartValues {
+	g := d.strongPart(l.Partition).gen(q.Generation)
+	if q.Part == strong.PartValues {
 		for k, row := range g.values {
 			all = append(all, place{[]byte(k), row})
 		}
-	} else if l.Part == strong.PartExpiries {
+	} else if q.Part == strong.PartExpiries {
 		for k, row := range g.values {
 			if row.Value.ExpiryMS != 0 {
 				all = append(all, place{append(binary.BigEndian.AppendUint64(nil, uint64(row.Value.ExpiryMS)), k...), row})
@@ -120,26 +120,26 @@ func (d *disk) loadStrong(l step.Load) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	for _, p := range all {
 		switch {
-		case l.After != nil && bytes.Compare(p.at, l.After) <= 0:
-		case len(out.Strong) == l.MaxRows:
+		case q.After != nil && bytes.Compare(p.at, q.After) <= 0:
+		case len(out.Strong.Rows) == l.MaxRows:
 			out.More = true
 			return out
 		default:
-			out.Strong, out.Next = append(out.Strong, p.row), p.at
+			out.Strong.Rows, out.Strong.Next = append(out.Strong.Rows, p.row), p.at
 		}
 	}
 	return out
 }
 
 // loadStrongLive lists live values of a bucket.
-func (d *disk) loadStrongLive(l step.Load) step.Loaded {
+func (d *disk) loadStrongLive(l step.Load, q step.LiveValuesQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	for _, row := range d.strongPart(l.Partition).gen(l.Generation).values {
-		if row.Bucket == l.Bucket && row.Value.Live() && l.Selects(string(row.Key)) {
+	for _, row := range d.strongPart(l.Partition).gen(q.Generation).values {
+		if row.Bucket == q.Bucket && row.Value.Live() && q.Selects(string(row.Key)) {
 			out.Rows = append(out.Rows, step.Row{Bucket: row.Bucket, Key: row.Key, Strong: row.Value})
 		}
 	}
-	slices.SortFunc(out.Rows, l.Compare)
+	slices.SortFunc(out.Rows, q.Compare)
 	if len(out.Rows) > l.MaxRows {
 		out.Rows, out.More = out.Rows[:l.MaxRows], true
 	}

@@ -123,49 +123,64 @@ func (d *disk) apply(batches []*step.Batch) {
 
 // load walks a slice. A hint's cursor is its bucket, then its key.
 func (d *disk) load(l step.Load) step.Loaded {
+	switch q := l.Query.(type) {
+	case step.RecordsQuery:
+		return d.loadRecords(l, q)
+	case step.LiveValuesQuery:
+		return d.loadStrongLive(l, q)
+	case step.HintsQuery:
+		return d.loadHints(l, q)
+	case step.LeafRowsQuery:
+		return d.loadLeafRows(l, q)
+	case step.ObjectsQuery:
+		return d.loadObjects(l, q)
+	case step.PurgeableQuery:
+		return d.purgeable(l, q)
+	case step.ScrubRecordsQuery:
+		return d.loadScrubRecords(l, q)
+	case step.ScrubLeavesQuery:
+		return d.loadScrubLeaves(l, q)
+	case step.StrongPartQuery:
+		return d.loadStrong(l, q)
+	}
+	panic("unknown query")
+}
+
+func (d *disk) loadRecords(l step.Load, q step.RecordsQuery) step.Loaded {
 	var rows []step.Row
-	if l.Kind == step.LoadPurgeable {
-		return d.purgeable(l)
+	for k, o := range d.records {
+		if k.partition != l.Partition || k.bucket != q.Bucket || !q.Selects(k.key) {
+			continue
+		}
+		if d.corrupt[k] {
+			return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
+		}
+		rows = append(rows, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 	}
-	switch l.Kind {
-	case step.LoadStrong:
-		return d.loadStrong(l)
-	case step.LoadStrongLive:
-		return d.loadStrongLive(l)
-	}
-	if l.Kind >= step.LoadLeafRows {
-		return d.loadRepair(l)
-	}
-	if l.Kind == step.LoadRecords {
-		for k, o := range d.records {
-			if k.partition != l.Partition || k.bucket != l.Bucket || !l.Selects(k.key) {
-				continue
-			}
+	slices.SortFunc(rows, q.Compare)
+	return firstSlice(l, rows)
+}
+
+func (d *disk) loadHints(l step.Load, q step.HintsQuery) step.Loaded {
+	var rows []step.Row
+	for k, h := range d.hints {
+		cursor := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
+		if k.partition == l.Partition && k.target == q.Target && bytes.Compare(cursor, q.After) > 0 {
+			r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: h.object, Target: k.target, Gen: h.gen, Cursor: cursor}
 			if d.corrupt[k] {
-				return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
+				r.Object = nil
+				r.Gen = 0
+				r.Damaged = true
 			}
-			rows = append(rows, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
-		}
-	} else {
-		for k, h := range d.hints {
-			cursor := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
-			if k.partition == l.Partition && k.target == l.Target && bytes.Compare(cursor, l.After) > 0 {
-				r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: h.object, Target: k.target, Gen: h.gen, Cursor: cursor}
-				if d.corrupt[k] {
-					r.Object = nil
-					r.Gen = 0
-					r.Damaged = true
-				}
-				rows = append(rows, r)
-			}
+			rows = append(rows, r)
 		}
 	}
-	slices.SortFunc(rows, func(a, b step.Row) int {
-		if l.Kind == step.LoadHints {
-			return bytes.Compare(a.Cursor, b.Cursor)
-		}
-		return l.Compare(a, b)
-	})
+	slices.SortFunc(rows, func(a, b step.Row) int { return bytes.Compare(a.Cursor, b.Cursor) })
+	return firstSlice(l, rows)
+}
+
+// firstSlice returns as many of the rows as the load's limits allow.
+func firstSlice(l step.Load, rows []step.Row) step.Loaded {
 	n := 0
 	for size := 0; n < len(rows) && n < l.MaxRows && (n == 0 || size < l.MaxBytes); n++ {
 		size += rows[n].Object.Size()
@@ -174,12 +189,12 @@ func (d *disk) load(l step.Load) step.Loaded {
 }
 
 // purgeable walks a few records at a time, as the store does.
-func (d *disk) purgeable(l step.Load) step.Loaded {
+func (d *disk) purgeable(l step.Load, q step.PurgeableQuery) step.Loaded {
 	var all []step.Row
 	for k, o := range d.records {
 		r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o}
 		if k.partition == l.Partition &&
-			cmp.Or(cmp.Compare(k.bucket, l.LeafAfter.Bucket), strings.Compare(k.key, string(l.LeafAfter.Key))) > 0 && !d.corrupt[k] {
+			cmp.Or(cmp.Compare(k.bucket, q.After.Bucket), strings.Compare(k.key, string(q.After.Key))) > 0 && !d.corrupt[k] {
 			all = append(all, r)
 		}
 	}
@@ -191,7 +206,7 @@ func (d *disk) purgeable(l step.Load) step.Loaded {
 			break
 		}
 		out.Last = antientropy.Pos{Bucket: r.Bucket, Key: r.Key}
-		if kernel.OnlyTombstones(r.Object) || antientropy.Expire(r.Object, l.AtMS) != r.Object {
+		if kernel.OnlyTombstones(r.Object) || antientropy.Expire(r.Object, q.AtMS) != r.Object {
 			out.Rows = append(out.Rows, r)
 		}
 	}

@@ -3,7 +3,7 @@
 //
 //  1. The driver collects Events (event.go): requests, peer Messages (messages.go), and news of ring, peers and disk.
 //  2. The shard steps on them at a time Now. It reads only through Engine (engine.go), and returns a Ready (ready.go).
-//  3. The driver commits the Ready's Batch, sends its messages and replies, and starts its Loads and Proposals.
+//  3. The driver commits the Ready's Batch, sends its messages and replies, and starts its Loads (load.go) and Proposals.
 //  4. Their results, Synced, Loaded and Decided, are events of later steps.
 //
 // # Invariants

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -124,97 +123,6 @@ type Counters struct {
 func (c *Counters) Equal(o *Counters) bool {
 	return c.Keys == o.Keys && c.Tombstones == o.Tombstones && c.Bytes == o.Bytes && c.Expiring == o.Expiring &&
 		slices.Equal(c.Hints, o.Hints)
-}
-
-// LoadKind selects what a Load reads.
-type LoadKind uint8
-
-const (
-	LoadRecords LoadKind = iota + 1 // of one bucket in one partition, in key order
-	LoadHints                       // of one partition for one target, in (bucket, key) order
-	// LoadLeafRows reads a partition's leaf rows in antientropy.Pos order, after LeafAfter and up to
-	// LeafUpto. Leaves, if set, must be ascending and restricts the read. Rows have Leaf, Bucket, Key and
-	// Version.
-	LoadLeafRows
-	// LoadObjects reads the records of Keys, in order. An absent record has a nil Object. A damaged one is
-	// a Damaged row and does not end the slice.
-	LoadObjects
-	// LoadPurgeable reads a partition's records that hold only tombstones, or a sibling that expires at or
-	// before AtMS, in (bucket, key) order after LeafAfter (whose Leaf is 0). It skips damaged records. The
-	// search is bounded, so a slice may have More set but no rows.
-	LoadPurgeable
-	// LoadScrubRecords checks a partition's records against their checksums and leaf rows in one snapshot,
-	// in (bucket, key) order after LeafAfter. It returns only bad records, as Damaged rows. Keys lists the
-	// existing buckets with their names, which determine a record's leaf. Records of other buckets are
-	// skipped.
-	LoadScrubRecords
-	// LoadScrubLeaves checks the leaf rows after LeafAfter against their records.
-	LoadScrubLeaves
-	// LoadStrong reads the values or completion records (Part) of one generation of a strong partition,
-	// starting after After. It fills Loaded.Strong, Next and More.
-	LoadStrong
-	// LoadStrongLive reads the live values of one bucket and generation in key order, with the options of
-	// LoadRecords (Prefix, Start, After, End, Reverse, Brief). Rows have Key and Strong.
-	LoadStrongLive
-)
-
-// Load is a possibly slow read of durable state. Its result, a slice of at most MaxRows rows and about
-// MaxBytes bytes, arrives as one Loaded event.
-type Load struct {
-	Token     uint64
-	Kind      LoadKind
-	Partition uint32
-	Bucket    hashring.BucketID
-	Prefix    []byte
-	Start     []byte // records: inclusive key
-	After     []byte // records: exclusive key; hints, strong values: bucket id (big-endian) and key; nil: from the start
-	End       []byte // records: exclusive upper bound; empty: none
-	Reverse   bool   // records: the same keys, from the last to the first
-	Target    hashring.SID
-	MaxRows   int
-	MaxBytes  int
-	Brief     bool // without values
-	Summaries bool // objects, with Brief: the values need not be read either
-	Warm      bool // purgeable: the shard will soon look the rows up, so the engine should cache them
-
-	Leaves    []uint16        // leaf rows
-	LeafAfter antientropy.Pos // leaf rows, purgeable: exclusive; zero: from the start
-	LeafUpto  antientropy.Pos // leaf rows: inclusive; zero: to the end
-	Keys      []Row           // objects: bucket and key; scrub of records: buckets and their names
-	AtMS      int64           // purgeable: unix ms
-
-	Part       strong.Part // strong
-	Generation uint64      // strong, strong live
-}
-
-// Selects reports whether a key is within the bounds of a load of records or live values.
-func (l *Load) Selects(key string) bool {
-	afterStart := key >= string(l.Start) && (l.After == nil || key > string(l.After))
-	beforeEnd := len(l.End) == 0 || key < string(l.End)
-	return afterStart && beforeEnd && strings.HasPrefix(key, string(l.Prefix))
-}
-
-// Compare orders two rows as such a load returns them.
-func (l *Load) Compare(a, b Row) int { return CompareKeys(a.Key, b.Key, l.Reverse) }
-
-// LoadSliceBytes bounds one slice of a load.
-const LoadSliceBytes = 256 << 10
-
-// Loaded is the result of a Load.
-type Loaded struct {
-	Token uint64
-	Rows  []Row
-	// Last is the position of the last row examined (leaf rows, purgeable). The next slice starts after
-	// it.
-	Last antientropy.Pos
-	More bool
-	Err  error
-	// For a scrub, Walked and Bytes are the rows and bytes read, and Counted totals the intact records.
-	Walked, Bytes uint64
-	Counted       Counters
-
-	Strong []strong.Row // strong
-	Next   []byte       // strong: where the next slice starts
 }
 
 // Adjust adds a record to the counters, or subtracts it if sign is -1.

@@ -21,13 +21,13 @@ type Now struct {
 	RoundTrip distance.RoundTrip
 }
 
-// Proposal asks the driver to commit a ring change through Raft. Exactly one of Filled, Purge and Place is
-// set. The driver may combine proposals of all shards into one command. Each gets one Decided, unless the
-// process exits.
+// Proposal asks the driver to commit one ring change through Raft: exactly one of Filled, Purge and Place is set.
+// They are items for the lists of a ring command, so that the driver can combine the proposals of all shards into
+// one. Each gets one Decided, unless the process exits.
 type Proposal struct {
-	Token  uint64 // echoed in Decided; its top byte is the shard
-	Filled *hashring.Place
-	Purge  *hashring.PurgeRound
+	Token  uint64                // echoed in Decided; its top byte is the shard
+	Filled *hashring.Place       // this store now holds the data of that place
+	Purge  *hashring.PurgeRound  // a partition's next purge round
 	Place  *hashring.PlaceChange // a step of a move that involves this store
 }
 

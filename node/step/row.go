@@ -6,18 +6,21 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Row is one key of a slice.
+// Row is one key of a slice, with what is known about it. Rows pass from a Loaded into messages as they are, so all
+// slices share this type. The Query or Message that yields a row says which fields it fills; the rest are zero.
 type Row struct {
 	Bucket hashring.BucketID
 	Key    []byte
 	Object *version.Object
 	Target hashring.SID // hints
-	Gen    uint64       // hints: changes with every rewrite of the hint; slices: the fingerprint
-	Cursor []byte       // hints: where the next pull starts; opaque
+	// Gen changes with every rewrite of a hint. In a backup's slice it is the fingerprint, and in a strong bucket's
+	// changes the log index.
+	Gen    uint64
+	Cursor []byte // hints: where the next pull starts; opaque
 
 	Version uint64 // leaf rows: the record's Object.Hash() when it was written
 	Leaf    uint16 // leaf rows
-	Damaged bool   // objects, hints: the record exists but is damaged (D4)
+	Damaged bool   // objects, hints, scrubs: the record is damaged (D4)
 
 	Strong *strong.Value // rows of strong buckets: instead of Object
 }

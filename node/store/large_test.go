@@ -33,17 +33,17 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	if !s.RecordCached(1, 2, []byte("a"), true) || s.RecordCached(1, 2, []byte("a"), false) {
 		t.Error("the row cache must have the summary, and must not take it for the record")
 	}
-	list := step.Load{Kind: step.LoadRecords, Partition: 1, Bucket: 2}
+	list := step.Load{Partition: 1, Query: step.RecordsQuery{Listing: step.Listing{Bucket: 2}}}
 	if _, err := s.Record(1, 2, []byte("a")); !errors.Is(err, step.ErrCorrupt) || !errors.Is(s.Load(list).Err, step.ErrCorrupt) {
 		t.Error("the damage was not reported:", err)
 	}
-	list.Brief = true
+	list.Query = step.RecordsQuery{Listing: step.Listing{Bucket: 2, Brief: true}}
 	if out := s.Load(list); out.Err != nil || len(out.Rows) != 2 || out.Rows[0].Object.Hash() != object(1, value).Hash() {
 		t.Errorf("keys: %+v", out)
 	}
 	if out := s.Load(step.Load{
-		Kind:      step.LoadScrubRecords,
 		Partition: 1,
+		Query:     step.ScrubRecordsQuery{},
 	}); out.Err != nil || len(out.Rows) != 1 || string(out.Rows[0].Key) != "a" {
 		t.Errorf("scrub: %+v", out)
 	}
@@ -57,7 +57,7 @@ func TestShippedRowsAreNotCached(t *testing.T) {
 	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, "v"))}})
 	s.rows = newRowCache(0)
 	for _, merging := range []bool{false, true} {
-		s.Load(step.Load{Kind: step.LoadObjects, Partition: 1, Keys: []step.Row{{Bucket: 2, Key: []byte("a")}}, Brief: merging})
+		s.Load(step.Load{Partition: 1, Query: step.ObjectsQuery{Keys: []step.Row{{Bucket: 2, Key: []byte("a")}}, Brief: merging}})
 		if _, _, cached := s.rows.get(appendRecordKey(nil, 1, 2, []byte("a"))); cached != merging {
 			t.Errorf("merging %v, cached %v", merging, cached)
 		}
@@ -91,8 +91,9 @@ func TestScrubTellsFailedReadsFromDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, strings.Repeat("large", 100)))}})
-		for _, l := range []step.Load{{Kind: step.LoadScrubRecords, Partition: 1}, {Kind: step.LoadScrubLeaves, Partition: 1}} {
-			if out := s.Load(l); len(out.Rows) != damaged || errors.Is(out.Err, cause) != (damaged == 0) {
+		for _, q := range []step.Query{step.ScrubRecordsQuery{}, step.ScrubLeavesQuery{}} {
+			out := s.Load(step.Load{Partition: 1, Query: q})
+			if len(out.Rows) != damaged || errors.Is(out.Err, cause) != (damaged == 0) {
 				t.Errorf("%v: %d rows are called damaged: %v", cause, len(out.Rows), out.Err)
 			}
 		}

@@ -37,45 +37,52 @@ func (s *Store) load(l step.Load) step.Loaded {
 	if l.MaxBytes <= 0 {
 		l.MaxBytes = step.LoadSliceBytes
 	}
-	switch l.Kind {
-	case step.LoadLeafRows:
-		return s.loadLeafRows(&l)
-	case step.LoadObjects:
-		return s.loadObjects(&l)
-	case step.LoadPurgeable:
-		return s.loadPurgeable(&l)
-	case step.LoadScrubRecords, step.LoadScrubLeaves:
-		return s.loadScrub(&l)
-	case step.LoadStrong:
-		return s.loadStrong(&l)
-	case step.LoadStrongLive:
-		return s.loadStrongLive(&l)
+	switch q := l.Query.(type) {
+	case step.RecordsQuery:
+		return s.loadRecords(&l, q)
+	case step.LiveValuesQuery:
+		return s.loadStrongLive(&l, q)
+	case step.HintsQuery:
+		return s.loadHints(&l, q)
+	case step.LeafRowsQuery:
+		return s.loadLeafRows(&l, q)
+	case step.ObjectsQuery:
+		return s.loadObjects(&l, q)
+	case step.PurgeableQuery:
+		return s.loadPurgeable(&l, q)
+	case step.ScrubRecordsQuery:
+		return s.loadScrubRecords(&l, q)
+	case step.ScrubLeavesQuery:
+		return s.loadScrubLeaves(&l, q)
+	case step.StrongPartQuery:
+		return s.loadStrong(&l, q)
 	}
-	var it *logdb.Iterator
-	var row func(it *logdb.Iterator, brief bool) (step.Row, error)
-	switch l.Kind {
-	case step.LoadRecords:
-		it, row = s.keysOf(&l, appendRecordKey(nil, l.Partition, l.Bucket, nil)), recordRow
-	case step.LoadHints:
-		r := hintRange(&l)
-		it, row = s.db.NewIterator(&r), hintRow
-	default:
-		return step.Loaded{Token: l.Token, Err: fmt.Errorf("unknown kind of load %d", l.Kind)}
-	}
-	defer it.Release()
-	out := walk(it, &l, row)
-	out.Token = l.Token
-	return out
+	return step.Loaded{Token: l.Token, Err: fmt.Errorf("unknown query %T", l.Query)}
 }
 
-func walk(it *logdb.Iterator, l *step.Load, row func(it *logdb.Iterator, brief bool) (step.Row, error)) (out step.Loaded) {
+func (s *Store) loadRecords(l *step.Load, q step.RecordsQuery) step.Loaded {
+	it := s.keysOf(q.Listing, appendRecordKey(nil, l.Partition, q.Bucket, nil))
+	defer it.Release()
+	return walk(it, l, func() (step.Row, error) { return recordRow(it, q.Brief) })
+}
+
+func (s *Store) loadHints(l *step.Load, q step.HintsQuery) step.Loaded {
+	r := hintRange(l.Partition, q)
+	it := s.db.NewIterator(&r)
+	defer it.Release()
+	return walk(it, l, func() (step.Row, error) { return hintRow(it) })
+}
+
+// walk reads rows up to the load's limits. row decodes the one that the iterator is at.
+func walk(it *logdb.Iterator, l *step.Load, row func() (step.Row, error)) step.Loaded {
+	out := step.Loaded{Token: l.Token}
 	size := 0
 	for it.Next() {
 		if len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
 			out.More = true
 			break
 		}
-		r, err := row(it, l.Brief)
+		r, err := row()
 		if err != nil {
 			out.Err = err
 			return out
@@ -88,7 +95,7 @@ func walk(it *logdb.Iterator, l *step.Load, row func(it *logdb.Iterator, brief b
 }
 
 // keysOf iterates over the rows that l selects, in its direction. Their keys are head followed by a client's key.
-func (s *Store) keysOf(l *step.Load, head []byte) *logdb.Iterator {
+func (s *Store) keysOf(l step.Listing, head []byte) *logdb.Iterator {
 	r := util.Range{Start: slices.Concat(head, l.Prefix)}
 	r.Limit = upper(r.Start)
 	if at := slices.Concat(head, l.Start); bytes.Compare(at, r.Start) > 0 {
@@ -107,11 +114,11 @@ func (s *Store) keysOf(l *step.Load, head []byte) *logdb.Iterator {
 }
 
 // hintRange returns the target's hints after the cursor, which is the suffix of the last row's key.
-func hintRange(l *step.Load) util.Range {
-	prefix := append(appendHead(nil, l.Partition, KindHint), l.Target[:]...)
+func hintRange(p uint32, q step.HintsQuery) util.Range {
+	prefix := append(appendHead(nil, p, KindHint), q.Target[:]...)
 	start := prefix
-	if len(l.After) > 0 {
-		start = append(append(append([]byte(nil), prefix...), l.After...), 0)
+	if len(q.After) > 0 {
+		start = append(append(append([]byte(nil), prefix...), q.After...), 0)
 	}
 	return util.Range{Start: start, Limit: upper(prefix)}
 }
@@ -128,13 +135,13 @@ func recordRow(it *logdb.Iterator, brief bool) (step.Row, error) {
 	return step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Object: trim(o, brief)}, nil
 }
 
-func hintRow(it *logdb.Iterator, brief bool) (step.Row, error) {
+func hintRow(it *logdb.Iterator) (step.Row, error) {
 	k, err := DecodeKey(it.Key())
 	if err != nil {
 		return step.Row{}, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 	}
 	cursor := appendBucketKey(nil, k.Bucket, k.Key)
-	row, err := rowAt(it, brief)
+	row, err := rowAt(it, false)
 	if err != nil && !errors.Is(err, step.ErrCorrupt) {
 		return step.Row{}, err
 	}
@@ -142,7 +149,7 @@ func hintRow(it *logdb.Iterator, brief bool) (step.Row, error) {
 	if err != nil { // a damaged hint must not block the following ones
 		return step.Row{Bucket: k.Bucket, Key: cursor[8:], Target: k.Target, Cursor: cursor, Damaged: true}, nil
 	}
-	return step.Row{Bucket: k.Bucket, Key: cursor[8:], Object: trim(o, brief), Target: k.Target, Gen: gen, Cursor: cursor}, nil
+	return step.Row{Bucket: k.Bucket, Key: cursor[8:], Object: o, Target: k.Target, Gen: gen, Cursor: cursor}, nil
 }
 
 // trim drops the values of a freshly decoded object.

@@ -19,7 +19,7 @@ import (
 // Loads for repair: leaf rows, objects by key, and candidates for purging.
 
 const (
-	// purgeWalkRows and purgeWalkBytes limit the rows that one LoadPurgeable scans, matching or not, to a
+	// purgeWalkRows and purgeWalkBytes limit the rows that one PurgeableQuery scans, matching or not, to a
 	// few milliseconds of work.
 	purgeWalkRows  = 4096
 	purgeWalkBytes = 1 << 20
@@ -29,12 +29,12 @@ const (
 )
 
 // loadLeafRows walks the leaf rows of Leaves, or of all leaves, in one pass.
-func (s *Store) loadLeafRows(l *step.Load) step.Loaded {
+func (s *Store) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	r := leafRange(l)
+	r := leafRange(l.Partition, q)
 	it := s.db.NewIterator(&r)
 	defer it.Release()
-	left := l.Leaves
+	left := q.Leaves
 	skipped := 0
 	size := 0
 	for ok := it.Next(); ok; {
@@ -46,10 +46,10 @@ func (s *Store) loadLeafRows(l *step.Load) step.Loaded {
 		for len(left) > 0 && left[0] < k.Leaf {
 			left, skipped = left[1:], 0
 		}
-		if l.Leaves != nil && len(left) == 0 {
+		if q.Leaves != nil && len(left) == 0 {
 			break
 		}
-		if l.Leaves != nil && left[0] > k.Leaf {
+		if q.Leaves != nil && left[0] > k.Leaf {
 			skipped++
 			if skipped > leapRows {
 				ok, skipped = it.Seek(appendLeafKey(nil, l.Partition, left[0], 0, nil)), 0
@@ -84,38 +84,38 @@ func leafRow(it *logdb.Iterator) (Key, uint64, error) {
 	return k, binary.BigEndian.Uint64(row), nil
 }
 
-// leafRange starts after LeafAfter or at the first of Leaves, whichever is later, and ends at LeafUpto.
-func leafRange(l *step.Load) util.Range {
-	head := appendHead(nil, l.Partition, KindLeaf)
+// leafRange starts behind After or at the first of Leaves, whichever is later, and ends at Upto.
+func leafRange(p uint32, q step.LeafRowsQuery) util.Range {
+	head := appendHead(nil, p, KindLeaf)
 	r := util.Range{Start: head, Limit: upper(head)}
-	if a := l.LeafAfter; a.Compare(antientropy.Pos{}) > 0 {
-		r.Start = append(appendLeafKey(nil, l.Partition, a.Leaf, a.Bucket, a.Key), 0)
+	if a := q.After; a.Compare(antientropy.Pos{}) > 0 {
+		r.Start = append(appendLeafKey(nil, p, a.Leaf, a.Bucket, a.Key), 0)
 	}
-	if len(l.Leaves) > 0 {
-		if first := appendLeafKey(nil, l.Partition, l.Leaves[0], 0, nil); bytes.Compare(first, r.Start) > 0 {
+	if len(q.Leaves) > 0 {
+		if first := appendLeafKey(nil, p, q.Leaves[0], 0, nil); bytes.Compare(first, r.Start) > 0 {
 			r.Start = first
 		}
 	}
-	if u := l.LeafUpto; u.Compare(antientropy.Pos{}) > 0 && u.Leaf < step.Leaves {
-		r.Limit = append(appendLeafKey(nil, l.Partition, u.Leaf, u.Bucket, u.Key), 0)
+	if u := q.Upto; u.Compare(antientropy.Pos{}) > 0 && u.Leaf < step.Leaves {
+		r.Limit = append(appendLeafKey(nil, p, u.Leaf, u.Bucket, u.Key), 0)
 	}
 	return r
 }
 
 // loadObjects reads the records of the given keys. A damaged record does not fail the others.
-func (s *Store) loadObjects(l *step.Load) step.Loaded {
+func (s *Store) loadObjects(l *step.Load, q step.ObjectsQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	size, keep := 0, cacheNothing
-	if l.Brief { // a shard is about to merge these keys
+	if q.Brief { // a shard is about to merge these keys
 		keep = cacheAbsentToo
 	}
-	for i := range l.Keys {
+	for i := range q.Keys {
 		if len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
 			out.More = true
 			break
 		}
-		row := step.Row{Bucket: l.Keys[i].Bucket, Key: l.Keys[i].Key}
-		o, err := s.record(l.Partition, row.Bucket, row.Key, l.Summaries, keep)
+		row := step.Row{Bucket: q.Keys[i].Bucket, Key: q.Keys[i].Key}
+		o, err := s.record(l.Partition, row.Bucket, row.Key, q.Summaries, keep)
 		switch {
 		case errors.Is(err, step.ErrCorrupt):
 			row.Damaged = true
@@ -123,7 +123,7 @@ func (s *Store) loadObjects(l *step.Load) step.Loaded {
 			out.Err = err
 			return out
 		default:
-			row.Object = trimmed(o, l.Brief)
+			row.Object = trimmed(o, q.Brief)
 		}
 		size += len(row.Key) + row.Object.Size()
 		out.Rows = append(out.Rows, row)
@@ -140,11 +140,11 @@ func trimmed(o *version.Object, brief bool) *version.Object {
 
 // loadPurgeable scans the partition for records that hold only tombstones or expire by AtMS. It skips a
 // corrupt record, which stays until it is repaired. A damaged table ends the slice.
-func (s *Store) loadPurgeable(l *step.Load) step.Loaded {
+func (s *Store) loadPurgeable(l *step.Load, q step.PurgeableQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	r := purgeRange(l)
+	r := recordRange(l.Partition, q.After)
 	var before *cacheEpochs
-	if l.Warm {
+	if q.Warm {
 		before = s.rows.epochs()
 	}
 	it := s.db.NewIterator(&r)
@@ -169,28 +169,29 @@ func (s *Store) loadPurgeable(l *step.Load) step.Loaded {
 		key := bytes.Clone(k.Key)
 		out.Last = antientropy.Pos{Bucket: k.Bucket, Key: key}
 		o, err := wire.DecodeSummary(brief)
-		if err != nil || !concernsPurge(o, l.AtMS) {
+		if err != nil || !concernsPurge(o, q.AtMS) {
 			continue
 		}
-		o, err = decodeAt(it, l.Brief, wire.DecodeSummary)
+		o, err = decodeAt(it, q.Brief, wire.DecodeSummary)
 		if err != nil {
 			continue
 		}
-		if l.Warm && (!it.InLog() || wire.IsSummary(brief)) { // an untagged summary would be mistaken for a record
+		if q.Warm && (!it.InLog() || wire.IsSummary(brief)) { // an untagged summary would be mistaken for a record
 			s.rows.fillScanned(it.Key(), brief, before)
 		}
 		size += len(key) + o.Size()
-		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Object: trim(o, l.Brief)})
+		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Object: trim(o, q.Brief)})
 	}
 	out.Err = readError(it.Error())
 	return out
 }
 
-func purgeRange(l *step.Load) util.Range {
-	head := appendHead(nil, l.Partition, KindRecord)
+// recordRange returns a partition's records after a position.
+func recordRange(p uint32, after antientropy.Pos) util.Range {
+	head := appendHead(nil, p, KindRecord)
 	r := util.Range{Start: head, Limit: upper(head)}
-	if a := l.LeafAfter; a.Bucket != 0 || len(a.Key) > 0 {
-		r.Start = append(appendRecordKey(nil, l.Partition, a.Bucket, a.Key), 0)
+	if after.Bucket != 0 || len(after.Key) > 0 {
+		r.Start = append(appendRecordKey(nil, p, after.Bucket, after.Key), 0)
 	}
 	return r
 }

@@ -36,35 +36,36 @@ func TestLoadLeafRows(t *testing.T) {
 	slices.SortFunc(all, antientropy.Pos.Compare)
 	rapid.Check(t, func(t *rapid.T) {
 		l := step.Load{
-			Kind:      step.LoadLeafRows,
 			Partition: 7,
 			MaxRows:   rapid.IntRange(1, 200).Draw(t, "rows"),
 			MaxBytes:  rapid.IntRange(1, 5000).Draw(t, "bytes"),
 		}
+		var q step.LeafRowsQuery
 		if rapid.Bool().Draw(t, "some leaves") {
-			l.Leaves = rapid.SliceOfNDistinct(rapid.Map(rapid.Uint16Max(41), func(n uint16) uint16 {
+			q.Leaves = rapid.SliceOfNDistinct(rapid.Map(rapid.Uint16Max(41), func(n uint16) uint16 {
 				return min(n*100, step.Leaves-1)
 			}), 1, 30, rapid.ID).Draw(t, "leaves")
-			slices.Sort(l.Leaves)
+			slices.Sort(q.Leaves)
 		}
 		if rapid.Bool().Draw(t, "behind") {
-			l.LeafAfter = rapid.SampledFrom(all).Draw(t, "after")
+			q.After = rapid.SampledFrom(all).Draw(t, "after")
 		}
 		switch rapid.IntRange(0, 2).Draw(t, "end") {
 		case 1:
-			l.LeafUpto = rapid.SampledFrom(all).Draw(t, "upto")
+			q.Upto = rapid.SampledFrom(all).Draw(t, "upto")
 		case 2:
-			l.LeafUpto = antientropy.End
+			q.Upto = antientropy.End
 		}
 		var want []antientropy.Pos
 		for _, p := range all {
-			in := l.Leaves == nil || slices.Contains(l.Leaves, p.Leaf)
-			if in && p.Compare(l.LeafAfter) > 0 && (l.LeafUpto.Compare(antientropy.Pos{}) == 0 || p.Compare(l.LeafUpto) <= 0) {
+			in := q.Leaves == nil || slices.Contains(q.Leaves, p.Leaf)
+			if in && p.Compare(q.After) > 0 && (q.Upto.Compare(antientropy.Pos{}) == 0 || p.Compare(q.Upto) <= 0) {
 				want = append(want, p)
 			}
 		}
 		var got []antientropy.Pos
 		for {
+			l.Query = q
 			out := s.Load(l)
 			if out.Err != nil || len(out.Rows) > l.MaxRows || out.More && len(out.Rows) == 0 {
 				t.Fatalf("%+v", out)
@@ -82,7 +83,7 @@ func TestLoadLeafRows(t *testing.T) {
 			if out.Last.Compare(got[len(got)-1]) != 0 {
 				t.Fatalf("last is %v, the last row %v", out.Last, got[len(got)-1])
 			}
-			l.LeafAfter = out.Last
+			q.After = out.Last
 		}
 		if !slices.EqualFunc(got, want, func(a, b antientropy.Pos) bool { return a.Compare(b) == 0 }) {
 			t.Fatalf("got %v\nwant %v", got, want)
@@ -115,7 +116,8 @@ func TestLoadObjects(t *testing.T) {
 		{Bucket: 2, Key: []byte("5")},
 		{Bucket: 1, Key: []byte("0")},
 	}
-	out := s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: keys})
+	query := step.ObjectsQuery{Keys: keys}
+	out := s.Load(step.Load{Partition: 7, Query: query})
 	if out.Err != nil || out.More || len(out.Rows) != len(keys) {
 		t.Fatalf("%+v", out)
 	}
@@ -125,10 +127,10 @@ func TestLoadObjects(t *testing.T) {
 			t.Errorf("%d: %+v", i, r)
 		}
 	}
-	if out := s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: keys, MaxRows: 2}); len(out.Rows) != 2 || !out.More {
+	if out := s.Load(step.Load{Partition: 7, Query: query, MaxRows: 2}); len(out.Rows) != 2 || !out.More {
 		t.Errorf("%+v", out)
 	}
-	if out := s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: keys, MaxBytes: 1}); len(out.Rows) != 1 || !out.More {
+	if out := s.Load(step.Load{Partition: 7, Query: query, MaxBytes: 1}); len(out.Rows) != 1 || !out.More {
 		t.Errorf("%+v", out)
 	}
 }
@@ -138,7 +140,7 @@ func TestLoadObjectsWarms(t *testing.T) {
 	s := fresh(t)
 	key := []byte("k")
 	load := func() {
-		s.Load(step.Load{Kind: step.LoadObjects, Partition: 7, Keys: []step.Row{{Bucket: 1, Key: key}}, Brief: true})
+		s.Load(step.Load{Partition: 7, Query: step.ObjectsQuery{Keys: []step.Row{{Bucket: 1, Key: key}}, Brief: true}})
 	}
 	known := func() bool { _, _, ok := s.rows.get(appendRecordKey(nil, 7, 1, key)); return ok }
 	for _, o := range []*version.Object{object(1, "value"), nil, object(2, "again")} {
@@ -163,7 +165,7 @@ func TestLoadPurgeableWarms(t *testing.T) {
 		record(7, 1, "expired", expired), record(7, 1, "live", object(3, "v"))}})
 	s.rows = newRowCache(cacheBytes)
 	for _, warm := range []bool{false, true} {
-		s.Load(step.Load{Kind: step.LoadPurgeable, Partition: 7, AtMS: 1, Brief: true, Warm: warm})
+		s.Load(step.Load{Partition: 7, Query: step.PurgeableQuery{AtMS: 1, Brief: true, Warm: warm}})
 		for key, want := range map[string]bool{"deleted": warm, "expired": warm, "live": false} {
 			if s.RecordCached(7, 1, []byte(key), true) != want {
 				t.Errorf("with Warm %v, %s is cached: %v", warm, key, !want)
@@ -197,11 +199,11 @@ func TestLoadPurgeable(t *testing.T) {
 	batch.Records = append(batch.Records, record(6, 1, "other", object(1, "x")), record(8, 1, "other", object(1, "x")))
 	commitAll(t, s, 0, batch)
 	for _, rows := range []int{1, 3, 100} {
-		l := step.Load{Kind: step.LoadPurgeable, Partition: 7, MaxRows: rows, AtMS: 500}
+		q := step.PurgeableQuery{AtMS: 500}
 		var got []string
 		slices := 0
 		for {
-			out := s.Load(l)
+			out := s.Load(step.Load{Partition: 7, MaxRows: rows, Query: q})
 			if out.Err != nil || len(out.Rows) > rows {
 				t.Fatalf("%+v", out)
 			}
@@ -212,16 +214,16 @@ func TestLoadPurgeable(t *testing.T) {
 			if !out.More {
 				break
 			}
-			if out.Last.Compare(l.LeafAfter) <= 0 {
+			if out.Last.Compare(q.After) <= 0 {
 				t.Fatalf("stands still at %v", out.Last)
 			}
-			l.LeafAfter = out.Last
+			q.After = out.Last
 		}
 		if cmp.Compare(fmt.Sprint(got), fmt.Sprint(want)) != 0 || slices < 3 {
 			t.Errorf("%d slices of %d rows: %v, want %v", slices, rows, got, want)
 		}
 	}
-	l := step.Load{Kind: step.LoadPurgeable, Partition: 7}
+	l := step.Load{Partition: 7, Query: step.PurgeableQuery{}}
 	if out := s.Load(l); len(out.Rows) != 5 || !out.More {
 		t.Errorf("without a time: %d rows, more %v", len(out.Rows), out.More)
 	}

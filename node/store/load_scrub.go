@@ -19,9 +19,19 @@ import (
 // scrubRows bounds one slice of a scrub. Each row costs a point read in addition to the scan.
 const scrubRows = 1024
 
-// loadScrub verifies records against their checksums and leaf rows, or leaf rows against their records. It
-// reads a snapshot, and writes replace both rows atomically, so any mismatch is damage.
-func (s *Store) loadScrub(l *step.Load) step.Loaded {
+// loadScrubRecords verifies records against their checksums and leaf rows.
+func (s *Store) loadScrubRecords(l *step.Load, q step.ScrubRecordsQuery) step.Loaded {
+	return s.scrubRange(l, recordRange(l.Partition, q.After), q.Names)
+}
+
+// loadScrubLeaves verifies leaf rows against their records.
+func (s *Store) loadScrubLeaves(l *step.Load, q step.ScrubLeavesQuery) step.Loaded {
+	return s.scrubRange(l, leafRange(l.Partition, step.LeafRowsQuery{After: q.After}), nil)
+}
+
+// scrubRange verifies a slice of the rows in r. It reads a snapshot, and writes replace a record and its leaf row
+// atomically, so any mismatch is damage.
+func (s *Store) scrubRange(l *step.Load, r util.Range, names map[hashring.BucketID]string) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	snap, err := s.db.Snapshot()
 	if err != nil {
@@ -29,14 +39,7 @@ func (s *Store) loadScrub(l *step.Load) step.Loaded {
 		return out
 	}
 	defer snap.Release()
-	sc := scrubber{snap: snap, l: l, names: map[hashring.BucketID]string{}}
-	for _, k := range l.Keys {
-		sc.names[k.Bucket] = string(k.Key)
-	}
-	r := purgeRange(l)
-	if l.Kind == step.LoadScrubLeaves {
-		r = leafRange(l)
-	}
+	sc := scrubber{snap: snap, l: l, names: names}
 	sc.walk(&out, &r)
 	return out
 }
@@ -52,7 +55,7 @@ func (s *scrubber) walk(out *step.Loaded, r *util.Range) {
 	it := s.snap.NewIterator(r)
 	defer it.Release()
 	for it.Next() {
-		if out.Walked >= scrubRows || out.Walked > 0 && out.Bytes >= uint64(max(s.l.MaxBytes, 1)) {
+		if out.Scrub.Walked >= scrubRows || out.Scrub.Walked > 0 && out.Scrub.Bytes >= uint64(max(s.l.MaxBytes, 1)) {
 			out.More = true
 			return
 		}
@@ -63,17 +66,17 @@ func (s *scrubber) walk(out *step.Loaded, r *util.Range) {
 		}
 		key := bytes.Clone(k.Key)
 		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: key}
-		out.Walked++
+		out.Scrub.Walked++
 		intact, read := false, 0
 		row, err := it.Value()
 		if err == nil {
-			intact, read, err = s.verify(&k, row, &out.Counted)
+			intact, read, err = s.verify(&k, row, &out.Scrub.Counted)
 		}
 		if err != nil && !isDamage(err) {
 			out.Err = err
 			return
 		}
-		out.Bytes += uint64(len(it.Key()) + len(row) + read)
+		out.Scrub.Bytes += uint64(len(it.Key()) + len(row) + read)
 		if !intact {
 			out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Damaged: true})
 		}

@@ -24,14 +24,17 @@ func pages(t *rapid.T, s *Store, l step.Load) (rows []step.Row) {
 			return rows
 		}
 		last := out.Rows[len(out.Rows)-1]
-		if l.Reverse && l.Kind == step.LoadRecords {
-			l.End = last.Key
-			continue
-		}
-		l.Start = nil
-		l.After = last.Key
-		if l.Kind == step.LoadHints {
-			l.After = last.Cursor
+		switch q := l.Query.(type) {
+		case step.HintsQuery:
+			q.After = last.Cursor
+			l.Query = q
+		case step.RecordsQuery:
+			if q.Reverse {
+				q.End = last.Key
+			} else {
+				q.Start, q.After = nil, last.Key
+			}
+			l.Query = q
 		}
 	}
 	t.Fatal("the walk does not end")
@@ -69,26 +72,31 @@ func TestLoads(t *testing.T) {
 	slices.Sort(keys)
 	draw := rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]byte{0, 'a', 'b', 0xff}), 0, 2), func(b []byte) string { return string(b) })
 	rapid.Check(t, func(t *rapid.T) {
-		l := step.Load{Kind: step.LoadRecords, Partition: 7, Bucket: 1, MaxRows: rapid.IntRange(1, 30).Draw(t, "rows"),
-			MaxBytes: rapid.IntRange(1, 2000).Draw(t, "bytes"), Brief: rapid.Bool().Draw(t, "brief")}
+		l := step.Load{
+			Partition: 7,
+			MaxRows:   rapid.IntRange(1, 30).Draw(t, "rows"),
+			MaxBytes:  rapid.IntRange(1, 2000).Draw(t, "bytes"),
+		}
+		q := step.Listing{Bucket: 1, Brief: rapid.Bool().Draw(t, "brief")}
 		prefix, start := draw.Draw(t, "prefix"), draw.Draw(t, "start")
-		l.Prefix, l.Start = []byte(prefix), []byte(start)
+		q.Prefix, q.Start = []byte(prefix), []byte(start)
 		end := draw.Draw(t, "end")
-		l.End, l.Reverse = []byte(end), rapid.Bool().Draw(t, "reverse")
+		q.End, q.Reverse = []byte(end), rapid.Bool().Draw(t, "reverse")
 		var want []string
 		for _, k := range keys {
 			if len(k) >= len(prefix) && k[:len(prefix)] == prefix && k >= start && (end == "" || k < end) {
 				want = append(want, k)
 			}
 		}
-		if l.Reverse {
+		if q.Reverse {
 			slices.Reverse(want)
 		}
+		l.Query = step.RecordsQuery{Listing: q}
 		var got []string
 		for _, r := range pages(t, s, l) {
 			got = append(got, string(r.Key))
 			wantValue := fmt.Sprint(string(r.Key), 1)
-			if l.Brief {
+			if q.Brief {
 				wantValue = ""
 			}
 			if r.Bucket != 1 || string(r.Object.Siblings[0].Value) != wantValue {
@@ -99,13 +107,14 @@ func TestLoads(t *testing.T) {
 			t.Fatalf("prefix %q, start %q: %q, want %q", prefix, start, got, want)
 		}
 
-		l.Kind, l.Target = step.LoadHints, rapid.SampledFrom(targets).Draw(t, "target")
+		target := rapid.SampledFrom(targets).Draw(t, "target")
+		l.Query = step.HintsQuery{Target: target}
 		rows := pages(t, s, l)
 		if len(rows) != 3*len(keys) {
 			t.Fatalf("%d hints, want %d", len(rows), 3*len(keys))
 		}
 		for i, r := range rows {
-			if r.Target != l.Target || r.Bucket != hashring.BucketID(i/len(keys)) ||
+			if r.Target != target || r.Bucket != hashring.BucketID(i/len(keys)) ||
 				string(r.Key) != keys[i%len(keys)] || r.Gen != r.Object.Siblings[0].Dot.Counter {
 				t.Fatalf("hint %d: %+v", i, r)
 			}
@@ -123,14 +132,17 @@ func TestLoadBounds(t *testing.T) {
 		batch.Records = append(batch.Records, record(1, 2, fmt.Sprint(i), object(1, string(bytes.Repeat([]byte("x"), 300<<10)))))
 	}
 	commitAll(t, s, 0, batch)
-	if out := s.Load(step.Load{Kind: step.LoadRecords, Partition: 1, Bucket: 1}); len(out.Rows) != loadRows || !out.More {
+	list := func(b hashring.BucketID) step.Loaded {
+		return s.Load(step.Load{Partition: 1, Query: step.RecordsQuery{Listing: step.Listing{Bucket: b}}})
+	}
+	if out := list(1); len(out.Rows) != loadRows || !out.More {
 		t.Fatalf("%d rows, more %v", len(out.Rows), out.More)
 	}
-	if out := s.Load(step.Load{Kind: step.LoadRecords, Partition: 1, Bucket: 2}); len(out.Rows) != 1 || !out.More {
+	if out := list(2); len(out.Rows) != 1 || !out.More {
 		t.Fatalf("%d big rows, more %v", len(out.Rows), out.More)
 	}
-	if out := s.Load(step.Load{Kind: 99}); out.Err == nil {
-		t.Fatal("an unknown kind of load")
+	if out := s.Load(step.Load{}); out.Err == nil {
+		t.Fatal("a load without a query was accepted")
 	}
 }
 
@@ -159,7 +171,7 @@ func TestADamagedHintIsARow(t *testing.T) {
 	if err := s.put(at, v); err != nil {
 		t.Fatal(err)
 	}
-	l := s.Load(step.Load{Kind: step.LoadHints, Partition: 7, Target: target})
+	l := s.Load(step.Load{Partition: 7, Query: step.HintsQuery{Target: target}})
 	if l.Err != nil || len(l.Rows) != 3 {
 		t.Fatalf("%+v", l)
 	}

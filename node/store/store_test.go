@@ -192,7 +192,7 @@ func TestCorruptRow(t *testing.T) {
 	if _, err := s.Counters(1); !errors.Is(err, step.ErrCorrupt) {
 		t.Fatal(err)
 	}
-	out := s.Load(step.Load{Token: 6, Kind: step.LoadRecords, Partition: 1, Bucket: 2})
+	out := s.Load(step.Load{Token: 6, Partition: 1, Query: step.RecordsQuery{Listing: step.Listing{Bucket: 2}}})
 	if !errors.Is(out.Err, step.ErrCorrupt) || len(out.Rows) != 1 || out.Token != 6 {
 		t.Fatalf("%+v", out)
 	}
@@ -391,7 +391,7 @@ func TestCloseWaits(t *testing.T) {
 				err := s.Commit(shard, []*step.Batch{{Records: []step.RecordWrite{record(uint32(shard), 1,
 					fmt.Sprint(i%50), object(1, "v"))}}})
 				if err == nil {
-					err = s.Load(step.Load{Kind: step.LoadRecords, Partition: uint32(shard), Bucket: 1}).Err
+					err = s.Load(step.Load{Partition: uint32(shard), Query: step.RecordsQuery{Listing: step.Listing{Bucket: 1}}}).Err
 				}
 				if err != nil {
 					if !errors.Is(err, ErrClosed) {

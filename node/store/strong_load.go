@@ -13,25 +13,25 @@ import (
 
 // loadStrong reads a slice of a generation's values, completion records or expiries. The cursor is the part of a
 // row's key after the generation.
-func (s *Store) loadStrong(l *step.Load) step.Loaded {
+func (s *Store) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	kind := KindValue
-	switch l.Part {
+	switch q.Part {
 	case strong.PartCompletions:
 		kind = KindDone
 	case strong.PartExpiries:
 		kind = KindExpiry
 	}
-	prefix := appendGeneration(nil, l.Partition, kind, l.Generation)
+	prefix := appendGeneration(nil, l.Partition, kind, q.Generation)
 	r := util.Range{Start: prefix, Limit: upper(prefix)}
-	if len(l.After) > 0 {
-		r.Start = append(append(bytes.Clone(prefix), l.After...), 0)
+	if len(q.After) > 0 {
+		r.Start = append(append(bytes.Clone(prefix), q.After...), 0)
 	}
 	it := s.db.NewIterator(&r)
 	defer it.Release()
 	size := 0
 	for it.Next() {
-		if len(out.Strong) >= l.MaxRows || len(out.Strong) > 0 && size >= l.MaxBytes {
+		if len(out.Strong.Rows) >= l.MaxRows || len(out.Strong.Rows) > 0 && size >= l.MaxBytes {
 			out.More = true
 			return out
 		}
@@ -43,8 +43,8 @@ func (s *Store) loadStrong(l *step.Load) step.Loaded {
 			out.Err = err
 			return out
 		}
-		out.Strong = append(out.Strong, row)
-		out.Next = append(out.Next[:0], it.Key()[len(prefix):]...)
+		out.Strong.Rows = append(out.Strong.Rows, row)
+		out.Strong.Next = append(out.Strong.Next[:0], it.Key()[len(prefix):]...)
 	}
 	out.Err = readError(it.Error())
 	return out
@@ -71,9 +71,9 @@ func strongRow(key, value []byte) (strong.Row, error) {
 
 // loadStrongLive reads a slice of one bucket's live values. Skipping tombstones is cheap: they are removed
 // with their log entries, so the log's length bounds their number.
-func (s *Store) loadStrongLive(l *step.Load) step.Loaded {
+func (s *Store) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	it := s.keysOf(l, appendValueKey(nil, l.Partition, l.Generation, l.Bucket, nil))
+	it := s.keysOf(q.Listing, appendValueKey(nil, l.Partition, q.Generation, q.Bucket, nil))
 	defer it.Release()
 	size := 0
 	for it.Next() {
@@ -82,7 +82,7 @@ func (s *Store) loadStrongLive(l *step.Load) step.Loaded {
 			out.Err = fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 			return out
 		}
-		v, err := decodeAt(it, l.Brief, wire.DecodeStrongValue)
+		v, err := decodeAt(it, q.Brief, wire.DecodeStrongValue)
 		if err != nil {
 			out.Err = err
 			return out
@@ -94,7 +94,7 @@ func (s *Store) loadStrongLive(l *step.Load) step.Loaded {
 			out.More = true
 			return out
 		}
-		if l.Brief {
+		if q.Brief {
 			v.Data = nil
 		}
 		size += len(k.Key) + v.Size()

@@ -97,14 +97,8 @@ func TestStrongExpiries(t *testing.T) {
 		put("dropped", 0, 40), put("early", 0, 19), put("never", 0, 0)),
 		strongBatch(1, put("renewed", 10, 300), put("kept", 20, 20), put("persisted", 30, 0), drop))
 	got := ""
-	for _, row := range s.loadStrong(&step.Load{
-		Partition:  1,
-		Generation: 9,
-		Part:       strong.PartExpiries,
-		After:      []byte{7: 20},
-		MaxRows:    10,
-		MaxBytes:   1000,
-	}).Strong {
+	query := step.StrongPartQuery{Part: strong.PartExpiries, Generation: 9, After: []byte{7: 20}}
+	for _, row := range s.loadStrong(&step.Load{Partition: 1, MaxRows: 10, MaxBytes: 1000}, query).Strong.Rows {
 		got += fmt.Sprintf("%s@%d ", row.Key, row.Value.ExpiryMS)
 	}
 	if want := "kept@20 renewed@300 "; got != want {
@@ -231,11 +225,8 @@ var largeValue = strings.Repeat("v", packedMax)
 func TestStrongDamage(t *testing.T) {
 	id := completion(700).ID
 	saved := func(s *Store) error { _, err := s.StrongSaved(1); return err }
-	load := func(l step.Load) func(*Store) error {
-		l.Partition = 1
-		l.Generation = 9
-		l.Bucket = 2
-		return func(s *Store) error { return s.Load(l).Err }
+	load := func(q step.Query) func(*Store) error {
+		return func(s *Store) error { return s.Load(step.Load{Partition: 1, Query: q}).Err }
 	}
 	flip := func(v []byte) []byte { v[len(v)/2] ^= 4; return v }
 	drop := func([]byte) []byte { return nil }
@@ -264,11 +255,11 @@ func TestStrongDamage(t *testing.T) {
 		"value": {appendValueKey(nil, 1, 9, 2, []byte("a")), flip, nil, []func(*Store) error{func(s *Store) error {
 			_, err := s.StrongValue(1, 9, 2, []byte("a"))
 			return err
-		}, load(step.Load{Kind: step.LoadStrong}), load(step.Load{Kind: step.LoadStrongLive})}},
+		}, load(step.StrongPartQuery{Generation: 9}), load(step.LiveValuesQuery{Listing: step.Listing{Bucket: 2}, Generation: 9})}},
 		"completion record": {appendDoneKey(nil, 1, 9, id), flip, nil, []func(*Store) error{func(s *Store) error {
 			_, err := s.StrongCompletion(1, 9, id)
 			return err
-		}, load(step.Load{Kind: step.LoadStrong, Part: strong.PartCompletions})}},
+		}, load(step.StrongPartQuery{Part: strong.PartCompletions, Generation: 9})}},
 	} {
 		fs := crashfs.New(1)
 		s := openMem(t, fs, Options{})
@@ -335,13 +326,11 @@ func TestLoadStrong(t *testing.T) {
 	slices.Sort(keys)
 	rapid.Check(t, func(t *rapid.T) {
 		l := step.Load{
-			Kind:       step.LoadStrong,
-			Partition:  7,
-			Generation: 9,
-			MaxRows:    rapid.IntRange(1, 200).Draw(t, "rows"),
-			MaxBytes:   rapid.IntRange(1, 9000).Draw(t, "bytes"),
+			Partition: 7,
+			MaxRows:   rapid.IntRange(1, 200).Draw(t, "rows"),
+			MaxBytes:  rapid.IntRange(1, 9000).Draw(t, "bytes"),
 		}
-		rows := strongPages(t, s, l)
+		rows := strongPages(t, s, l, step.StrongPartQuery{Part: strong.PartValues, Generation: 9})
 		if len(rows) != 3*len(keys) {
 			t.Fatalf("%d values", len(rows))
 		}
@@ -351,8 +340,7 @@ func TestLoadStrong(t *testing.T) {
 				t.Fatalf("row %d: %+v", i, r)
 			}
 		}
-		l.Part = strong.PartCompletions
-		rows = strongPages(t, s, l)
+		rows = strongPages(t, s, l, step.StrongPartQuery{Part: strong.PartCompletions, Generation: 9})
 		if len(rows) != len(keys) {
 			t.Fatalf("%d completion records", len(rows))
 		}
@@ -365,42 +353,43 @@ func TestLoadStrong(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := rapid.SampledFrom([]string{"", "a", "b", "b1", "b11\x00", "b11\x00x", "c", "d"})
 		prefix, start := draw.Draw(t, "prefix"), draw.Draw(t, "start")
+		q := step.Listing{
+			Bucket: 2,
+			Prefix: []byte(prefix),
+			Start:  []byte(start),
+			Brief:  rapid.Bool().Draw(t, "brief"),
+		}
 		l := step.Load{
-			Kind:       step.LoadStrongLive,
-			Partition:  7,
-			Generation: 9,
-			Bucket:     2,
-			Prefix:     []byte(prefix),
-			Start:      []byte(start),
-			Brief:      rapid.Bool().Draw(t, "brief"),
-			MaxRows:    rapid.IntRange(1, 30).Draw(t, "rows"),
-			MaxBytes:   rapid.IntRange(1, 2000).Draw(t, "bytes"),
+			Partition: 7,
+			MaxRows:   rapid.IntRange(1, 30).Draw(t, "rows"),
+			MaxBytes:  rapid.IntRange(1, 2000).Draw(t, "bytes"),
 		}
 		end := draw.Draw(t, "end")
-		l.End, l.Reverse = []byte(end), rapid.Bool().Draw(t, "reverse")
+		q.End, q.Reverse = []byte(end), rapid.Bool().Draw(t, "reverse")
 		var want, got []string
 		for _, k := range keys {
 			if strings.HasPrefix(k, prefix) && k >= start && (end == "" || k < end) && k[2] != '0' && k[2] != '5' {
 				want = append(want, k)
 			}
 		}
-		if l.Reverse {
+		if q.Reverse {
 			slices.Reverse(want)
 		}
 		for more := true; more; {
+			l.Query = step.LiveValuesQuery{Listing: q, Generation: 9}
 			out := s.Load(l)
 			if out.Err != nil || len(out.Rows) > l.MaxRows {
 				t.Fatalf("%d rows, %v", len(out.Rows), out.Err)
 			}
 			for _, r := range out.Rows {
-				if r.Bucket != 2 || !r.Strong.Live() || r.Strong.Version.Epoch != 1 || l.Brief && r.Strong.Data != nil {
+				if r.Bucket != 2 || !r.Strong.Live() || r.Strong.Version.Epoch != 1 || q.Brief && r.Strong.Data != nil {
 					t.Fatalf("%+v", r)
 				}
 				got = append(got, string(r.Key))
-				if l.Reverse {
-					l.End = r.Key
+				if q.Reverse {
+					q.End = r.Key
 				} else {
-					l.After = r.Key
+					q.After = r.Key
 				}
 			}
 			more = out.More
@@ -411,13 +400,14 @@ func TestLoadStrong(t *testing.T) {
 	})
 }
 
-func strongPages(t *rapid.T, s *Store, l step.Load) (all []strong.Row) {
+func strongPages(t *rapid.T, s *Store, l step.Load, q step.StrongPartQuery) (all []strong.Row) {
 	for {
+		l.Query = q
 		out := s.Load(l)
-		if out.Err != nil || len(out.Strong) == 0 || len(out.Strong) > l.MaxRows {
-			t.Fatalf("%d rows, more %v, %v", len(out.Strong), out.More, out.Err)
+		if out.Err != nil || len(out.Strong.Rows) == 0 || len(out.Strong.Rows) > l.MaxRows {
+			t.Fatalf("%d rows, more %v, %v", len(out.Strong.Rows), out.More, out.Err)
 		}
-		all, l.After = append(all, out.Strong...), out.Next
+		all, q.After = append(all, out.Strong.Rows...), out.Strong.Next
 		if !out.More {
 			return all
 		}

@@ -116,7 +116,7 @@ func TestPurgeSliceCost(t *testing.T) {
 	} {
 		k, c := newConverger("a")
 		k.Partition(0).SetTotals(test.counters)
-		c.purge.loadSlice(step.Load{Kind: step.LoadPurgeable, MaxRows: purgeRows}, func(*step.Loaded) {})
+		c.purge.loadSlice(step.Load{MaxRows: purgeRows, Query: step.PurgeableQuery{}}, func(*step.Loaded) {})
 		k.Grant()
 		if got := c.RepairStats().Granted[antientropy.ClassExchange]; got != test.want {
 			t.Errorf("%s: paid for %d bytes, want %d", name, got, test.want)

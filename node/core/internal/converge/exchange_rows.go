@@ -41,13 +41,10 @@ func (c *repairer) exchangeLoad(
 				return
 			}
 			c.Load(step.Load{
-				Kind:      step.LoadLeafRows,
 				Partition: pair.Partition,
-				Leaves:    l.Leaves,
-				LeafAfter: l.After,
-				LeafUpto:  l.Upto,
 				MaxRows:   l.MaxRows,
 				MaxBytes:  l.MaxBytes,
+				Query:     step.LeafRowsQuery{Leaves: l.Leaves, After: l.After, Upto: l.Upto},
 			}, func(in *step.Loaded) {
 				rows, size := c.leafRows(pair.Partition, pair.N, in.Rows)
 				c.Pacer.Charge(class, size-cost)
@@ -91,11 +88,10 @@ func (c *repairer) loadObjects(
 		staged[i] = c.Records.IsStaged(pair.Partition, k.Bucket, k.Key)
 	}
 	c.Load(step.Load{
-		Kind:      step.LoadObjects,
 		Partition: pair.Partition,
-		Keys:      keys,
 		MaxRows:   l.MaxRows,
 		MaxBytes:  l.MaxBytes,
+		Query:     step.ObjectsQuery{Keys: keys},
 	}, func(in *step.Loaded) {
 		rows := make([]antientropy.Row, len(in.Rows))
 		size := int64(0)

@@ -200,12 +200,10 @@ func (c *handoff) sendHints(m *step.HintPull, target hashring.SID, after []byte)
 		after = nil
 	}
 	c.Load(step.Load{
-		Kind:      step.LoadHints,
 		Partition: p,
-		Target:    line,
-		After:     after,
 		MaxRows:   limit,
 		MaxBytes:  step.LoadSliceBytes,
+		Query:     step.HintsQuery{Target: line, After: after},
 	}, func(l *step.Loaded) {
 		var cursor []byte
 		if n := len(l.Rows); n > 0 {

@@ -120,12 +120,10 @@ func (o *hintWalk) load() {
 	}
 	o.c.Pacer.Pay(antientropy.ClassHandOff, PullCost, func() {
 		o.c.Load(step.Load{
-			Kind:      step.LoadHints,
 			Partition: o.Partition,
-			Target:    o.Target,
-			After:     o.cursor,
 			MaxRows:   pullRows,
 			MaxBytes:  step.LoadSliceBytes,
+			Query:     step.HintsQuery{Target: o.Target, After: o.cursor},
 		}, o.loaded())
 	})
 }

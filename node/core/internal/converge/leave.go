@@ -96,12 +96,10 @@ func (w *leaveWalk) read() {
 			w.retryIn(leaveRetry)
 		default:
 			w.c.Load(step.Load{
-				Kind:      step.LoadLeafRows,
 				Partition: w.partition.ID(),
-				LeafAfter: w.after,
-				LeafUpto:  antientropy.End,
 				MaxRows:   LeaveRows,
 				MaxBytes:  step.LoadSliceBytes,
+				Query:     step.LeafRowsQuery{After: w.after, Upto: antientropy.End},
 			},
 				func(l *step.Loaded) { w.loaded(l) })
 		}

@@ -111,13 +111,10 @@ func (c *purger) beginSurvey(p *purgePartition, s *survey) {
 
 func (s *survey) read() {
 	l := step.Load{
-		Kind:      step.LoadPurgeable,
 		Partition: s.partition.ID(),
-		LeafAfter: s.after,
-		AtMS:      s.c.Now().Cluster.EarliestMS,
 		MaxRows:   min(purgeRows, s.most),
 		MaxBytes:  step.LoadSliceBytes,
-		Brief:     true,
+		Query:     step.PurgeableQuery{After: s.after, AtMS: s.c.Now().Cluster.EarliestMS, Brief: true},
 	}
 	s.c.loadSlice(l, func(l *step.Loaded) {
 		if s.partition.survey == s { // otherwise a newer survey replaced it

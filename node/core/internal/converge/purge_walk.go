@@ -93,14 +93,10 @@ func (c *purger) beginWalks(old *hashring.Ring) {
 
 func (w *purgeWalk) read() {
 	l := step.Load{
-		Kind:      step.LoadPurgeable,
 		Partition: w.partition.ID(),
-		LeafAfter: w.after,
-		AtMS:      w.expiredBy(),
 		MaxRows:   purgeRows,
 		MaxBytes:  step.LoadSliceBytes,
-		Brief:     true,
-		Warm:      true,
+		Query:     step.PurgeableQuery{After: w.after, AtMS: w.expiredBy(), Brief: true, Warm: true},
 	}
 	w.c.loadSlice(l, func(l *step.Loaded) { w.loaded(l) })
 }

@@ -113,12 +113,10 @@ func (c *repairer) readLeafRow(o *recordRepair, then func()) {
 	at := antientropy.Pos{Leaf: antientropy.LeafOf(o.hash), Bucket: o.bucket.ID, Key: o.key}
 	c.WhenAllDurable(func() {
 		c.Load(step.Load{
-			Kind:      step.LoadLeafRows,
 			Partition: o.d.Partition,
-			Leaves:    []uint16{at.Leaf},
-			LeafUpto:  at,
 			MaxRows:   antientropy.ScanRows,
 			MaxBytes:  step.LoadSliceBytes,
+			Query:     step.LeafRowsQuery{Leaves: []uint16{at.Leaf}, Upto: at},
 		}, func(l *step.Loaded) {
 			if n := len(l.Rows); n > 0 && l.Rows[n-1].Bucket == o.bucket.ID && string(l.Rows[n-1].Key) == o.d.Key {
 				o.leaf = l.Rows[n-1].Version

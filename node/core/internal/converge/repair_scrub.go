@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 )
@@ -23,9 +24,9 @@ type scrub struct {
 // scrubWalk is the scrub of one partition.
 type scrubWalk struct {
 	partition *kernel.Partition
-	epoch     uint64        // the partition's epoch when the walk began
-	checked   int           // trees checked so far; -1: all
-	kind      step.LoadKind // LoadScrubRecords, then LoadScrubLeaves
+	epoch     uint64 // the partition's epoch when the walk began
+	checked   int    // trees checked so far; -1: all
+	atLeaves  bool   // the records are done, and the leaf rows are being checked
 	after     antientropy.Pos
 	// counted totals the records so far. It is valid if exact is set and the partition's Changes still equals staged.
 	counted step.Counters
@@ -76,7 +77,7 @@ func (c *repairer) scrubNext() {
 }
 
 func (c *repairer) newScrubWalk(p *kernel.Partition) *scrubWalk {
-	return &scrubWalk{partition: p, epoch: c.Ring().Partitions[p.ID()].PlanEpoch(), kind: step.LoadScrubRecords}
+	return &scrubWalk{partition: p, epoch: c.Ring().Partitions[p.ID()].PlanEpoch()}
 }
 
 // verified reports whether this store has scrubbed p in the current stage and repaired every damaged
@@ -135,18 +136,23 @@ func (c *repairer) scrubSlice() {
 	w := c.scrub.walk
 	c.Pacer.Pay(antientropy.ClassScrub, scrubBytes, func() {
 		c.Load(step.Load{
-			Kind:      w.kind,
 			Partition: w.partition.ID(),
-			Keys:      c.bucketNames(),
-			LeafAfter: w.after,
 			MaxBytes:  scrubBytes,
+			Query:     c.scrubQuery(w),
 		}, func(l *step.Loaded) { c.scrubbed(w, l) })
 	})
 }
 
+func (c *repairer) scrubQuery(w *scrubWalk) step.Query {
+	if w.atLeaves {
+		return step.ScrubLeavesQuery{After: w.after}
+	}
+	return step.ScrubRecordsQuery{After: w.after, Names: c.bucketNames()}
+}
+
 func (c *repairer) scrubbed(w *scrubWalk, l *step.Loaded) {
-	c.Pacer.Charge(antientropy.ClassScrub, int64(l.Bytes)-scrubBytes)
-	c.Stats().Repair.Scrubbed += l.Walked
+	c.Pacer.Charge(antientropy.ClassScrub, int64(l.Scrub.Bytes)-scrubBytes)
+	c.Stats().Repair.Scrubbed += l.Scrub.Walked
 	w.add(l)
 	for i := range l.Rows {
 		c.Quarantine.Add(w.partition.ID(), l.Rows[i].Bucket, l.Rows[i].Key)
@@ -158,11 +164,11 @@ func (c *repairer) scrubbed(w *scrubWalk, l *step.Loaded) {
 	case l.More && l.Err == nil:
 		w.after = l.Last
 		c.scrubSlice()
-	case w.kind == step.LoadScrubRecords && l.Err == nil:
+	case !w.atLeaves && l.Err == nil:
 		c.fixCounters(w)
 		fallthrough
-	case w.kind == step.LoadScrubRecords: // finished, or hit an unreadable block, whose keys the leaf rows will reveal
-		w.kind = step.LoadScrubLeaves
+	case !w.atLeaves: // finished, or hit an unreadable block, whose keys the leaf rows will reveal
+		w.atLeaves = true
 		w.after = antientropy.Pos{}
 		c.scrubSlice()
 	default:
@@ -173,10 +179,10 @@ func (c *repairer) scrubbed(w *scrubWalk, l *step.Loaded) {
 }
 
 func (w *scrubWalk) add(l *step.Loaded) {
-	w.counted.Keys += l.Counted.Keys
-	w.counted.Tombstones += l.Counted.Tombstones
-	w.counted.Bytes += l.Counted.Bytes
-	w.counted.Expiring += l.Counted.Expiring
+	w.counted.Keys += l.Scrub.Counted.Keys
+	w.counted.Tombstones += l.Scrub.Counted.Tombstones
+	w.counted.Bytes += l.Scrub.Counted.Bytes
+	w.counted.Expiring += l.Scrub.Counted.Expiring
 	w.exact = w.exact && len(l.Rows) == 0
 }
 
@@ -189,10 +195,11 @@ func (c *repairer) fixCounters(w *scrubWalk) {
 	}
 }
 
-// bucketNames returns the id and name of every bucket.
-func (c *repairer) bucketNames() (out []step.Row) {
+// bucketNames returns the name of every bucket by its id.
+func (c *repairer) bucketNames() map[hashring.BucketID]string {
+	out := map[hashring.BucketID]string{}
 	for _, name := range kernel.SortedKeys(c.Ring().Buckets) {
-		out = append(out, step.Row{Bucket: c.Ring().Buckets[name].ID, Key: []byte(name)})
+		out[c.Ring().Buckets[name].ID] = name
 	}
 	return out
 }

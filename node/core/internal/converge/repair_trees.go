@@ -151,12 +151,10 @@ func (c *repairer) scanSlice() {
 			return
 		}
 		c.Load(step.Load{
-			Kind:      step.LoadLeafRows,
 			Partition: s.partition.ID(),
-			LeafAfter: after,
-			LeafUpto:  antientropy.End,
 			MaxRows:   antientropy.ScanRows,
 			MaxBytes:  antientropy.ScanBytes,
+			Query:     step.LeafRowsQuery{After: after, Upto: antientropy.End},
 		}, func(l *step.Loaded) { c.scanned(s, class, l) })
 	})
 }

@@ -159,14 +159,12 @@ func (c *Source) scanChanges(q *kernel.Poll) {
 		return
 	}
 	l := step.Load{
-		Kind:      step.LoadRecords,
 		Partition: q.Partition,
-		Bucket:    q.Bucket,
-		Prefix:    q.Prefix,
-		After:     q.At.After,
 		MaxRows:   pollScanRows,
 		MaxBytes:  step.LoadSliceBytes,
-		Brief:     true,
+		Query: step.RecordsQuery{
+			Listing: step.Listing{Bucket: q.Bucket, Prefix: q.Prefix, After: q.At.After, Brief: true},
+		},
 	}
 	c.WhenAllDurable(func() {
 		c.Load(l, func(l *step.Loaded) {

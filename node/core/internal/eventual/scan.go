@@ -221,7 +221,7 @@ func (c *Requests) OnSlice(m *step.SliceRead) {
 		if !owner() {
 			return
 		}
-		s.Load(step.LoadRecords, 0, func(slice *step.Slice) {
+		s.Load(step.RecordsQuery{Listing: s.Listing()}, func(slice *step.Slice) {
 			if owner() { // a store that has lost its place meanwhile is dropping its records (V10)
 				s.Reply(slice, quorum.ReasonNone)
 			}
@@ -247,7 +247,8 @@ func (c *Requests) OnScan(m *step.Scan) {
 		return
 	}
 	behind := c.convergence.IsBehind(m.Partition)
-	c.Load(kernel.ScanLoad(step.LoadRecords, m), func(l *step.Loaded) {
+	query := step.RecordsQuery{Listing: kernel.ScanListing(m)}
+	c.Load(kernel.ScanLoad(m, query), func(l *step.Loaded) {
 		if l.Err != nil {
 			reply.Reason = quorum.ReasonCorrupt
 			c.Send(reply)

@@ -34,19 +34,25 @@ func SizeOf(rows []step.Row) (n int64) {
 	return n
 }
 
-// ScanLoad returns the load that a MsgScan asks for.
-func ScanLoad(kind step.LoadKind, m *step.Scan) step.Load {
+// ScanListing returns the keys that a MsgScan asks for.
+func ScanListing(m *step.Scan) step.Listing {
+	return step.Listing{
+		Bucket:  m.Bucket,
+		Prefix:  m.Prefix,
+		Start:   m.Start,
+		After:   m.After,
+		End:     m.End,
+		Reverse: m.Reverse,
+		Brief:   !m.Values,
+	}
+}
+
+// ScanLoad returns a load of query with the partition and the limits of a MsgScan.
+func ScanLoad(m *step.Scan, query step.Query) step.Load {
 	return step.Load{
-		Kind:      kind,
 		Partition: m.Partition,
-		Bucket:    m.Bucket,
-		Prefix:    m.Prefix,
-		Start:     m.Start,
-		After:     m.After,
-		End:       m.End,
-		Reverse:   m.Reverse,
 		MaxRows:   int(min(m.Limit, protocol.MaxListLimit)),
 		MaxBytes:  step.LoadSliceBytes,
-		Brief:     !m.Values,
+		Query:     query,
 	}
 }

@@ -156,23 +156,20 @@ const maxWarmed = 1 << 30
 // would stall clients for ten milliseconds. It is only an optimization: the callback still reads each
 // record itself.
 func (r *Records) Warm(p uint32, rows []step.Row, then func()) {
-	r.preload(step.Load{Partition: p, Keys: rows}, then)
+	r.preload(p, step.ObjectsQuery{Keys: rows, Brief: true}, then)
 }
 
 // WarmSummaries is Warm for records that are about to be dropped.
 func (r *Records) WarmSummaries(p uint32, rows []step.Row, then func()) {
-	r.preload(step.Load{Partition: p, Keys: rows, Summaries: true}, then)
+	r.preload(p, step.ObjectsQuery{Keys: rows, Brief: true, Summaries: true}, then)
 }
 
-func (r *Records) preload(l step.Load, then func()) {
-	if len(l.Keys) == 0 || r.k.LoadsFull() {
+func (r *Records) preload(p uint32, q step.ObjectsQuery, then func()) {
+	if len(q.Keys) == 0 || r.k.LoadsFull() {
 		then()
 		return
 	}
-	l.Kind = step.LoadObjects
-	l.MaxRows = len(l.Keys)
-	l.MaxBytes = maxWarmed
-	l.Brief = true
+	l := step.Load{Partition: p, MaxRows: len(q.Keys), MaxBytes: maxWarmed, Query: q}
 	r.k.Load(l, func(*step.Loaded) { then() })
 }
 

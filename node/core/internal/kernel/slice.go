@@ -28,8 +28,17 @@ func (s SliceRead) Reply(slice *step.Slice, why quorum.Reason) {
 // refund would not wake those that wait.
 func (s SliceRead) Paced(do func()) { s.k.Pacer.Pay(antientropy.ClassBackup, scanRowCost, do) }
 
-// Load reads the slice. It calls then if that succeeds, and replies otherwise.
-func (s SliceRead) Load(kind step.LoadKind, generation uint64, then func(*step.Slice)) {
+// Listing returns the keys that the slice is read from.
+func (s SliceRead) Listing() step.Listing {
+	listing := step.Listing{Bucket: s.m.Bucket, Brief: !s.m.Values}
+	if len(s.m.Scan.After) > 0 {
+		listing.After = s.m.Scan.After
+	}
+	return listing
+}
+
+// Load reads the slice with a query for its Listing. It calls then if that succeeds, and replies otherwise.
+func (s SliceRead) Load(query step.Query, then func(*step.Slice)) {
 	scan := s.m.Scan
 	switch {
 	case scan.Limit == 0:
@@ -39,18 +48,7 @@ func (s SliceRead) Load(kind step.LoadKind, generation uint64, then func(*step.S
 		s.Reply(nil, quorum.ReasonOverloaded)
 		return
 	}
-	load := step.Load{
-		Kind:       kind,
-		Partition:  s.m.Partition,
-		Bucket:     s.m.Bucket,
-		Generation: generation,
-		MaxRows:    scan.Limit,
-		MaxBytes:   step.LoadSliceBytes,
-		Brief:      !s.m.Values,
-	}
-	if len(scan.After) > 0 {
-		load.After = scan.After
-	}
+	load := step.Load{Partition: s.m.Partition, MaxRows: scan.Limit, MaxBytes: step.LoadSliceBytes, Query: query}
 	s.k.Load(load, func(l *step.Loaded) {
 		if l.Err != nil {
 			s.Reply(nil, quorum.ReasonCorrupt)

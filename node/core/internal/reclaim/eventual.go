@@ -28,7 +28,7 @@ func (w *eventualWalk) ofDeletedBuckets(rows []step.Row) []step.Row {
 
 // leaves reads a slice of leaf rows, and keeps those of deleted buckets.
 func (w *eventualWalk) leaves(after antientropy.Pos, then func(*step.Loaded)) {
-	load := step.Load{Kind: step.LoadLeafRows, LeafAfter: after, LeafUpto: antientropy.End, MaxRows: SliceRows}
+	load := step.Load{MaxRows: SliceRows, Query: step.LeafRowsQuery{After: after, Upto: antientropy.End}}
 	w.read(load, func(l *step.Loaded) {
 		l.Rows = w.ofDeletedBuckets(l.Rows)
 		then(l)
@@ -59,7 +59,7 @@ func (w *eventualWalk) count(after antientropy.Pos, found uint64) {
 func (w *eventualWalk) drop(slice *step.Loaded) {
 	switch {
 	case len(slice.Rows) > 0:
-		load := step.Load{Kind: step.LoadObjects, Keys: slice.Rows, MaxRows: len(slice.Rows), Brief: true, Summaries: true}
+		load := step.Load{MaxRows: len(slice.Rows), Query: step.ObjectsQuery{Keys: slice.Rows, Brief: true, Summaries: true}}
 		w.read(load, func(l *step.Loaded) {
 			for i := range l.Rows {
 				w.dropRecord(&slice.Rows[i])
@@ -95,7 +95,7 @@ func (w *eventualWalk) hints(lines []antientropy.HintLine, after []byte, rows in
 		w.end()
 		return
 	}
-	load := step.Load{Kind: step.LoadHints, Target: lines[0].Target, After: after, MaxRows: rows}
+	load := step.Load{MaxRows: rows, Query: step.HintsQuery{Target: lines[0].Target, After: after}}
 	w.read(load, func(l *step.Loaded) {
 		next := func() { w.hints(lines[1:], nil, 1) }
 		if l.More {

@@ -23,14 +23,17 @@ type strongWalk struct {
 func (w *strongWalk) values(after []byte, rows int) {
 	c := w.c
 	generation := c.primaries.Generation(w.id)
-	load := step.Load{Kind: step.LoadStrong, Part: strong.PartValues, Generation: generation, After: after, MaxRows: rows}
+	load := step.Load{
+		MaxRows: rows,
+		Query:   step.StrongPartQuery{Part: strong.PartValues, Generation: generation, After: after},
+	}
 	w.read(load, func(l *step.Loaded) {
 		if c.primaries.Generation(w.id) != generation || c.OverlayFull() {
 			w.fail()
 			return
 		}
 		w.slice = l
-		for _, row := range l.Strong {
+		for _, row := range l.Strong.Rows {
 			w.charge(int64(row.Value.Size()) + step.RowCost)
 			if row.Value.Live() && c.Ring().Deleted(row.Bucket) {
 				w.waiting++
@@ -53,8 +56,8 @@ func (w *strongWalk) next() {
 	case w.failed:
 		w.fail()
 	case w.slice.More:
-		last := &w.slice.Strong[len(w.slice.Strong)-1]
-		w.values(w.onward(last.Bucket, w.slice.Next))
+		last := &w.slice.Strong.Rows[len(w.slice.Strong.Rows)-1]
+		w.values(w.onward(last.Bucket, w.slice.Strong.Next))
 	default:
 		w.end()
 	}

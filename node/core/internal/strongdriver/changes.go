@@ -174,14 +174,13 @@ func (s primaryPoll) scan() {
 		return
 	}
 	l := step.Load{
-		Kind:       step.LoadStrongLive,
-		Partition:  s.Partition,
-		Bucket:     s.Bucket,
-		Generation: generation,
-		Prefix:     s.Prefix,
-		After:      s.At.After,
-		MaxRows:    protocol.MaxListLimit,
-		MaxBytes:   s.Limit,
+		Partition: s.Partition,
+		MaxRows:   protocol.MaxListLimit,
+		MaxBytes:  s.Limit,
+		Query: step.LiveValuesQuery{
+			Listing:    step.Listing{Bucket: s.Bucket, Prefix: s.Prefix, After: s.At.After},
+			Generation: generation,
+		},
 	}
 	s.sp.flush() // slices come from disk
 	c.WhenAllDurable(func() {

@@ -352,25 +352,22 @@ func (c *Driver) report(sp *partition, proposals []strong.Proposal) {
 // loadSlice reads a slice for a replica. MaxLoads does not apply: the replica limits these loads itself, and
 // waits for each.
 func (c *Driver) loadSlice(sp *partition, l *strong.Load) {
-	token := l.Token
+	token, part := l.Token, l.Part
 	load := step.Load{
-		Kind:       step.LoadStrong,
-		Partition:  sp.id,
-		Part:       l.Part,
-		Generation: l.Generation,
-		After:      l.After,
-		MaxRows:    l.Rows,
-		MaxBytes:   l.Bytes,
+		Partition: sp.id,
+		MaxRows:   l.Rows,
+		MaxBytes:  l.Bytes,
+		Query:     step.StrongPartQuery{Part: l.Part, Generation: l.Generation, After: l.After},
 	}
 	sp.flush()
 	c.WhenAllDurable(func() {
 		c.Load(load, func(in *step.Loaded) {
-			if load.Part == strong.PartExpiries {
+			if part == strong.PartExpiries {
 				c.sweeps.loading--
 				c.sweeps.applying = append(c.sweeps.applying, loadedSweep{sp, c.Mono()})
 			}
 			c.beginStep(sp)
-			sp.replica.Loaded(token, in.Strong, in.Next, in.More, in.Err)
+			sp.replica.Loaded(token, in.Strong.Rows, in.Strong.Next, in.More, in.Err)
 		})
 	})
 }

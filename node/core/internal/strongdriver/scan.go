@@ -42,9 +42,8 @@ func (c *Driver) OnScan(m *step.Scan) {
 	}
 	sp.flush()
 	c.WhenAllDurable(func() {
-		l := kernel.ScanLoad(step.LoadStrongLive, m)
-		l.Generation = generation
-		c.Load(l, func(l *step.Loaded) {
+		query := step.LiveValuesQuery{Listing: kernel.ScanListing(m), Generation: generation}
+		c.Load(kernel.ScanLoad(m, query), func(l *step.Loaded) {
 			switch {
 			case l.Err != nil:
 				reply.Reason = quorum.ReasonCorrupt

@@ -76,7 +76,7 @@ func (s *primarySlice) replied(r *strong.Reply) {
 	}
 	s.sp.flush() // slices come from disk
 	s.c.WhenAllDurable(func() {
-		s.Load(step.LoadStrongLive, generation, func(slice *step.Slice) {
+		s.Load(step.LiveValuesQuery{Listing: s.Listing(), Generation: generation}, func(slice *step.Slice) {
 			switch {
 			case !s.begin():
 			case s.r.Generation() != generation: // a snapshot replaced the data that was read
