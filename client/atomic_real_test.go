@@ -80,7 +80,7 @@ func TestAtomicIsAllOrNothing(t *testing.T) {
 	holds(t, b, ",3,4", keys...)
 	for _, level := range []ReadLevel{Leader, Quorum, Replica} {
 		if v, err := b.Get(ctx, keys[2], Consistency(level)); err != nil || v.ETag != done[1].ETag {
-			t.Errorf("level %d: %+v %v", level, v, err)
+			t.Errorf("a read at level %d gave %+v, %v; want the ETag %s", level, v, err, done[1].ETag)
 		}
 	}
 }
@@ -117,7 +117,7 @@ func TestAtomicRefusals(t *testing.T) {
 		"a striped counter": {b, puts("{t}0", "{t}striped"), "conflict"},
 	} {
 		if _, err := c.in.Atomic(ctx, c.ops); fault(t, err).Code != c.code || fault(t, err).Outcome != NotApplied {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %s, not applied", name, err, c.code)
 		}
 	}
 	holds(t, b, "", "{t}0")
@@ -150,7 +150,7 @@ func TestTagsPlaceKeys(t *testing.T) {
 				t.Fatal(err)
 			}
 			if v, err := b.Get(ctx, key); err != nil || string(v.Data) != key {
-				t.Fatalf("%s: %+v %v", key, v, err)
+				t.Fatalf("reading %s gave %+v, %v; want the key as its value", key, v, err)
 			}
 			placing := key
 			if tags {
@@ -162,7 +162,7 @@ func TestTagsPlaceKeys(t *testing.T) {
 				t.Fatalf("%s: the node says %+v, %v; want partition %d at both ends", key, at, err, want)
 			}
 			if in, err := b.Inspect(ctx, key); err != nil || in.Partition != want {
-				t.Fatalf("%s: %+v %v", key, in, err)
+				t.Fatalf("inspecting %s gave %+v, %v; want partition %d", key, in, err, want)
 			}
 		}
 	}
@@ -198,7 +198,7 @@ func TestWatchSeesEveryWriteOfABatch(t *testing.T) {
 			_, err = b.Atomic(ctx, []Operation{{Key: "out{t}"}, {Key: "in{t}a"}, {Key: "in{t}b", Delete: true}, {Key: "in{t}c"}})
 		}
 		if err != nil {
-			t.Fatal(got, err)
+			t.Fatalf("the watch or the atomic write failed after the events %v: %v", got, err)
 		}
 		if event := string(e.Kind) + " " + e.Key; e.Key != "" && !slices.Contains(got, event) { // events may repeat
 			got = append(got, event)

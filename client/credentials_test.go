@@ -70,7 +70,7 @@ func (s *secured) call(method, path, body string) []byte {
 	}
 	status, reply, err := s.admin.web.do(s.t.Context(), &target{base: "https://" + s.Nodes[0].APIAddr()}, q)
 	if err != nil || status >= 300 {
-		s.t.Fatalf("%s %s: %d %s: %v", method, path, status, reply, err)
+		s.t.Fatalf("%s %s: got %d %s, %v; want success", method, path, status, reply, err)
 	}
 	return reply
 }
@@ -159,7 +159,7 @@ func (s *secured) rotation(t *testing.T, name string, transport Transport) {
 	for range 4 { // on the open connections, and on new ones
 		var e *Error
 		if _, err := b.Put(t.Context(), "in/0", nil); !errors.Is(err, ErrUnauthenticated) || !errors.As(err, &e) || e.Outcome == Applied {
-			t.Errorf("revoked: %v", err)
+			t.Errorf("a write with a revoked token gave %v, want ErrUnauthenticated and an outcome other than applied", err)
 		}
 	}
 }
@@ -178,7 +178,7 @@ func (s *secured) strangersOnFrames(t *testing.T) {
 	} {
 		_, err := s.dial(c[0], c[1])
 		if no, ok := errors.AsType[*protocol.RefusedError](err); !ok || no.Code != protocol.RefusedToken || no.Node != "" {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want a refusal of the token that does not name the node", name, err)
 		}
 	}
 }
@@ -207,7 +207,7 @@ func framesStatus(t *testing.T, c *FramesConn, op protocol.Op, bucket, key strin
 	}
 	var r protocol.Reply
 	if err := c.Do(t.Context(), &q, &r); err != nil {
-		t.Fatalf("%v: %v", op, err)
+		t.Fatalf("the %v request got no reply: %v", op, err)
 	}
 	return int(r.Status)
 }
@@ -278,7 +278,7 @@ func (s *secured) lists(t *testing.T) {
 		for _, query := range []string{"", "&start=a", "&start=n", "&cursor=" + page.Cursor, "&values=true&start=m/2"} {
 			status, body, err := c.web.get(t.Context(), c.seeds[0], "/v1/kv/"+bucket+"?prefix=m/"+query, nil, 1<<20)
 			if err != nil || status != 200 || strings.Contains(string(body), "secret") {
-				t.Errorf("%s %s: %d %s: %v", bucket, query, status, body, err)
+				t.Errorf("listing %s with %q gave %d %s, %v; want 200 and no secret", bucket, query, status, body, err)
 			}
 		}
 	}

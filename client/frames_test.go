@@ -93,7 +93,7 @@ func TestFramesBackOff(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	if dials > 10 {
-		t.Errorf("%d dials", dials)
+		t.Errorf("got %d dials, want at most 10", dials)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestTransportsAgree(t *testing.T) {
 		for again := true; again; again = h.RingVersion != f.RingVersion { // the ring also changes in the background
 			h, f = response{}, response{}
 			if err := errors.Join(c.link.roundTrip(ctx, &to, &q, &h), byFrames.roundTrip(ctx, &to, &q, &f)); err != nil {
-				t.Fatalf("%s %s: %v", q.Op, q.Key, err)
+				t.Fatalf("%s %s failed over HTTP or frames: %v", q.Op, q.Key, err)
 			}
 		}
 		byFrames.close()

@@ -70,7 +70,8 @@ func TestHotKeysAreRelieved(t *testing.T) {
 			}{{cached.name, time.Second, nil}, {cached.name, 0, nil}, {cached.name, time.Hour, ErrInvalid}} {
 				got, err := c.Buckets().Update(ctx, b.name, BucketChange{Cache: &b.cache})
 				if !errors.Is(err, b.want) || err == nil && got.Cache != b.cache {
-					t.Errorf("cache %v: %+v, %v", b.cache, got, err)
+					t.Errorf("setting the cache to %v gave %+v, %v; want the error %v, and the new setting if that is nil",
+						b.cache, got, err, b.want)
 				}
 			}
 			_, err := c.Buckets().Update(ctx, strong.name, BucketChange{Cache: new(time.Second)})

@@ -74,7 +74,7 @@ func TestRoundTrip(t *testing.T) {
 		t.Errorf("too large: %v", err)
 	}
 	if _, err := b.Put(ctx, "k", nil, W(9)); fault(t, err).Code != "quorum_impossible" {
-		t.Errorf("w=9: %v", err)
+		t.Errorf("a write with w=9 gave %v, want quorum_impossible", err)
 	}
 	if f := fault(t, second(b.Put(ctx, "other", nil, With(v.Context)))); f.Code != "context_invalid" {
 		t.Errorf("the token of another key: %v", f)
@@ -100,13 +100,13 @@ func TestAnyKey(t *testing.T) {
 		strings.Repeat("k", 1024), strings.Repeat("\xff", 1024)}
 	for i, key := range keys {
 		if _, err := b.Put(ctx, key, fmt.Append(nil, i), All()); err != nil { // a list reads one replica
-			t.Fatalf("%q: %v", key, err)
+			t.Fatalf("writing %q failed: %v", key, err)
 		}
 	}
 	for i, key := range keys {
 		v, err := b.Get(ctx, key)
 		if err != nil || string(v.Data) != fmt.Sprint(i) {
-			t.Errorf("%q: %+v %v", key, v, err)
+			t.Errorf("reading %q gave %+v, %v; want the value %d", key, v, err, i)
 		}
 	}
 	var listed []string
@@ -115,7 +115,7 @@ func TestAnyKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		if string(item.Data) != fmt.Sprint(slices.Index(keys, item.Key)) {
-			t.Errorf("%q: %q", item.Key, item.Data)
+			t.Errorf("%q is listed with the value %q, want %d", item.Key, item.Data, slices.Index(keys, item.Key))
 		}
 		listed = append(listed, item.Key)
 	}
@@ -125,14 +125,14 @@ func TestAnyKey(t *testing.T) {
 	}
 	for i, g := range must(b.GetMany(ctx, keys)) {
 		if g.Err != nil || string(g.Value.Data) != fmt.Sprint(i) || g.Key != keys[i] {
-			t.Errorf("%q: %+v", g.Key, g)
+			t.Errorf("GetMany gave %+v, want the key %q with the value %d", g, keys[i], i)
 		}
 	}
 	if _, err := b.Get(ctx, strings.Repeat("k", 1025)); !errors.Is(err, ErrInvalid) {
 		t.Errorf("too long: %v", err)
 	}
 	if _, err := b.Get(ctx, ""); !errors.Is(err, ErrInvalid) {
-		t.Errorf("empty: %v", err)
+		t.Errorf("reading the empty key gave %v, want ErrInvalid", err)
 	}
 }
 
@@ -241,7 +241,7 @@ func TestFirstWritesByContext(t *testing.T) {
 		}
 	}
 	if done := must(b.Batch(ctx, []Operation{{Key: "k", Data: []byte("batch"), Context: first[0]}})); done[0].Err != nil {
-		t.Fatal(done[0].Err)
+		t.Fatalf("the batched write with a context failed: %v", done[0].Err)
 	}
 	v := must(b.Get(ctx, "k", All(), Newest()))
 	if v.Count != len(first)+1 {
@@ -278,7 +278,7 @@ func TestForever(t *testing.T) {
 		"batch default": must(b.Batch(ctx, []Operation{{Key: "batch default"}}))[0].Err,
 	} {
 		if err != nil {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("writing %q failed: %v", key, err)
 		}
 	}
 	for _, expires := range []string{"default", "batch default"} {
@@ -290,7 +290,7 @@ func TestForever(t *testing.T) {
 	}
 	for _, stays := range []string{"zero", "ever", "batch"} {
 		if _, err := b.Get(ctx, stays); err != nil {
-			t.Errorf("%s: %v", stays, err)
+			t.Errorf("%q must not expire, but reading it gave %v", stays, err)
 		}
 	}
 }
@@ -340,12 +340,12 @@ func TestBatchWritesAKeyInOrder(t *testing.T) {
 	}
 	for i, d := range must(b.Batch(ctx, ops)) {
 		if d.Err != nil {
-			t.Fatal(i, d.Err)
+			t.Fatalf("operation %d of the batch failed: %v", i, d.Err)
 		}
 	}
 	for i := range keys {
 		if v, err := b.Get(ctx, fmt.Sprint("k", i)); err != nil || string(v.Data) != "3" {
-			t.Errorf("k%d: %v %v", i, v, err)
+			t.Errorf("reading k%d gave %v, %v; want the value 3", i, v, err)
 		}
 	}
 }
@@ -362,7 +362,7 @@ func TestBatch(t *testing.T) {
 	ops = append(ops, Operation{Key: "\xff", Data: nil}, Operation{Key: strings.Repeat("k", 2000)}, Operation{Key: "gone", Delete: true})
 	done, err := b.Batch(ctx, ops, All()) // a list reads one replica
 	if err != nil || len(done) != len(ops) {
-		t.Fatal(len(done), err)
+		t.Fatalf("the batch gave %d results, %v; want %d results", len(done), err, len(ops))
 	}
 	for i, d := range done {
 		if bad := i == 301; bad != (d.Err != nil) || !bad && d.Result.Receipt.N != 3 || d.Key != ops[i].Key {
@@ -370,7 +370,7 @@ func TestBatch(t *testing.T) {
 		}
 	}
 	if !errors.Is(done[301].Err, ErrInvalid) || fault(t, done[301].Err).Outcome != NotApplied {
-		t.Error(done[301].Err)
+		t.Errorf("the overlong key gave %v, want ErrInvalid, not applied", done[301].Err)
 	}
 	var keys []string
 	for i := range 300 {
@@ -379,7 +379,7 @@ func TestBatch(t *testing.T) {
 	for i, g := range must(b.GetMany(ctx, append(keys, "none"), R(2))) {
 		if i == 300 {
 			if !errors.Is(g.Err, ErrNotFound) {
-				t.Error(g.Err)
+				t.Errorf("the missing key gave %v, want ErrNotFound", g.Err)
 			}
 		} else if g.Err != nil || string(g.Value.Data) != fmt.Sprint(i) || g.Value.ContentType != "text/plain" {
 			t.Errorf("GetMany gave %+v", g)
@@ -475,11 +475,11 @@ func TestManyAtOnce(t *testing.T) {
 				key := fmt.Sprintf("%d-%d", g, i)
 				data := bytes.Repeat([]byte(key), 1+i*7)
 				if _, err := b.Put(ctx, key, data); err != nil {
-					t.Errorf("%s: %v", key, err)
+					t.Errorf("writing %s failed: %v", key, err)
 				}
 				v, err := b.Get(ctx, key)
 				if err != nil || !bytes.Equal(v.Data, data) {
-					t.Errorf("%s: %v", key, err)
+					t.Errorf("reading %s did not return what was just written; error: %v", key, err)
 				}
 			}
 		})

@@ -111,7 +111,7 @@ func eachVerdict(t *testing.T, code string, status int, outcome, again string) {
 		n := len(f.requests()) - before
 		if strings.Contains(again, call.letter) {
 			if err != nil || n != 2 {
-				t.Errorf("%s: %d attempts, %v", call.letter, n, err)
+				t.Errorf("%s: got %d attempts, %v; want success at the second", call.letter, n, err)
 			}
 			continue
 		}
@@ -123,7 +123,7 @@ func eachVerdict(t *testing.T, code string, status int, outcome, again string) {
 			want = Unknown // a server that does not say
 		}
 		if n != 1 || e.Code != code || e.Status != status || e.Outcome != want || e.Attempts != 1 {
-			t.Errorf("%s: %d attempts, %+v", call.letter, n, e)
+			t.Errorf("%s: got %d attempts, %+v; want 1 attempt, code %v, status %v, outcome %v", call.letter, n, e, code, status, want)
 		}
 	}
 }
@@ -392,7 +392,7 @@ func TestBadAnswers(t *testing.T) {
 				t.Errorf("got %+v, want bad_answer or unreachable", e)
 			}
 			if _, err := c.Bucket("b").Put(context.Background(), "k", nil); !errors.Is(err, ErrOutcomeUnknown) {
-				t.Errorf("a write: %v", err)
+				t.Errorf("a write gave %v, want ErrOutcomeUnknown", err)
 			}
 		})
 	}
@@ -406,7 +406,7 @@ func TestBadAnswers(t *testing.T) {
 		c := newClient(t, Config{Endpoints: []string{rawServer(t, text)}, NoOwnerRouting: true})
 		v, err := c.Bucket("b").Get(context.Background(), "k")
 		if err != nil || string(v.Data) != "abc" || name == "long" && len(v.Context) != 20_000 {
-			t.Errorf("%s: %+v %v", name, v, err)
+			t.Errorf("%s: got %+v, %v; want the value abc with its whole context", name, v, err)
 		}
 	}
 }
@@ -472,7 +472,7 @@ func TestErrorText(t *testing.T) {
 		for _, x := range []error{ErrNotFound, ErrBucketNotFound, ErrOverloaded, ErrUnavailable, ErrStale, ErrTimeout, ErrOutcomeUnknown,
 			ErrConflict, ErrInvalid, ErrClosed, context.DeadlineExceeded, io.EOF} {
 			if got := errors.Is(err, x); got != slices.Contains(is, x) {
-				t.Errorf("%v is %v: %v", err, x, got)
+				t.Errorf("errors.Is(%v, %v) is %v, want %v", err, x, got, !got)
 			}
 		}
 	}
@@ -511,7 +511,7 @@ func TestBatchRetriesInOrder(t *testing.T) {
 		{Key: "k", Data: []byte("second")},
 	})
 	if err != nil || done[0].Err != nil || done[1].Err != nil {
-		t.Fatal(err, done)
+		t.Fatalf("the batch gave %v, %+v; want both writes to succeed", err, done)
 	}
 	if !slices.Equal(written, []string{"first", "second"}) {
 		t.Errorf("written in this order: %q", written)

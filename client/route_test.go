@@ -344,7 +344,7 @@ func TestNewChecksItsConfig(t *testing.T) {
 		"node1:7400":    "http://node1:7400",
 	} {
 		if got, err := parseEndpoint(text); err != nil || got.base != want {
-			t.Errorf("%s: %+v %v", text, got, err)
+			t.Errorf("%s parses as %+v, %v; want %s", text, got, err, want)
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestStrong(t *testing.T) {
 		t.Fatalf("the creating write gave %+v, %v", first, err)
 	}
 	if v, ok := first.ETag.Version(); !ok || v.Index == 0 {
-		t.Errorf("ETag %s", first.ETag)
+		t.Errorf("got the ETag %s, want a version with an index above 0", first.ETag)
 	}
 	_, err = b.PutIf(ctx, "k", []byte("two"), "")
 	if e := fault(t, err); !errors.Is(err, ErrPreconditionFailed) || e.ETag != first.ETag || e.Outcome != NotApplied {
@@ -75,7 +75,7 @@ func TestStrongRepeats(t *testing.T) {
 	a := must(b.PutIf(ctx, "k", []byte("v"), "", IdempotencyKey(key)))
 	again := must(b.PutIf(ctx, "k", []byte("v"), "", IdempotencyKey(key)))
 	if a.ETag != again.ETag {
-		t.Errorf("%s, then %s", a.ETag, again.ETag)
+		t.Errorf("got the ETag %s, then %s; want the same for the same idempotency key", a.ETag, again.ETag)
 	}
 	if _, err := b.PutIf(ctx, "k", []byte("w"), "", IdempotencyKey(key)); !errors.Is(err, ErrInvalid) {
 		t.Errorf("another write under the same key: %v", err)
@@ -201,7 +201,7 @@ func TestTransportsAgreeOnStrongBuckets(t *testing.T) {
 		q.Bucket, q.Timeout = b.Name(), 10*time.Second
 		var h, f response
 		if err := errors.Join(c.link.roundTrip(ctx, &to, &q, &h), byFrames.roundTrip(ctx, &to, &q, &f)); err != nil {
-			t.Fatalf("%s %s: %v", q.Op, q.Key, err)
+			t.Fatalf("%s %s failed over HTTP or frames: %v", q.Op, q.Key, err)
 		}
 		for _, p := range []*response{&h, &f} {
 			p.dropDerivedFrom()

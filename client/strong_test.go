@@ -73,7 +73,7 @@ func TestThePrimaryIsAsked(t *testing.T) {
 	} {
 		for _, k := range keys {
 			if err := do(k); err != nil || f.last().node != f.primaryOf(c, "b", k) {
-				t.Errorf("%s: %v, at %s", name, err, f.last().node)
+				t.Errorf("%s: got %v at %s, want success at the primary", name, err, f.last().node)
 			}
 		}
 	}
@@ -85,7 +85,7 @@ func TestThePrimaryIsAsked(t *testing.T) {
 		for _, err := range []error{second(b.Put(ctx, k, nil)), second(b.Get(ctx, k)), second(b.Delete(ctx, k)),
 			second(b.Increment(ctx, k, 1))} {
 			if err != nil || f.last().node != f.primaryOf(c, "b", k) {
-				t.Errorf("%v, at %s", err, f.last().node)
+				t.Errorf("got %v at %s, want success at the primary", err, f.last().node)
 			}
 		}
 	}
@@ -112,11 +112,11 @@ func TestOtherReadsAreSpread(t *testing.T) {
 			}
 			nodes[f.last().node]++
 			if q := f.last().query; q != "consistency="+readLevels[l].String() {
-				t.Errorf("query %q", q)
+				t.Errorf("got the query %q, want consistency=%s", q, readLevels[l].String())
 			}
 		}
 		if len(nodes) < 2 {
-			t.Errorf("level %d: %v", l, nodes)
+			t.Errorf("reads at level %d went to %v, want at least 2 nodes", l, nodes)
 		}
 	}
 }
@@ -154,13 +154,13 @@ func TestThePrimaryChanges(t *testing.T) {
 				t.Fatalf("want an attempt at the old primary and one at the new, got %+v", got)
 			}
 			if id := got[0].header.Get("Idempotency-Key"); id == "" || id != got[1].header.Get("Idempotency-Key") {
-				t.Errorf("%q, then %q", id, got[1].header.Get("Idempotency-Key"))
+				t.Errorf("got the idempotency key %q, then %q; want the same, not empty", id, got[1].header.Get("Idempotency-Key"))
 			}
 			if n := f.ringFetches() - before; n == 0 || n > 2 {
 				t.Errorf("%d fetches of the ring", n)
 			}
 			if _, err := b.Get(context.Background(), "k"); err != nil || f.last().node != f.primaryOf(c, "b", "k") {
-				t.Errorf("%v, at %s", err, f.last().node)
+				t.Errorf("the next read gave %v at %s, want success at the new primary", err, f.last().node)
 			}
 		})
 	}
@@ -344,20 +344,20 @@ func TestSwap(t *testing.T) {
 func TestVersions(t *testing.T) {
 	for text, want := range map[string]Version{`"1.5.77"`: {1, 5, 77}, `"18446744073709551615.0.3"`: {1<<64 - 1, 0, 3}} {
 		if v, ok := ETag(text).Version(); !ok || v != want {
-			t.Errorf("%s: %v %v", text, v, ok)
+			t.Errorf("%s parses as %v, %v; want %v", text, v, ok, want)
 		}
 	}
 	for _, text := range []string{"", `"`, `""`, `1.2.3`, `"1.2"`, `"1.2.3.4"`, `"1.-2.3"`, `W/"1.2.3"`,
 		`"0123456789abcdef"`, `"1.2.99999999999999999999"`} {
 		if v, ok := ETag(text).Version(); ok || v != (Version{}) {
-			t.Errorf("%s: %v", text, v)
+			t.Errorf("%s parses as %v, %v; want the zero version and false", text, v, ok)
 		}
 	}
 	order := []Version{{0, 9, 9}, {1, 1, 9}, {1, 2, 0}, {1, 2, 1}}
 	for i, a := range order {
 		for j, b := range order {
 			if got := a.Compare(b); got > 0 != (i > j) || got < 0 != (i < j) {
-				t.Errorf("%v and %v: %d", a, b, got)
+				t.Errorf("comparing %v with %v gave %d, want the sign of %d", a, b, got, i-j)
 			}
 		}
 	}

@@ -82,7 +82,7 @@ func TestSessionIsBounded(t *testing.T) {
 	}
 	if len(s.keys) != SessionKeys || s.used.Len() != SessionKeys || s.token("b", "0") == "" ||
 		s.token("b", "1") != "" || s.token("b", fmt.Sprint(SessionKeys)) == "" {
-		t.Errorf("%d keys", len(s.keys))
+		t.Errorf("the session holds %d keys, want %d, with only the least recently used one dropped", len(s.keys), SessionKeys)
 	}
 }
 
@@ -110,6 +110,6 @@ func TestTheCheaperOfTwo(t *testing.T) {
 		h.add(new(node))
 	}
 	if h.n != pickMax {
-		t.Error(h.n)
+		t.Errorf("got %d nodes, want the limit of %d", h.n, pickMax)
 	}
 }

@@ -202,25 +202,26 @@ func TestRequestsAsAServerReadsThem(t *testing.T) {
 		}, conn, "DELETE", "/v1/kv/B%0D%0A/k", "w=3", map[string]string{"Quorate-Context": "seen"}},
 	} {
 		if err := x.do(); err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: the call failed: %v", name, err)
 		}
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(x.conn.get())))
 		if err != nil {
-			t.Fatalf("%s: %v: %q", name, err, x.conn.get())
+			t.Fatalf("%s: what was sent is not valid HTTP: %v: %q", name, err, x.conn.get())
 		}
 		if r.Method != x.method || r.URL.EscapedPath() != x.path || r.URL.RawQuery != x.query || !strings.HasPrefix(r.Host, "10.0.0.1:") {
-			t.Errorf("%s: %s %s ? %s, host %s", name, r.Method, r.URL.EscapedPath(), r.URL.RawQuery, r.Host)
+			t.Errorf("%s: got %s %s?%s at %s, want %s %s?%s at 10.0.0.1",
+				name, r.Method, r.URL.EscapedPath(), r.URL.RawQuery, r.Host, x.method, x.path, x.query)
 		}
 		if d, err := time.ParseDuration(r.Header.Get("Quorate-Timeout")); err != nil || d < keyTimeout*9/10 || d > keyTimeout {
-			t.Errorf("%s: timeout %q", name, r.Header.Get("Quorate-Timeout"))
+			t.Errorf("%s: got the timeout %q, want %v or up to a tenth less", name, r.Header.Get("Quorate-Timeout"), keyTimeout)
 		}
 		for h, v := range x.header {
 			if h == "Content-Length" {
 				if r.ContentLength != 1 {
-					t.Errorf("%s: length %d", name, r.ContentLength)
+					t.Errorf("%s: got Content-Length %d, want 1", name, r.ContentLength)
 				}
 			} else if r.Header.Get(h) != v {
-				t.Errorf("%s: %s is %q", name, h, r.Header.Get(h))
+				t.Errorf("%s: the header %s is %q, want %q", name, h, r.Header.Get(h), v)
 			}
 		}
 	}

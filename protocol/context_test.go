@@ -24,7 +24,7 @@ func TestTokensJoin(t *testing.T) {
 		b, vb := token()
 		got, err := version.ParseContext(join(a, b))
 		if err != nil || !got.Seen.Equal(va.Join(vb)) || got.Bucket != 7 || got.KeyHash != 9 {
-			t.Fatalf("%v and %v: %v %v", va, vb, got.Seen, err)
+			t.Fatalf("joining %v and %v gave %+v, %v; want their join, bucket 7 and key hash 9", va, vb, got, err)
 		}
 	}
 	a, _ := token()

@@ -168,7 +168,7 @@ func TestClientRequestBounds(t *testing.T) {
 		"timeout": {Op: OpPut, Timeout: -1},
 	} {
 		if err := CheckEncodable(&q); !errors.Is(err, ErrTooLarge) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrTooLarge", name, err)
 		}
 	}
 	most := Request{
@@ -184,7 +184,7 @@ func TestClientRequestBounds(t *testing.T) {
 	b := AppendRequest(nil, &most)
 	var got Request
 	if err := CheckEncodable(&most); err != nil || len(b) > MaxEncodedRequest || DecodeRequest(b, &got, nil) != nil {
-		t.Errorf("%d bytes, %v", len(b), err)
+		t.Errorf("the largest request takes %d bytes, %v; want at most %d, and that it decodes", len(b), err, MaxEncodedRequest)
 	}
 }
 

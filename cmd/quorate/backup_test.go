@@ -34,7 +34,7 @@ func TestScheduledBackupsAfterADisaster(t *testing.T) {
 		}
 		r := invoke(t, "", nil, args...)
 		if r.code != code {
-			t.Fatalf("%v: %+v", args, r)
+			t.Fatalf("%v: got %+v, want exit %d", args, r, code)
 		}
 		return r
 	}
@@ -46,7 +46,7 @@ func TestScheduledBackupsAfterADisaster(t *testing.T) {
 	cron(lost)
 	cron(empty)
 	if r := cron(empty); !strings.Contains(r.err, "no newer one replaces bucket default") {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want a note that no newer backup replaces bucket default", r)
 	}
 	choices := regexp.MustCompile(`--id (\S+)`).FindAllStringSubmatch(run(exitConflict, empty, "restore", dir).err, -1)
 	if len(choices) != 2 {
@@ -61,7 +61,7 @@ func TestScheduledBackupsAfterADisaster(t *testing.T) {
 	run(exitOK, empty, "delete", "k")
 	refused, asked := run(exitConflict, empty, "restore", dir), run(exitOK, empty, "restore", dir, "--undelete")
 	if !strings.Contains(refused.err, "--undelete") || !strings.Contains(asked.err, "including those deleted since backup") {
-		t.Errorf("%+v, then %+v", refused, asked)
+		t.Errorf("got %+v, then %+v; want the refusal to suggest --undelete, and the restore to mention the deleted keys", refused, asked)
 	}
 	run(exitOK, empty, "get", "k")
 }

@@ -220,7 +220,7 @@ func TestGoldenOutputs(t *testing.T) {
 			}
 			r := invoke(t, "", nil, args...)
 			if r.code != 0 {
-				t.Fatalf("exit %d: %s", r.code, r.err)
+				t.Fatalf("got exit %d, want 0: %s", r.code, r.err)
 			}
 			if strings.HasSuffix(name, "json") {
 				for _, line := range documents(name, r.out) {
@@ -241,7 +241,7 @@ func TestGetOfNothing(t *testing.T) {
 	for _, format := range []string{"table", "json", "raw"} {
 		r := invoke(t, "", nil, "get", "none", "-o", format, "--addrs", srv.URL)
 		if r.code != exitNotFound || !strings.Contains(r.err, "key_not_found") {
-			t.Errorf("%s: exit %d: %s", format, r.code, r.err)
+			t.Errorf("%s: got exit %d, %q; want exitNotFound and key_not_found", format, r.code, r.err)
 		}
 		golden(t, "absent."+format, r.out)
 	}
@@ -322,7 +322,7 @@ func TestIncompleteListSaysSo(t *testing.T) {
 	defer srv.Close()
 	r := invoke(t, "", nil, "list", "-b", "holes", "-o", "raw", "--addrs", srv.URL)
 	if r.code != exitUnavailable || r.out != "a\n" || !strings.Contains(r.err, "incomplete") {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v, want exitUnavailable, the key a, and a note that the list is incomplete", r)
 	}
 }
 
@@ -331,11 +331,11 @@ func TestListLimitSaysThatMoreFollows(t *testing.T) {
 	defer srv.Close()
 	r := invoke(t, "", nil, "list", "--limit", "2", "-o", "raw", "--addrs", srv.URL)
 	if r.code != 0 || strings.Count(r.out, "\n") != 2 || !strings.Contains(r.err, "more keys follow") {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v, want exit 0, 2 keys, and a note that more follow", r)
 	}
 	r = invoke(t, "", nil, "list", "--limit", "2", "-o", "json", "--addrs", srv.URL)
 	if !strings.Contains(r.out, `"more": true`) {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v, want JSON in which more is true", r)
 	}
 }
 
@@ -349,7 +349,8 @@ func TestListRepeatsItsRangeAndNoticesAPartialPage(t *testing.T) {
 	r := invoke(t, "", nil, "list", "--start", "a", "--end", "z", "--reverse", "--limit", "2", "--addrs", srv.URL)
 	if got := strings.Join(asked.all(), " "); r.code != exitUnavailable ||
 		got != "end=z&limit=2&reverse=true&start=a cursor=c1&end=z&limit=1&reverse=true&start=a" {
-		t.Fatalf("%s: %+v", got, r)
+		t.Fatalf("got the queries %s and %+v; want the range in both queries, the cursor and limit=1 in the second, and exitUnavailable",
+			got, r)
 	}
 }
 
@@ -372,7 +373,7 @@ func TestFailoverBetweenAddresses(t *testing.T) {
 	dead.Close()
 	r := invoke(t, "", []string{"QUORATE_ADDRS=" + dead.URL + "," + bad.URL + "," + good.URL}, "put", "k", "v")
 	if k := keys.all(); r.code != 0 || len(k) != 2 || k[0] == "" || k[0] != k[1] {
-		t.Fatalf("%+v, keys %v", r, k)
+		t.Fatalf("got %+v and the idempotency keys %v; want exit 0 and the same key twice", r, k)
 	}
 }
 
@@ -390,7 +391,7 @@ func TestPutReadsStandardInputAndFile(t *testing.T) {
 	} {
 		r := invoke(t, "from-stdin", nil, append(args, "--addrs", srv.URL)...)
 		if r.code != 0 || !strings.Contains(r.out, want) {
-			t.Errorf("%v: %+v", args, r)
+			t.Errorf("%v: got %+v, want exit 0 and %q", args, r, want)
 		}
 	}
 	if r := invoke(t, "", nil, "put", "k", "v", "--file", file, "--addrs", srv.URL); r.code != exitUsage {
@@ -409,7 +410,7 @@ func TestBucketRequestsCarryOnlyWhatWasSet(t *testing.T) {
 	for _, line := range []string{"bucket create b --conflict lww --n 3 --sloppy=false --ttl 1m --cache 50ms",
 		"bucket set b --r 2 --w 0", "bucket show b", "bucket delete b --yes"} {
 		if r := invoke(t, "", nil, append(strings.Fields(line), "--addrs", srv.URL)...); r.code != 0 {
-			t.Errorf("%s: %+v", line, r)
+			t.Errorf("%s: got %+v, want exit 0", line, r)
 		}
 	}
 	want := []string{
@@ -417,7 +418,7 @@ func TestBucketRequestsCarryOnlyWhatWasSet(t *testing.T) {
 		`PATCH /v1/buckets/b {"r":2,"w":0}`, "GET /v1/buckets/b ", "DELETE /v1/buckets/b ",
 	}
 	if g := strings.Join(got.all(), "\n"); g != strings.Join(want, "\n") {
-		t.Fatalf("got %s", g)
+		t.Fatalf("got the requests\n%s\nwant\n%s", g, strings.Join(want, "\n"))
 	}
 }
 
@@ -435,7 +436,7 @@ func TestKeysReachTheServerByteForByte(t *testing.T) {
 	keys := []string{"a//b", "..", ".", "a/../b", "ä ?#%2F", "k\x00", "plain"}
 	for _, k := range keys {
 		if r := invoke(t, "", nil, "get", k, "--addrs", srv.URL); r.code != 0 {
-			t.Errorf("%q: %+v", k, r)
+			t.Errorf("get %q: got %+v, want exit 0", k, r)
 		}
 	}
 	if !slices.Equal(got.all(), keys) {
@@ -468,7 +469,7 @@ func TestCommandsAreThoseThereAre(t *testing.T) {
 	got := strings.Join(names, " ")
 	if want := "backup bench bucket check cluster config counter debug delete demo expire export get hotkeys import " +
 		"inspect list node plan put repair restore ring serve sim token trust version watch"; got != want {
-		t.Fatalf("got %s", got)
+		t.Fatalf("got the commands\n%s\nwant\n%s", got, want)
 	}
 }
 
@@ -480,11 +481,11 @@ func TestConfigCheckNamesFileAndLine(t *testing.T) {
 	for _, args := range [][]string{{"config", "check", file}, {"serve", "--config", file}, {"config", "print", "--config", file}} {
 		r := invoke(t, "", nil, args...)
 		if r.code != exitUsage || !strings.Contains(r.err, file+":2: replics: unknown key") {
-			t.Errorf("%v: %+v", args, r)
+			t.Errorf("%v: got %+v, want exitUsage and the file and line of the unknown key", args, r)
 		}
 	}
 	if r := invoke(t, "", []string{"QUORATE_NAEM=x"}, "config", "check"); r.code != 0 || !strings.Contains(r.err, "QUORATE_NAEM") {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want exit 0 and a warning about QUORATE_NAEM", r)
 	}
 }
 
@@ -498,7 +499,7 @@ func TestPortInUseNamesPortAndFlag(t *testing.T) {
 			"--peer", "127.0.0.1:0", flag, addr)
 		if r.code != exitOther || !strings.Contains(r.err, "port "+port) || !strings.Contains(r.err, flag+" ") ||
 			!strings.Contains(r.err, "in use") {
-			t.Errorf("%s: %+v", flag, r)
+			t.Errorf("%s: got %+v, want exitOther and an error that names the flag and the port in use", flag, r)
 		}
 	}
 }
@@ -512,17 +513,17 @@ func TestBenchOverTheCommandLine(t *testing.T) {
 		Errors uint64 `json:"errors"`
 	}
 	if r.code != 0 || json.Unmarshal([]byte(r.out), &report) != nil || report.Ops == 0 || report.Errors != 0 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v, want exit 0 and a JSON report with operations and no errors", r)
 	}
 	for _, o := range []string{"table", "raw", "ndjson"} {
 		if r := invoke(t, "", nil, "bench", "--addrs", srv.URL, "--duration", "50ms", "--warmup", "0s", "--keys", "10",
 			"-o", o); r.code != 0 || r.out == "" {
-			t.Errorf("%s: %+v", o, r)
+			t.Errorf("-o %s: got %+v, want exit 0 and a report", o, r)
 		}
 	}
 	r = invoke(t, "", nil, "bench", "--addrs", "127.0.0.1:1", "--duration", "50ms", "--warmup", "0s",
 		"--preload=false", "--op-timeout", "20ms")
 	if r.code != exitOther || !strings.Contains(r.err, "failed after retries") {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want exitOther and a note that operations failed after retries", r)
 	}
 }

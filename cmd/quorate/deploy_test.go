@@ -34,6 +34,6 @@ func TestDeployFilesUseSettingsThatExist(t *testing.T) {
 		}
 	}
 	if r := invoke(t, "", nil, "config", "check", "../../deploy/systemd/quorate.yaml"); r.code != exitOK {
-		t.Errorf("%+v", r)
+		t.Errorf("the systemd example configuration does not pass config check: %+v", r)
 	}
 }

@@ -121,7 +121,7 @@ func succeeds(t *testing.T, args ...string) result {
 	t.Helper()
 	r := quorate(t, args...)
 	if r.code != 0 {
-		t.Fatalf("%v: %+v", args, r)
+		t.Fatalf("%v: got %+v, want exit 0", args, r)
 	}
 	return r
 }

@@ -38,7 +38,7 @@ func garbage(t *testing.T, nodes []*tnode) {
 	for _, n := range nodes {
 		select {
 		case <-n.gone:
-			t.Fatalf("%s ended: %v", n.name, n.err)
+			t.Fatalf("%s must keep running, but ended: %v", n.name, n.err)
 		default:
 		}
 		must(t, http.MethodGet, "http://"+n.api+"/readyz", "", 200)
@@ -73,7 +73,7 @@ func refused(t *testing.T, n *tnode, want ...string) {
 		}
 	}
 	if strings.Contains(n.log.String(), "panic:") || strings.Contains(n.log.String(), "ready api=") {
-		t.Errorf("log:\n%s", n.log.String())
+		t.Errorf("the node must neither panic nor become ready; log:\n%s", n.log.String())
 	}
 }
 
@@ -172,7 +172,7 @@ func TestE2EConfigurationError(t *testing.T) {
 	}
 	r := quorate(t, "serve", "--config", file)
 	if r.code != exitUsage || !strings.Contains(r.err, file+":3: replicas: want an integer, got many") {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want exitUsage and the file and line of the bad value", r)
 	}
 }
 
@@ -202,7 +202,7 @@ func TestE2EForeignCluster(t *testing.T) {
 	for _, n := range []*tnode{a, b} {
 		must(t, http.MethodPut, "http://"+n.api+"/keys/k", n.name, 204)
 		if got := must(t, http.MethodGet, "http://"+n.api+"/keys/k", "", 200); got != n.name {
-			t.Errorf("%s serves %q", n.name, got)
+			t.Errorf("%s serves %q, want its own name", n.name, got)
 		}
 	}
 }
@@ -234,7 +234,7 @@ func TestE2ESecondNodeUnderOneName(t *testing.T) {
 	other := newNode(t, "n1", "--join", n.gossip, "--name-wait", "3s")
 	other.start()
 	if code := other.exits(50 * time.Second); code != exitOther {
-		t.Errorf("exit %d", code)
+		t.Errorf("a second node with the same name exited with %d, want exitOther", code)
 	}
 	said := other.log.String()
 	if !strings.Contains(said, n.api) && !strings.Contains(said, n.peer) && !strings.Contains(said, n.gossip) {
@@ -266,7 +266,7 @@ func TestE2EDemo(t *testing.T) {
 			}
 			got, err := httpDo(t, method, m[2], body, 200, 204)
 			if err != nil || (strings.HasSuffix(m[2], "/keys/greeting") && method == http.MethodGet && got != "hello") {
-				t.Errorf("%s: %v %q", lines.Text(), err, got)
+				t.Errorf("%s: got %v, %q; want success, and hello from a read of the greeting", lines.Text(), err, got)
 			}
 			tried++
 		}

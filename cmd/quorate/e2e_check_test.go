@@ -96,14 +96,14 @@ func checked(t *testing.T, nodes int, length time.Duration, faults []string, mor
 	out, err := cmd.Output()
 	var r live.Report
 	if bad := errors.Join(err, json.Unmarshal(out, &r)); bad != nil {
-		t.Fatalf("%v\n%s\n%s", bad, out, talk.String())
+		t.Fatalf("the check failed or gave no JSON report: %v\n%s\n%s", bad, out, talk.String())
 	}
 	t.Logf("seed %d: %d operations on %d keys, outcomes %v, strong reads %v, faults %v, at rest %.1f s after healing",
 		r.Seed, r.Operations, r.Keys, r.Outcomes, r.Reads, r.Faults, r.Healed)
 	for _, v := range r.Checks {
 		t.Logf("%-16s %-8s %6d  %s", v.Check, v.Verdict, v.Looked, v.Detail)
 		if v.Verdict != live.Holds && v.Verdict != live.Note {
-			t.Errorf("%+v", v)
+			t.Errorf("got %+v, want a check that holds or is only a note", v)
 		}
 	}
 	for _, f := range faults {
@@ -125,7 +125,7 @@ func TestE2ECheckUsage(t *testing.T) {
 	for _, args := range []string{"--faults earthquake", "--workload bank", "--nodes 0", "--duration 1s",
 		"--addrs 127.0.0.1:1 --faults kill", "--faults="} {
 		if r := quorate(t, append([]string{"check"}, strings.Fields(args)...)...); r.code != exitUsage || r.out != "" {
-			t.Errorf("%s: exit %d, %s %s", args, r.code, r.out, r.err)
+			t.Errorf("%s: got exit %d, stdout %q, stderr %q; want exitUsage and no stdout", args, r.code, r.out, r.err)
 		}
 	}
 }
@@ -180,11 +180,11 @@ func TestE2EDemoIsolatesANode(t *testing.T) {
 		return err
 	})
 	if !strings.Contains(out.String(), "QUORATE_TESTING=1") || !strings.Contains(talk.String(), "isolate n3: done") {
-		t.Errorf("%s\n%s", out.String(), talk.String())
+		t.Errorf("want QUORATE_TESTING=1 on stdout and the isolation of n3 on stderr; got\n%s\n%s", out.String(), talk.String())
 	}
 	r := quorate(t, "check", "--addrs", n1+","+n3, "--duration", "3s")
 	if r.code != 0 || !regexp.MustCompile(`(?m)^faults +none$`).MatchString(r.out) {
-		t.Errorf("exit %d: %s\n%s", r.code, r.out, r.err)
+		t.Errorf("got exit %d, want 0 and a report with no faults: %s\n%s", r.code, r.out, r.err)
 	}
 	if list := quorate(t, "bucket", "list", "--addrs", n1); strings.Contains(list.out, "check-") {
 		t.Errorf("buckets are left:\n%s", list.out)

@@ -87,7 +87,7 @@ func TestE2EFullDisk(t *testing.T) {
 		if life%2 == 0 {
 			n.kill()
 		} else if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil || n.exits(20*time.Second) != 0 {
-			t.Fatalf("life %d: %v %v", life, err, n.err)
+			t.Fatalf("life %d: want exit 0 after SIGTERM; signalling gave %v, the process %v", life, err, n.err)
 		}
 		fill(t, filepath.Join(disk, "log-of-another-program"))
 		n.start()
@@ -98,7 +98,7 @@ func TestE2EFullDisk(t *testing.T) {
 		must(t, http.MethodDelete, url(life), "", 204)
 		must(t, http.MethodGet, url(life), "", 404)
 		if text := must(t, http.MethodPut, url(1000), value, 507); !strings.Contains(text, "insufficient_storage") {
-			t.Errorf("life %d: %s", life, text)
+			t.Errorf("life %d: got %s, want insufficient_storage", life, text)
 		}
 	}
 	if text := must(t, http.MethodGet, "http://"+n.api+"/v1/cluster", "", 200); !strings.Contains(text, "its disk is below") {

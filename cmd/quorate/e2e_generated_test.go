@@ -56,7 +56,7 @@ func TestE2EGeneratedClients(t *testing.T) {
 			cmd := exec.CommandContext(t.Context(), "bash", "-euo", "pipefail", "-c", g.script, "bash", "http://"+n.api)
 			cmd.Dir = dir
 			if out, err := cmd.CombinedOutput(); err != nil {
-				t.Fatalf("%v\n%s", err, out)
+				t.Fatalf("the script for the generated client failed: %v\n%s", err, out)
 			}
 		})
 	}

@@ -45,7 +45,7 @@ func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
 	command := func(code int, says string, args ...string) {
 		t.Helper()
 		if r := quorate(t, append(args, at...)...); r.code != code || !strings.Contains(r.out+r.err, says) {
-			t.Fatalf("%v: %+v", args, r)
+			t.Fatalf("%v: got %+v, want exit %d and %q", args, r, code, says)
 		}
 	}
 	waitFor(t, "all nodes know moves", readyWithin, func() error {
@@ -81,6 +81,6 @@ func TestE2EGrowAndShrinkUnderLoad(t *testing.T) {
 	})
 	command(exitConflict, "could not be read or written", "node", "stop-check", "n3", "n4")
 	if err := <-loaded; err != nil {
-		t.Errorf("%v:\n%s", err, lastLines(said.String(), 30))
+		t.Errorf("the load failed: %v:\n%s", err, lastLines(said.String(), 30))
 	}
 }

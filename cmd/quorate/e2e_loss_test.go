@@ -24,14 +24,14 @@ func flipJournal(t *testing.T, dir string) {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "data", "segments", "*.log"))
 	if err != nil || len(logs) == 0 {
-		t.Fatal(logs, err)
+		t.Fatalf("got the journal files %v, %v; want at least one", logs, err)
 	}
 	slices.Sort(logs)
 	name := logs[len(logs)-1]
 	b, err := os.ReadFile(name)
 	written := len(bytes.TrimRight(b, "\x00"))
 	if err != nil || written < 1000 {
-		t.Fatal(name, written, err)
+		t.Fatalf("%s holds %d bytes, %v; want at least 1000", name, written, err)
 	}
 	b[5] ^= 4
 	if err := os.WriteFile(name, b, 0o600); err != nil {
@@ -56,7 +56,7 @@ func resort(t *testing.T, n *tnode, code int, args ...string) (d lossDoc, said s
 	}
 	if code == 0 {
 		if err := json.Unmarshal([]byte(r.out), &d); err != nil {
-			t.Fatalf("%s: %v", r.out, err)
+			t.Fatalf("the output %s is not the expected JSON: %v", r.out, err)
 		}
 	}
 	return d, r.err
@@ -153,7 +153,7 @@ func TestE2EForceFull(t *testing.T) {
 	}
 	if r := quorate(t, "cluster", "--addrs",
 		nodes[1].api); !strings.Contains(r.out, fmt.Sprintf("%d partitions of eventual buckets", all)) {
-		t.Errorf("%s", r.out)
+		t.Errorf("want the status to count %d partitions of eventual buckets; got\n%s", all, r.out)
 	}
 }
 
@@ -231,7 +231,7 @@ func TestE2ERecover(t *testing.T) {
 	for _, key := range keys {
 		status, etag, body, err := strongDo(client, http.MethodPut, first.api, key, "v "+key)
 		if err != nil || status != 204 {
-			t.Fatal(key, status, body, err)
+			t.Fatalf("writing %s gave %d %s, %v; want 204", key, status, body, err)
 		}
 		etags[key] = etag
 	}
@@ -281,7 +281,7 @@ func TestE2ERecover(t *testing.T) {
 		})
 		status, etag, body, err := strongDo(client, http.MethodPut, first.api, key, "w", "If-Match: "+etags[key])
 		if err != nil || status != 204 || etag == etags[key] {
-			t.Errorf("%s: %d %s %v", key, status, body, err)
+			t.Errorf("the conditional write of %s gave %d %s, %v; want 204 and a new ETag", key, status, body, err)
 		}
 	}
 	for _, n := range nodes[3:] {

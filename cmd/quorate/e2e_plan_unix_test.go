@@ -39,14 +39,14 @@ func TestE2EPlanMeasures(t *testing.T) {
 	out, err := cmd.Output()
 	var doc capacityDoc
 	if err != nil || json.Unmarshal(out, &doc) != nil {
-		t.Fatalf("%v\n%s\n%s", err, out, talk.String())
+		t.Fatalf("the plan failed or gave no JSON: %v\n%s\n%s", err, out, talk.String())
 	}
 	clean()
 	// Times depend on the machine, but every metric must have been found.
 	k := doc.Costs
 	if !strings.HasPrefix(k.Source, "measured") || k.Check() != nil || k.Sync == 0 || k.Eventual.LogBytes == 0 ||
 		k.Eventual.Write.WireBytes == 0 || doc.MeasuredCores == 0 {
-		t.Errorf("%+v", k)
+		t.Errorf("got the costs %+v with %v cores; want all of them measured and valid", k, doc.MeasuredCores)
 	}
 	if doc.Plan == nil || doc.Peak.Cores < k.Idle {
 		t.Errorf("the plan does not use the measured costs: %s", out)
@@ -71,7 +71,7 @@ func TestE2EPlanCleansUpWhenInterrupted(t *testing.T) {
 		}
 	}
 	if err := cmd.Wait(); err == nil || last != "quorate: interrupted" {
-		t.Errorf("%v: %s", err, last)
+		t.Errorf("got %v and the last line %q; want a failure that says it was interrupted", err, last)
 	}
 	clean()
 }

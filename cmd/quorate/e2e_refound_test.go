@@ -180,7 +180,7 @@ func TestE2ERecoverOneNodeBesideEmptyDisks(t *testing.T) {
 	}
 	awaitLost(t, nodes[0], map[string]string{"n1": "in service", "n2": "no answer", "n3": "no answer"})
 	if r := quorate(t, "ring", "recover", "--yes", "--addrs", nodes[0].api); r.code != 0 {
-		t.Fatalf("exit %d: %s%s", r.code, r.out, r.err)
+		t.Fatalf("ring recover exited with %d, want 0: %s%s", r.code, r.out, r.err)
 	}
 	for _, n := range nodes {
 		n.ready()

@@ -279,7 +279,7 @@ func flipTable(t *testing.T, dir string) {
 	t.Helper()
 	tables, err := filepath.Glob(filepath.Join(dir, "data", "*.ldb"))
 	if err != nil || len(tables) == 0 {
-		t.Fatal(tables, err)
+		t.Fatalf("got the table files %v, %v; want at least one", tables, err)
 	}
 	var largest []byte
 	var name string
@@ -323,10 +323,10 @@ func TestE2EWipeUnderLoad(t *testing.T) {
 	wg.Wait()
 	var report bench.Report
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil {
-		t.Fatalf("exit %d, %v: %s", r.code, err, r.err)
+		t.Fatalf("bench gave no JSON report: exit %d, %v: %s", r.code, err, r.err)
 	}
 	if r.code != 0 || report.Verify == nil || report.Verify.Lost != 0 || report.Verify.Acked == 0 {
-		t.Errorf("exit %d: %s\n%s", r.code, r.err, r.out)
+		t.Errorf("got exit %d, want 0 with writes acknowledged and none lost: %s\n%s", r.code, r.err, r.out)
 	}
 	victim.ready()
 	rebuilt(t, nodes[0], before, 2*syncedWithin)

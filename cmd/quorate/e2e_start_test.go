@@ -55,7 +55,7 @@ func TestE2EManyStarts(t *testing.T) {
 		began := time.Now()
 		name := fmt.Sprintf("seed %d: %+v", seed+uint64(i), s)
 		if !t.Run(strconv.FormatUint(seed+uint64(i), 10), func(t *testing.T) { s.run(t, r, port) }) {
-			t.Fatal(name)
+			t.Fatalf("stopping at the first start that failed, %s", name)
 		}
 		t.Logf("%s: one cluster after %v", name, time.Since(began).Round(time.Millisecond))
 	}

@@ -41,7 +41,7 @@ func TestE2EStrongCompareAndSet(t *testing.T) {
 	}
 	const each, clients = 12, 8
 	if code, _, body, err := strongDo(client, http.MethodPut, nodes[0].api, "sum", "0"); code >= 300 || err != nil {
-		t.Fatal(code, body, err)
+		t.Fatalf("the first write gave %d %s, %v; want success", code, body, err)
 	}
 	var wg sync.WaitGroup
 	for i := range clients {
@@ -367,7 +367,7 @@ func TestE2EStrongMovePrimary(t *testing.T) {
 	}
 	r := quorate(t, "ring", "move-primary", "--partition", "5", "--to", to, "--addrs", apis(nodes))
 	if r.code != 0 || !strings.Contains(r.out, "partition 5: "+to+" is primary as of epoch") {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v, want exit 0 and %s as the primary of partition 5", r, to)
 	}
 	t.Log(strings.TrimSpace(r.out))
 	settle(load, time.Second)
@@ -387,7 +387,7 @@ func TestE2EStrongMovePrimary(t *testing.T) {
 	})
 	table := quorate(t, "ring", "primaries", "--addrs", apis(nodes))
 	if table.code != 0 || !strings.Contains(table.out, "64 of 64 partitions have an active primary") {
-		t.Errorf("%+v", table)
+		t.Errorf("got %+v, want exit 0 and an active primary for all 64 partitions", table)
 	}
 	longest, n, failed := window(load.end(), 0, time.Hour, anyKey)
 	t.Logf("%d operations, the longest took %v", n, longest.Round(time.Millisecond))

@@ -37,7 +37,7 @@ func TestE2EServeWithNoFlags(t *testing.T) {
 	key := "http://" + n.api + "/keys/greeting"
 	must(t, http.MethodPut, key, "hello", 204)
 	if got := must(t, http.MethodGet, key, "", 200); got != "hello" {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want hello", got)
 	}
 	must(t, http.MethodDelete, key, "", 204)
 	must(t, http.MethodGet, key, "", 404)
@@ -99,7 +99,7 @@ func TestE2EFiveNodes(t *testing.T) {
 		r := verifyUnderKills(t, nodes, 5*time.Second, 32, []kill{{time.Second, 3}}, 2*time.Second, "--sloppy=false",
 			"--r", "2", "--w", "2")
 		if !r.Verify.Strict {
-			t.Errorf("%+v", r.Verify)
+			t.Errorf("got %+v, want a strict verification", r.Verify)
 		}
 	})
 	cycles := 2
@@ -115,7 +115,7 @@ func everyNodeServes(t *testing.T, nodes []*tnode) {
 		path := "/keys/from-" + n.name
 		must(t, http.MethodPut, "http://"+n.api+path, "hello from "+n.name, 204)
 		if got := must(t, http.MethodGet, "http://"+other.api+path, "", 200); got != "hello from "+n.name {
-			t.Errorf("%s through %s: %q", path, other.name, got)
+			t.Errorf("%s through %s: got %q, want hello from %s", path, other.name, got, n.name)
 		}
 		must(t, http.MethodDelete, "http://"+other.api+path, "", 204)
 		must(t, http.MethodGet, "http://"+n.api+path, "", 404)
@@ -183,10 +183,10 @@ func verifyUnderKills(
 	wg.Wait()
 	var report bench.Report
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil {
-		t.Fatalf("exit %d, %v: %s", r.code, err, r.err)
+		t.Fatalf("bench gave no JSON report: exit %d, %v: %s", r.code, err, r.err)
 	}
 	if r.code != 0 || report.Errors != 0 || report.Verify == nil || report.Verify.Lost != 0 || report.Verify.Acked == 0 {
-		t.Errorf("exit %d: %s\n%s", r.code, r.err, r.out)
+		t.Errorf("got exit %d, want 0 with no errors, writes acknowledged and none lost: %s\n%s", r.code, r.err, r.out)
 	}
 	t.Logf("%d ops, %.0f/s, retries %v, verify %+v", report.Ops, report.OpsPerS, report.RetriesBy, report.Verify)
 	for _, k := range kills {

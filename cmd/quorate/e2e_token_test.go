@@ -135,7 +135,7 @@ func (d *secureDemo) rotateUnderLoad(trustDir string, length time.Duration) bool
 	code, log := load.exits(2*readyWithin), load.log.String()
 	if err := json.Unmarshal([]byte(log[max(0, strings.Index(log, "{")):]),
 		&report); err != nil || code != 0 || report.Errors != 0 || report.Verify.Acked == 0 {
-		t.Errorf("exit %d, %v: %s", code, err, log)
+		t.Errorf("got exit %d, %v; want 0 and a report with acknowledged writes and no errors: %s", code, err, log)
 	}
 	return inTime
 }

@@ -48,7 +48,7 @@ func verifyUntil(t *testing.T, done <-chan struct{}, progress *logBuffer, args [
 		out, err := cmd.Output()
 		var r bench.Report
 		if err != nil || json.Unmarshal(out, &r) != nil || r.Errors != 0 || r.Verify.Acked == 0 {
-			t.Errorf("%v: %s\n%s", err, lastLines(progress.String(), 10), out)
+			t.Errorf("got %v, want a report with acknowledged writes and no errors: %s\n%s", err, lastLines(progress.String(), 10), out)
 			return retries
 		}
 		t.Logf("%s: %d operations, retries %v", r.Bucket, r.Ops, r.RetriesBy)
@@ -88,14 +88,14 @@ func underLoad(t *testing.T, nodes []*tnode, flags []string, change func()) (ret
 func TestE2ETrustUnderLoad(t *testing.T) {
 	nodes := startCluster(t, 3)
 	if r := quorate(t, "bucket", "create", "strong", "--mode", "strong", "--addrs", apis(nodes)); r.code != 0 {
-		t.Fatal(r.err)
+		t.Fatalf("got exit %d, want 0: %s", r.code, r.err)
 	}
 	p := newPKI(t, nodes)
 	underLoad(t, nodes, nil, func() {
 		for i, n := range nodes {
 			if i > 0 {
 				if r := p.admin("trust", "require"); r.code != exitConflict || !strings.Contains(r.err, n.name+" still speaks plain") {
-					t.Errorf("exit %d: %s", r.code, r.err)
+					t.Errorf("got exit %d, %q; want exitConflict because %s still speaks plain", r.code, r.err, n.name)
 				}
 			}
 			n.stop()
@@ -120,7 +120,7 @@ func TestE2ETrustUnderLoad(t *testing.T) {
 	var first trustDoc
 	step("require and renew", func() {
 		if r := p.admin("trust", "require"); r.code != 0 || !strings.Contains(r.err, "token app stays valid") {
-			t.Fatal(r.err)
+			t.Fatalf("got exit %d, %q; want 0 and a note that the token app stays valid", r.code, r.err)
 		}
 		first = p.awaitStatus("the cluster requires trust", settled)
 		p.trust("renew", "n1", "n2", "n3")
@@ -137,6 +137,6 @@ func TestE2ETrustUnderLoad(t *testing.T) {
 	p.allUp()
 	was, is := first.Nodes[0].Trust, p.awaitStatus("all nodes agree", settled).Nodes[0].Trust
 	if slices.Contains(is.Authorities, was.Issuer) || slices.Contains(is.GossipKeys, was.GossipKeys[0]) {
-		t.Errorf("%+v became %+v", was, is)
+		t.Errorf("%+v became %+v; want the old authority and the old gossip key gone", was, is)
 	}
 }

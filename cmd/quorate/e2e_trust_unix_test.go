@@ -38,7 +38,7 @@ func newPKI(t *testing.T, nodes []*tnode) *pkiRig {
 func (p *pkiRig) trust(args ...string) {
 	p.t.Helper()
 	if r := quorate(p.t, slices.Concat([]string{"trust"}, args, []string{"--out", p.pki})...); r.code != 0 {
-		p.t.Fatalf("trust %v: %s", args, r.err)
+		p.t.Fatalf("trust %v exited with %d, want 0: %s", args, r.code, r.err)
 	}
 }
 
@@ -150,7 +150,7 @@ func TestE2EANewClusterRequiresTrust(t *testing.T) {
 	for _, pattern := range []string{"identity", "raft/*.log", "data/*.log", "data/segments/*.log"} {
 		paths, _ := filepath.Glob(filepath.Join(n1.dir, pattern))
 		if info, err := os.Stat(append(paths, pattern)[0]); err != nil || info.Mode() != 0o600 {
-			t.Errorf("%s: %v, %v", pattern, info, err)
+			t.Errorf("%s: got %v, %v; want a file with mode 0600", pattern, info, err)
 		}
 	}
 }
@@ -162,7 +162,7 @@ func TestE2EOnlyAnExistingNodeIsExposedWithoutAFlag(t *testing.T) {
 	n.extra = exposed
 	n.start()
 	if n.exits(readyWithin) != exitUsage || !strings.Contains(n.log.String(), "--insecure") {
-		t.Fatal(n.log)
+		t.Fatalf("want an exposed node to end with exitUsage and mention --insecure; log:\n%s", n.log)
 	}
 	for _, flags := range [][]string{append([]string{"--insecure"}, exposed...), exposed} {
 		n.extra = flags
@@ -170,7 +170,7 @@ func TestE2EOnlyAnExistingNodeIsExposedWithoutAFlag(t *testing.T) {
 		n.ready()
 		if r := quorate(t, "cluster", "--addrs", n.api); !strings.Contains(r.out, "n1: reachable from other machines") ||
 			!strings.Contains(n.log.String(), "without --trust") {
-			t.Errorf("%s\n%s", r.out, n.log)
+			t.Errorf("want both the status and the log to warn that the node is exposed; got\n%s\n%s", r.out, n.log)
 		}
 		n.kill()
 	}

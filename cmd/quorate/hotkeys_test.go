@@ -38,7 +38,7 @@ func TestHotKeysFitTheTerminalAndDoNotControlIt(t *testing.T) {
 	out := invoke(t, "", nil, "hotkeys", "--once", "--addrs", srv.URL).out
 	for _, line := range strings.Split(out, "\n") {
 		if text.StringWidth(line) > screenWidth || strings.IndexFunc(line, func(r rune) bool { return !unicode.IsPrint(r) }) >= 0 {
-			t.Errorf("%q", line)
+			t.Errorf("the line %q is wider than the screen or has an unprintable character", line)
 		}
 	}
 }
@@ -63,6 +63,7 @@ func TestHotKeysAreLiveOnATerminal(t *testing.T) {
 	code := (&app{stdout: &out, stderr: &errs, outTTY: true}).run(ctx, []string{"hotkeys", "--addrs", srv.URL})
 	screens := strings.Split(out.String(), clearScreen)
 	if code != exitOK || len(screens) != 3 || !strings.Contains(screens[1], "home-page") || !strings.Contains(screens[2], "trying again") {
-		t.Fatalf("exit %d, %q, %s", code, screens, &errs)
+		t.Fatalf("got exit %d, the screens %q, stderr %q; want 0, a screen with home-page, then one that says it is trying again",
+			code, screens, &errs)
 	}
 }

@@ -24,7 +24,7 @@ func TestBarOnATerminal(t *testing.T) {
 	left := int64(90_000)
 	a.bar(&protocol.Operation{State: "running", Left: 9, RateBytes: 1 << 20, ETAMS: &left}, 12)
 	if want := "\r\x1b[K[#######-----------------------] running: 3 of 12 replicas moved, 1.0 MiB/s, 1m30s left"; out.String() != want {
-		t.Errorf("%q", out.String())
+		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
 
@@ -90,7 +90,7 @@ func TestNodeCommands(t *testing.T) {
 	} {
 		r := invoke(t, "", nil, append(strings.Split(c.line, " "), "--addrs", srv.URL)...)
 		if r.code != c.code || !strings.Contains(r.out+r.err, c.says) {
-			t.Errorf("%s: %+v", c.line, r)
+			t.Errorf("%s: got %+v, want exit %d and %q", c.line, r, c.code, c.says)
 		}
 	}
 	want := []string{`POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:drain  {}`, `POST /v1/nodes/n4:undrain  {}`,
@@ -100,7 +100,7 @@ func TestNodeCommands(t *testing.T) {
 		`POST /v1/operations/moves:pause`, `POST /v1/operations/moves:cancel`,
 		`POST /v1/cluster/plans  {"drain":["n4"]}`, `POST /v1/cluster/plans/7.ab..n4:apply "7"`}
 	if got := strings.Join(asked.all(), "\n"); got != strings.Join(want, "\n") {
-		t.Errorf("asked\n%s", got)
+		t.Errorf("got the requests\n%s\nwant\n%s", got, strings.Join(want, "\n"))
 	}
 }
 
@@ -112,13 +112,13 @@ func TestTimeLeftFollowsThePace(t *testing.T) {
 		o := protocol.Operation{Left: 200, ETAMS: &c.said}
 		slowTo(&o, c.moved, 10*time.Second)
 		if *o.ETAMS != c.want {
-			t.Errorf("%+v: %d ms", c, *o.ETAMS)
+			t.Errorf("%+v: got an estimate of %d ms, want %d", c, *o.ETAMS, c.want)
 		}
 	}
 }
 
 func TestFreeSpaceBelowTheReserve(t *testing.T) {
 	if short := int64(-3 << 20); freeText(&short) != "-3.0 MiB" {
-		t.Error(freeText(&short))
+		t.Errorf("got %q, want -3.0 MiB", freeText(&short))
 	}
 }

@@ -20,7 +20,7 @@ func planOf(t *testing.T, args string) capacity.Plan {
 	r := invoke(t, "", nil, strings.Fields("plan -o json "+args)...)
 	var p capacity.Plan
 	if err := json.Unmarshal([]byte(r.out), &p); err != nil || r.code != 0 {
-		t.Fatalf("%s: %v: %+v", args, err, r)
+		t.Fatalf("%s: got %v, %+v; want exit 0 and a plan in JSON", args, err, r)
 	}
 	return p
 }
@@ -89,7 +89,7 @@ func TestPlanRejectsBadInput(t *testing.T) {
 		ok + "--calibration partial":           "is outside",
 	} {
 		if r := invoke(t, "", nil, strings.Fields("plan "+args)...); r.code != exitUsage || r.out != "" || !strings.Contains(r.err, want) {
-			t.Errorf("%s: %+v", args, r)
+			t.Errorf("%s: got %+v, want exitUsage, no stdout, and %q", args, r, want)
 		}
 	}
 }
@@ -140,7 +140,8 @@ func TestPlanReadsACluster(t *testing.T) {
 	w, c := p.Workload, p.Cluster
 	if w.Keys != 4e6 || w.ValueBytes != 500 || w.Reads != 0.75 || w.Replicas != 3 || w.Days != 0 || w.Rate > 1600 ||
 		math.Abs(w.Growth/w.Written()-0.25) > 1e-9 {
-		t.Errorf("%+v", w)
+		t.Errorf("got %+v; want 4e6 keys of 500 bytes, 75%% reads, 3 replicas, 0 days, a rate up to 1600, "+
+			"a quarter of the writes as growth", w)
 	}
 	if c.Nodes != 4 || c.Partitions != 64 || c.Machine.Cores != 16 || math.Abs(c.Machine.Disk-100e9) > 1e9 ||
 		p.FullDays == nil || *p.FullDays < 2 {
@@ -148,7 +149,7 @@ func TestPlanReadsACluster(t *testing.T) {
 	}
 	down.Store(true)
 	if r := invoke(t, "", nil, strings.Fields("plan "+args)...); r.code != exitOther || !strings.Contains(r.err, "n1 is down") {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want exitOther because n1 is down", r)
 	}
 }
 
@@ -185,7 +186,7 @@ func TestUnits(t *testing.T) {
 		{bandwidthUnit, "8Gb/s", bad},
 	} {
 		if got, err := c.unit.parse(c.text); (err != nil) != (c.want == bad) || err == nil && got != c.want {
-			t.Errorf("%s %q: %v, %v", c.unit.name, c.text, got, err)
+			t.Errorf("%s %q parses as %v, %v; want %v (%v stands for an error)", c.unit.name, c.text, got, err, c.want, bad)
 		}
 	}
 }
@@ -196,7 +197,7 @@ func FuzzUnits(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, u := range []unit{sizeUnit, growthUnit, countUnit, percentUnit, bandwidthUnit} {
 			if v, err := u.parse(text); err == nil && !(v >= 0 && v <= math.MaxFloat64) {
-				t.Fatalf("%s %q: %v", u.name, text, v)
+				t.Fatalf("%s %q parses as %v, want a finite number that is not negative", u.name, text, v)
 			}
 		}
 	})

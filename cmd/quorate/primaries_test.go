@@ -35,7 +35,7 @@ func TestPrimariesGolden(t *testing.T) {
 	} {
 		r := invoke(t, "", nil, append(args, "--addrs", srv.URL)...)
 		if r.code != 0 {
-			t.Fatalf("%s: exit %d: %s", name, r.code, r.err)
+			t.Fatalf("%s: got exit %d, want 0: %s", name, r.code, r.err)
 		}
 		golden(t, name, r.out)
 	}
@@ -66,13 +66,13 @@ func TestMovePrimaryWaitsForTheRing(t *testing.T) {
 	r := invoke(t, "", nil, "ring", "move-primary", "--partition", "2", "--to", "n2", "--addrs", srv.URL)
 	if r.code != 0 || !strings.HasPrefix(r.out, "partition 2: n2 is primary as of epoch 7, after ") ||
 		!strings.HasSuffix(r.out, " ms; previously n1\n") {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want exit 0 and a line that says n2 replaced n1 in epoch 7", r)
 	}
 	if want := "partition 2: epoch 6, primary n1, active\npartition 2: epoch 7, primary n2, taking over\n"; r.err != want {
 		t.Errorf("said %q, want %q", r.err, want)
 	}
 	if got := asked.all(); len(got) != 1 || got[0] != `{"partition":2,"to":"n2"}` {
-		t.Errorf("asked %v", got)
+		t.Errorf("got the requests %v, want one that moves partition 2 to n2", got)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestMovePrimaryFails(t *testing.T) {
 		{[]string{"--partition", "2", "--to", "n2", "--wait", "200ms", "--addrs", stuck.URL}, exitUnavailable},
 	} {
 		if r := invoke(t, "", nil, append([]string{"ring", "move-primary"}, c.args...)...); r.code != c.want || r.err == "" {
-			t.Errorf("%v: %+v", c.args, r)
+			t.Errorf("%v: got %+v, want exit %d and a message", c.args, r, c.want)
 		}
 	}
 }

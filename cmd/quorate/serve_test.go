@@ -55,12 +55,12 @@ func TestLogFormats(t *testing.T) {
 		a.logger(&node.Config{Name: "n1", LogFormat: c.format, LogLevel: "warn"}, new(slog.LevelVar)).Warn("x", "at_most", 3*time.Second)
 		if got := strings.HasPrefix(out.String(),
 			"{"); got != c.json || !strings.Contains(out.String(), "n1") || !strings.Contains(out.String(), "3s") {
-			t.Errorf("%+v: %s", c, out.String())
+			t.Errorf("%+v: logged %q; want n1, 3s, and JSON = %v", c, out.String(), c.json)
 		}
 	}
 	for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
 		if got := logLevel(strings.ToLower(l.String())); got != l {
-			t.Errorf("%v: got %v", l, got)
+			t.Errorf("got the level %v, want %v", got, l)
 		}
 	}
 }
@@ -89,7 +89,7 @@ func TestSecondSignalStopsAtOnce(t *testing.T) {
 		}
 	}
 	if !strings.Contains(s.reason(), "terminated") {
-		t.Errorf("reason %q", s.reason())
+		t.Errorf("got the reason %q, want it to say terminated", s.reason())
 	}
 }
 
@@ -109,10 +109,10 @@ func TestExplainStartNamesTheFlag(t *testing.T) {
 	addr := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 7402}
 	err := explainStart(&net.OpError{Op: "listen", Net: "tcp", Addr: addr, Err: os.NewSyscallError("bind", syscall.EADDRINUSE)}, cfg)
 	if !strings.Contains(err.Error(), "port 7402 (tcp) of --peer") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error that names port 7402 (tcp) of --peer", err)
 	}
 	other := errors.New("something else")
 	if got := explainStart(other, cfg); got != other {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want an unrelated error returned unchanged", got)
 	}
 }

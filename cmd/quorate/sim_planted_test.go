@@ -21,7 +21,7 @@ func TestSimShowsAPlantedBug(t *testing.T) {
 	r := invoke(t, "", nil, "sim", "--seed", "1", "--seeds", "20", "--duration", "1m", "--workload", "register",
 		"--shrink", "40", "--report", dir)
 	if r.code != exitOther || !strings.Contains(r.out, "replay:") || !strings.Contains(r.out, "smaller (") {
-		t.Fatalf("exit %d: %s %s", r.code, r.out, r.err)
+		t.Fatalf("got exit %d, want exitOther with a replay command and a smaller run: %s %s", r.code, r.out, r.err)
 	}
 	pages, _ := filepath.Glob(filepath.Join(dir, "quorate-sim-*[0-9].html"))
 	pictures, _ := filepath.Glob(filepath.Join(dir, "quorate-sim-*-porcupine.html"))
@@ -45,7 +45,7 @@ func TestSimShowsAndShrinksAFailure(t *testing.T) {
 		"--shrink", "12", "--report", dir)
 	docs := simLines(t, r.out)
 	if r.code != exitOther || len(docs) != 1 || len(docs[0].Violations) == 0 {
-		t.Fatalf("exit %d: %s %s", r.code, r.out, r.err)
+		t.Fatalf("got exit %d, want exitOther and one seed with violations: %s %s", r.code, r.out, r.err)
 	}
 	for _, command := range []string{docs[0].Replay, docs[0].Smaller} {
 		args := append(strings.Fields(command)[1:], "-o", "json", "--shrink", "0", "--report", "")
@@ -72,7 +72,7 @@ func TestSimShowsAFailureOnAPage(t *testing.T) {
 	path := filepath.Join(dir, "quorate-sim-5.html")
 	page, err := os.ReadFile(path)
 	if r.code != exitOther || err != nil || !strings.Contains(r.err, path) {
-		t.Fatalf("exit %d, %v: %s", r.code, err, r.err)
+		t.Fatalf("got exit %d, %v; want exitOther and a report file that stderr names: %s", r.code, err, r.err)
 	}
 	text := html.UnescapeString(string(page))
 	for _, want := range []string{"ACKED_TOO_EARLY", simLines(t, r.out)[0].Smaller, "network"} {

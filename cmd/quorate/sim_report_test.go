@@ -17,7 +17,7 @@ func TestReportOfARun(t *testing.T) {
 	o := sim.Options{Seed: 7, Duration: 30 * time.Second, KeepHistory: true}
 	r, err := sim.Run(o)
 	if err != nil || !r.OK() {
-		t.Fatal(err, r.Violations)
+		t.Fatalf("got %v and the violations %v; want a clean run", err, r.Violations)
 	}
 	key, at := check.KeyRef{}, 0
 	for i := range r.History { // runs are clean: invent a finding
@@ -69,7 +69,7 @@ func TestRegisterKey(t *testing.T) {
 	for key, want := range map[string]bool{"one": true, "two": false, "none": true, "unread": false, "": false} {
 		r.Violations = []sim.Violation{{Bucket: "b", Key: key}}
 		if _, ok := registerKey(&r); ok != want {
-			t.Errorf("%q: %v", key, ok)
+			t.Errorf("%q: registerKey gave %v, want %v", key, ok, want)
 		}
 	}
 }

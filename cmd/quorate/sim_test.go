@@ -26,7 +26,7 @@ func simLines(t *testing.T, out string) (docs []simDoc) {
 	for line := range strings.Lines(out) {
 		var d simDoc
 		if err := json.Unmarshal([]byte(line), &d); err != nil {
-			t.Fatalf("%v: %s", err, line)
+			t.Fatalf("a line is not the expected JSON: %v: %s", err, line)
 		}
 		docs = append(docs, d)
 	}
@@ -37,21 +37,21 @@ func TestSimPrintsALineForEachSeed(t *testing.T) {
 	args := []string{"sim", "--seed", "11", "--seeds", "3", "--duration", "30s", "-o", "json"}
 	one, two := invoke(t, "", nil, args...), invoke(t, "", nil, args...)
 	if one.code != 0 || two.code != 0 {
-		t.Fatalf("exit %d: %s", one.code, one.err)
+		t.Fatalf("the two runs exited with %d and %d, want 0: %s%s", one.code, two.code, one.err, two.err)
 	}
 	a, b := simLines(t, one.out), simLines(t, two.out)
 	if len(a) != 3 || len(b) != 3 {
-		t.Fatalf("%d lines: %s", len(a), one.out)
+		t.Fatalf("got %d and %d lines, want 3 from each run: %s", len(a), len(b), one.out)
 	}
 	for i := range a {
 		if a[i].Seed != uint64(11+i) || len(a[i].TraceHash) != 16 || a[i].TraceHash != b[i].TraceHash ||
 			a[i].VirtualSeconds < 30 || a[i].WallSeconds <= 0 ||
 			a[i].Operations < 300 || a[i].Violations == nil || a[i].ScenariosReached == nil {
-			t.Errorf("%+v and %+v", a[i], b[i])
+			t.Errorf("got %+v and %+v; want complete reports of seed %d with the same trace hash", a[i], b[i], 11+i)
 		}
 	}
 	if !strings.Contains(one.err, "3 seeds from 11") || !strings.Contains(one.err, "0 with violations") {
-		t.Errorf("stderr %q", one.err)
+		t.Errorf("got the summary %q, want 3 seeds from 11 and 0 with violations", one.err)
 	}
 }
 
@@ -69,7 +69,7 @@ func TestSimTellsOneSeed(t *testing.T) {
 	}
 	for _, other := range []string{"halves [", "sets "} {
 		if strings.Contains(r.out, other) {
-			t.Errorf("%q in %s", other, r.out)
+			t.Errorf("the output must not contain %q: %s", other, r.out)
 		}
 	}
 }
@@ -79,7 +79,7 @@ func TestSimRefusesWhatCannotWork(t *testing.T) {
 		"--duration 1ms", "--seeds 0", "--keep a", "--max-ops -1", "extra"} {
 		r := invoke(t, "", nil, append([]string{"sim"}, strings.Fields(args)...)...)
 		if r.code != exitUsage || r.out != "" || r.err == "" {
-			t.Errorf("%s: exit %d, %q %q", args, r.code, r.out, r.err)
+			t.Errorf("%s: got exit %d, stdout %q, stderr %q; want exitUsage and a message on stderr only", args, r.code, r.out, r.err)
 		}
 	}
 }

@@ -91,7 +91,7 @@ func TestStrongGoldenOutputs(t *testing.T) {
 			args = append(append(append([]string{}, args[:at]...), "-b", "s", "--addrs", srv.URL), args[at:]...)
 			r := invoke(t, "", nil, args...)
 			if r.code != 0 {
-				t.Fatalf("exit %d: %s", r.code, r.err)
+				t.Fatalf("got exit %d, want 0: %s", r.code, r.err)
 			}
 			if all := heard.all(); all[len(all)-1] != c.heard {
 				t.Errorf("the node heard %s, want %s", all[len(all)-1], c.heard)
@@ -165,7 +165,7 @@ func TestEmptyFlagsAreRefused(t *testing.T) {
 		"get k --read-after=", "counter add c --if-match=", "counter get c --consistency="} {
 		r := invoke(t, "", nil, append(strings.Fields(line), "-b", "s", "--addrs", srv.URL)...)
 		if r.code != exitUsage || !strings.Contains(r.err, "empty") {
-			t.Errorf("%s: exit %d, %s", line, r.code, r.err)
+			t.Errorf("%s: got exit %d, %q; want exitUsage because the value is empty", line, r.code, r.err)
 		}
 	}
 	if all := heard.all(); len(all) > 0 {
@@ -186,6 +186,6 @@ func TestRefusalSettlesLostAnswers(t *testing.T) {
 	defer srv.Close()
 	if r := invoke(t, "", nil, "put", "lost", "v", "-b", "s", "--if-match", "1.7.41", "--addrs",
 		lost.URL+","+srv.URL); r.code != exitConflict {
-		t.Errorf("%+v", r)
+		t.Errorf("got %+v, want exitConflict", r)
 	}
 }

@@ -27,7 +27,7 @@ n4 does not answer
 the issuers differ: new on n1; old on n2
 the gossip keys differ: k1,k2 on n2; k2,k1 on n1`
 	if got := strings.Join(d.warnings(now), "\n"); got != want || d.grid(now).rows[1][2] != "19" {
-		t.Errorf("%s\n%s", d.grid(now), got)
+		t.Errorf("want 19 in the grid at [1][2]; got %v\nand the warnings\n%s\nwant\n%s", d.grid(now), got, want)
 	}
 }
 
@@ -37,7 +37,7 @@ func TestTrustCommandsRefuseBadArgumentsBeforeTheyWrite(t *testing.T) {
 		"create n1=h --days 0", "add", "rotate ca next"} {
 		r := invoke(t, "", nil, append(strings.Fields("trust "+args), "--out", out)...)
 		if _, err := os.Stat(out); r.code != exitUsage || err == nil {
-			t.Errorf("%s: exit %d: %s", args, r.code, r.err)
+			t.Errorf("%s: got exit %d, %q; want exitUsage and no directory created", args, r.code, r.err)
 		}
 	}
 }

@@ -39,12 +39,12 @@ func TestWatchCommand(t *testing.T) {
 	run := func(code int, args ...string) {
 		t.Helper()
 		if r := invoke(t, "", nil, append(args, node...)...); r.code != code {
-			t.Fatalf("%v: %+v", args, r)
+			t.Fatalf("%v: got %+v, want exit %d", args, r, code)
 		}
 	}
 	run(exitOK, "put", "greeting", "hello")
 	if got := watch("watch", "--initial"); got != "put     greeting  hello\nsynced\n" {
-		t.Errorf("%q", got)
+		t.Errorf("got %q, want the put of greeting, then synced", got)
 	}
 	var first watchLine
 	if err := json.NewDecoder(strings.NewReader(watch("watch", "-o", "ndjson"))).Decode(&first); err != nil {
@@ -52,11 +52,11 @@ func TestWatchCommand(t *testing.T) {
 	}
 	run(exitOK, "delete", "greeting")
 	if got := watch("watch", "--cursor", first.Cursor); got != "delete  greeting\nsynced\n" {
-		t.Errorf("%q", got)
+		t.Errorf("got %q, want the delete of greeting, then synced", got)
 	}
 	run(exitOK, "put", "forged", "\x1b[2J\ndelete  greeting")
 	if got := watch("watch", "--initial"); got != `put     forged  \x1b[2J\ndelete  greeting`+"\nsynced\n" {
-		t.Errorf("%q", got)
+		t.Errorf("got %q, want the put of forged with its control characters escaped, then synced", got)
 	}
 	run(exitNotFound, "watch", "-b", "none")
 	run(exitUsage, "watch", "--cursor", "x")

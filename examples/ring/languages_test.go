@@ -16,7 +16,7 @@ func TestLanguages(t *testing.T) {
 		cmd := exec.CommandContext(t.Context(), "python3", append([]string{"-B"}, args...)...)
 		cmd.Env = append(cmd.Environ(), "QUORATE_URL="+addr, "no_proxy=127.0.0.1")
 		if out, err := cmd.CombinedOutput(); err != nil || !regexp.MustCompile(want).Match(out) {
-			t.Errorf("%v: %v\n%s", args, err, out)
+			t.Errorf("%v: got %v, want success and output that matches %q:\n%s", args, err, want, out)
 		}
 	}
 	python(`Ran [1-9]\d* tests`, "-m", "unittest")

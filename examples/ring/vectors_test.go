@@ -25,7 +25,7 @@ func TestVectors(t *testing.T) {
 		err = json.Unmarshal(text, &vectors)
 	}
 	if err != nil || len(vectors) == 0 {
-		t.Fatalf("%d vectors: %v", len(vectors), err)
+		t.Fatalf("got %d vectors, %v; want at least one", len(vectors), err)
 	}
 	for _, v := range vectors {
 		key, err := hex.DecodeString(v.Key)

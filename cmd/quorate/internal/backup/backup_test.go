@@ -210,7 +210,7 @@ func TestIncrementalBackups(t *testing.T) {
 	removed, err := r.job().Prune(r.ctx, 2, 0)
 	r.must(err)
 	if len(removed) != fullAtLayers+1 || !r.equal(last, "") {
-		t.Errorf("removed %v", removed)
+		t.Errorf("pruning removed %v; want %d backups removed and the last one equal to the cluster", removed, fullAtLayers+1)
 	}
 	if _, _, err := Find(r.ctx, r.store, first.ID); err == nil {
 		t.Error("a pruned backup was found")
@@ -230,7 +230,7 @@ func TestLargeValuesAndExpiry(t *testing.T) {
 	m := r.create(67)
 	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
 	if len(m.Buckets[0].Chunks()) <= len(m.Buckets[0].Parts) || !r.equal(m, "2") {
-		t.Errorf("%+v", m.Buckets[0].Chunks())
+		t.Errorf("got the chunks %+v; want more chunks than parts, and a restore equal to the backup", m.Buckets[0].Chunks())
 	}
 	src, err := r.job().source(r.ctx)
 	r.must(err)
@@ -285,7 +285,7 @@ func TestRestoreIntoUsedBuckets(t *testing.T) {
 	for why, target := range map[string]Target{"backed up": {s, "s"}, "not empty": {e, "used"}, "another mode": {s, "default"}} {
 		if err := r.job().Restore(r.ctx, m, []Target{{e, "fresh"}, target},
 			false); !errors.Is(err, ErrConflict) || !strings.Contains(err.Error(), why) {
-			t.Errorf("%s: %v", why, err)
+			t.Errorf("got %v, want ErrConflict saying %q", err, why)
 		}
 	}
 	if r.do("GET", "/v1/buckets/fresh", "") != "absent" {
@@ -334,7 +334,7 @@ func TestNewIncarnation(t *testing.T) {
 	b := &Bucket{Parts: []*Part{{Cut: step.Cut{Incarnation: 3}}}}
 	first := newIncarnation(b, 0, now)
 	if second := newIncarnation(b, 0, now.Add(time.Millisecond)); first < incarnationGap || second < first+1000 {
-		t.Errorf("%d, then %d", first, second)
+		t.Errorf("got the incarnation %d, then %d; want at least incarnationGap, then at least 1000 more", first, second)
 	}
 	b.Parts[0].Cut.Incarnation = first * 1000 // versions count nanoseconds
 	seen := map[uint64]bool{}
@@ -342,11 +342,11 @@ func TestNewIncarnation(t *testing.T) {
 		next := newIncarnation(b, 0, time.Time{})
 		seen[next] = true
 		if next < first+incarnationGap {
-			t.Errorf("%d follows %d", next, first)
+			t.Errorf("the incarnation %d follows %d, want a gap of at least incarnationGap", next, first)
 		}
 	}
 	if len(seen) < 8 || newIncarnation(b, 2*first, now) < 2*first {
-		t.Errorf("got %v", seen)
+		t.Errorf("got the incarnations %v; want at least 8 different ones, and a given minimum respected", seen)
 	}
 }
 
@@ -399,7 +399,7 @@ func TestRootLeavesOutWhatExpires(t *testing.T) {
 		_ = r.add(snapshot.Record{Key: []byte("k"), Values: []snapshot.Value{{ExpiryMS: start.Add(left).UnixMilli()}, {}}})
 	}
 	if got := r.from(r.tierOf(start.Add(30*time.Second).UnixMilli()) + 1); got.Values != 5 || r.from(0).Values != 8 {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v after 30 s and %+v in all; want 5 and 8 values", got, r.from(0))
 	}
 }
 

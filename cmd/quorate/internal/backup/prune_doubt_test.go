@@ -247,7 +247,7 @@ func TestADamagedBackupDisplacesNoOther(t *testing.T) {
 	var said notes
 	removed, err := (&Job{Store: s, Note: said.add}).Prune(t.Context(), 1, 0)
 	if err != nil || !slices.Equal(removed, []string{idOfDay(1)}) {
-		t.Errorf("removed %v; %v", removed, err)
+		t.Errorf("pruning removed %v, %v; want only the backup of day 1 removed", removed, err)
 	}
 	said.want(t, "does not count for bucket b")
 	wantIntact(t, "after the prune", s, 2, 2)

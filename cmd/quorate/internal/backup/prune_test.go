@@ -146,7 +146,7 @@ func TestPruneDuringABackup(t *testing.T) {
 			r.must(err)
 		}}
 		if _, err := j.Create(r.ctx, buckets, false); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 		r.create(0)
 		r.checkAll()

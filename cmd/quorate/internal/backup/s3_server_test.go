@@ -122,7 +122,7 @@ func TestAProxysPageIsNoAnswerOfS3(t *testing.T) {
 		}
 		for call, err := range errs {
 			if !errors.Is(err, errNotS3) || errors.Is(err, fs.ErrNotExist) {
-				t.Errorf("%s: %s returned %v", name, call, err)
+				t.Errorf("%s: %s returned %v, want errNotS3 and not fs.ErrNotExist", name, call, err)
 			}
 		}
 	}

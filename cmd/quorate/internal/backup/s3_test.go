@@ -35,7 +35,7 @@ func TestS3(t *testing.T) {
 	r.must(err)
 	r.must(r.job().Restore(r.ctx, m, targets(m, "2"), false))
 	if len(removed) != 1 || !r.equal(m, "2") {
-		t.Errorf("removed %v", removed)
+		t.Errorf("pruning removed %v; want one backup removed, and a restore equal to the latest", removed)
 	}
 	r.must(r.store.Remove(r.ctx, m.Buckets[0].Chunks()[0].Name+dataSuffix))
 	if _, err := r.job().Check(r.ctx, &m.Buckets[0]); !errors.Is(err, ErrDamaged) {

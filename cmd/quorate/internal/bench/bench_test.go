@@ -18,7 +18,7 @@ func TestVerifyFindsNothingWhereNothingIsWrong(t *testing.T) {
 	o.Verify = true
 	r := run(t, o)
 	if err := r.Failed(); err != nil {
-		t.Fatalf("%v %+v", err, r.Verify)
+		t.Fatalf("the run must pass, but gave %v; verification: %+v", err, r.Verify)
 	}
 	v := r.Verify
 	if v.KeysWritten == 0 || v.Acked == 0 || r.Reads == 0 || r.Writes == 0 || r.Retries != 0 || !v.Strict {
@@ -50,7 +50,7 @@ func TestFaultsAreRetriedWithTheSameBytes(t *testing.T) {
 	o.Verify = true
 	r := run(t, o)
 	if err := r.Failed(); err != nil {
-		t.Fatalf("%v %+v", err, r.Verify)
+		t.Fatalf("the run must pass, but gave %v; verification: %+v", err, r.Verify)
 	}
 	for _, reason := range []string{"quorum_unavailable", "write_quorum_timeout", "closed"} {
 		if r.RetriesBy[reason] == 0 {
@@ -86,7 +86,7 @@ func TestPlantedLossIsReported(t *testing.T) {
 	r := run(t, o)
 	err := r.Failed()
 	if err == nil || r.Verify.Lost != 1 {
-		t.Fatalf("got %v, %+v", err, r.Verify)
+		t.Fatalf("got %v, %+v; want a failure with 1 lost write", err, r.Verify)
 	}
 	fault := r.Verify.Faults[0]
 	if fault.Kind != "lost" || !strings.HasSuffix(*lost.Load(), "/"+fault.Key) || fault.Expected == 0 {
@@ -113,7 +113,7 @@ func TestStaleReadIsAFaultOnlyWhereReadsMustNotBeBehind(t *testing.T) {
 		o.Verify = true
 		r := run(t, o)
 		if r.Verify.Stale == 0 || r.Verify.Strict == sloppy || (r.Failed() == nil) != sloppy {
-			t.Errorf("sloppy %v: %v %+v", sloppy, r.Failed(), r.Verify)
+			t.Errorf("sloppy %v: got %v, %+v; want stale reads, which fail the run only if it is strict", sloppy, r.Failed(), r.Verify)
 		}
 	}
 }
@@ -130,7 +130,7 @@ func TestDamagedValueIsAFault(t *testing.T) {
 	o.Verify = true
 	r := run(t, o)
 	if r.Verify.Wrong == 0 || r.Failed() == nil {
-		t.Fatalf("%+v", r.Verify)
+		t.Fatalf("got %+v, want wrong values found and the run failed", r.Verify)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestUnansweredFinalReadIsAFault(t *testing.T) {
 	o.Verify, o.Keys = true, 4
 	r := run(t, o)
 	if r.Verify.Unread != r.Verify.KeysWritten || r.Failed() == nil {
-		t.Fatalf("%+v", r.Verify)
+		t.Fatalf("got %+v, want every written key unread and the run failed", r.Verify)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestDefiniteRefusalIsAnErrorAndNotRetried(t *testing.T) {
 	o.Preload = false
 	r := run(t, o)
 	if r.Errors != 1 || r.ErrorsBy["invalid_argument"] != 1 || r.Retries != 0 || r.Failed() == nil {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v, want a failed run with 1 invalid_argument and no retry", r)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestDeadNodeCostsRetriesNotErrors(t *testing.T) {
 	o := quick(append(addrs, dead.URL))
 	r := run(t, o)
 	if r.Errors != 0 || r.RetriesBy["connect"] == 0 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v, want retries after failed connections and no errors", r)
 	}
 }
 
@@ -184,7 +184,7 @@ func TestNoNodeEndsWithinTheOperationsDeadline(t *testing.T) {
 	o.Preload, o.OpTimeout = false, 100*time.Millisecond
 	r := run(t, o)
 	if r.Ops != 0 || r.Errors == 0 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("got %+v, want errors and no completed operation", r)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestVerifyRefusesLastWriteWins(t *testing.T) {
 	o := quick(addrs)
 	o.Verify = true
 	if _, err := New(t.Context(), o); err == nil || !strings.Contains(err.Error(), "siblings") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want an error that mentions siblings", err)
 	}
 }
 
@@ -254,7 +254,7 @@ func TestInterruptedRunSaysSo(t *testing.T) {
 	defer cancel()
 	r, err := b.Do(ctx)
 	if err != nil || !r.Interrupted || r.Failed() == nil || r.Errors != 0 {
-		t.Fatalf("%v %+v", err, r)
+		t.Fatalf("got %v, %+v; want a report that is interrupted and failed, with no errors", err, r)
 	}
 }
 
@@ -271,7 +271,7 @@ func TestProgressIsPrinted(t *testing.T) {
 	r, err := b.Do(t.Context())
 	if all := out.String() +
 		b.recent.take(time.Second); err != nil || !strings.Contains(out.String(), "ops/s") || r.Ops > 0 && !strings.Contains(all, " p99 ") {
-		t.Fatalf("got %q, %v", all, err)
+		t.Fatalf("got %q, %v; want progress with ops/s, and with p99 if anything completed", all, err)
 	}
 }
 
@@ -295,7 +295,7 @@ func TestValueRoundTripAndDamage(t *testing.T) {
 			t.Fatalf("size %d: %d bytes", size, len(v))
 		}
 		if seq, err := readValue("run", "key", size, v); err != nil || seq != 42 {
-			t.Fatalf("size %d: %d, %v", size, seq, err)
+			t.Fatalf("size %d: got the sequence number %d, %v; want 42", size, seq, err)
 		}
 		for i := range v {
 			bad := bytes.Clone(v)
@@ -327,7 +327,7 @@ func TestOptionsCheck(t *testing.T) {
 		o := Default()
 		change(&o)
 		if err := o.Check(); err == nil || !strings.Contains(err.Error(), "--"+name) {
-			t.Errorf("%s: got %v", name, err)
+			t.Errorf("got %v, want an error that names --%s", err, name)
 		}
 	}
 	o := Default()

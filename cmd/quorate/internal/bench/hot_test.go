@@ -48,7 +48,7 @@ func TestTheHotKeyIsVerified(t *testing.T) {
 		o := quick(addrs)
 		o.Hot, o.Verify = 0.8, true
 		if r := run(t, o); r.Failed() == nil || !c.found(r.Verify) {
-			t.Errorf("%s: %+v", c.method, r.Verify)
+			t.Errorf("%s: the run must fail and report the planted fault; verification: %+v", c.method, r.Verify)
 		}
 	}
 }
@@ -58,6 +58,6 @@ func TestTheHotKeyOfAStrongBucket(t *testing.T) {
 	o := quick(addrs)
 	o.Hot, o.Verify = 1, true
 	if r := run(t, o); r.Failed() != nil || r.Verify.KeysWritten != 1 || r.Verify.Acked == 0 {
-		t.Fatalf("%v %+v", r.Failed(), r.Verify)
+		t.Fatalf("got %v, %+v; want a passing run with acknowledged writes to 1 key", r.Failed(), r.Verify)
 	}
 }

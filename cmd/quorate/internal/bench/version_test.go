@@ -121,7 +121,7 @@ func TestVerifyOfAStrongBucket(t *testing.T) {
 	o.Verify = true
 	r := run(t, o)
 	if err := r.Failed(); err != nil {
-		t.Fatalf("%v %+v", err, r.Verify)
+		t.Fatalf("the run must pass, but gave %v; verification: %+v", err, r.Verify)
 	}
 	if v := r.Verify; v.Acked == 0 || f.repeats == 0 || !v.Strict || f.queries["consistency=quorum"] == 0 ||
 		f.queries["consistency=all&sloppy=false"] != 0 {

@@ -72,7 +72,7 @@ func TestDefaults(t *testing.T) {
 	c := l.Config
 	if c.API != "127.0.0.1:7400" || c.Gossip != "127.0.0.1:7401" || c.Peer != "127.0.0.1:7402" || c.Name != "n1" ||
 		c.Data != "./quorate-data" || c.Partitions != 256 || c.Replicas != 3 || len(c.Join) != 0 {
-		t.Fatalf("%+v", c)
+		t.Fatalf("got %+v, want the defaults", c)
 	}
 	for _, k := range Keys() {
 		if l.Origin[k.Name] != "default" {
@@ -116,15 +116,16 @@ func TestPrecedence(t *testing.T) {
 	} {
 		l, err := Load(c.s)
 		if err != nil {
-			t.Fatalf("%s: %v", c.step, err)
+			t.Fatalf("%s: loading failed: %v", c.step, err)
 		}
 		g := l.Config
 		got := node.Config{Name: g.Name, Replicas: g.Replicas, Profile: g.Profile, ShutdownTimeout: g.ShutdownTimeout, Join: g.Join}
 		if !reflect.DeepEqual(got, c.want) || g.Zone != "file" || g.Partitions != 256 {
-			t.Errorf("%s: got %+v", c.step, g)
+			t.Errorf("%s: got %+v, want %+v with the zone of the file and 256 partitions", c.step, g, c.want)
 		}
 		if l.Origin["name"] != c.origin || l.Origin["zone"] != file+":6" || l.Origin["partitions"] != "default" {
-			t.Errorf("%s: origins %v", c.step, l.Origin)
+			t.Errorf("%s: got the origins %v; want the name from %s, the zone from line 6, the partitions by default",
+				c.step, l.Origin, c.origin)
 		}
 	}
 }
@@ -190,18 +191,18 @@ func TestUnknownVariablesAreNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !reflect.DeepEqual(l.UnknownEnv, []string{"QUORATE_NAEM"}) {
-		t.Fatalf("got %v", l.UnknownEnv)
+		t.Fatalf("got the unknown variables %v, want only QUORATE_NAEM", l.UnknownEnv)
 	}
 }
 
 func TestEmptyFileAndExampleLoad(t *testing.T) {
 	for _, text := range []string{"", "# nothing\n", "---\n", Example()} {
 		if _, err := Load(Sources{File: write(t, text)}); err != nil {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("%q must load, but gave %v", text, err)
 		}
 	}
 	if l, err := Load(Sources{File: write(t, Example())}); err != nil || l.Config.BootstrapExpect != 3 || len(l.Config.Join) != 2 {
-		t.Errorf("%v %+v", err, l)
+		t.Errorf("the example gave %v, %+v; want bootstrap-expect 3 and 2 addresses to join", err, l)
 	}
 }
 
@@ -210,7 +211,7 @@ func TestChanged(t *testing.T) {
 	b := a
 	b.LogLevel, b.Join = "debug", []string{"y:1"}
 	if got := Changed(&a, &b); !reflect.DeepEqual(got, []string{"join", "log-level"}) {
-		t.Fatalf("got %v", got)
+		t.Fatalf("got the changes %v, want join and log-level", got)
 	}
 }
 

@@ -23,7 +23,7 @@ func TestLeaseIsChecked(t *testing.T) {
 		{-time.Second, true, false},
 	} {
 		if err := checkLease(c.d, c.clock); (err == nil) != c.ok {
-			t.Errorf("%v, clock %v: %v", c.d, c.clock, err)
+			t.Errorf("a lease of %v, clock %v: got %v, want accepted = %v", c.d, c.clock, err, c.ok)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 func TestParseAddrs(t *testing.T) {
 	got, err := ParseAddrs([]string{"127.0.0.1:1", " http://h:2/ ", "https://h:3", ""}, nil)
 	if err != nil || strings.Join(got, " ") != "http://127.0.0.1:1 http://h:2 https://h:3" {
-		t.Fatalf("%v %v", got, err)
+		t.Fatalf("got %v, %v; want http://127.0.0.1:1 http://h:2 https://h:3", got, err)
 	}
 	for _, bad := range [][]string{nil, {""}, {"ftp://h:1"}, {"http://h:1/path"}, {"http://"}, {"http://%zz"}} {
 		if _, err := ParseAddrs(bad, nil); err == nil {

@@ -112,7 +112,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	defer tick.Stop()
 	for deadline := time.Now().Add(20 * time.Second); !ok(); <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
+			t.Fatalf("waited 20 s in vain for %s", what)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestParseScript(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := fmt.Sprint(got); s != "[5s kill n2 8s start n2 10s pause n3 12.5s resume n3]" {
-		t.Fatalf("got %s", s)
+		t.Fatalf("got the script %s, want [5s kill n2 8s start n2 10s pause n3 12.5s resume n3]", s)
 	}
 	for _, bad := range []string{"5s", "x kill n1", "-1s kill n1", "5s eat n1", "5s kill 1", "5s kill n0",
 		"5s kill n99", "5s kill n1 now", strings.Repeat("1s kill n1;", scriptMax+1)} {
@@ -142,7 +142,7 @@ func TestCheck(t *testing.T) {
 		"--script":   {Nodes: 3, APIPort: 7400, Script: late},
 	} {
 		if err := o.Check(); err == nil || !strings.Contains(err.Error(), name) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("got %v, want an error that names %s", err, name)
 		}
 	}
 }
@@ -165,12 +165,12 @@ func TestIsolationOnlyWhereItIsWanted(t *testing.T) {
 		{"a script", Options{Nodes: 3, Script: script}, true},
 	} {
 		if got := c.o.isolates(); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: isolates() is %v, want %v", c.name, got, c.want)
 		}
 	}
 	many := Options{Nodes: NodesMax, APIPort: 7400, Script: script}
 	if err := many.Check(); err == nil || !strings.Contains(err.Error(), "--script") {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an error that names --script", err)
 	}
 }
 
@@ -178,19 +178,19 @@ func TestPlanPortsAndArguments(t *testing.T) {
 	o := Options{Nodes: 3, APIPort: 7400}
 	p := o.plan("dir")
 	if p[2].api != "127.0.0.1:7420" || p[2].gossip != "127.0.0.1:7421" || p[2].peer != "127.0.0.1:7422" {
-		t.Fatalf("%+v", p[2])
+		t.Fatalf("the third node is %+v, want the ports 7420 to 7422 of 127.0.0.1", p[2])
 	}
 	args := strings.Join(p[1].args(p[:3]), " ")
 	if !strings.Contains(args, "--join 127.0.0.1:7401,127.0.0.1:7411,127.0.0.1:7421 --bootstrap-expect 3") ||
 		!strings.Contains(args, "--name n2") {
-		t.Fatal(args)
+		t.Fatalf("got the arguments %q, want --name n2, all three nodes to join, and --bootstrap-expect 3", args)
 	}
 	if next := strings.Join(p[3].args(p[:3]), " "); !strings.Contains(next, "--name n4") ||
 		!strings.HasSuffix(next, "--join 127.0.0.1:7401,127.0.0.1:7411,127.0.0.1:7421") {
 		t.Error("one that is added: ", next)
 	}
 	if one := strings.Join(p[0].args(p[:1]), " "); strings.Contains(one, "--join") {
-		t.Fatal(one)
+		t.Fatalf("a single node got the arguments %q, want no --join", one)
 	}
 }
 
@@ -246,7 +246,7 @@ func TestPortInUseIsFoundBeforeAnythingStarts(t *testing.T) {
 	defer l.Close()
 	err = Run(t.Context(), o, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), l.Addr().String()+" (n2)") || !strings.Contains(err.Error(), "--api-port") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want an error that names the busy address, n2 and --api-port", err)
 	}
 	if _, err := os.Stat(o.Dir); !errors.Is(err, os.ErrNotExist) {
 		t.Fatal("something started")
@@ -262,7 +262,7 @@ func TestScriptedRunEndsCleanly(t *testing.T) {
 	var out, talk safeBuffer
 	o.Term.Out = &out
 	if err := Run(t.Context(), o, &talk); err != nil {
-		t.Fatalf("%v\n%s", err, talk.String())
+		t.Fatalf("the demo failed: %v\n%s", err, talk.String())
 	}
 	for _, want := range []string{"kill n2: done", "start n2: done", "n2 is ready again", "pause n3: done",
 		"resume n3: done", "resume n3: n3 is running", "load: "} {
@@ -272,7 +272,7 @@ func TestScriptedRunEndsCleanly(t *testing.T) {
 	}
 	if strings.Count(out.String(), "curl ") != 3 ||
 		!strings.Contains(out.String(), fmt.Sprintf("http://127.0.0.1:%d/keys/greeting", o.APIPort)) {
-		t.Errorf("welcome:\n%s", out.String())
+		t.Errorf("want a welcome with 3 curl commands and the URL of the greeting; got\n%s", out.String())
 	}
 	if !strings.Contains(out.String(), fmt.Sprintf("redis-cli -p %d ", o.APIPort+redisOffset)) {
 		t.Errorf("no Redis example:\n%s", out.String())
@@ -292,7 +292,7 @@ func TestScriptedIsolation(t *testing.T) {
 	var out, talk safeBuffer
 	o.Term.Out = &out
 	if err := Run(t.Context(), o, &talk); err != nil {
-		t.Fatalf("%v\n%s", err, talk.String())
+		t.Fatalf("the demo failed: %v\n%s", err, talk.String())
 	}
 	for _, want := range []string{"isolate n2: done", "isolate n3: done", "heal n2: done", "kill n1: done"} {
 		if !strings.Contains(talk.String(), want) {
@@ -330,7 +330,7 @@ func TestKeysDriveTheDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-done; err != nil {
-		t.Fatalf("%v\n%s", err, talk.String())
+		t.Fatalf("the demo failed: %v\n%s", err, talk.String())
 	}
 }
 
@@ -349,11 +349,11 @@ func TestChildThatDiesIsReportedWithItsLog(t *testing.T) {
 	}
 	eventually(t, "the report", func() bool { return strings.Contains(talk.String(), "| panic: the planted crash") })
 	if !strings.Contains(talk.String(), "n2 exited unexpectedly (exit status 2)") {
-		t.Error(talk.String())
+		t.Errorf("want a report that n2 exited unexpectedly with status 2; got\n%s", talk.String())
 	}
 	cancel()
 	if err := <-done; err == nil || !strings.Contains(err.Error(), "n2") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want an error that names n2", err)
 	}
 }
 
@@ -364,7 +364,7 @@ func TestChildThatNeverStartsIsReportedWithItsLog(t *testing.T) {
 	err := Run(t.Context(), o, io.Discard)
 	if err == nil || !strings.Contains(err.Error(), "n1 exited before it was ready") ||
 		!strings.Contains(err.Error(), "the planted reason") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want an error that says n1 exited before it was ready, and why", err)
 	}
 }
 

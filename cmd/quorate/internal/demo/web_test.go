@@ -72,7 +72,7 @@ func TestConsoleControlsAndOutlivesNodes(t *testing.T) {
 		resp.Body.Close()
 		if got := string(body) + "by " +
 			resp.Header.Get("Quorate-Served-By"); resp.StatusCode != c.status || !strings.Contains(got, c.want) {
-			t.Fatalf("%+v: status %d: %.200s", c, resp.StatusCode, got)
+			t.Fatalf("%+v: got %d %.200s, want %d with %q", c, resp.StatusCode, got, c.status, c.want)
 		}
 	}
 }

@@ -63,6 +63,6 @@ func TestConsoleWrapsAndColours(t *testing.T) {
 	}
 	c.status("n2 killed")
 	if !strings.HasSuffix(out.String(), "n2 \x1b[31mkilled\x1b[0m") {
-		t.Errorf("got %q", &out)
+		t.Errorf("got %q, want it to end with the word killed in red", &out)
 	}
 }

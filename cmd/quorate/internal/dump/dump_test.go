@@ -161,7 +161,7 @@ func TestExportFormat(t *testing.T) {
 {"bucket":"b","key":"n","counter":"-9223372036854775808","stripes":8}
 {"end":true,"keys":4,"sha256":"`
 	if got := string(exportOf(t, sample)); !strings.HasPrefix(got, want) {
-		t.Fatal(got)
+		t.Fatalf("got the export\n%s\nwant it to begin with\n%s", got, want)
 	}
 }
 
@@ -212,14 +212,14 @@ func TestLimits(t *testing.T) {
 		got = append(got, fmt.Sprint(r.Unsupported, len(r.Values)))
 	}
 	if want := "[empty key0 key_too_long0 key_too_long0 value_too_large0 1]"; err != nil || fmt.Sprint(got) != want {
-		t.Fatal(got, err)
+		t.Fatalf("got %v, %v; want %s", got, err, want)
 	}
 }
 
 func TestExpiryInSeconds(t *testing.T) {
 	records, err := fromPipe([]byte("REDIS0002\xfd\x02\x00\x00\x00\x00\x01a\x01x\xfc\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01b\x01y\xff"))
 	if v := expect(t, records, map[string]string{"a": "x", "b": "y"}); err != nil || v["a"].ExpiresMS != 2000 || v["b"].ExpiresMS != 1 {
-		t.Fatal(v, err)
+		t.Fatalf("got %+v, %v; want a to expire at 2000 ms and b at 1 ms", v, err)
 	}
 }
 
@@ -298,7 +298,7 @@ func TestEtcdSnapshot(t *testing.T) {
 	values := expect(t, records, map[string]string{"changed": "new", "again": "second", "empty": "", "leased": "held"})
 	if began := values["leased"].ExpiresMS - 3600_000; began < before.UnixMilli() || began > time.Now().UnixMilli() ||
 		values["again"].ExpiresMS != 0 {
-		t.Errorf("%+v", values)
+		t.Errorf("got %+v; want leased to expire an hour after it was read, and again never to expire", values)
 	}
 	for _, damaged := range [][]byte{data[:len(data)-32], data[:24], bytes.Replace(data, []byte("second"), []byte("sekond"), -1)} {
 		if records, err := fromFile(t, damaged); err == nil || len(records) > 0 {
@@ -311,7 +311,7 @@ func TestConsulExport(t *testing.T) {
 	records, err := fromPipe(fixture(t, "consul-1.7.json"))
 	values := expect(t, records, map[string]string{"app/name": "shop", "app/folder/": "", "app/flagged": "x"})
 	if err != nil || values["app/flagged"].ContentType != "application/octet-stream; consul-flags=18446744073709551615" {
-		t.Fatal(values, err)
+		t.Fatalf("got %+v, %v; want the flags of app/flagged in its content type", values, err)
 	}
 }
 
@@ -328,7 +328,7 @@ func FuzzRead(f *testing.F) {
 				continue
 			}
 			if again, err := fromPipe(exportOf(t, []Record{r})); err != nil || !reflect.DeepEqual(again, []Record{r}) {
-				t.Fatalf("%+v became %+v, %v", r, again, err)
+				t.Fatalf("%+v became %+v, %v; want it unchanged by an export and a read", r, again, err)
 			}
 		}
 	})

@@ -34,6 +34,6 @@ func TestHighlight(t *testing.T) {
 	got := strings.NewReplacer("\x1b[31m", "<red ", "\x1b[32m", "<green ", "\x1b[33m", "<yellow ", "\x1b[0m", ">").
 		Replace(Highlight("60 ok, 10 degraded, 0 lost, 2 below quorum; backup is down"))
 	if want := "<green 60 ok>, <yellow 10 degraded>, 0 lost, <red 2 below quorum>; backup is <red down>"; got != want {
-		t.Errorf("got %s", got)
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

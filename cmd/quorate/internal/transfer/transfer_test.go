@@ -220,11 +220,11 @@ func TestExportThenImport(t *testing.T) {
 		mustImport(t, Rules{Bucket: from}, input, nil)
 		text := holds(t, from, want)
 		if strings.Contains(text, `"context"`) != (mode == eventual) {
-			t.Fatal(text)
+			t.Fatalf("the export must have contexts if and only if the bucket is eventual; got\n%s", text)
 		}
 		mustImport(t, Rules{Bucket: to}, text, all(want, Written))
 		if b, err := getBucket(t.Context(), newClient(t, nil), to); err != nil || b.strong() != (mode == strong) {
-			t.Fatal(b, err)
+			t.Fatalf("got the bucket %+v, %v; want the mode of the exported one", b, err)
 		}
 		holds(t, to, want)
 		mustImport(t, Rules{Bucket: to}, text, all(want, Unchanged))
@@ -242,7 +242,7 @@ func TestImportKeepsTagsAndTTL(t *testing.T) {
 	mustImport(t, Rules{Bucket: from}, properties+"\n"+`{"key":"{t}a","value":"eA=="}`+"\n", nil)
 	mustImport(t, Rules{Bucket: to}, holds(t, from, want), all(want, Written))
 	if b, err := getBucket(t.Context(), newClient(t, nil), to); err != nil || !b.Tags || b.TTLMS != 9000000 {
-		t.Fatal(b, err)
+		t.Fatalf("got the bucket %+v, %v; want tags and a TTL of 9000000 ms", b, err)
 	}
 }
 
@@ -291,7 +291,7 @@ func TestLostRepliesAreRetried(t *testing.T) {
 			})
 		delete(got, "gone")
 		if err != nil || !maps.Equal(got, all(want, Written)) {
-			t.Fatal(got, err)
+			t.Fatalf("the import gave %v, %v; want every key written", got, err)
 		}
 		holds(t, name, want)
 	})
@@ -309,7 +309,7 @@ func TestACounterIsReadFromAllReplicas(t *testing.T) {
 			return send()
 		})
 	if err != nil || got["n"] != Unchanged {
-		t.Fatal(got, err)
+		t.Fatalf("the import gave %v, %v; want n unchanged", got, err)
 	}
 }
 
@@ -366,7 +366,7 @@ func TestKeysThatExist(t *testing.T) {
 		r.Replace = true
 		if got, err := runImport(t, &Import{Rules: r, DryRun: true}, strings.NewReader(input),
 			refuseWrites(t)); err != nil || !maps.Equal(got, all(before, Written)) {
-			t.Fatal(got, err)
+			t.Fatalf("the dry run gave %v, %v; want every key reported as written", got, err)
 		}
 		holds(t, r.Bucket, before)
 		mustImport(t, r, input, all(before, Written))
@@ -377,7 +377,7 @@ func TestKeysThatExist(t *testing.T) {
 func refuseWrites(t *testing.T) tamper {
 	return func(r *http.Request, send func() (*http.Response, error)) (*http.Response, error) {
 		if isWrite(r) || r.Method == http.MethodDelete {
-			t.Errorf("unexpected %s %s", r.Method, r.URL.Path)
+			t.Errorf("got %s %s, want no request that writes", r.Method, r.URL.Path)
 		}
 		return send()
 	}
@@ -485,11 +485,11 @@ func TestLongRepliesAreSplit(t *testing.T) {
 	want := map[string]string{"a": "[]", "b": "[]", "c": "[]"}
 	if got, err := runImport(t, &Import{Rules: Rules{Bucket: name}}, strings.NewReader(input),
 		tooLong); err != nil || !maps.Equal(got, all(want, Written)) {
-		t.Fatal(got, err)
+		t.Fatalf("the import gave %v, %v; want every key written", got, err)
 	}
 	holds(t, name, want)
 	if text, err := export(t, newClient(t, tooLong), name); err != nil {
-		t.Fatal(text, err)
+		t.Fatalf("the export gave %q, %v; want success", text, err)
 	}
 }
 
