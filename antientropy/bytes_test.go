@@ -54,7 +54,7 @@ func TestReadsOfFewDifferences(t *testing.T) {
 		t.Errorf("the exchange counts %d bytes read, its store %d", res.Read, a.read)
 	}
 	if int(res.Sent+res.Received) != int(res.Differed) || sameObjects(a, b) != "" {
-		t.Errorf("%s %s", drawResult(res), sameObjects(a, b))
+		t.Errorf("want one object moved for each difference, and equal replicas afterwards; got %s %s", drawResult(res), sameObjects(a, b))
 	}
 }
 
@@ -105,7 +105,7 @@ func TestEqualReplicasCostNothing(t *testing.T) {
 	diverge(rand.New(rand.NewPCG(1, 1)), a, b, 500, 0)
 	p := newPairing(t, a, b)
 	if res := p.run(Config{}); !res.Equal || !res.Complete || a.read+b.read > 0 || res.In+res.Out > 128 || p.now > 0 {
-		t.Errorf("%+v", res)
+		t.Errorf("equal replicas must finish at once, reading nothing and exchanging at most 128 bytes; got %+v", res)
 	}
 }
 
@@ -120,6 +120,6 @@ func TestEqualWhenAsked(t *testing.T) {
 		}
 	}
 	if res := p.run(Config{}); !res.Equal || !res.Complete || res.Reason != ReasonNone {
-		t.Errorf("%s", drawResult(res))
+		t.Errorf("got %s, want a complete exchange that finds the replicas equal", drawResult(res))
 	}
 }

@@ -80,7 +80,7 @@ func TestExchangeMakesAlike(t *testing.T) {
 			res = p.run(cfg)
 		}
 		if !res.Complete || res.Reason != ReasonNone {
-			t.Fatalf("%s", drawResult(res))
+			t.Fatalf("got %s, want a complete exchange", drawResult(res))
 		}
 		if p.loss == 0 && (int(res.Differed) != differing || res.Equal != (differing == 0)) {
 			t.Fatalf("%d keys differed: %s", differing, drawResult(res))
@@ -173,7 +173,7 @@ func TestWritesInFlightAreNotRepaired(t *testing.T) {
 		}
 		seen, wrong := flight.exchanges(failer{t})
 		if wrong != "" {
-			t.Fatal(wrong)
+			t.Fatalf("the exchanges broke a promise: %s", wrong)
 		}
 		looked += seen
 	})
@@ -262,10 +262,10 @@ func TestRepairUnderTraffic(t *testing.T) {
 		a.syncAll()
 		b.syncAll()
 		if res := p.run(Config{}); !res.Complete {
-			t.Fatalf("%s", drawResult(res))
+			t.Fatalf("got %s, want a complete exchange", drawResult(res))
 		}
 		if diff := sameObjects(a, b); diff != "" {
-			t.Fatal(diff)
+			t.Fatalf("the replicas still differ after the exchange: %s", diff)
 		}
 	})
 }
@@ -300,7 +300,7 @@ func TestThoroughLeavesNothingOut(t *testing.T) {
 		}
 		res := p.run(Config{Thorough: true})
 		if !res.Complete {
-			t.Fatalf("%s", drawResult(res))
+			t.Fatalf("got %s, want a complete exchange", drawResult(res))
 		}
 		for i, other := range []*replica{b, a} {
 			for k, o := range before[i] {
@@ -370,7 +370,7 @@ func TestExchangeRefused(t *testing.T) {
 			c.do(p)
 			res := p.run(Config{})
 			if res.Reason != c.want || res.Complete {
-				t.Errorf("%s", drawResult(res))
+				t.Errorf("got %s, want an incomplete exchange with reason %v", drawResult(res), c.want)
 			}
 		})
 	}
@@ -386,7 +386,7 @@ func TestServingLooksAgain(t *testing.T) {
 	b.gen++
 	do = s.Loaded(b.view(), b.load(do.Load))
 	if do.Send == nil || do.Send.Reason != ReasonGeneration || len(do.Send.Rows) > 0 {
-		t.Errorf("%+v", do)
+		t.Errorf("got %+v, want a reply without rows that says the generation has changed", do)
 	}
 }
 
@@ -451,7 +451,7 @@ func TestGarbledReplies(t *testing.T) {
 		}
 	}
 	if ended[ReasonGarbled] < 10 || ended[ReasonEpoch] == 0 || ended[ReasonGeneration] == 0 {
-		t.Errorf("ends: %v", ended)
+		t.Errorf("want at least 10 exchanges to end as garbled, one on the epoch and one on the generation; got %v", ended)
 	}
 }
 
@@ -488,7 +488,7 @@ func TestGarbledRequests(t *testing.T) {
 	} {
 		m.Epoch = 1
 		if _, do := Serve(b.view(), &m); do.Send == nil || do.Send.Reason != ReasonGarbled {
-			t.Errorf("%+v: %+v", m, do)
+			t.Errorf("message %+v: got %+v, want a reply that calls it garbled", m, do)
 		}
 	}
 }
@@ -505,7 +505,7 @@ func TestResume(t *testing.T) {
 	}
 	first := p.run(Config{})
 	if first.Reason != ReasonStopped || first.Complete {
-		t.Fatalf("%s", drawResult(first))
+		t.Fatalf("got %s, want an exchange that was stopped before it completed", drawResult(first))
 	}
 	p.between = nil
 	second := p.run(Config{Resume: first.Resume})
@@ -513,7 +513,7 @@ func TestResume(t *testing.T) {
 		t.Errorf("first %s, resume at %d, then %s", drawResult(first), first.Resume, drawResult(second))
 	}
 	if diff := sameObjects(a, b); diff != "" {
-		t.Error(diff)
+		t.Errorf("the replicas still differ after the resumed exchange: %s", diff)
 	}
 }
 
@@ -552,7 +552,7 @@ func TestExchangeBounds(t *testing.T) {
 				t.Fatalf("%v takes %d bytes", m, m.Size())
 			}
 			if n := len(m.Rows); n > 2*CompareRows || (m.Kind == MsgPush || m.Kind == MsgFetchReply || m.Kind == MsgLook) && n > LookKeys {
-				t.Fatalf("%v", m)
+				t.Fatalf("message %v has %d rows, more than its kind may carry", m, n)
 			}
 		}
 	}
@@ -561,7 +561,7 @@ func TestExchangeBounds(t *testing.T) {
 		t.Errorf("%d pairs waited at most", most)
 	}
 	if diff := sameObjects(a, b); diff != "" || !res.Complete {
-		t.Errorf("%s: %s", drawResult(res), diff)
+		t.Errorf("want a complete exchange and equal replicas; got %s %s", drawResult(res), diff)
 	}
 }
 

@@ -212,18 +212,18 @@ func TestTargetLeaves(t *testing.T) {
 	book.Missed(1, sid(1), 7)
 	owns := func(p uint32, s hashring.SID) bool { return p == 2 || s != sid(1) }
 	if got := book.Orphans(owns); !slices.Equal(got, []Place{{1, sid(1)}}) {
-		t.Fatalf("orphans %v", got)
+		t.Fatalf("got orphans %v, want only store 1 in partition 1", got)
 	}
 	book.Inherit(1, sid(1), []hashring.SID{sid(2), sid(3)}, 9)
 	book.Delivered(1, sid(1), 10)
 	if book.Dirty(1, sid(1)) != 0 || book.Dirty(1, sid(2)) != 9 || book.Dirty(1, sid(3)) != 9 {
-		t.Errorf("lines %+v", book.Lines(1))
+		t.Errorf("want store 1 clean and its heirs 2 and 3 marked dirty at 9; got %+v", book.Lines(1))
 	}
 	if got := book.Orphans(owns); len(got) != 0 {
-		t.Errorf("orphans %v", got)
+		t.Errorf("got orphans %v after the heirs took over, want none", got)
 	}
 	book.Inherit(1, sid(2), nil, 10) // no owner known: the mark stays where it is
 	if book.Dirty(1, sid(2)) != 9 {
-		t.Errorf("lines %+v", book.Lines(1))
+		t.Errorf("store 2 has no heir and must stay marked dirty at 9; got %+v", book.Lines(1))
 	}
 }

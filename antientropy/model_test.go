@@ -255,7 +255,7 @@ func (p *pairing) run(cfg Config) Result {
 			p.lead(x.Receive(p.now, p.take(&p.toA)))
 		default:
 			if x.wake == 0 {
-				p.t.Fatalf("stuck: %s", x.Doing())
+				p.t.Fatalf("the exchange is stuck, with no message in flight and no timer: %s", x.Doing())
 			}
 			if p.between == nil || x.wake-p.now < 10*time.Millisecond {
 				p.now = max(p.now, x.wake)

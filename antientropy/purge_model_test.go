@@ -510,7 +510,7 @@ func TestPurgeNeverResurrects(t *testing.T) {
 	for seed := range uint64(1500) {
 		m, trouble := playPurge(seed, broken{})
 		if trouble != "" {
-			t.Fatalf("seed %d: %s", seed, trouble)
+			t.Fatalf("seed %d: a purge must not bring back or lose a value: %s", seed, trouble)
 		}
 		rounds += m.purged
 	}

@@ -51,7 +51,7 @@ func TestOldAnswersAreNotTaken(t *testing.T) {
 	r.Confirmed(0, sid(1), Confirmation{Ask: do.Ask, Boot: 1, Epoch: 1})
 	r.Confirmed(0, sid(2), Confirmation{Ask: old.Ask, Boot: 1, Epoch: 1})
 	if r.Phase() != Confirming {
-		t.Fatalf("%v", r)
+		t.Fatalf("got %v, want the round still confirming: one confirmation answered an old request", r)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestAnswersOfOthersEndTheRound(t *testing.T) {
 		r, do := newTestRound(1)
 		c.Ask = do.Ask
 		if do := r.Confirmed(0, sid(2), c); !do.Done || r.Phase() != Aborted || r.Blocked().Why != MembersMoved {
-			t.Errorf("%s: %v", name, r)
+			t.Errorf("another %s: got %v, want the round aborted because its members moved", name, r)
 		}
 		r, do = newTestRound(1)
 		for i := range 2 {
@@ -107,7 +107,7 @@ func TestStripAndPurgeable(t *testing.T) {
 	both := object(version.Vector{dot(1, 5), dot(2, 4)}, false, dot(1, 5), dot(2, 4))
 	if got := Strip(both, nil, clock); len(got.Siblings) != 1 || got.Siblings[0].Dot != dot(2, 4) ||
 		!got.Context.Equal(both.Context) || len(both.Siblings) != 2 {
-		t.Errorf("%v", got)
+		t.Errorf("got %v, want only the sibling that the clock does not cover, the same context, and the input unchanged", got)
 	}
 	if got := Strip(both, object(clock, false, dot(1, 5)), clock); got != both {
 		t.Errorf("what is held was stripped: %v", got)
@@ -133,7 +133,7 @@ func TestStripAndPurgeable(t *testing.T) {
 		{object(clock, true), true},
 	} {
 		if got := Purgeable(c.o, clock); got != c.want {
-			t.Errorf("case %d: %v", i, got)
+			t.Errorf("case %d: Purgeable = %v, want %v", i, got, c.want)
 		}
 	}
 }
@@ -200,7 +200,7 @@ func TestRoundAlone(t *testing.T) {
 		{Actor: 5, Counter: 4},
 		{Actor: 7, Counter: 2},
 	}) || do.Propose.ExpireMS != 9 || do.Propose.Generation != 1 {
-		t.Fatalf("%v: %+v", r, do)
+		t.Fatalf("round %v: got %+v, want a proposal of generation 1 with clock {5:4, 7:2} and ExpireMS 9", r, do)
 	}
 	now := Duration(0)
 	for i := 0; !do.Done; i++ {
@@ -210,11 +210,11 @@ func TestRoundAlone(t *testing.T) {
 		now = do.Wake
 		do = r.Wake(now)
 		if !do.Done && do.Propose == nil {
-			t.Fatalf("%+v", do)
+			t.Fatalf("got %+v after a wake-up, want the round to propose again or end", do)
 		}
 	}
 	if r.Blocked().Why != GaveUp || r.Wake(now+time.Hour).Done || r.Down(now, sid(1)).Done {
-		t.Errorf("%v", r)
+		t.Errorf("got %v, want a round that has given up and does not report its end again", r)
 	}
 	r, do = newTestRound(1)
 	for i := range 2 {

@@ -160,7 +160,7 @@ func TestScanNotesAreBounded(t *testing.T) {
 		rows = append(rows, Row{Bucket: bucket, Key: fmt.Appendf(nil, "%020d", i), Hash: hash, Version: i + 1})
 	}
 	if tree.scan.count > MaxNotes {
-		t.Fatalf("%d notes", tree.scan.count)
+		t.Fatalf("the scan holds %d notes, want at most %d", tree.scan.count, MaxNotes)
 	}
 	if _, done := tree.Absorb(nil, Pos{}, false); done {
 		t.Fatal("a slice that misses what is no longer noted was believed")

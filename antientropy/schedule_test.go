@@ -52,7 +52,7 @@ func TestScheduleOrder(t *testing.T) {
 		}
 		got = append(got, d.Pair)
 		if d.Thorough != (d.Pair == want[0]) {
-			t.Errorf("%+v", d)
+			t.Errorf("got %+v; the exchange of %v must be thorough, and no other", d, want[0])
 		}
 	}
 	if len(got) != 6 || got[0] != want[0] || got[1] != want[1] {
@@ -82,7 +82,7 @@ func TestScheduleBounds(t *testing.T) {
 		perPeer[d.Peer]++
 		perPartition[d.Partition]++
 		if perPeer[d.Peer] > maxPerPeer || perPartition[d.Partition] > 1 {
-			t.Fatalf("%v and %v", perPeer, perPartition)
+			t.Fatalf("want at most %d exchanges per peer and 1 per partition; got %v and %v", maxPerPeer, perPeer, perPartition)
 		}
 	}
 	if n != MaxLeading {
@@ -175,7 +175,7 @@ func TestSchedulePaces(t *testing.T) {
 		return d
 	}
 	if d := rest(done); d != idleFor {
-		t.Errorf("rests %v", d)
+		t.Errorf("the pair rests for %v, want %v", d, idleFor)
 	}
 	if d := rest(Result{Moving: 1}); d != againAfter {
 		t.Errorf("again after %v", d)
@@ -212,7 +212,7 @@ func TestWantIsMetByWhatBeginsAfter(t *testing.T) {
 	}
 	d, ok := s.Next(3 * time.Second)
 	if !ok || !d.Thorough {
-		t.Fatalf("%+v, %v", d, ok)
+		t.Fatalf("Next = %+v, %v; want a thorough exchange", d, ok)
 	}
 	s.End(4*time.Second, pair, Result{Moving: 1})
 	if s.Met(pair, ticket) {
@@ -260,16 +260,16 @@ func TestAdmit(t *testing.T) {
 			s.Next(0)
 		}
 		if why, yield := s.Admit(0, pair); why != c.why || yield != c.yield {
-			t.Errorf("%+v: %v, yield %v", c, why, yield)
+			t.Errorf("case %+v: Admit = %v, %v; want %v, %v", c, why, yield, c.why, c.yield)
 		} else if s.Serves(0, pair) != (why == ReasonNone) {
-			t.Errorf("%+v: serves %v", c, s.Serves(0, pair))
+			t.Errorf("case %+v: Serves = %v, want true exactly if the exchange was admitted", c, s.Serves(0, pair))
 		}
 	}
 	s := NewSchedule(sid(1))
 	s.Set(0, pairsOf(1, 2))
 	s.Admit(0, Pair{0, 3, sid(2)})
 	if why, _ := s.Admit(0, Pair{0, 3, sid(3)}); why != ReasonBusy {
-		t.Errorf("a third: %v", why)
+		t.Errorf("a third exchange got reason %v, want busy", why)
 	}
 	if _, ok := s.Next(0); ok {
 		t.Error("a served partition is led beside")
@@ -303,15 +303,15 @@ func TestDebt(t *testing.T) {
 	got := s.Debts(30 * time.Second)
 	if len(got) != 2 || got[0] != (Debt{Partition: 0, Behind: 20 * time.Second}) ||
 		got[1] != (Debt{Partition: 1, Keys: 7, Behind: 30 * time.Second, Never: true, Running: true, Dirty: true}) {
-		t.Errorf("%+v", got)
+		t.Errorf("got debts %+v; want p0 20 s behind, and p1 30 s behind with 7 keys, never synced, running and dirty", got)
 	}
 	s.Progress(Pair{1, 3, sid(2)}, 900)
 	if got := s.Debts(0); got[1].Keys != 900 {
-		t.Errorf("%+v", got)
+		t.Errorf("got debts %+v, want 900 keys in partition 1", got)
 	}
 	s.Set(0, pairsOf(1, 2))
 	if got := s.Debts(0); len(got) != 1 || len(s.running) != 0 {
-		t.Errorf("%+v, %d led", got, len(s.running))
+		t.Errorf("got debts %+v and %d running exchanges, want one debt and none running", got, len(s.running))
 	}
 }
 
@@ -321,7 +321,7 @@ func TestASilentLeaderHoldsUpNobody(t *testing.T) {
 	s.Set(0, []Pair{{0, 3, sid(2)}, {0, 3, sid(3)}})
 	admit := func(now Duration) {
 		if why, _ := s.Admit(now, Pair{0, 3, sid(2)}); why != ReasonNone {
-			t.Fatalf("%v", why)
+			t.Fatalf("the exchange was refused with reason %v, want it admitted", why)
 		}
 		if d, ok := s.Next(now); ok {
 			t.Fatalf("%+v beside it", d)

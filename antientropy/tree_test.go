@@ -122,7 +122,7 @@ func TestSwappedVersionsShow(t *testing.T) {
 	b.Put(bucket, 5, 0, 88, 0)
 	b.Put(bucket, 5+Leaves, 0, 77, 0)
 	if got := Diff(a, b); !slices.Equal(got, []uint16{5}) {
-		t.Fatalf("leaves %v", got)
+		t.Fatalf("got differing leaves %v, want [5]", got)
 	}
 	c, d := EmptyTree(), EmptyTree()
 	c.Put(1, 5, 0, 77, 0)

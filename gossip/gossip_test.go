@@ -263,7 +263,7 @@ func TestGarbageDoesNoHarm(t *testing.T) {
 	b.set(func(m *Meta) { m.Boot = 99 })
 	eventually(t, "change arrives", func() bool { x, _ := a.View().Member(hashring.SID{2}); return x.Boot == 99 })
 	if n := len(a.View().Members); n != 2 {
-		t.Fatalf("%d members", n)
+		t.Fatalf("got %d members, want 2", n)
 	}
 	if n := strings.Count(a.logs.String(), "\n"); n > 200 {
 		t.Fatalf("garbage wrote %d log lines", n)
@@ -275,7 +275,7 @@ func TestPortInUse(t *testing.T) {
 	m := fullMeta()
 	_, err := Start(Config{Bind: a.Addr(), Meta: func() Meta { return m }, Log: slog.New(slog.DiscardHandler)})
 	if err == nil || !strings.Contains(err.Error(), a.Addr()) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want an error that names the address %s", err, a.Addr())
 	}
 }
 
@@ -283,7 +283,7 @@ func TestAdvertiseAddr(t *testing.T) {
 	for bind, want := range map[string]string{"127.0.0.1:7401": "127.0.0.1:7401", "host.example:1": "host.example:1", "[::1]:5": "[::1]:5",
 		"0.0.0.0:7401": "h:7401", ":7401": "h:7401", "[::]:7401": "h:7401"} {
 		if got, err := AdvertiseAddr(bind, "h"); err != nil || got != want {
-			t.Errorf("%s: %q %v", bind, got, err)
+			t.Errorf("AdvertiseAddr(%q) = %q, %v; want %q", bind, got, err, want)
 		}
 	}
 	if _, err := AdvertiseAddr("nonsense", "h"); err == nil {
@@ -291,7 +291,7 @@ func TestAdvertiseAddr(t *testing.T) {
 	}
 	host, how, err := OwnHost(t.Context(), []string{"no-such-host.invalid:1", "127.0.0.1:7401"})
 	if ip := net.ParseIP(host); err != nil || ip == nil || ip.IsUnspecified() || how == "" {
-		t.Errorf("%q %q %v", host, how, err)
+		t.Errorf("OwnHost = %q, %q, %v; want a specific IP address and how it was found", host, how, err)
 	}
 	a := start(t, 1, 1, func(c *Config) { c.Bind = "0.0.0.0:0" })
 	b := start(t, 2, 1, joining(fmt.Sprintf("127.0.0.1:%d", a.Port())))
@@ -345,7 +345,7 @@ func TestOwnAddresses(t *testing.T) {
 			got = got || a.isOwn(ip)
 		}
 		if got != own {
-			t.Errorf("%s: own=%v", addr, got)
+			t.Errorf("%s counts as the node's own address: got %v, want %v", addr, got, own)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestMetaRoundTripAtItsBounds(t *testing.T) {
 		}
 		got, l, err := decodeMeta(b)
 		if err != nil || got != m || l != leaving {
-			t.Fatalf("got %+v %v %v", got, l, err)
+			t.Fatalf("decodeMeta = %+v, %v, %v; want %+v, %v", got, l, err, m, leaving)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func TestMetaNamesTheFieldThatIsTooLong(t *testing.T) {
 		_, err := Start(Config{Meta: func() Meta { return m }})
 		var fe *FieldError
 		if !errors.As(err, &fe) || fe.Field != field || !strings.Contains(err.Error(), field) {
-			t.Errorf("%s: got %v", field, err)
+			t.Errorf("got %v, want a FieldError that names %s", err, field)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func TestMetaDecodeIsStrict(t *testing.T) {
 	}
 	for name, b := range bad {
 		if _, _, err := decodeMeta(b); !errors.Is(err, ErrMeta) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrMeta", name, err)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func TestVia(t *testing.T) {
 	}
 	defer c.Close()
 	if c.RemoteAddr().String() != tcp.Addr().String() {
-		t.Errorf("dialled %v", c.RemoteAddr())
+		t.Errorf("dialled %v, want %v", c.RemoteAddr(), tcp.Addr())
 	}
 }
 
@@ -89,7 +89,7 @@ func TestStreamsWithoutDatagrams(t *testing.T) {
 	}
 	eventually(t, "asked by streams", func() bool { return strings.Contains(a.logs.String(), "over TCP but UDP probes failed") })
 	if !a.View().Alive(b.meta.SID) || strings.Contains(a.logs.String(), "not a quorate gossip message") {
-		t.Error(a.logs.String())
+		t.Errorf("b must stay alive over TCP, and no message may be rejected as foreign; log:\n%s", a.logs.String())
 	}
 }
 

@@ -149,7 +149,7 @@ func TestApplyRefusals(t *testing.T) {
 func TestRefusalsCompareByCode(t *testing.T) {
 	_, err := (&State{}).Apply(1, registerCommand(storeOf("a", "")))
 	if !errors.Is(fmt.Errorf("proposing: %w", err), ErrNoCluster) || errors.Is(err, ErrInvalid) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want an error that matches ErrNoCluster when wrapped, and not ErrInvalid", err)
 	}
 	s := must(t, must(t, nil, initCommand(3)), registerCommand(storeOf("a", "")))
 	second := storeOf("b", "")
@@ -346,7 +346,7 @@ func TestApplyHistories(t *testing.T) {
 			}
 			if err == nil {
 				if err := next.Check(); err != nil {
-					t.Fatalf("after %+v: %v", c, err)
+					t.Fatalf("the state is invalid after %+v: %v", c, err)
 				}
 				if next.Version != version {
 					t.Fatalf("version %d, want %d", next.Version, version)
@@ -450,7 +450,7 @@ func TestCheckFindsWhatApplyNeverMakes(t *testing.T) {
 			t.Errorf("%s: not found", name)
 		}
 		if _, err := EncodeState(&bad); err == nil {
-			t.Errorf("%s: encoded", name)
+			t.Errorf("%s: EncodeState accepted an invalid state", name)
 		}
 	}
 	if err := good.Check(); err != nil {

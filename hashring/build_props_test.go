@@ -96,7 +96,7 @@ func (h *history) step(t *rapid.T, version uint64) {
 	b := encoded(t, next)
 	back, err := DecodeState(b)
 	if err != nil || !reflect.DeepEqual(back, next) || !bytes.Equal(encoded(t, again), b) {
-		t.Fatalf("%s: %v", b, err)
+		t.Fatalf("the state must survive encoding, and encode the same when the command is applied again; got %s, error %v", b, err)
 	}
 	h.s, h.twin = next, back // one replica goes on from a snapshot
 	h.published[next] = b
@@ -185,7 +185,7 @@ func fullOf(s *State, p, n int) (out []SID) {
 
 func (h *history) check(t *rapid.T, c Command, next *State) {
 	if err := next.Check(); err != nil {
-		t.Fatalf("after %s: %v", c.Kind, err)
+		t.Fatalf("the state is invalid after %s: %v", c.Kind, err)
 	}
 	for p := range next.Partitions {
 		h.checkStage(t, c, next, p)
@@ -254,7 +254,7 @@ func (h *history) checkPurge(t *rapid.T, next *State, p int) {
 	}
 	for _, d := range old.Clock {
 		if !now.Clock.Covers(d) {
-			t.Fatalf("p%d forgot %v", p, d)
+			t.Fatalf("the purge clock of p%d no longer covers %v", p, d)
 		}
 	}
 	if now.Generation == old.Generation {
@@ -351,7 +351,8 @@ func compareStanding(t *rapid.T, r *Ring, p uint32, n int) {
 		}
 		if session, building := r.Building(p, sid); building != (want == Building) ||
 			building && session != part.Session || !building && session != 0 {
-			t.Fatalf("%s builds p%d: %d, %t", sid.Short(), p, session, building)
+			t.Fatalf("store %s, p%d: Building = %d, %t, which does not fit role %v and session %d",
+				sid.Short(), p, session, building, want, part.Session)
 		}
 	}
 	if sid, how := r.Unsettled(p); (how == "") != settled || sid.IsZero() != settled {
@@ -475,7 +476,7 @@ func TestStandingsAllocateNothing(t *testing.T) {
 			}
 			sink += uint64(len(roles)+read+write+int(role)) + session
 		}); n != 0 {
-			t.Errorf("%s: %v allocations", name, n)
+			t.Errorf("%s: got %v allocations, want 0", name, n)
 		}
 	}
 	if r := NewRing(namedRing(t, 8, 3, 0, "a", "b", "c")); &r.Filled(0, 3)[0] != &r.Owners(0, 3)[0] {

@@ -215,7 +215,7 @@ func TestASuccessorThatIsInTheList(t *testing.T) {
 	part := s.Partitions[0]
 	if want := []SID{sidOf("a"), sidOf("b2")}; !slices.Equal(part.Replicas, want) ||
 		!slices.Equal(part.Building, want[1:]) || part.Epoch != 4 || part.Session != s.Version {
-		t.Errorf("%+v", part)
+		t.Errorf("got %+v; want replicas a and b2, with b2 building, at epoch 4 and in session %d", part, s.Version)
 	}
 	if err := s.Check(); err != nil {
 		t.Error(err)
@@ -233,7 +233,7 @@ func TestASuccessorInTheListOfABuilder(t *testing.T) {
 	fresh := s.Stores[2]
 	s = must(t, s, Command{Kind: KindReplaceStore, ReplaceStore: &ReplaceStore{Old: sidOf("b"), Boot: 1, Store: fresh}})
 	if part := s.Partitions[0]; len(part.Replicas) != 2 || part.Building != nil || part.Session != 0 || s.Check() != nil {
-		t.Errorf("%+v: %v", part, s.Check())
+		t.Errorf("got %+v, Check = %v; want a valid state with 2 replicas and none building", part, s.Check())
 	}
 }
 
@@ -241,7 +241,7 @@ func TestASuccessorInTheListOfABuilder(t *testing.T) {
 func TestAReplacementIsUp(t *testing.T) {
 	s := must(t, namedRing(t, 1, 3, 0, "a", "b", "c"), replaceCommand("b", "b2", func(c *ReplaceStore) { c.Store.State = StoreRetired }))
 	if i, ok := s.StoreIndex(sidOf("b2")); !ok || s.Stores[i].State != StoreUp {
-		t.Errorf("%+v", s.Stores)
+		t.Errorf("got stores %+v, want b2 among them and up", s.Stores)
 	}
 }
 
@@ -250,7 +250,7 @@ func TestAReplacedPrimaryIsNoPrimary(t *testing.T) {
 	s.Partitions[0].Primary = sidOf("b")
 	s = must(t, s, replaceCommand("b", "b2", nil))
 	if !s.Partitions[0].Primary.IsZero() || s.Check() != nil {
-		t.Errorf("primary %s: %v", s.Partitions[0].Primary.Short(), s.Check())
+		t.Errorf("got primary %s, Check = %v; want a valid state without a primary", s.Partitions[0].Primary.Short(), s.Check())
 	}
 }
 
@@ -261,7 +261,7 @@ func TestReplacementIsBounded(t *testing.T) {
 	}
 	for _, name := range []string{"a", "b", "c"} {
 		if _, err := s.Apply(s.Version+1, replaceCommand(name, name+"2", nil)); !errors.Is(err, ErrTooMany) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("replacing %s: got %v, want ErrTooMany", name, err)
 		}
 	}
 }
@@ -330,10 +330,10 @@ func TestLongerBatchesAreRefused(t *testing.T) {
 		t.Error("a store replaces itself")
 	}
 	if c := growCommand(places[1:]...); c.check() != nil {
-		t.Error(c.check())
+		t.Errorf("a grow command within the size limit was refused: %v", c.check())
 	}
 	if c := purgeCommand(rounds[1:]...); c.check() != nil {
-		t.Error(c.check())
+		t.Errorf("a purge command within the size limit was refused: %v", c.check())
 	}
 }
 
@@ -367,7 +367,8 @@ func TestTheLongestBatchIsEncoded(t *testing.T) {
 // Pins the encoding of these commands and of the resulting state.
 const (
 	goldenReplace = "\x01" + `{"kind":"replace_store","replace_store":{"old":"62000000000000000000000000000000","boot":1,"store":{` +
-		`"sid":"62320000000000000000000000000000","node":"b","api":"b2:7400","gossip":"b2:7401","peer":"b2:7402","boot":1,"state":"up","feature_max":13}}}`
+		`"sid":"62320000000000000000000000000000","node":"b","api":"b2:7400","gossip":"b2:7401","peer":"b2:7402",` +
+		`"boot":1,"state":"up","feature_max":13}}}`
 	goldenFilled = "\x01" +
 		`{"kind":"filled","filled":{"places":[{"partition":0,"epoch":2,"sid":"62320000000000000000000000000000","session":7}]}}`
 	goldenGrow  = "\x01" + `{"kind":"grow","grow":{"places":[{"partition":3,"epoch":1,"sid":"63000000000000000000000000000000"}]}}`
@@ -391,7 +392,7 @@ func TestGoldenBuildForms(t *testing.T) {
 			t.Errorf("%v:\n%s\nwant\n%s", err, b, want)
 		}
 		if back, err := DecodeCommand([]byte(want)); err != nil || !reflect.DeepEqual(back, c) {
-			t.Errorf("%s: %+v, %v", want, back, err)
+			t.Errorf("decoding %s: got %+v, %v; want %+v", want, back, err, c)
 		}
 	}
 	s := must(t, namedRing(t, 1, 2, 0, "a", "b"), purgeCommand(PurgeRound{0, 1, 1, Clock{{7, 5}}, 1000, 0}))
@@ -399,7 +400,7 @@ func TestGoldenBuildForms(t *testing.T) {
 	text := string(encoded(t, s))
 	for _, want := range []string{goldenStages, goldenRetired} {
 		if !strings.Contains(text, want) {
-			t.Errorf("%s\nlacks\n%s", text, want)
+			t.Errorf("the encoded state\n%s\ndoes not contain\n%s", text, want)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func mustFollow(tb rapid.TB, s, next *State) {
 	}
 	got, err := r.Follow([][]byte{b})
 	if err != nil {
-		tb.Fatalf("%s: %v", b, err)
+		tb.Fatalf("cannot follow the change %s: %v", b, err)
 	}
 	is, err := EncodeState(got.State)
 	want, errWant := EncodeState(next)
@@ -104,7 +104,7 @@ func TestChangesOfPrimariesAreShort(t *testing.T) {
 		s = must(t, s, c)
 		b, err := old.Next(s).Change(old)
 		if err != nil || len(b) > 10*partitions {
-			t.Fatalf("%d bytes, %v", len(b), err)
+			t.Fatalf("got a change of %d bytes, error %v; want at most %d bytes", len(b), err, 10*partitions)
 		}
 		if got, err := old.Follow([][]byte{b}); err != nil || !reflect.DeepEqual(got.Partitions, s.Partitions) {
 			t.Fatalf("%s leads to another state: %v", b, err)

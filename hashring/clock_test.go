@@ -46,7 +46,7 @@ func TestClock(t *testing.T) {
 		}
 		d := Dot{rapid.Uint64Range(0, 6).Draw(t, "actor"), rapid.Uint64Range(1, 1<<40).Draw(t, "counter")}
 		if got.Covers(d) != (d.Counter <= want[d.Actor]) || got.Counter(d.Actor) != want[d.Actor] {
-			t.Fatalf("%v covers %v: %t", got, d, got.Covers(d))
+			t.Fatalf("clock %v, dot %v: Covers = %t; Covers and Counter must both reflect counter %d", got, d, got.Covers(d), want[d.Actor])
 		}
 		if !slices.Equal(a, before) {
 			t.Fatal("a join wrote into its receiver")
@@ -69,7 +69,7 @@ func TestClockRules(t *testing.T) {
 		"unsorted":    {{2, 2}, {1, 3}},
 	} {
 		if c.check() == nil {
-			t.Errorf("%s: taken", name)
+			t.Errorf("%s: an invalid clock was accepted", name)
 		}
 	}
 	c := Clock{{1, 2}, {1 << 63, 3}}

@@ -16,7 +16,7 @@ func TestCommandRoundTrip(t *testing.T) {
 		b, err := EncodeCommand(c)
 		if err != nil {
 			if c.check() == nil {
-				t.Fatalf("%+v: %v", c, err)
+				t.Fatalf("cannot encode the valid command %+v: %v", c, err)
 			}
 			return
 		}
@@ -81,7 +81,7 @@ func TestDecodeIsStrict(t *testing.T) {
 		"too long":          "\x01" + strings.Repeat(" ", MaxCommandBytes),
 	} {
 		if _, err := DecodeCommand([]byte(text)); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrMalformed", name, err)
 		}
 	}
 	for name, text := range map[string]string{
@@ -92,7 +92,7 @@ func TestDecodeIsStrict(t *testing.T) {
 		"too long":       "\x01" + strings.Repeat(" ", MaxStateBytes),
 	} {
 		if _, err := DecodeState([]byte(text)); !errors.Is(err, ErrMalformed) {
-			t.Errorf("state, %s: %v", name, err)
+			t.Errorf("state, %s: got %v, want ErrMalformed", name, err)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func FuzzDecodeCommand(f *testing.F) {
 		c, err := DecodeCommand(b)
 		if err != nil {
 			if !errors.Is(err, ErrMalformed) {
-				t.Fatalf("untyped: %v", err)
+				t.Fatalf("got %v, want ErrMalformed", err)
 			}
 			return
 		}
@@ -139,17 +139,19 @@ func FuzzDecodeCommand(f *testing.F) {
 func FuzzDecodeState(f *testing.F) {
 	f.Add([]byte(goldenState))
 	f.Add([]byte("\x01" +
-		`{"version":0,"cluster":"00000000000000000000000000000000","feature":0,"replicas":0,"stores":null,"partitions":null,"buckets":null}`))
+		`{"version":0,"cluster":"00000000000000000000000000000000","feature":0,"replicas":0,` +
+		`"stores":null,"partitions":null,"buckets":null}`))
 	f.Add([]byte("\x01[]"))
 	f.Add(append([]byte{stateFormat},
 		strings.NewReplacer(`"feature":13`, `"feature":13`, `"feature_max":13`, `"feature_max":13`,
 			`"replicas":["61000000000000000000000000000000"]`,
-			`"replicas":["61000000000000000000000000000000"],"building":["61000000000000000000000000000000"],"session":2,"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1}`).Replace(goldenState[1:])...))
+			`"replicas":["61000000000000000000000000000000"],"building":["61000000000000000000000000000000"],"session":2,`+
+				`"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1}`).Replace(goldenState[1:])...))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := DecodeState(b)
 		if err != nil {
 			if !errors.Is(err, ErrMalformed) {
-				t.Fatalf("untyped: %v", err)
+				t.Fatalf("got %v, want ErrMalformed", err)
 			}
 			return
 		}

@@ -39,26 +39,26 @@ func TestForce(t *testing.T) {
 	s = must(t, s, forceCommand(s, "a"))
 	p := &s.Partitions[0]
 	if !slices.Equal(p.Building, []SID{sidOf("a")}) || p.Loss != s.Version || p.Session != s.Version {
-		t.Fatal(s.Picture())
+		t.Fatalf("want only a building, with the loss and the session at the current version; got\n%s", s.Picture())
 	}
 	if p.Purge.Generation != 2 || len(p.Purge.Clock) != 0 || p.Purge.TimeMS != 1000 {
-		t.Fatalf("%+v", p.Purge)
+		t.Fatalf("got purge %+v, want generation 2, an empty clock and time 1000", p.Purge)
 	}
 	if err := s.LastFull(sidOf("a")); err != nil {
 		t.Fatal(err)
 	}
 	if full := NewRing(s).Filled(0, 3); !slices.Equal(full, []SID{sidOf("b2"), sidOf("c2")}) {
-		t.Fatal(full)
+		t.Fatalf("got full replicas %v, want b2 and c2", full)
 	}
 	b, err := EncodeState(s)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if again, err := DecodeState(b); err != nil || again.Partitions[0].Loss != p.Loss {
-		t.Fatal(again, err)
+		t.Fatalf("the loss mark must survive encoding; got %v, error %v", again, err)
 	}
 	if rows := PlanForce(s, func(SID) bool { return true }); rows != nil {
-		t.Fatal(rows)
+		t.Fatalf("got plan %v, want nothing left to force", rows)
 	}
 }
 
@@ -70,7 +70,7 @@ func TestForceOfNothing(t *testing.T) {
 	}
 	plan := PlanForce(s, func(SID) bool { return true })
 	if len(plan) != 1 || plan[0].N != 3 || len(plan[0].GiveUp) != 3 || plan[0].Become != nil {
-		t.Fatalf("%+v", plan)
+		t.Fatalf("got plan %+v, want one row with n=3 that gives up 3 stores and makes none full", plan)
 	}
 	s = must(t, s, Command{Kind: KindForce, Force: &Force{[]ForcePlace{plan[0].ForcePlace}}})
 	if again := PlanForce(s, func(SID) bool { return true }); again != nil {
@@ -79,9 +79,9 @@ func TestForceOfNothing(t *testing.T) {
 	s = must(t, s, replaceCommand("c2", "c3", nil))
 	s = must(t, s, replaceCommand("a", "a2", nil))
 	p := &s.Partitions[0]
-	if full := NewRing(s).Filled(0,
-		3); !slices.Equal(full, []SID{sidOf("c3")}) || !slices.Equal(p.Building, []SID{sidOf("a2"), sidOf("b2")}) {
-		t.Fatal(s.Picture())
+	if full := NewRing(s).Filled(0, 3); !slices.Equal(full, []SID{sidOf("c3")}) ||
+		!slices.Equal(p.Building, []SID{sidOf("a2"), sidOf("b2")}) {
+		t.Fatalf("want c3 full, and a2 and b2 building; got\n%s", s.Picture())
 	}
 	must(t, s, filledCommand(Place{0, p.PlanEpoch(), sidOf("a2"), p.Session}))
 	if err := s.LastFull(sidOf("c3")); !errors.Is(err, ErrLastFull) {
@@ -106,7 +106,7 @@ func TestForceRefusals(t *testing.T) {
 		"none":                 {s, Command{Kind: KindForce, Force: &Force{}}, ErrInvalid},
 	} {
 		if _, err := c.s.Apply(c.s.Version+1, c.c); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
 	}
 	done := must(t, s, forceCommand(s, "a", "b2", "c2"))
@@ -123,10 +123,10 @@ func TestForceOfANarrowBucket(t *testing.T) {
 	s = must(t, s, stateCommand("a", StoreSuspect))
 	plan := PlanForce(s, func(SID) bool { return true })
 	if len(plan) != 1 || plan[0].N != 2 || !slices.Equal(plan[0].Become, []SID{sidOf("b2")}) {
-		t.Fatalf("%+v", plan)
+		t.Fatalf("got plan %+v, want one row with n=2 that makes b2 full", plan)
 	}
 	s = must(t, s, Command{Kind: KindForce, Force: &Force{[]ForcePlace{plan[0].ForcePlace}}})
 	if full := NewRing(s).Filled(0, 3); len(full) != 2 || s.LastFull(sidOf("a")) != nil {
-		t.Fatal(s.Picture())
+		t.Fatalf("want 2 full replicas, and a not the last full one; got\n%s", s.Picture())
 	}
 }

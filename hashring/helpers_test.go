@@ -56,7 +56,7 @@ func must(tb rapid.TB, s *State, c Command) *State {
 	}
 	next, err := s.Apply(version, c)
 	if err != nil {
-		tb.Fatalf("%s: %v", c.Kind, err)
+		tb.Fatalf("command %s was refused: %v", c.Kind, err)
 	}
 	mustFollow(tb, s, next)
 	return next

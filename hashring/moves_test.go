@@ -70,7 +70,7 @@ func TestMove(t *testing.T) {
 		before := s
 		s = step(t, s, at.kind, "b", "d")
 		if got := who(s, 3); got != at.want {
-			t.Errorf("%s: %s", at.kind, got)
+			t.Errorf("after %s: got %q, want %q", at.kind, got, at.want)
 		}
 		if s.Partitions[0].Epoch != before.Partitions[0].Epoch+1 {
 			t.Errorf("%s does not begin an epoch", at.kind)
@@ -126,15 +126,15 @@ func TestMoveEnds(t *testing.T) {
 		s = step(t, step(t, s, PlaceCopy, "b", "d"), PlaceJoint, "b", "d")
 		s = must(t, s, c.do)
 		if err := s.Check(); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: the state is invalid: %v", name, err)
 		}
 		if got := who(s, 3); got != c.want {
-			t.Errorf("%s: %s", name, got)
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 		if b, err := EncodeState(s); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: cannot encode the state: %v", name, err)
 		} else if _, err := DecodeState(b); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: cannot decode the state: %v", name, err)
 		}
 	}
 }
@@ -202,7 +202,7 @@ func TestMoveRefusals(t *testing.T) {
 		}), ErrUnsettled},
 	} {
 		if next, err := c.state.Apply(c.state.Version+1, c.do); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, %v", name, next != nil, err)
+			t.Errorf("%s: got error %v, want %v (a state was returned: %v)", name, err, c.want, next != nil)
 		}
 	}
 }
@@ -211,7 +211,7 @@ func TestMoveRefusals(t *testing.T) {
 func TestAbsent(t *testing.T) {
 	s := step(t, movingRing(t, 3), PlaceRebuild, "b", "d")
 	if got := who(s, 3); got != "a full, d building, c full, " || !slices.Equal(s.Partitions[0].Absent, []SID{sidOf("b")}) {
-		t.Fatalf("%s absent: %v", got, s.Partitions[0].Absent)
+		t.Fatalf("got %q with %v absent; want a and c full, d building and b absent", got, s.Partitions[0].Absent)
 	}
 	s = must(t, s, filledCommand(Place{0, s.Partitions[0].PlanEpoch(), sidOf("d"), s.Partitions[0].Session}))
 	r := NewRing(s)
@@ -225,7 +225,7 @@ func TestAbsent(t *testing.T) {
 	} {
 		after := must(t, s, c)
 		if err := after.Check(); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: the state is invalid: %v", name, err)
 		}
 		if _, how := NewRing(after).Unsettled(0); how != "" {
 			t.Errorf("%s: a purge round still waits: %q", name, how)
@@ -260,7 +260,7 @@ func TestOnlyCopiesAreMissing(t *testing.T) {
 	} {
 		b := c.state.Buckets[c.bucket]
 		if got := NewRing(c.state).Missing(0, &b); !slices.Equal(got, c.want) {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: Missing = %v, want %v", name, got, c.want)
 		}
 	}
 }
@@ -327,7 +327,7 @@ func TestMovesAnyOrder(t *testing.T) {
 				continue
 			}
 			if err := next.Check(); err != nil {
-				t.Fatalf("%s: %v", c.Kind, err)
+				t.Fatalf("the state is invalid after %s: %v", c.Kind, err)
 			}
 			if was, is := NewRing(s).Filled(0,
 				MaxReplicas), NewRing(next).Filled(0, MaxReplicas); c.Places != nil && len(was) > 0 && len(is) == 0 {
@@ -382,7 +382,7 @@ func TestFewerReplicasWithoutABuildingStore(t *testing.T) {
 	s = must(t, must(t, s, stateCommand("e", StoreRetired)), replicasCommand(3))
 	s = step(t, step(t, s, PlaceLeave, "e", ""), PlaceShorter, "e", "")
 	if got := who(s, 4); got != "a full, b full, c full, " || s.Replicas != 3 {
-		t.Errorf("%s %d replicas", got, s.Replicas)
+		t.Errorf("got %q and %d replicas; want a, b and c full, and 3 replicas", got, s.Replicas)
 	}
 }
 
@@ -397,7 +397,7 @@ func TestFewerReplicasAndBuckets(t *testing.T) {
 		"w=3 from now on":   {Kind: KindUpdateBucket, UpdateBucket: &UpdateBucket{Name: DefaultBucket, W: &three}},
 	} {
 		if _, err := s.Apply(s.Version+1, c); !errors.Is(err, ErrUnsettled) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrUnsettled", name, err)
 		}
 	}
 	s = step(t, s, PlaceLeave, "d", "")
@@ -414,7 +414,8 @@ func TestMoreReplicas(t *testing.T) {
 	s = must(t, must(t, s, Command{Kind: KindCreateBucket, CreateBucket: &Bucket{Name: "strong", Mode: Strong}}), replicasCommand(5))
 	if err := s.Check(); err != nil || s.Replicas != 5 || s.Buckets[DefaultBucket].N != 5 || s.Buckets["two"].N != 2 ||
 		s.Buckets["strong"].N != 5 {
-		t.Errorf("%d replicas, %+v %v", s.Replicas, s.Buckets, err)
+		t.Errorf("got %d replicas, buckets %+v, Check = %v; want 5 replicas, and n=5 in every bucket but two, which keeps n=2",
+			s.Replicas, s.Buckets, err)
 	}
 	must(t, s, growCommand(placesToGrow(s, func(SID) bool { return true })...))
 	if _, err := s.Apply(s.Version+1, replicasCommand(1)); !errors.Is(err, ErrUnsettled) {
@@ -429,7 +430,7 @@ func TestRefoundCopiesDropWhatTheyHadLeft(t *testing.T) {
 	for name, s := range map[string]*State{"idle": idle, "moving to it": step(t, idle, PlaceCopy, "b", "d")} {
 		next, err := s.Refounded(s.Version+1, &Refound{Copies: []Copy{{SID: sidOf("d"), Boot: 1}}})
 		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+			t.Fatalf("%s: cannot refound the cluster: %v", name, err)
 		}
 		if part := &next.Partitions[0]; part.Moving != nil || !slices.Equal(part.Left, []SID{sidOf("d")}) {
 			t.Errorf("%s: %v moves, left %v", name, part.Moving, part.Left)

@@ -62,16 +62,16 @@ func TestNoncesAreLeftOutWhileThereAreNone(t *testing.T) {
 	s := namedRing(t, 4, 3, 0, "a")
 	b := append(encoded(t, s), commandBytes(t, started(2, 0, 1, 0))...)
 	if bytes.Contains(b, []byte("nonce")) {
-		t.Errorf("%s", b)
+		t.Errorf("the encoding mentions a nonce although none is set: %s", b)
 	}
 	s = must(t, s, started(2, 1<<64-1, 1, 0))
 	back, err := DecodeState(encoded(t, s))
 	if err != nil || back.Stores[0].Nonce != 1<<64-1 {
-		t.Errorf("%v: %+v", err, back)
+		t.Errorf("the largest nonce must survive encoding; got error %v, state %+v", err, back)
 	}
 	c, err := DecodeCommand(commandBytes(t, started(3, 7, 2, 1<<64-1)))
 	if err != nil || c.Register.ExpectsNonce != 1<<64-1 || c.Register.Store.Nonce != 7 {
-		t.Errorf("%v: %+v", err, c.Register)
+		t.Errorf("both nonces must survive encoding; got error %v, command %+v", err, c.Register)
 	}
 }
 

@@ -18,7 +18,7 @@ func TestPlantedOldSession(t *testing.T) {
 	for _, bug := range []plant.Bug{plant.None, plant.FilledOldSession} {
 		plant.Set(bug)
 		if _, err := built.Apply(built.Version+1, filledCommand(place)); (err == nil) != (bug != plant.None) {
-			t.Errorf("%q: %v", bug, err)
+			t.Errorf("planted bug %q: got error %v; a report of an old session must be accepted with the bug, and only then", bug, err)
 		}
 	}
 }
@@ -38,7 +38,7 @@ func TestPlantedForce(t *testing.T) {
 		for _, b := range []plant.Bug{plant.None, bug} {
 			plant.Set(b)
 			if wrong() != (b != plant.None) {
-				t.Errorf("%q with %q", bug, b)
+				t.Errorf("bug %q must show exactly when it is planted; planted: %q", bug, b)
 			}
 		}
 		plant.Set(plant.None)
@@ -68,7 +68,7 @@ func TestPlantedMoves(t *testing.T) {
 		for _, b := range []plant.Bug{plant.None, bug} {
 			plant.Set(b)
 			if wrong() != (b != plant.None) {
-				t.Errorf("%q with %q", bug, b)
+				t.Errorf("bug %q must show exactly when it is planted; planted: %q", bug, b)
 			}
 		}
 		plant.Set(plant.None)

@@ -16,7 +16,7 @@ func TestOperatorsPauseMoves(t *testing.T) {
 		t.Errorf("paused %v, accepted %v, %v", s.Paused, s.Accepted, s.Check())
 	}
 	if _, err := s.Apply(s.Version+1, say(Rebalance{Paused: yes()})); !errors.Is(err, ErrSame) {
-		t.Errorf("twice: %v", err)
+		t.Errorf("pausing twice: got %v, want ErrSame", err)
 	}
 	s = must(t, s, say(Rebalance{Paused: no(), Accepted: yes()}))
 	if s.Paused || !s.Accepted {
@@ -44,15 +44,15 @@ func TestDrainsLeaveEnoughStores(t *testing.T) {
 	s = must(t, s, Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: sidOf("f"), State: StoreUp}})
 	s = must(t, s, drain("c"))
 	if h := s.Holding(sidOf("c")); h != (Holding{Places: 1, Counted: 1}) || h.Drained() {
-		t.Errorf("%+v", h)
+		t.Errorf("c holds %+v, want one counted place and not yet drained", h)
 	}
 	s = step(t, s, PlaceCopy, "c", "f")
 	if h := s.Holding(sidOf("f")); h != (Holding{Coming: 1, Counted: 1}) {
-		t.Errorf("%+v", h)
+		t.Errorf("f holds %+v, want one counted place that is coming", h)
 	}
 	s = step(t, step(t, s, PlaceJoint, "c", "f"), PlaceGone, "c", "f")
 	if !s.Holding(sidOf("c")).Drained() {
-		t.Errorf("%+v", s.Holding(sidOf("c")))
+		t.Errorf("c holds %+v after its place has moved, want it drained", s.Holding(sidOf("c")))
 	}
 }
 
@@ -64,7 +64,7 @@ func TestADrainAlone(t *testing.T) {
 	s = must(t, s, drain("c"))
 	for name, want := range map[string]error{"c": ErrSame, "a": ErrUnsettled} {
 		if _, err := s.Apply(s.Version+1, drain(name)); !errors.Is(err, want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("draining %s: got %v, want %v", name, err, want)
 		}
 	}
 	for _, kind := range []PlaceKind{PlaceCopy, PlaceJoint, PlaceGone} {

@@ -73,17 +73,18 @@ func TestRefoundTakesTheNewestCopies(t *testing.T) {
 		c := part.Strong
 		if len(c.Sets[0]) != 2 || c.Sets[0][0] != sidOf(want) || part.Primary != sidOf(want) || c.Recoveries != 1 ||
 			!c.PossibleLoss || len(c.Lost) != 0 {
-			t.Errorf("partition %d: %+v", p, c)
+			t.Errorf("partition %d: got %+v; want 2 members with %s first and primary, one recovery, possible loss and no lost stores",
+				p, c, want)
 		}
 	}
 	st, _ := r.Store(sidOf("a"))
 	if st.Boot != 8 || st.Nonce != TakenBack(77) || st.State != StoreUp {
-		t.Errorf("%+v", st)
+		t.Errorf("got store %+v, want it up at boot 8 with nonce TakenBack(77)", st)
 	}
 	// Commands proposed before a store was restored do not apply to it.
 	suspect := Command{Kind: KindSetStoreState, SetStoreState: &SetStoreState{SID: st.SID, State: StoreSuspect, Boot: 5}}
 	if _, err := next.Apply(1001, suspect); !errors.Is(err, ErrStaleEpoch) {
-		t.Errorf("%v", err)
+		t.Errorf("a command from before the restore: got %v, want ErrStaleEpoch", err)
 	}
 	suspect.SetStoreState.Boot = 8
 	must(t, next, suspect)
@@ -142,7 +143,7 @@ func TestRefoundKeepsPlacesOfStoresThatAreAway(t *testing.T) {
 	fresh.SID = sidOf("a2")
 	after := must(t, next, Command{Kind: KindReplaceStore, ReplaceStore: &ReplaceStore{Old: sidOf("a"), Boot: 5, Store: fresh}})
 	if part := after.Partitions[0]; part.Replicas[0] != fresh.SID || part.Loss != 1000 || after.Partitions[1].Loss != 0 {
-		t.Error(after.Picture())
+		t.Errorf("want a2 first in p0, loss 1000 in p0 and no loss in p1; got\n%s", after.Picture())
 	}
 }
 
@@ -169,7 +170,7 @@ func TestDeletedBuckets(t *testing.T) {
 		"deleted after the recovery":  {must(t, recovered, drop), id, true},
 	} {
 		if got := NewRing(c.s).Deleted(c.id); got != c.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: Deleted = %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -47,11 +47,11 @@ func resizeTo(t *testing.T, s *State, n int) (*State, string) {
 func TestResizeGoesPlaceByPlace(t *testing.T) {
 	s, got := resizeTo(t, movingRing(t, 3), 1)
 	if got != "leave c 3/3, clear c 2/2, leave b 2/2, clear b 1/1" {
-		t.Error(got)
+		t.Errorf("got stages %q, want c and then b to leave and be cleared", got)
 	}
 	s, got = resizeTo(t, s, 3)
 	if got != "clear b 1/1, fill b 1/2, clear c 2/2, fill c 2/3" {
-		t.Error(got)
+		t.Errorf("got stages %q, want b and then c to be cleared and filled", got)
 	}
 	_, got = resizeTo(t, must(t, s, replicasCommand(5)), 4)
 	if got != "" {
@@ -77,7 +77,7 @@ func TestResizeGivesWay(t *testing.T) {
 	} {
 		next := must(t, s, c.command)
 		if got := next.Partitions[0].Resize; got != c.want || next.Check() != nil {
-			t.Errorf("%s: %+v, %v", name, got, next.Check())
+			t.Errorf("%s: got resize %+v, Check = %v; want %+v in a valid state", name, got, next.Check(), c.want)
 		}
 		if _, err := next.Apply(next.Version+1, nextResizeStep(s)); !errors.Is(err, ErrStaleEpoch) {
 			t.Errorf("%s: the comparison from before ends the stage: %v", name, err)

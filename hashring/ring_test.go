@@ -82,7 +82,7 @@ func TestOwnersAndFallbacks(t *testing.T) {
 				}
 				for _, st := range stores {
 					if owns := r.Owns(uint32(p), n, st.SID); owns != slices.Contains(owners, st.SID) {
-						t.Fatalf("Owns(%d, %d, %s) = %t", p, n, st.Node, owns)
+						t.Fatalf("Owns(%d, %d, %s) = %t, which contradicts the list of owners", p, n, st.Node, owns)
 					}
 				}
 			}

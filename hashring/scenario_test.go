@@ -180,7 +180,7 @@ func (st *stage) voters([]string) string {
 func TestScenariosCanFail(t *testing.T) {
 	for _, script := range []string{"> stores a b c\n> first-ring 4\nnonsense\n", "> stores a\n> voters\nb\n"} {
 		if scenarios.Play(t, script) == script {
-			t.Errorf("%q passed", script)
+			t.Errorf("the wrong scenario %q passed, want it to fail", script)
 		}
 	}
 	if startScenario(t, new(strings.Builder))("dance", nil) {

@@ -26,10 +26,10 @@ func TestSilence(t *testing.T) {
 		"silent for less": {must(t, silent, say("a", 1, 8000)), 8000},
 	} {
 		if err := c.state.Check(); err != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: the state is invalid: %v", name, err)
 		}
 		if st, _ := c.state.Store(sidOf("a")); st.SilentMS != c.want {
-			t.Errorf("%s: since %d", name, st.SilentMS)
+			t.Errorf("%s: got SilentMS %d, want %d", name, st.SilentMS, c.want)
 		}
 	}
 	for name, c := range map[string]struct {
@@ -44,7 +44,7 @@ func TestSilence(t *testing.T) {
 		"before 1970":     {idle, say("a", 1, -1), ErrInvalid},
 	} {
 		if next, err := c.state.Apply(c.state.Version+1, c.do); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, %v", name, next != nil, err)
+			t.Errorf("%s: got error %v, want %v (a state was returned: %v)", name, err, c.want, next != nil)
 		}
 	}
 	again.SilentMS = 5

@@ -120,10 +120,11 @@ func (h *history) checkStrong(t *rapid.T, c Command, next *State, p int) {
 		t.Fatalf("%s took p%d back from strong epoch %d to %d", c.Kind, p, was.Strong.Epoch, is.Strong.Epoch)
 	case is.Strong.Epoch == was.Strong.Epoch:
 		if was.Strong.Activated && !is.Strong.Activated {
-			t.Fatalf("%s deactivated p%d", c.Kind, p)
+			t.Fatalf("%s deactivated p%d without a new strong epoch", c.Kind, p)
 		}
 	case is.Strong.Epoch <= was.Epoch || is.Strong.Activated || is.PlanEpoch() != was.PlanEpoch():
-		t.Fatalf("%s: p%d\n%s\n%s", c.Kind, p, h.s.Picture(), next.Picture())
+		t.Fatalf("%s, p%d: a new strong epoch must exceed the old epoch, start inactive and keep the plan epoch; before:\n%s\nafter:\n%s",
+			c.Kind, p, h.s.Picture(), next.Picture())
 	case c.CreateBucket == nil:
 		h.checkTransition(t, changeOf(&c, p), was, is, next)
 	}

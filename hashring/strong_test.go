@@ -34,7 +34,7 @@ func sidsOf(names ...string) (out []SID) {
 func TestStrongBuckets(t *testing.T) {
 	s := strongRing(t, 4, "a", "b", "c")
 	if b := s.Buckets["locks"]; b.N != 3 || b.R != 0 || b.W != 0 || b.Sloppy || b.TTL != 0 || b.Conflict != "" {
-		t.Errorf("%+v", b)
+		t.Errorf("got bucket %+v, want n=3 and no r, w, sloppy, TTL or conflict setting", b)
 	}
 	for name, c := range map[string]struct {
 		bucket Bucket
@@ -61,7 +61,7 @@ func TestStrongBuckets(t *testing.T) {
 		"sloppy": {Name: "locks", Sloppy: ptr(true)}, "r": {Name: "locks", R: ptr(1)}, "w": {Name: "locks", W: ptr(1)},
 	} {
 		if _, err := s.Apply(s.Version+1, Command{Kind: KindUpdateBucket, UpdateBucket: &c}); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("setting %s on a strong bucket: got %v, want ErrInvalid", name, err)
 		}
 	}
 	many := *s
@@ -103,7 +103,7 @@ func TestTheFirstRingComesAfterAStrongBucket(t *testing.T) {
 	s = must(t, s, Command{Kind: KindFirstRing, FirstRing: &FirstRing{2, sidsOf("a")}})
 	r := NewRing(s)
 	if !r.HasStrong() || r.StrongPrimary(1) != sidOf("a") || s.Check() != nil {
-		t.Errorf("%v\n%s", s.Check(), s.Picture())
+		t.Errorf("want a valid state with a as the strong primary of p1; Check = %v\n%s", s.Check(), s.Picture())
 	}
 }
 
@@ -117,7 +117,7 @@ func TestStrongBatches(t *testing.T) {
 	next := must(t, s, strongCommand(late, good, off))
 	if next.Partitions[0].Strong.Activated || !next.Partitions[1].Strong.Activated ||
 		!reflect.DeepEqual(next.Partitions[2], s.Partitions[2]) {
-		t.Error(next.Picture())
+		t.Errorf("want only the valid change applied, which activates p1; got\n%s", next.Picture())
 	}
 	for name, c := range map[string]struct {
 		changes []StrongChange
@@ -168,7 +168,7 @@ func TestStrongLookups(t *testing.T) {
 		t.Errorf("members of a joint configuration: %s", got)
 	}
 	if c := r.Strong(0); !c.Holds(sidOf("d")) || c.IsMember(sidOf("d")) || !c.IsMember(sidOf("a")) || c.Holds(sidOf("x")) {
-		t.Errorf("%+v", c)
+		t.Errorf("got %+v; want a to be a member, d to hold data without being one, and x to hold none", c)
 	}
 	if !r.IsStrong(r.Buckets["locks"].ID) || r.IsStrong(r.Buckets[DefaultBucket].ID) || r.IsStrong(99) {
 		t.Error("which buckets are strong")
@@ -186,7 +186,7 @@ func TestStrongLookups(t *testing.T) {
 		}
 		sink += uint64(len(r.StrongMembers(1)))
 	}); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations, want 0", n)
 	}
 }
 
@@ -282,7 +282,7 @@ func TestGoldenStrongForms(t *testing.T) {
 		`"locks":{"id":4,"name":"locks","mode":"strong","conflict":"","n":3,"r":0,"w":0,"sloppy":false,"ttl":0,"incarnation":1}`,
 	} {
 		if !strings.Contains(text, part) {
-			t.Errorf("%s\nlacks\n%s", text, part)
+			t.Errorf("the encoded state\n%s\ndoes not contain\n%s", text, part)
 		}
 	}
 	if back, err := DecodeState([]byte(text)); err != nil || !reflect.DeepEqual(back, s) {

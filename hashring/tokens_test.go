@@ -64,10 +64,10 @@ func TestChangesCarryTokens(t *testing.T) {
 			follower, err = follower.Follow([][]byte{change})
 		}
 		if err != nil || !slices.EqualFunc(follower.Tokens, next.Tokens, access.Token.Equal) || next.Sum() != NewRing(next.State).Sum() {
-			t.Fatalf("command %d: %v", i, err)
+			t.Fatalf("command %d: the follower must get the leader's tokens, and the checksum must match a fresh ring's; error: %v", i, err)
 		}
 		if c.Kind == KindCreateBucket && bytes.Contains(change, []byte(`"rules"`)) || i == 6 && bytes.Contains(change, []byte("tokens")) {
-			t.Errorf("command %d: %s", i, change)
+			t.Errorf("command %d changed no token, but its change carries tokens: %s", i, change)
 		}
 		without := *next.State
 		without.Tokens = nil

@@ -244,26 +244,26 @@ func TestGetStories(t *testing.T) {
 				f := strings.Split(line, "|")
 				tellGet(g, strings.TrimSpace(f[0]))
 				if asks := drawReads(g.Take()); asks != strings.TrimSpace(f[1]) {
-					t.Fatalf("%s: asks %q", line, asks)
+					t.Fatalf("line %q: got requests %q, want those in its second column", line, asks)
 				}
 				if v := g.Verdict().String(); v != strings.TrimSpace(f[2]) {
-					t.Fatalf("%s: %s", line, v)
+					t.Fatalf("line %q: got verdict %s, want the one in its third column", line, v)
 				}
 			}
 			if g.Stale() != s.stale {
 				t.Errorf("stale is %v", g.Stale())
 			}
 			if got := g.Receipt().String(); got != s.receipt {
-				t.Errorf("receipt %s", got)
+				t.Errorf("got receipt %q, want %q", got, s.receipt)
 			}
 			if got := drawFailures(g.Failures()); got != s.failures {
-				t.Errorf("failures %s", got)
+				t.Errorf("got failures %q, want %q", got, s.failures)
 			}
 			if got := drawStores(g.Behind(g.Object())); got != s.behind {
-				t.Errorf("behind %s", got)
+				t.Errorf("got %q as the stores that are behind, want %q", got, s.behind)
 			}
 			if got := drawStores(g.UpToDate(g.Object())); got != s.abreast {
-				t.Errorf("abreast %s", got)
+				t.Errorf("got %q as the stores that are up to date, want %q", got, s.abreast)
 			}
 		})
 	}
@@ -334,7 +334,7 @@ func TestGetNeverLies(t *testing.T) {
 				t.Fatalf("%v with %d answers out", v, len(open))
 			}
 			if last != Pending && v != last {
-				t.Fatalf("%v became %v", last, v)
+				t.Fatalf("the verdict changed from %v to %v, but it must be final", last, v)
 			}
 			if !version.Same(g.Object(), all) {
 				t.Fatalf("object %v, replies join to %v", g.Object(), all)

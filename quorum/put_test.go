@@ -341,17 +341,17 @@ func TestPutStories(t *testing.T) {
 				f := strings.Split(line, "|")
 				tellPut(p, strings.TrimSpace(f[0]))
 				if asks := drawAsks(p.Take()); asks != strings.TrimSpace(f[1]) {
-					t.Fatalf("%s: asks %q", line, asks)
+					t.Fatalf("line %q: got requests %q, want those in its second column", line, asks)
 				}
 				if v := p.Verdict().String(); v != strings.TrimSpace(f[2]) {
-					t.Fatalf("%s: %s", line, v)
+					t.Fatalf("line %q: got verdict %s, want the one in its third column", line, v)
 				}
 			}
 			if got := p.Receipt().String(); got != s.receipt {
-				t.Errorf("receipt %s", got)
+				t.Errorf("got receipt %q, want %q", got, s.receipt)
 			}
 			if got := drawFailures(p.Failures()); got != s.failures {
-				t.Errorf("failures %s", got)
+				t.Errorf("got failures %q, want %q", got, s.failures)
 			}
 		})
 	}
@@ -416,7 +416,7 @@ func TestPutNeverLies(t *testing.T) {
 			v := p.Verdict()
 			o.check(t, p, v)
 			if last != Pending && v != last {
-				t.Fatalf("%v became %v", last, v)
+				t.Fatalf("the verdict changed from %v to %v, but it must be final", last, v)
 			}
 			last = v
 			if len(o.open) == 0 {

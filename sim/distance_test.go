@@ -33,6 +33,6 @@ func TestDelayIsPerDirection(t *testing.T) {
 	expectWriteToTake(steady)
 	s.end()
 	if f := s.finding(); f != "" {
-		t.Error(f)
+		t.Errorf("the scenario failed: %s", f)
 	}
 }

@@ -37,6 +37,6 @@ func TestViolationsNameOperationsOfTheWholeHistory(t *testing.T) {
 		}
 	}
 	if !kinds["eventual LOST"] || !kinds["causal LOST"] || len(kinds) != 2 {
-		t.Errorf("%v", r.Violations)
+		t.Errorf("got violations %v, want LOST from the eventual and causal checks, and nothing else", r.Violations)
 	}
 }

@@ -35,7 +35,7 @@ func TestALateForwardUndoesNothing(t *testing.T) {
 		}
 		s.end()
 		if f := s.finding(); f != "" {
-			t.Errorf("%s: %s", c.name, f)
+			t.Errorf("%s: the scenario failed: %s", c.name, f)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestMatrix(t *testing.T) {
 		}
 		plant.Set(plant.None)
 		if f := st.play(Options{}).finding(); f != "" {
-			t.Errorf("%s: %s", st.name, f)
+			t.Errorf("scenario %s fails with no bug planted: %s", st.name, f)
 		}
 		var by []string
 		for _, b := range planted {

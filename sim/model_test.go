@@ -116,10 +116,10 @@ func TestEngineLoads(t *testing.T) {
 		Query:     step.HintsQuery{Target: target},
 	}, func(last step.Row) step.Query { return step.HintsQuery{Target: target, After: last.Cursor} })
 	if got := strings.Join(records, " "); got != "a ab b c" {
-		t.Errorf("records %s", got)
+		t.Errorf("got records %q, want a ab b c", got)
 	}
 	if got := strings.Join(hints, " "); got != "a ab b c" {
-		t.Errorf("hints %s", got)
+		t.Errorf("got hints %q, want a ab b c", got)
 	}
 	if err := e.recount(); err == nil {
 		t.Error("counters that were never written are not missed")
@@ -186,10 +186,10 @@ func TestEachFaultClass(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r, err := Run(Options{Seed: 77, Duration: 90 * time.Second, Faults: []string{c.name}})
 			if err != nil || r.Faults == 0 {
-				t.Fatalf("%d faults, %v", r.Faults, err)
+				t.Fatalf("got %d faults, error %v; want at least one fault and no error", r.Faults, err)
 			}
 			for _, v := range r.Violations {
-				t.Errorf("%s\n%s", v, r.Replay)
+				t.Errorf("the run found a violation: %s\n%s", v, r.Replay)
 			}
 		})
 	}
@@ -207,7 +207,8 @@ func TestEachWorkload(t *testing.T) {
 		r, err := Run(Options{Seed: 5, Duration: time.Minute, Workloads: []string{name}})
 		// watchers need writers
 		if err != nil || !r.OK() || r.Operations < 600 || len(r.Options.Workloads) != 1 && name != watchWorkload.name {
-			t.Errorf("%s: %d operations, %v %v\n%s", name, r.Operations, err, r.Violations, r.Replay)
+			t.Errorf("%s: want a clean run of this workload alone, with at least 600 operations; got %d, error %v, violations %v\n%s",
+				name, r.Operations, err, r.Violations, r.Replay)
 		}
 	}
 }
@@ -217,10 +218,10 @@ func TestOptionsThatCannotWork(t *testing.T) {
 		{Faults: []string{"?"}}, {Workloads: []string{"?"}}} {
 		var usage *UsageError
 		if _, err := Run(o); !errors.As(err, &usage) {
-			t.Errorf("%+v: %v", o, err)
+			t.Errorf("Run(%+v): got %v, want a UsageError", o, err)
 		}
 		if err := Campaign(context.Background(), o, 2, func(Result) bool { return true }); !errors.As(err, &usage) {
-			t.Errorf("%+v: %v", o, err)
+			t.Errorf("Campaign(%+v): got %v, want a UsageError", o, err)
 		}
 	}
 }
@@ -253,7 +254,7 @@ func TestShrink(t *testing.T) {
 		o.Seed++
 	}
 	if err != nil || r.OK() {
-		t.Fatalf("%v, %v", r.Violations, err)
+		t.Fatalf("got violations %v, error %v; want a seed up to 20 that finds a violation to shrink", r.Violations, err)
 	}
 	s := Shrink(o, r, 30)
 	if s.Result.OK() || s.Result.Violations[0].Kind != r.Violations[0].Kind || s.Result.Faults > r.Faults ||
@@ -279,7 +280,7 @@ func TestEventualIsNotLinearizable(t *testing.T) {
 		for o.Seed = 1; o.Seed <= 8; o.Seed++ {
 			r, err := Run(o)
 			if err != nil || !r.OK() {
-				t.Fatal(err, r.Violations)
+				t.Fatalf("seed %d: got error %v, violations %v; want a clean run", o.Seed, err, r.Violations)
 			}
 			var lww []check.Op
 			for _, op := range r.History {
@@ -348,7 +349,8 @@ func TestRepairLoads(t *testing.T) {
 	}
 	objects := walk(step.Load{MaxRows: 9, Query: step.ObjectsQuery{Keys: keys, Brief: true}})
 	if len(objects) != 50 || !objects[10].Damaged || objects[10].Object != nil || objects[11].Object == nil {
-		t.Errorf("%d objects, %+v", len(objects), objects[10])
+		t.Errorf("got %d objects, with %+v at index 10; want 50, with that one damaged and empty and the next intact",
+			len(objects), objects[10])
 	}
 	if rows := walk(step.Load{MaxRows: 2, Query: step.PurgeableQuery{}}); len(rows) != 4 {
 		t.Errorf("%d purgeable rows", len(rows))

@@ -521,7 +521,7 @@ func TestScenarios(t *testing.T) {
 		t.Run(st.name, func(t *testing.T) {
 			s := st.play(Options{})
 			if f := s.finding(); f != "" {
-				t.Errorf("%s: %s", st.about, f)
+				t.Errorf("the scenario failed (%s): %s", st.about, f)
 			}
 		})
 	}

@@ -40,7 +40,7 @@ func TestSeeds(t *testing.T) {
 		}
 		if !r.OK() {
 			bad++
-			t.Errorf("seed %d: %s\n%s", r.Seed, r.Violations[0], r.Replay)
+			t.Errorf("seed %d found a violation: %s\n%s", r.Seed, r.Violations[0], r.Replay)
 		}
 		if r.Seed%100 == 1 {
 			again := o
@@ -105,7 +105,7 @@ func BenchmarkSeeds(b *testing.B) {
 		seed++
 		r, err := Run(Options{Seed: seed})
 		if err != nil || !r.OK() {
-			b.Fatal(err, r.Violations)
+			b.Fatalf("seed %d: got error %v, violations %v; want a clean run", seed, err, r.Violations)
 		}
 		virtual += r.VirtualSeconds
 	}

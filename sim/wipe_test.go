@@ -18,6 +18,6 @@ func TestWipedStoreIsReplaced(t *testing.T) {
 		t.Errorf("the heir of %v is %v, confirmed %v, full are %v", old.Short(), successor.Short(), s.b.confirmed, r.Filled(0, 3))
 	}
 	if f := s.finding(); f != "" {
-		t.Error(f)
+		t.Errorf("the scenario failed: %s", f)
 	}
 }

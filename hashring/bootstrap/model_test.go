@@ -314,7 +314,7 @@ var modelStarts = flag.Int("starts", 4000, "starts that the model plays")
 
 func TestOneStartMakesOneCluster(t *testing.T) {
 	if got := twoClusters(*modelStarts); got != "" {
-		t.Fatal(got)
+		t.Fatalf("one start must make at most one cluster: %s", got)
 	}
 }
 

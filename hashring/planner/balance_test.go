@@ -392,7 +392,7 @@ func TestBalancePlansNothing(t *testing.T) {
 		"even, some alike": roomyRing(t, 64, 3, 0, mixedStores(6, 3, false)),
 	} {
 		if plan := Balance(s, Aims{}); !plan.Empty() {
-			t.Errorf("%s: %s", name, plan.Picture(s))
+			t.Errorf("%s: want an empty plan, got %s", name, plan.Picture(s))
 		}
 	}
 }
@@ -412,7 +412,7 @@ func TestPlanGivesUpAJointMoveThatStalls(t *testing.T) {
 	}
 	s.Partitions[0].Replicas = []hashring.SID{sidOf("n00"), sidOf("n01"), sidOf("n02")}
 	if !slices.Equal(kinds(), []hashring.PlaceKind{hashring.PlaceCopy}) {
-		t.Fatal(kinds())
+		t.Fatalf("got changes %v, want one copy", kinds())
 	}
 	s = must(t, s, placesCommand(Balance(s, aims).Changes[0]))
 	away[sidOf("n03")], away[sidOf("n01")] = true, true
@@ -482,14 +482,14 @@ func TestResizeWaitsForOwnersAndRoom(t *testing.T) {
 	s = must(t, s, resizeCommand(3))
 	if plan := Balance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != hashring.PlaceResize ||
 		plan.Changes[0].From != sidOf("c") {
-		t.Errorf("%+v", plan)
+		t.Errorf("got plan %+v, want one resize change from c", plan)
 	}
 	for _, aims := range []Aims{
 		{Alive: func(sid hashring.SID) bool { return sid != sidOf("b") }},
 		{DiskFull: func(sid hashring.SID) bool { return sid == sidOf("c") }},
 	} {
 		if plan := Balance(s, aims); !plan.Empty() {
-			t.Errorf("%+v", plan)
+			t.Errorf("got plan %+v, want none while b is down or the disk of c is full", plan)
 		}
 	}
 }
@@ -509,7 +509,7 @@ func TestResizeLeaverStaysWhileAnOwnerIsDown(t *testing.T) {
 	}
 	s = must(t, s, hashring.Command{Kind: hashring.KindPlaces, Places: &hashring.Places{Changes: plan.Changes}})
 	if got := s.Partitions[0].Resize; got != (hashring.Resize{N: 3}) || len(Balance(s, down).Changes) > 0 {
-		t.Errorf("%+v, then %+v", got, Balance(s, down))
+		t.Errorf("got resize %+v and then plan %+v; want n=3 with no stage, and no further changes", got, Balance(s, down))
 	}
 	if plan := Balance(s, Aims{}); len(plan.Changes) != 1 || plan.Changes[0].Kind != hashring.PlaceResize {
 		t.Errorf("b is back: %+v", plan)

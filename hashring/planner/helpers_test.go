@@ -44,7 +44,7 @@ func must(tb rapid.TB, s *hashring.State, c hashring.Command) *hashring.State {
 	}
 	next, err := s.Apply(version, c)
 	if err != nil {
-		tb.Fatalf("%s: %v", c.Kind, err)
+		tb.Fatalf("command %s was refused: %v", c.Kind, err)
 	}
 	return next
 }

@@ -29,7 +29,7 @@ func testDisk(t *testing.T) *disk {
 			t.Error(err)
 		}
 	})
-	d, err := openDisk(db, time.Minute, func(err error) { t.Error("fatal:", err) })
+	d, err := openDisk(db, time.Minute, func(err error) { t.Errorf("the disk reported a fatal error: %v", err) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func (d *disk) check(t *testing.T, first, last uint64) {
 		want := entries(i, i)[0]
 		if err := d.GetLog(i, &l); err != nil || l.Index != i || l.Term != want.Term || !bytes.Equal(l.Data, want.Data) ||
 			!bytes.Equal(l.Extensions, want.Extensions) || !l.AppendedAt.Equal(want.AppendedAt) {
-			t.Fatalf("entry %d: %+v %v", i, l, err)
+			t.Fatalf("entry %d: got %+v, %v; want %+v", i, l, err, want)
 		}
 	}
 	var l raft.Log
@@ -104,13 +104,13 @@ func TestStableStore(t *testing.T) {
 		t.Fatal("raft compares this text:", err)
 	}
 	if n, err := d.GetUint64([]byte("k")); n != 0 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("GetUint64 of a missing key = %d, %v; want 0 and no error", n, err)
 	}
 	if err := d.SetUint64([]byte("k"), 77); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := d.GetUint64([]byte("k")); n != 77 || err != nil {
-		t.Fatal(n, err)
+		t.Fatalf("GetUint64 = %d, %v; want 77", n, err)
 	}
 	if err := d.Set([]byte("k"), []byte("abc")); err != nil {
 		t.Fatal(err)
@@ -160,7 +160,7 @@ func TestLogDamageIsFoundAtOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := openDisk(d.db, d.bound, d.fatal); !errors.Is(err, ErrCorrupt) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrCorrupt", name, err)
 		}
 	}
 }
@@ -193,14 +193,14 @@ func TestSnapshotStore(t *testing.T) {
 	}
 	metas, err := s.List()
 	if err != nil || len(metas) != 2 || metas[0].Index != 40 || metas[1].Index != 30 || metas[0].Configuration.Servers[0].ID != "a" {
-		t.Fatalf("%+v %v", metas, err)
+		t.Fatalf("List = %+v, %v; want the snapshots at 40 and 30, the first with server a", metas, err)
 	}
 	meta, r, err := s.Open(metas[0].ID)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if b, err := io.ReadAll(r); err != nil || !bytes.Equal(b, []byte{4}) || meta.Size != 1 || meta.Term != 4 {
-		t.Fatal(b, err)
+		t.Fatalf("read %v, error %v, from snapshot %+v; want the one byte 4, at term 4", b, err, meta)
 	}
 	// If the newest snapshot is damaged, the previous one is used.
 	if err := d.db.Put(snapshotKey(40, 4), []byte("garbage garbage"), nil); err != nil {
@@ -208,7 +208,7 @@ func TestSnapshotStore(t *testing.T) {
 	}
 	metas, err = s.List()
 	if err != nil || len(metas) != 1 || metas[0].Index != 30 {
-		t.Fatalf("%+v %v", metas, err)
+		t.Fatalf("List = %+v, %v; want only the snapshot at 30", metas, err)
 	}
 	if _, _, err := s.Open("nonsense"); err == nil {
 		t.Fatal("opened nonsense")
@@ -235,7 +235,7 @@ func TestFailedWriteIsFatal(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := n.Propose(timeout(t), bucket("x")); !errors.Is(err, ErrUnknown) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("got %v, want ErrUnknown", err)
 	}
 	if err := <-n.fatal; !errors.Is(err, leveldb.ErrClosed) {
 		t.Fatal(err)
@@ -252,7 +252,7 @@ func TestMissingDirectoryIsRefused(t *testing.T) {
 	for _, dir := range []string{t.TempDir(), filepath.Join(t.TempDir(), "gone")} {
 		_, err = Open(Config{SID: testSID(1), Dir: dir, MustExist: true, Layer: tcpLayer{ln}, Log: slog.New(slog.DiscardHandler)})
 		if !errors.Is(err, ErrMissing) || !strings.Contains(err.Error(), dir) {
-			t.Fatalf("got %v", err)
+			t.Fatalf("got %v, want ErrMissing naming %s", err, dir)
 		}
 	}
 }
@@ -305,7 +305,7 @@ func TestHangs(t *testing.T) {
 			close(done)
 		}()
 		if got := hangs(ticks, done); got != c.want {
-			t.Errorf("%d ticks: %v", c.ticks, got)
+			t.Errorf("after %d ticks: hangs = %v, want %v", c.ticks, got, c.want)
 		}
 	}
 }

@@ -246,20 +246,20 @@ func TestSingleNode(t *testing.T) {
 	g.bootstrap()
 	s := g.propose(bucket("x"))
 	if _, ok := s.Buckets["x"]; !ok || n.State() != s {
-		t.Fatalf("state %+v", s)
+		t.Fatalf("Propose returned %+v, want the node's current state, with bucket x", s)
 	}
 	if _, err := n.Propose(timeout(t), bucket("x")); !errors.Is(err, hashring.ErrSame) {
 		t.Fatalf("the state machine's refusal must come back typed: %v", err)
 	}
 	var refusal *hashring.Refusal
 	if _, err := n.Propose(timeout(t), initCommand()); !errors.As(err, &refusal) || refusal.Code != "same" {
-		t.Fatalf("got %v", err)
+		t.Fatalf("a second init: got %v, want a refusal with code same", err)
 	}
 	if err := n.Barrier(timeout(t)); err != nil {
 		t.Fatal(err)
 	}
 	if sid, addr := n.Leader(); sid != n.sid || addr != n.addr {
-		t.Fatalf("leader %s %s", sid, addr)
+		t.Fatalf("got leader %s at %s, want %s at %s", sid, addr, n.sid, n.addr)
 	}
 	if err := n.Bootstrap(); err == nil {
 		t.Fatal("bootstrap with state must fail")
@@ -304,10 +304,10 @@ func TestLeaderDiesAndAnotherTakesOver(t *testing.T) {
 	eventually(t, "followers know the leader", func() bool { sid, _ := other.Leader(); return sid == old.sid })
 	var not *NotLeaderError
 	if _, err := other.Propose(timeout(t), bucket("x")); !errors.As(err, &not) || not.Leader != old.sid || not.Addr != old.addr {
-		t.Fatalf("follower: %v", err)
+		t.Fatalf("Propose on a follower: got %v, want a NotLeaderError with the leader's id and address", err)
 	}
 	if err := other.Barrier(timeout(t)); !errors.As(err, &not) {
-		t.Fatalf("follower: %v", err)
+		t.Fatalf("Barrier on a follower: got %v, want a NotLeaderError", err)
 	}
 	s := g.propose(bucket("before"))
 	old.stop()
@@ -315,7 +315,7 @@ func TestLeaderDiesAndAnotherTakesOver(t *testing.T) {
 	s2 := g.propose(bucket("after"))
 	t.Logf("a new leader committed %s after the old one ended", time.Since(began).Round(time.Millisecond))
 	if s2.Version <= s.Version || len(s2.Buckets) != 3 {
-		t.Fatalf("state %+v", s2)
+		t.Fatalf("got state %+v, want 3 buckets and a version above %d", s2, s.Version)
 	}
 	old.open()
 	for _, n := range g.nodes {
@@ -360,7 +360,7 @@ func TestSnapshotTruncatesAndANewcomerTakesIt(t *testing.T) {
 	eventually(t, "truncated", func() bool { first, _ := l.disk.FirstIndex(); return first > 1 })
 	metas, err := snapshots{l.disk}.List()
 	if err != nil || len(metas) == 0 || len(metas) > snapshotsKept {
-		t.Fatalf("%d snapshots, %v", len(metas), err)
+		t.Fatalf("got %d snapshots, error %v; want 1 to %d", len(metas), err, snapshotsKept)
 	}
 	l.stop()
 	l.open()
@@ -429,7 +429,7 @@ func TestDeadNewcomerDoesNotHarm(t *testing.T) {
 		return g.addr(sid)
 	})
 	if !errors.Is(err, context.DeadlineExceeded) || len(g.nodes[0].Voters()) != 1 {
-		t.Fatalf("voters %v, %v", g.nodes[0].Voters(), err)
+		t.Fatalf("got voters %v, error %v; want one voter and DeadlineExceeded", g.nodes[0].Voters(), err)
 	}
 	g.propose(bucket("x"))
 	g.reconcile(1)

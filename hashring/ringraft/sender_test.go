@@ -69,7 +69,7 @@ func TestAStreamSpeaksOnlyForItsOwnStore(t *testing.T) {
 	s := newStreams(streamOf{owner: own}, nil, func() uint64 { return 7 })
 	for target, want := range map[hashring.SID]error{own: nil, other: errImpostor} {
 		if _, err := s.Dial(raft.ServerAddress("addr"+targetMark+serverID(target)), 0); !errors.Is(err, want) {
-			t.Errorf("dialling %s: %v", target.Short(), err)
+			t.Errorf("dialling %s: got %v, want %v", target.Short(), err, want)
 		}
 	}
 }

@@ -166,7 +166,7 @@ func TestControllerLeavesHangingDisksOut(t *testing.T) {
 	b.say(0, strong.Stalled, "a", "")
 	for _, c := range b.commit() {
 		if c.Kind != hashring.StrongPrimary || c.Primary == sidOf("a") {
-			t.Errorf("%+v", c)
+			t.Errorf("got change %+v, want a new primary other than the stalled a", c)
 		}
 	}
 	for p := range b.st.Partitions {
@@ -243,7 +243,7 @@ func TestControllerBoundsFailovers(t *testing.T) {
 		for i, c := range changes {
 			led[c.Primary]++
 			if c.Kind != hashring.StrongPrimary || i > 0 && changes[i-1].Partition >= c.Partition {
-				t.Fatalf("%+v after %+v", c, changes[max(0, i-1)])
+				t.Fatalf("got %+v after %+v, want only changes of primary, in ascending order of partition", c, changes[max(0, i-1)])
 			}
 		}
 		named += len(changes)
@@ -292,11 +292,11 @@ func TestControllerSpacesChanges(t *testing.T) {
 		waits = append(waits, waited())
 	}
 	if waits[0] != 0 || waits[1] != 250*time.Millisecond || waits[2] != 500*time.Millisecond {
-		t.Errorf("waits %v", waits)
+		t.Errorf("got waits %v, want them to begin with 0, 250 ms and 500 ms", waits)
 	}
 	for i := 1; i < len(waits); i++ {
 		if waits[i] < waits[i-1] && waits[i-1] < 4*time.Second || waits[i] > 8*time.Second {
-			t.Errorf("waits %v", waits)
+			t.Errorf("got waits %v; none may exceed 8 s, or shrink before 4 s is reached", waits)
 		}
 	}
 	b.wait(time.Minute)

@@ -63,7 +63,7 @@ func (b *fixture) apply(c hashring.Command) {
 	}
 	next, err := b.st.Apply(version, c)
 	if err != nil {
-		b.tb.Fatalf("%s: %v", c.Kind, err)
+		b.tb.Fatalf("command %s was refused: %v", c.Kind, err)
 	}
 	b.st = next
 }

@@ -103,13 +103,13 @@ func TestControllerAborts(t *testing.T) {
 		b.wait(100 * time.Millisecond)
 	}
 	if took := b.now - began; took < 20*time.Second || took > 22*time.Second || !strings.HasSuffix(kinds, "primary abort ") {
-		t.Errorf("%s in %v", kinds, took)
+		t.Errorf("got changes %q in %v, want them to end with primary and abort after 20 to 22 s", kinds, took)
 	}
 	b.activate()
 	b.wait(time.Minute)
 	b.commit()
 	if b.config(0)[5:] != "abc+C" {
-		t.Error(b.config(0))
+		t.Errorf("got configuration %q, want it to end in abc+C", b.config(0))
 	}
 	b.say(0, strong.LearnerReady, b.config(0)[:1], "C")
 	b.commit()
@@ -175,7 +175,7 @@ func TestControllerLeavesLostStoresOut(t *testing.T) {
 		{Epoch: b.st.Partitions[0].Strong.Epoch, Kind: hashring.StrongRecover, Primary: sidOf("b"), Stores: []hashring.SID{sidOf("b")}}}}})
 	b.replace("c", "C")
 	if got := b.follow("aC"); got != "b of b, b of b+C, b of b-bC, b of bC" && got != "b of b, b of b+C, b of b-Cb, b of Cb" {
-		t.Errorf("%s\n%s", got, b.st.Picture())
+		t.Errorf("got steps %q, want C to join b as a learner, then jointly, then as a member\n%s", got, b.st.Picture())
 	}
 }
 
@@ -266,11 +266,11 @@ func TestControllerKeepsSetsLong(t *testing.T) {
 	}
 	if c := b.st.Partitions[0].Strong; len(c.Sets) != 1 || len(c.Sets[0]) != 5 || !c.IsMember(sidOf("D")) ||
 		c.IsMember(sidOf("e")) == c.IsMember(sidOf("d")) {
-		t.Errorf("%s\n%s", got, b.st.Picture())
+		t.Errorf("want one set of 5 members, with D and exactly one of d and e; got steps %s\n%s", got, b.st.Picture())
 	}
 	delete(b.dead, "E")
 	b.follow("E")
 	if c := b.st.Partitions[0].Strong; len(c.Sets) != 1 || len(c.Sets[0]) != 5 || !c.IsMember(sidOf("E")) || c.IsMember(sidOf("e")) {
-		t.Errorf("then\n%s", b.st.Picture())
+		t.Errorf("once E is back, want one set of 5 members, with E and without e; got\n%s", b.st.Picture())
 	}
 }

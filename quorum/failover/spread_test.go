@@ -53,7 +53,7 @@ func TestControllerSpreads(t *testing.T) {
 			for _, c := range changes {
 				from := nameOf(b.st.Partitions[c.Partition].Primary)
 				if c.Kind != hashring.StrongPrimary || b.now < began+30*time.Second || from != nameOf(c.Primary) {
-					t.Fatalf("%+v after %v", c, b.now-began)
+					t.Fatalf("got %+v after %v; want only changes of primary that took effect, and none in the first 30 s", c, b.now-began)
 				}
 			}
 			moves += len(changes)
@@ -71,7 +71,7 @@ func TestControllerSpreads(t *testing.T) {
 			part := &b.st.Partitions[p]
 			for _, s := range part.Strong.Members() {
 				if led[part.Primary] >= led[s]+spreadGap {
-					t.Fatalf("%s leads %d, %s %d", nameOf(part.Primary), led[part.Primary], nameOf(s), led[s])
+					t.Fatalf("%s leads %d partitions and %s leads %d, want a gap below %d", nameOf(part.Primary), led[part.Primary], nameOf(s), led[s], spreadGap)
 				}
 			}
 		}

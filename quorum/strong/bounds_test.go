@@ -153,7 +153,7 @@ func TestHangingDisk(t *testing.T) {
 	a.do(t, func() { a.r.Submit(put("k", "v")) })
 	a.st.now += 2 * time.Second
 	if got := a.do(t, func() {}); len(got) > 0 || a.r.lead == nil {
-		t.Fatalf("after 2 s: %v", got)
+		t.Fatalf("after 2 s the replica must still lead and have answered nothing; got answers %v", got)
 	}
 	a.st.now += 2 * time.Second
 	one(t, a.do(t, func() {}), Unknown, PrimaryChanged)
@@ -174,7 +174,7 @@ func TestCounterRange(t *testing.T) {
 	} {
 		zero, _, _ := (&Op{Kind: OpIncrement, Delta: c.from}).effect(nil, 0)
 		if _, sum, code := (&Op{Kind: OpIncrement, Delta: c.add}).effect(zero, 0); code != c.code || code == Done && sum != c.from+c.add {
-			t.Errorf("%d + %d: %d %v", c.from, c.add, sum, code)
+			t.Errorf("%d + %d: got %d with code %v; want code %v, and the exact sum if it succeeds", c.from, c.add, sum, code, c.code)
 		}
 	}
 }
@@ -228,7 +228,7 @@ func TestRestore(t *testing.T) {
 		}
 		_, err := New(hashring.SID{1}, Options{}, v, c.saved, 1, Now{})
 		if c.says == "" && err != nil || c.says != "" && (err == nil || !strings.Contains(err.Error(), c.says)) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got error %v, want one containing %q (none if that is empty)", name, err, c.says)
 		}
 	}
 }

@@ -24,7 +24,7 @@ func TestConditions(t *testing.T) {
 			want bool
 		}{"held": {held, c.held}, "absent": {nil, c.absent}, "deleted": {gone, c.gone}} {
 			if got := c.If.Holds(k.old); got != k.want {
-				t.Errorf("%s, %s: %v", c.name, what, got)
+				t.Errorf("%s, key %s: Holds = %v, want %v", c.name, what, got, k.want)
 			}
 		}
 	}
@@ -37,7 +37,7 @@ func TestDigestCoversConditions(t *testing.T) {
 		{IfMatch: Version{1, 2, 3}, Or: []Version{{1, 2, 4}}}, {IfMatch: Version{1, 2, 3}, Or: []Version{{1, 2, 5}}}} {
 		op := Op{Kind: OpPut, If: c}
 		if other, ok := seen[op.digest()]; ok {
-			t.Errorf("%+v and %+v", c, other)
+			t.Errorf("the different conditions %+v and %+v have the same digest", c, other)
 		}
 		seen[op.digest()] = c
 	}

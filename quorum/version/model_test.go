@@ -208,7 +208,7 @@ func TestJoinLeavesItsInputsAlone(t *testing.T) {
 			Write(j, nil, Sibling{Dot: Dot{1, 1}})
 		}
 		if after := [2]string{o[0].String(), o[1].String()}; after != before {
-			t.Fatalf("%v became %v", before, after)
+			t.Fatalf("Join and Write must not modify their inputs: %v became %v", before, after)
 		}
 	})
 }
@@ -342,7 +342,7 @@ func TestReduceLWWBreaksTiesByDot(t *testing.T) {
 	}
 	out, dropped := ReduceLWW(o)
 	if dropped != 2 || len(out.Siblings) != 1 || out.Siblings[0].Dot != (Dot{2, 1}) || !out.Context.Equal(o.Context) {
-		t.Errorf("%v, %d dropped", out, dropped)
+		t.Errorf("got %v with %d dropped; want only the sibling with dot {2, 1}, the same context and 2 dropped", out, dropped)
 	}
 	if same, dropped := ReduceLWW(out); same != out || dropped != 0 {
 		t.Errorf("reduced again: %v, %d dropped", same, dropped)

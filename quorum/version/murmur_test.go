@@ -25,6 +25,6 @@ func TestSum64IsTheLibrarys(t *testing.T) {
 func TestHashAllocates(t *testing.T) {
 	o := Write(nil, Vector{{1, 2}, {3, 4}}, Sibling{Dot: Dot{Actor: 5, Counter: 6}})
 	if n := testing.AllocsPerRun(100, func() { o.Hash() }); n != 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations, want 0", n)
 	}
 }

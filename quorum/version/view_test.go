@@ -76,7 +76,7 @@ func TestClockNeverGoesBack(t *testing.T) {
 				durable = c.Bound()
 			}
 			if h <= last {
-				t.Fatalf("%d after %d", h, last)
+				t.Fatalf("got timestamp %d after %d, want a later one", h, last)
 			}
 			if h >= durable {
 				t.Fatalf("%d is not below the durable bound %d", h, durable)
@@ -162,7 +162,7 @@ func TestContextActorsAreBounded(t *testing.T) {
 		c.Seen = append(c.Seen, Dot{Actor(i + 1), 1})
 	}
 	if _, err := ParseContext(c.Token()); err != nil {
-		t.Errorf("%d actors: %v", len(c.Seen), err)
+		t.Errorf("a context with %d actors is within the limit, but was refused: %v", len(c.Seen), err)
 	}
 	c.Seen = append(c.Seen, Dot{protocol.MaxContextActors + 1, 1})
 	if _, err := ParseContext(c.Token()); err == nil {
@@ -170,7 +170,7 @@ func TestContextActorsAreBounded(t *testing.T) {
 	}
 	for _, broken := range []Vector{{{2, 1}, {1, 1}}, {{1, 0}}, {{1, 1}, {1, 2}}} {
 		if _, err := ParseContext(Context{Seen: broken}.Token()); err == nil {
-			t.Errorf("%v: accepted", broken)
+			t.Errorf("the invalid vector %v was accepted", broken)
 		}
 	}
 }
@@ -184,12 +184,12 @@ func FuzzParseContext(f *testing.F) {
 		c, err := ParseContext(token)
 		if err != nil {
 			if err != protocol.ErrContext {
-				t.Errorf("error %v", err)
+				t.Errorf("got error %v, want ErrContext", err)
 			}
 			return
 		}
 		if !c.Seen.Valid() || len(c.Seen) > protocol.MaxContextActors {
-			t.Errorf("accepted %v", c.Seen)
+			t.Errorf("accepted the vector %v, which is invalid or has too many actors", c.Seen)
 		}
 		if again, err := ParseContext(c.Token()); err != nil || !bytes.Equal(again.AppendToken(nil), c.AppendToken(nil)) {
 			t.Errorf("%+v does not survive a round trip: %v", c, err)

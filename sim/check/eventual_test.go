@@ -154,7 +154,7 @@ func TestReadsThatForgetAreFound(t *testing.T) {
 		}
 	})
 	if tried[Strict] < 50 || tried[Session] < 50 {
-		t.Errorf("tried %v", tried)
+		t.Errorf("tried %v, want at least 50 each at the strict and session levels", tried)
 	}
 }
 

@@ -37,7 +37,7 @@ func TestLocksThatExpire(t *testing.T) {
 		ops := slices.Concat([]Op{cas(0, "", "a", 100)}, c.then)
 		if leases, registers := Leases(ops), Registers(ops,
 			RegisterOptions{}); (len(leases) == 0) != c.exclusive || (len(registers) == 0) != c.ordered {
-			t.Errorf("%s: %v, %v", name, leases, registers)
+			t.Errorf("%s: got lease violations %v and register violations %v; want exclusive=%v, ordered=%v", name, leases, registers, c.exclusive, c.ordered)
 		}
 	}
 }

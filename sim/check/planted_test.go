@@ -205,7 +205,7 @@ func TestBrokenHistoriesAreCalledBroken(t *testing.T) {
 	for _, found := range [][]Violation{registers(h), VersionOrder(h), eventualLeaving()(h), durableLeaving()(h),
 		Causal(h, nil), StrictReads(h), Sessions(h), SiblingCaps(h, 0)} {
 		if len(found) != 2 || found[0].Kind != BrokenHistory || found[1].Kind != BrokenHistory {
-			t.Errorf("found %v", found)
+			t.Errorf("found %v, want exactly two BrokenHistory violations", found)
 		}
 	}
 }
@@ -241,11 +241,11 @@ func TestCausalSeesInside(t *testing.T) {
 func TestConvergence(t *testing.T) {
 	same := map[KeyRef]map[string][]string{onlyKey: {"n1": {"x", "y"}, "n2": {"y", "x"}}, {"b", "l"}: {"n1": nil, "n2": {}}}
 	if found := Convergence(same); len(found) > 0 {
-		t.Errorf("found %v", found)
+		t.Errorf("found %v among equal replicas, want no violation", found)
 	}
 	same[onlyKey]["n3"] = []string{"x"}
 	if found := Convergence(same); len(found) != 1 || found[0].Kind != Diverged || found[0].Key != "k" {
-		t.Errorf("found %v", found)
+		t.Errorf("found %v, want one Diverged violation for key k", found)
 	}
 }
 
@@ -268,7 +268,7 @@ func TestStepsAreBounded(t *testing.T) {
 	h = append(h, get(0, 1000, "nothing"))
 	report := SearchRegisters(h, RegisterOptions{MaxSteps: 5000})
 	if report.Unknown != 1 || len(report.Violations) > 0 || report.Ops != len(h) {
-		t.Errorf("%+v", report)
+		t.Errorf("got report %+v, want 1 unknown, no violations and %d operations", report, len(h))
 	}
 }
 
@@ -297,7 +297,7 @@ func TestHistoriesSurviveJSON(t *testing.T) {
 	}
 	var back []Op
 	if err := json.Unmarshal(text, &back); err != nil || fmt.Sprintf("%+v", back) != fmt.Sprintf("%+v", h) {
-		t.Errorf("%v: %s", err, text)
+		t.Errorf("the history must survive a round trip through JSON; got error %v for %s", err, text)
 	}
 	if err := json.Unmarshal([]byte(`[{"Kind":"guess"}]`), &back); err == nil {
 		t.Error("an unknown kind was read")
@@ -310,7 +310,7 @@ func FuzzParseVersion(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		if v, parts, ok := parseVersion(s); ok && FormatVersion(v[:parts]...) != s {
-			t.Errorf("%q became %v", s, v)
+			t.Errorf("%q was parsed as %v, which formats differently", s, v)
 		}
 	})
 }

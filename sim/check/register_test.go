@@ -23,7 +23,7 @@ func clean(t interface {
 }, h []Op, found []Violation) {
 	t.Helper()
 	if len(found) > 0 {
-		t.Fatalf("%v\n%s", found[0], draw(h, found[0].Ops))
+		t.Fatalf("want no violation, found %v\n%s", found[0], draw(h, found[0].Ops))
 	}
 }
 

@@ -22,7 +22,7 @@ func TestALostDeleteIsUnknown(t *testing.T) {
 	defer srv.Close()
 	hc, s := newHTTP(&Options{Clients: 1}), server{base: srv.URL}
 	if a := send(t.Context(), hc, s, &request{method: http.MethodGet, path: "/", timeout: time.Second}); a.outcome != check.OK {
-		t.Fatalf("%+v", a)
+		t.Fatalf("got answer %+v, want outcome OK", a)
 	}
 	del := &request{method: http.MethodDelete, path: "/", idem: "1-a", timeout: time.Second}
 	if a := send(t.Context(), hc, s, del); a.outcome != check.Unknown || a.retryable {

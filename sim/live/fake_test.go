@@ -79,7 +79,7 @@ func runFake(t *testing.T, f *fake) (*Report, string) {
 	o.Talk = &logMu
 	r, err := Run(t.Context(), o)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, logMu.String())
+		t.Fatalf("the run failed: %v\n%s", err, logMu.String())
 	}
 	return r, logMu.String()
 }
@@ -96,11 +96,11 @@ func TestAStoreThatDropsSiblingsIsFound(t *testing.T) {
 		kinds[v.Check+" "+v.Kind]++
 	}
 	if kinds["eventual LOST"] == 0 {
-		t.Errorf("found %v", kinds)
+		t.Errorf("found %v, want an eventual LOST among them", kinds)
 	}
 	for _, name := range []string{"history.ndjson", "report.json", "schedule.json"} {
 		if info, err := os.Stat(filepath.Join(r.Dir, name)); err != nil || info.Size() == 0 {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("the file %s is missing or empty (error: %v)", name, err)
 		}
 	}
 	checkHistory(t, filepath.Join(r.Dir, "history.ndjson"), r.Operations)
@@ -128,7 +128,7 @@ func checkHistory(t *testing.T, name string, want int) {
 		t.Errorf("%d operations kept of %d", len(ops), want)
 	}
 	if bad := check.Validate(ops); bad != nil {
-		t.Error(bad[0])
+		t.Errorf("the saved history is invalid: %v", bad[0])
 	}
 }
 
@@ -139,7 +139,7 @@ func TestDamagedValuesAreFound(t *testing.T) {
 			return
 		}
 	}
-	t.Fatalf("%+v", r.Checks)
+	t.Fatalf("got checks %+v, want the values check violated with DAMAGED", r.Checks)
 }
 
 func TestWhatAnAnswerMeans(t *testing.T) {
@@ -211,7 +211,7 @@ func TestWhatAnAnswerMeans(t *testing.T) {
 func TestValues(t *testing.T) {
 	for _, pad := range []int{0, 1, 7, 5000} {
 		if name, err := nameOf(makeValue("siblings-1/2.3", pad)); name != "siblings-1/2.3" || err != nil {
-			t.Errorf("%d: %q, %v", pad, name, err)
+			t.Errorf("padding %d: nameOf = %q, %v; want siblings-1/2.3", pad, name, err)
 		}
 	}
 	for _, bad := range []string{"", "a", " ", "ab abx", "ab " + strings.Repeat("x", 10)} {
@@ -235,7 +235,7 @@ func TestMayBeResent(t *testing.T) {
 	} {
 		if got := mayBeResent(k, &request{ownerOnly: c.ownerOnly}, server{name: c.asked},
 			answer{outcome: c.outcome, servedBy: c.by}); got != c.want {
-			t.Errorf("%+v", c)
+			t.Errorf("case %+v: mayBeResent = %v, want %v", c, got, c.want)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func newRig(t *testing.T) *rig {
 func via(t *testing.T, list []string) string {
 	t.Helper()
 	if len(list) != 1 {
-		t.Fatalf("got %v", list)
+		t.Fatalf("got addresses %v, want exactly one", list)
 	}
 	_, addr, _ := strings.Cut(list[0], "=")
 	return addr
@@ -161,7 +161,7 @@ func TestDelayKeepsOrderAndAddsUpToItself(t *testing.T) {
 	}
 	hear(t, b, "12345")
 	if took := time.Since(began); took < delay || took > 4*delay {
-		t.Errorf("took %v", took)
+		t.Errorf("delivery took %v, want between %v and %v", took, delay, 4*delay)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestCloseAndResetPass(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := io.ReadAll(b); string(got) != "last words" || err != nil {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("read %q, error %v; want the last words sent before the close", got, err)
 	}
 	a, b = r.connect()
 	logf(t, a, "x")
@@ -218,7 +218,7 @@ func TestDatagrams(t *testing.T) {
 	r.links.Set(1, 0, Rule{Cut: true})
 	send("one")
 	if got := next(10 * time.Second); got != "one" {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want \"one\": a cut in the other direction must not matter", got)
 	}
 	r.links.Set(0, 1, Rule{Cut: true})
 	send("lost")
@@ -247,7 +247,7 @@ func TestBetweenCutsHalvesAndNothingInside(t *testing.T) {
 	for from := range ends {
 		for to := range ends {
 			if r, _ := l.rule(from, to); r.Cut != ((from < 2) != (to < 2)) {
-				t.Errorf("%d to %d: %+v", from, to, r)
+				t.Errorf("link %d to %d: got %+v, want it cut exactly if it joins the two sides", from, to, r)
 			}
 		}
 	}

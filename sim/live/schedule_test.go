@@ -22,7 +22,7 @@ func TestScheduleFollowsFromTheSeed(t *testing.T) {
 		t.Error("two seeds, one schedule")
 	}
 	if got := Schedule(1, 5, time.Minute, []string{NoFaults}); got != nil {
-		t.Errorf("got %v", got)
+		t.Errorf("got schedule %v, want none when faults are off", got)
 	}
 }
 
@@ -58,12 +58,12 @@ func checkSchedule(t *testing.T, got []Fault, nodes int, length time.Duration) {
 func TestOptions(t *testing.T) {
 	good := Default()
 	if err := good.Check(); err != nil || len(good.Faults) != len(classes) || len(good.Workloads) != len(workloads) {
-		t.Fatalf("%v, %+v", err, good)
+		t.Fatalf("the default options must be valid and include every fault and workload; got error %v, options %+v", err, good)
 	}
 	pointed := Default()
 	pointed.Addrs = []string{"http://127.0.0.1:1"}
 	if err := pointed.Check(); err != nil || !slices.Equal(pointed.Faults, []string{NoFaults}) {
-		t.Fatalf("%v, %+v", err, pointed)
+		t.Fatalf("options with addresses must be valid and have no faults; got error %v, options %+v", err, pointed)
 	}
 	for name, change := range map[string]func(*Options){
 		"nodes":         func(o *Options) { o.Nodes = NodesMax + 1 },
@@ -80,12 +80,12 @@ func TestOptions(t *testing.T) {
 		o := Default()
 		change(&o)
 		if o.Check() == nil {
-			t.Errorf("%s: taken", name)
+			t.Errorf("%s: invalid options were accepted", name)
 		}
 	}
 	one := Default()
 	one.Nodes = 1
 	if err := one.Check(); err != nil || slices.Contains(one.Faults, "partition") {
-		t.Errorf("%v, %v", err, one.Faults)
+		t.Errorf("options for one node must be valid and have no partition fault; got error %v, faults %v", err, one.Faults)
 	}
 }

@@ -140,7 +140,7 @@ func runStrong(t *testing.T, flaw string, workloads ...string) *Report {
 	o.Talk = &logMu
 	r, err := Run(t.Context(), o)
 	if err != nil {
-		t.Fatalf("%v\n%s", err, logMu.String())
+		t.Fatalf("the run failed: %v\n%s", err, logMu.String())
 	}
 	return r
 }
@@ -152,7 +152,7 @@ func TestAStrongStoreIsClean(t *testing.T) {
 	t.Parallel()
 	r := runStrong(t, "", strongNames...)
 	for _, v := range r.Violations {
-		t.Errorf("%v", v)
+		t.Errorf("a correct store was reported for a violation: %v", v)
 	}
 	if r.Outcomes["writes mismatch"] == 0 || r.Outcomes["writes ok"] < 100 || r.Outcomes["reads ok"] < 100 {
 		t.Errorf("too little happened: %v", r.Outcomes)
@@ -165,7 +165,7 @@ func TestAStrongStoreIsClean(t *testing.T) {
 		}
 	}
 	if total != r.Outcomes["reads ok"] || r.Reads["lease"] >= r.Reads["leader"] {
-		t.Errorf("%v of %v", r.Reads, r.Outcomes)
+		t.Errorf("got reads %v and outcomes %v; want the reads to add up to \"reads ok\", with fewer lease reads than leader reads", r.Reads, r.Outcomes)
 	}
 	var names []string
 	for _, c := range r.Checks {
@@ -230,7 +230,7 @@ func TestFate(t *testing.T) {
 		retryable := f.take(c.answers)
 		if f.outcome != c.want || (f.contradiction != "") != c.differ ||
 			retryable != slices.ContainsFunc(c.answers, func(a answer) bool { return a.retryable }) {
-			t.Errorf("%v: %v %q", c.answers, f.outcome, f.contradiction)
+			t.Errorf("answers %v: got outcome %v, contradiction %q, retryable %v; want %v, contradiction=%v, and retryable if any answer is", c.answers, f.outcome, f.contradiction, retryable, c.want, c.differ)
 		}
 	}
 }

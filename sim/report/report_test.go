@@ -42,7 +42,7 @@ func render(t *testing.T, in report.Input) string {
 		for _, a := range el.Attr {
 			if strings.HasPrefix(a.Name.Local, "on") || a.Name.Local == "src" ||
 				a.Name.Local == "href" && !strings.HasPrefix(a.Value, "#") {
-				t.Fatalf("<%s %s=%q>", el.Name.Local, a.Name.Local, a.Value)
+				t.Fatalf("the page must not run scripts or refer to anything outside itself, but has <%s %s=%q>", el.Name.Local, a.Name.Local, a.Value)
 			}
 		}
 	}
@@ -276,7 +276,7 @@ func TestTimesThatMakeNoSense(t *testing.T) {
 
 func TestAWriterThatFails(t *testing.T) {
 	if err := report.HTML(full{}, small()); !errors.Is(err, errFull) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want the writer's error", err)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestAroundKeepsTheCitedAndTheirNeighbours(t *testing.T) {
 	got := around(all, map[int]bool{1000: true, 1050: true}, 7)
 	if want := []int{1000, 1001, 1002, 1048, 1049, 1050,
 		1051}; !slices.Equal(got, want) && !slices.Equal(got, []int{1000, 1001, 1002, 1049, 1050, 1051, 1052}) {
-		t.Errorf("got %v", got)
+		t.Errorf("got %v, want 1000 to 1002 and four neighbours that include 1049 to 1051", got)
 	}
 	if got := around(all, nil, 7); len(got) != 7 {
 		t.Errorf("without citations %v", got)
@@ -59,7 +59,7 @@ func TestBarsOfALaneDoNotHideEachOther(t *testing.T) {
 	for _, row := range s.bars {
 		for i := 1; i < len(row); i++ {
 			if row[i].X < row[i-1].X+row[i-1].W {
-				t.Errorf("%v hides %v", row[i], row[i-1])
+				t.Errorf("bar %v overlaps bar %v in the same row", row[i], row[i-1])
 			}
 		}
 	}
@@ -102,16 +102,16 @@ func TestABurstDoesNotFlattenTheRest(t *testing.T) {
 
 func TestNamesAreCut(t *testing.T) {
 	if got := clip(strings.Repeat("é", 300), 100); got != strings.Repeat("é", 100)+"…" {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want 100 characters and an ellipsis", got)
 	}
 	if got := clip(strings.Repeat("€", 300), 101); got != strings.Repeat("€", 101)+"…" {
-		t.Errorf("got %q", got)
+		t.Errorf("got %q, want 101 characters and an ellipsis", got)
 	}
 	if got := clip("a\x00\xff", 100); got != `"a\x00\xff"` {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want the unprintable name quoted and escaped", got)
 	}
 	if got := clip("naïve ✓", 100); got != "naïve ✓" {
-		t.Errorf("got %s", got)
+		t.Errorf("got %s, want the printable name unchanged", got)
 	}
 }
 
