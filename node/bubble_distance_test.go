@@ -55,7 +55,7 @@ func (n *bubbleNode) succeeds(method, path, body string) string {
 	n.b.t.Helper()
 	status, got := n.ask(method, path, body)
 	if status/100 != 2 {
-		n.b.t.Fatalf("%s %s at %s: %d: %s", method, path, n.name, status, got)
+		n.b.t.Fatalf("%s %s at %s: got status %d, want 2xx; body: %s", method, path, n.name, status, got)
 	}
 	return got
 }

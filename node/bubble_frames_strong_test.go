@@ -24,26 +24,26 @@ func readStrong(t *testing.T, q protocol.Request, r *protocol.Reply, h http.Head
 		parsed, ok := render.ParseVersionETag(tag)
 		s.Version = protocol.Version(parsed)
 		if !ok {
-			t.Fatalf("ETag %s", tag)
+			t.Fatalf("the ETag %s does not parse as a version", tag)
 		}
 	}
 	if word := h.Get("Quorate-Consistency"); word != "" {
 		var f *render.Fault
 		s.Level, f = validate.Level(word)
 		if f != nil {
-			t.Fatal(f)
+			t.Fatalf("the Quorate-Consistency header %q names no level: %v", word, f)
 		}
 	}
 	if label := h.Get("Quorate-Stale"); label != "" {
 		s.Stale = true
 		if _, err := fmt.Sscanf(label, "applied=%d", &s.Applied); err != nil {
-			t.Fatalf("%s: %v", label, err)
+			t.Fatalf("got Quorate-Stale %q, want applied=N: %v", label, err)
 		}
 	}
 	if q.Op == protocol.OpIncrement && r.Status == 200 {
 		var c struct{ Value int64 }
 		if err := json.Unmarshal(body, &c); err != nil {
-			t.Fatalf("%s: %v", body, err)
+			t.Fatalf("cannot decode the answer to an increment, %s: %v", body, err)
 		}
 		s.Counted, s.Count = true, c.Value
 	}
@@ -160,7 +160,7 @@ func (w *twoWays) strongBucket(name string) {
 	w.t.Helper()
 	n := w.nodes[0]
 	if status, body := n.ask("POST", "/v1/buckets", `{"name":"`+name+`","mode":"strong"}`); status != 201 {
-		w.t.Fatalf("%d %s", status, body)
+		w.t.Fatalf("creating the bucket: got status %d, want 201; body: %s", status, body)
 	}
 	w.within(5*time.Second, "every partition has an active primary", func() bool {
 		for _, n := range w.nodes {
@@ -248,12 +248,12 @@ func (w *twoWays) strongOnce(n *bubbleNode, stamp string) {
 	for _, n := range w.nodes {
 		again := w.byFrames(n, q)
 		if again.Status != 200 || again.Strong.Count != 3 || again.Strong.Version != first.Strong.Version || !again.Strong.Again {
-			w.t.Errorf("%+v, first %+v", again, first)
+			w.t.Errorf("a repeated increment got %+v, want 200, count 3, Again set and the version of the first answer, %+v", again, first)
 		}
 	}
 	q.Delta++
 	if rep := w.byFrames(n, q); rep.Code != "idempotency_mismatch" || rep.Status != 422 {
-		w.t.Errorf("%+v", rep)
+		w.t.Errorf("another delta under the same idempotency key got %+v, want 422 idempotency_mismatch", rep)
 	}
 }
 
@@ -272,12 +272,12 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 		other := second.led("other")
 		for _, k := range [][]byte{key, other} {
 			if rep := w.byHTTP(n, Q{Op: add, Bucket: "s", Key: k, Delta: 1}); rep.Status != 200 {
-				t.Fatalf("%+v", rep)
+				t.Fatalf("the first increment got %+v, want 200", rep)
 			}
 		}
 		value := last.led("value")
 		if rep := w.byHTTP(n, Q{Op: put, Bucket: "s", Key: value, Value: []byte("v")}); rep.Status != 204 {
-			t.Fatalf("%+v", rep)
+			t.Fatalf("the put got %+v, want 204", rep)
 		}
 		// A full disk stops the writes that its node leads, but not those that it forwards.
 		n.node.testing.Set(testswitch.Faults{DiskFull: true})
@@ -304,12 +304,12 @@ func TestBubbleBothWaysStrongInTrouble(t *testing.T) {
 				IdempotencyKey: fmt.Sprintf("%d-%d", time.Now().UnixMilli(), i),
 			})
 			if rep.Status != 200 || rep.Strong.Count != int64(i)+2 {
-				t.Errorf("%d: %+v", i, rep)
+				t.Errorf("increment %d got %+v, want 200 and count %d", i, rep, i+2)
 			}
 			// Partitions with another primary have noticed nothing.
 			rep = do(n, Q{Op: get, Bucket: "s", Key: other})
 			if rep.Status != 200 || rep.ServedBy != second.name {
-				t.Errorf("%d: %+v", i, rep)
+				t.Errorf("read %d of a partition with another primary got %+v, want 200 from %s", i, rep, second.name)
 			}
 		}
 		second.kill()

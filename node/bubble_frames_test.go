@@ -74,7 +74,7 @@ func (w *twoWays) byFrames(n *bubbleNode, q protocol.Request) (rep protocol.Repl
 		w.conns[n.name] = c
 	}
 	if err := c.Do(ctx, &q, &rep); err != nil {
-		w.t.Fatalf("%s: %v", q.Op, err)
+		w.t.Fatalf("%s over frames failed: %v", q.Op, err)
 	}
 	return rep
 }
@@ -230,12 +230,12 @@ func readSiblings(t *testing.T, r *protocol.Reply, body []byte) {
 		Context string `json:"context"`
 	}
 	if err := json.Unmarshal(body, &all); err != nil || all.Context != r.Context {
-		t.Fatalf("%v: %s", err, body)
+		t.Fatalf("want siblings in JSON with the context %q; decoding error: %v; body: %s", r.Context, err, body)
 	}
 	for _, s := range all.Siblings {
 		v := protocol.Sibling{ContentType: s.ContentType, Value: s.Value}
 		if _, err := fmt.Sscanf(s.ETag, `"%x-%x"`, &v.Actor, &v.Counter); err != nil {
-			t.Fatal(s.ETag, err)
+			t.Fatalf("a sibling's ETag %s does not parse as actor-counter: %v", s.ETag, err)
 		}
 		v.HLC, _ = strconv.ParseUint(s.HLC, 10, 64)
 		r.Values = append(r.Values, v)
@@ -255,7 +255,7 @@ func readProblem(t *testing.T, r *protocol.Reply, body []byte) {
 		Owners []string
 	}
 	if err := json.Unmarshal(body, &p); err != nil {
-		t.Fatalf("%v: %s", err, body)
+		t.Fatalf("cannot decode the problem document: %v; body: %s", err, body)
 	}
 	r.Code = p.Code
 	r.Detail = p.Detail

@@ -125,7 +125,7 @@ func (n *bubbleNode) start() {
 	log := slog.New(slog.NewTextHandler(n.logs, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", n.name)
 	node, err := startOn(n.b.t.Context(), n.host.seams(7401), cfg, log)
 	if err != nil {
-		n.b.t.Fatalf("%s: %v", n.name, err)
+		n.b.t.Fatalf("node %s did not start: %v", n.name, err)
 	}
 	n.node = node
 }

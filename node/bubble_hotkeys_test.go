@@ -42,7 +42,7 @@ func TestBubbleHotKeyIsSeen(t *testing.T) {
 		look := func() (v hotKeysView) {
 			status, body := a.ask("GET", "/v1/hotkeys", "")
 			if err := json.Unmarshal([]byte(body), &v); err != nil || status != 200 {
-				w.t.Fatalf("%d %s", status, body)
+				w.t.Fatalf("GET /v1/hotkeys: got %d %s, want 200 and JSON", status, body)
 			}
 			return v
 		}
@@ -64,13 +64,13 @@ func TestBubbleHotKeyIsSeen(t *testing.T) {
 			return len(v.Keys) == 1 && len(v.Keys[0].HotAt) == 3 && fmt.Sprint(v.Buckets) == "[{default 1}]"
 		})
 		if v := look(); v.Keys[0].Key != "celebrity" || v.Keys[0].Share != 1 || fmt.Sprint(v.Clients) != "[{"+clientIP+" 1}]" {
-			w.t.Errorf("%+v", v)
+			w.t.Errorf("got %+v, want the key celebrity with share 1, and all requests from %s", v, clientIP)
 		}
 		metrics("quorate_hot_keys 1", "quorate_hot_keys_cooled_total 0")
 		c.kill()
 		w.within(time.Minute, "the key has cooled", func() bool { return look().Keys[0].State == "cooled" })
 		if v := look(); fmt.Sprint(v.Nodes) != "[{true} {true} {false}]" {
-			w.t.Errorf("%+v", v)
+			w.t.Errorf("got %+v, want true for the two live nodes and false for the killed one", v)
 		}
 		metrics("quorate_hot_keys 0", "quorate_hot_keys_cooled_total 1")
 	})

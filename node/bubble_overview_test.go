@@ -24,14 +24,14 @@ func TestOverviewCountsBothFrontEndsOfOtherNodes(t *testing.T) {
 			Activity map[string]protocol.Activity
 		}
 		if err != nil || json.Unmarshal(body, &got) != nil || len(got.Activity) != 3 {
-			t.Fatalf("%v: %s", err, body)
+			t.Fatalf("want an overview with the activity of 3 nodes; error: %v; body: %s", err, body)
 		}
 		a, requests := got.Activity[got.Cluster.Nodes[1].SID], uint64(0)
 		for _, n := range a.Latency {
 			requests += n
 		}
 		if requests != 4 || fmt.Sprint(a.Codes) != "map[key_not_found:2]" {
-			t.Errorf("%d requests: %+v", requests, a)
+			t.Errorf("got %d requests, want 4, with key_not_found twice as the only error; activity: %+v", requests, a)
 		}
 	})
 }

@@ -51,7 +51,7 @@ func (r redisRig) dial(n *bubbleNode) *resptest.Client {
 func (r redisRig) play(n *bubbleNode, script string) {
 	r.t.Helper()
 	for _, wrong := range r.dial(n).Play(script) {
-		r.t.Error(wrong)
+		r.t.Errorf("the script got a wrong reply: %v", wrong)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestBubbleRedis(t *testing.T) {
 		b.startAll()
 		(&twoWays{bubble: b}).strongBucket("s")
 		if status, body := b.nodes[0].ask("POST", "/v1/buckets", `{"name":"lww","conflict":"lww"}`); status != 201 {
-			t.Fatal(status, body)
+			t.Fatalf("creating the bucket: got status %d, want 201; body: %s", status, body)
 		}
 		r.play(b.nodes[0], string(script))
 		r.databases()
@@ -145,7 +145,7 @@ func (r redisRig) besideHTTP() {
 	}
 	const series = `quorate_redis_requests_total{code="ok",command="incr",mode="strong",op="increment"}`
 	if _, body := n.ask("GET", "/metrics", ""); !strings.Contains(body, series) {
-		r.t.Errorf("no %s", series)
+		r.t.Errorf("the metrics lack the series %s", series)
 	}
 }
 
@@ -159,7 +159,7 @@ func (r redisRig) scans() {
 		words := regexp.MustCompile(`[^\[\]" ]+`).FindAllString(reply, -1)
 		cursor, got = words[0], append(got, words[1:]...)
 		if pages > 3 {
-			r.t.Fatal(reply)
+			r.t.Fatalf("the scan takes more than 4 pages; last reply: %s", reply)
 		}
 		if cursor != "0" {
 			r.play(r.nodes[1], "SCAN "+cursor+" => -ERR invalid cursor...")
@@ -168,7 +168,7 @@ func (r redisRig) scans() {
 	}
 	slices.Sort(keys)
 	if !slices.Equal(got, keys) {
-		r.t.Errorf("scanned %v", got)
+		r.t.Errorf("the scan returned %v, want %v", got, keys)
 	}
 }
 
@@ -197,7 +197,7 @@ func (r redisRig) races() {
 	})
 	for reply, count := range seen { // nil comes from five times GETDEL and from the first SET
 		if reply[0] == '-' || reply == "nil" && count != 6 || reply != "nil" && count != 1 {
-			r.t.Errorf("%d times %s", count, reply)
+			r.t.Errorf("got the reply %s %d times, want no error, nil 6 times and every other reply once", reply, count)
 		}
 	}
 	r.play(r.nodes[0], "STRLEN log => :12\nGET sum => \"106\"")
@@ -218,13 +218,13 @@ func (r redisRig) failover() {
 				mu.Lock()
 				switch {
 				case time.Since(began) >= 4*time.Second:
-					r.t.Errorf("%s after %v", reply, time.Since(began))
+					r.t.Errorf("INCR got %s after %v, want a reply in under 4s", reply, time.Since(began))
 				case reply[0] == ':':
 					acked++
 				case strings.HasPrefix(reply, "-UNKNOWN "):
 					unknown++
 				case !strings.HasPrefix(reply, "-UNAVAILABLE "):
-					r.t.Error(reply)
+					r.t.Errorf("INCR got %s, want a number, -UNKNOWN or -UNAVAILABLE", reply)
 				}
 				mu.Unlock()
 			}
@@ -247,7 +247,7 @@ func (r redisRig) noMajority() {
 	got := r.dial(r.nodes[0]).Do("SET "+key+" v", "INCR n", "GET k", "ECHO alive")
 	if !slices.EqualFunc(got, []string{"-UNKNOWN ...", "-UNAVAILABLE ...", "-UNAVAILABLE ...", `"alive"`}, resptest.Matches) ||
 		time.Since(began) >= 4*time.Second {
-		r.t.Errorf("after %v: %q", time.Since(began), got)
+		r.t.Errorf("got %q after %v, want -UNKNOWN, -UNAVAILABLE twice and the echo in under 4s", got, time.Since(began))
 	}
 }
 

@@ -67,7 +67,7 @@ func kill(b *bubble, hints bool) {
 	b.within(10*time.Second, "the killed node is found dead", func() bool { return deadSeen(n1) && deadSeen(n2) })
 	time.Sleep(time.Minute)
 	if hints != (b.hints() > 0) {
-		b.t.Errorf("%d hints", b.hints())
+		b.t.Errorf("got %d hints; want any: %t", b.hints(), hints)
 	}
 	last.start()
 	b.within(20*time.Second, "the killed node is ready again", last.ready)

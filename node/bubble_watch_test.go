@@ -66,7 +66,7 @@ func TestBubbleWatchSurvivesRestarts(t *testing.T) {
 		inBubble(t, 3, func(b *bubble) {
 			b.startAll()
 			if status, body := b.nodes[0].ask("POST", "/v1/buckets", `{"name":"w",`+mode+`}`); status != 201 {
-				t.Fatalf("%d %s", status, body)
+				t.Fatalf("creating the bucket: got status %d, want 201; body: %s", status, body)
 			}
 			dial := b.client.Transport.(*http.Transport).DialContext
 			c, err := client.New(client.Config{
@@ -117,11 +117,12 @@ func TestBubbleWatchSurvivesRestarts(t *testing.T) {
 				b.within(30*time.Second, "the watcher has what was written", m.is(func() bool { return maps.Equal(m.keys, want) }))
 			}
 			if status, body := b.nodes[0].ask("DELETE", "/v1/buckets/w", ""); status != 204 {
-				t.Fatalf("%d %s", status, body)
+				t.Fatalf("deleting the bucket: got status %d, want 204; body: %s", status, body)
 			}
 			b.within(5*time.Second, "the watch ends", m.is(func() bool { return m.err != nil }))
 			if !errors.Is(m.err, client.ErrBucketNotFound) || m.kinds[client.EventSynced] != 1 || m.kinds[client.EventReset] != 0 {
-				t.Errorf("%s: %v after %v", mode, m.err, m.kinds)
+				t.Errorf("%s: the watch ended with %v after the events %v, want ErrBucketNotFound after one synced event and no reset",
+					mode, m.err, m.kinds)
 			}
 			for n := first; n <= last && strings.Contains(mode, "strong"); n++ {
 				if !m.written[n] {
@@ -147,7 +148,7 @@ func (n *bubbleNode) watch(query, lastEventID string) *eventStream {
 	req.Header.Set("Last-Event-ID", lastEventID)
 	res, err := n.b.client.Do(req)
 	if err != nil || res.StatusCode != 200 || res.Header.Get("Content-Type") != "text/event-stream" {
-		t.Fatalf("%v, %v", res, err)
+		t.Fatalf("opening the watch: got %v, %v; want 200 and text/event-stream", res, err)
 	}
 	t.Cleanup(func() { _ = res.Body.Close() })
 	return &eventStream{t: t, body: res.Body, lines: bufio.NewReader(res.Body)}
@@ -159,7 +160,7 @@ func (s *eventStream) expect(patterns ...string) {
 	for event, end := "", time.Now().Add(10*time.Minute); len(patterns) > 0; {
 		line, err := s.lines.ReadString('\n')
 		if err != nil || time.Now().After(end) {
-			s.t.Fatalf("no %s: %v", patterns[0], err)
+			s.t.Fatalf("the stream ended or timed out before an event matched %s: %v", patterns[0], err)
 		}
 		switch name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), ": "); {
 		case name == "id":
@@ -183,7 +184,7 @@ func TestBubbleWatchStream(t *testing.T) {
 		ask := func(want int, method, path, body string) {
 			t.Helper()
 			if status, got := n.ask(method, path, body); status != want {
-				t.Fatalf("%s %s: %d %s", method, path, status, got)
+				t.Fatalf("%s %s: got %d %s, want status %d", method, path, status, got, want)
 			}
 		}
 		ask(201, "POST", "/v1/buckets", `{"name":"s","mode":"strong","tags":true}`)
@@ -254,7 +255,7 @@ func TestBubbleWatchLeavesANodeThatIsCutOff(t *testing.T) {
 			b.startAll()
 			first := b.nodes[0]
 			if status, body := first.ask("POST", "/v1/buckets", `{"name":"w",`+mode+`}`); status != 201 {
-				t.Fatalf("%d %s", status, body)
+				t.Fatalf("creating the bucket: got status %d, want 201; body: %s", status, body)
 			}
 			var begun atomic.Bool
 			dial := func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -149,7 +149,7 @@ func TestCommitterStopsAtTheFirstError(t *testing.T) {
 	await(t, c.ended)
 	c.add(0, &step.Batch{Seq: 2}, waitFor(2, 2))
 	if got := c.out.list(); len(got) != 0 {
-		t.Fatalf("%v left", got)
+		t.Fatalf("the messages %v were sent, want none", got)
 	}
 	for _, box := range c.boxes {
 		if e := box.take(nil); len(e) != 0 {
@@ -170,6 +170,6 @@ func TestCommitterDrains(t *testing.T) {
 	c.disk.result <- nil
 	await(t, c.ended)
 	if got := c.out.list(); !slices.Equal(got, []int{2}) {
-		t.Fatalf("%v left", got)
+		t.Fatalf("the messages %v were sent, want [2]", got)
 	}
 }

@@ -56,11 +56,11 @@ func TestLateShardRefuses(t *testing.T) {
 	r := &router{shards: []*shard{late}}
 	req := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("k")}}
 	if r.admit(nil, req) {
-		t.Error("admitted")
+		t.Error("a request was admitted although its shard is late")
 	}
 	rep := r.do(t.Context(), nil, req)
 	if rep.Code != protocol.Overloaded || rep.Outcome != protocol.NotApplied || rep.RetryAfter <= 0 {
-		t.Errorf("%+v", rep)
+		t.Errorf("got %+v, want Overloaded, NotApplied and a positive RetryAfter", rep)
 	}
 	if len(late.mailbox.items) != 0 {
 		t.Error("it went into the queue")

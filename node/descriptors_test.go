@@ -16,12 +16,13 @@ func TestClientsLeaveFilesToTheNode(t *testing.T) {
 				t.Fatalf("of %d files %d are left beside %+v", files, left, c)
 			}
 			if c.http+c.redis < fewestClients*3/4 || (c.frames > 0) != with.frames || (c.redis > 0) != with.redis {
-				t.Fatalf("%d files: %+v", files, c)
+				t.Fatalf("%d files are shared as %+v, want at least %d for HTTP and Redis, and a share for just the ports in use",
+					files, c, fewestClients*3/4)
 			}
 		}
 		if c := shareFiles(1<<20, with.frames,
 			with.redis); c.http != httpapi.DefaultMaxConns || with.frames && c.frames != frames.DefaultMaxConns {
-			t.Errorf("%+v", c)
+			t.Errorf("plenty of files are shared as %+v, want the default limits for HTTP and frames", c)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestSubmitTogether(t *testing.T) {
 	}
 	b.Submit(nil, requests(5, &got))
 	if len(got) != 3 || got[0] != protocol.Overloaded || len(r.shards[0].mailbox.take(nil)) != maxMailbox {
-		t.Errorf("refused: %v", got)
+		t.Errorf("got the refusals %v, want 3, the first Overloaded, and a full mailbox", got)
 	}
 	got = nil
 	r.shards[0].mailbox.until.Store(int64(time.Hour))

@@ -54,7 +54,7 @@ func TestHandOverWaitsOnlyWhileTheRaftGroupCanChoose(t *testing.T) {
 	} {
 		alive := func(sid hashring.SID) bool { return slices.Contains(x.alive, sid) }
 		if got := canElect(x.voters, a, alive); got != x.want {
-			t.Errorf("%s: %v", x.what, got)
+			t.Errorf("%s: canElect returned %v, want %v", x.what, got, x.want)
 		}
 	}
 }

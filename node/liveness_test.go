@@ -22,7 +22,7 @@ func (n *bubbleNode) cluster() (nodes map[string]protocol.NodeStatus, health pro
 	status, body := n.ask("GET", "/v1/cluster", "")
 	var doc protocol.ClusterStatus
 	if err := json.Unmarshal([]byte(body), &doc); err != nil || status != http.StatusOK {
-		n.b.t.Fatalf("%d %s: %v", status, body, err)
+		n.b.t.Fatalf("GET /v1/cluster: got %d %s, want 200 and JSON; decoding error: %v", status, body, err)
 	}
 	nodes = map[string]protocol.NodeStatus{}
 	for _, x := range doc.Nodes {
@@ -64,7 +64,8 @@ func TestBubbleDownSince(t *testing.T) {
 				}
 			}
 			if nodes[via.name].State != protocol.NodeUp || nodes[via.name].DownSince != nil || health.OK == health.Total {
-				t.Errorf("%+v %+v", nodes[via.name], health)
+				t.Errorf("the node reports itself as %+v and the partitions as %+v; want itself up and some partitions not OK",
+					nodes[via.name], health)
 			}
 		}
 	})
@@ -86,7 +87,7 @@ func TestBubbleRefused(t *testing.T) {
 		odd.start()
 		time.Sleep(2 * readyWait)
 		if status, body := odd.ask("GET", "/readyz", ""); status != http.StatusServiceUnavailable || !strings.Contains(body, "refuse") {
-			t.Errorf("readyz: %d %s", status, body)
+			t.Errorf("readyz: got %d %s, want 503 saying that the node is refused", status, body)
 		}
 		if _, body := odd.ask("GET", "/metrics", ""); !strings.Contains(body, "\nquorate_ready 0\n") {
 			t.Error("the metric says that it is ready")
@@ -97,10 +98,10 @@ func TestBubbleRefused(t *testing.T) {
 		for _, via := range b.nodes {
 			nodes, health := via.cluster()
 			if x := nodes[odd.name]; x.State != protocol.NodeRefused || !strings.Contains(x.Note, "99") {
-				t.Errorf("%s: %+v", via.name, x)
+				t.Errorf("%s reports the odd node as %+v, want it refused with a note that mentions 99", via.name, x)
 			}
 			if health.OK != 0 {
-				t.Errorf("%s: %+v", via.name, health)
+				t.Errorf("%s reports the partitions as %+v, want none OK", via.name, health)
 			}
 		}
 	})
@@ -127,12 +128,13 @@ func TestBubbleBuildingIsNotOK(t *testing.T) {
 		for _, via := range b.nodes {
 			nodes, health := via.cluster()
 			if x := nodes[wiped.name]; x.State != protocol.NodeBuilding || health.OK != 0 || health.Degraded != health.Total {
-				t.Errorf("%s: %+v %+v", via.name, x, health)
+				t.Errorf("%s reports the wiped node as %+v and the partitions as %+v; want it building and all of them degraded",
+					via.name, x, health)
 			}
 		}
 		if status, body := wiped.ask("GET", "/readyz?verbose",
 			""); status != http.StatusOK || !strings.Contains(body, "building: 8 of its 8") {
-			t.Errorf("readyz: %d %s", status, body)
+			t.Errorf("readyz: got %d %s, want 200 saying that 8 of 8 are building", status, body)
 		}
 	})
 }
@@ -150,7 +152,7 @@ func TestBubbleMissedIsShown(t *testing.T) {
 		for i := range 50 {
 			via := b.nodes[i%2]
 			if status, body := via.ask("PUT", fmt.Sprint("/keys/k", i), "v"); status != http.StatusNoContent {
-				t.Fatalf("%d %s", status, body)
+				t.Fatalf("a put with one node down got %d %s, want 204", status, body)
 			}
 		}
 		b.within(time.Minute, "marks are shown", func() bool {

@@ -23,6 +23,6 @@ func TestLostRecordsAreLogged(t *testing.T) {
 	n.router.shards[0].stats.Store(&step.Stats{Repair: step.RepairStats{Lost: lost}})
 	n.warnOfLostRecords(log)
 	if !strings.Contains(out.String(), "2 (first in bucket b, partition 7)") {
-		t.Errorf("%s", &out)
+		t.Errorf("the log says %q, want a warning of 2 lost records, the first in bucket b, partition 7", &out)
 	}
 }

@@ -26,7 +26,7 @@ func (n *bubbleNode) scrape() map[string]float64 {
 		if at := strings.LastIndexByte(line, ' '); line[0] != '#' {
 			var v float64
 			if _, err := fmt.Sscan(line[at:], &v); err != nil {
-				n.b.t.Fatalf("%q: %v", line, err)
+				n.b.t.Fatalf("the metrics line %q does not end in a number: %v", line, err)
 			}
 			series[line[:at]] = v
 		}
@@ -210,7 +210,8 @@ func TestBubbleRulesAndDashboardUseMetricsThatExist(t *testing.T) {
 		w.startAll()
 		c = catalogOf(w.nodes[0])
 	})
-	wrong := `rate(quorate_hint[$__rate_interval]) + quorate_partitions{job="a",state=~"ok|gone"} + quorate_keys{state="ok"} + quorate_keys_bucket`
+	wrong := `rate(quorate_hint[$__rate_interval]) + quorate_partitions{job="a",state=~"ok|gone"} + ` +
+		`quorate_keys{state="ok"} + quorate_keys_bucket`
 	if got := fmt.Sprint(c.unknown(wrong)); got != "[quorate_hint state=gone state=ok quorate_keys_bucket]" {
 		t.Fatalf("the check finds %s", got)
 	}

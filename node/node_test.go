@@ -81,7 +81,7 @@ func TestStopAndStartAgain(t *testing.T) {
 	n := startNode(t, dir)
 	for i := range 50 {
 		if status, b := ask(t, n, "PUT", fmt.Sprintf("/keys/k%d", i), fmt.Appendf(nil, "v%d", i)); status != 204 {
-			t.Fatalf("%d: %s", status, b)
+			t.Fatalf("PUT: got %d %s, want 204", status, b)
 		}
 	}
 	until(t, "ring plan counts what is in no table yet", func() error {
@@ -95,7 +95,7 @@ func TestStopAndStartAgain(t *testing.T) {
 	defer stopNode(t, n)
 	for i := range 50 {
 		if status, b := ask(t, n, "GET", fmt.Sprintf("/keys/k%d", i), nil); status != 200 || string(b) != fmt.Sprintf("v%d", i) {
-			t.Fatalf("k%d: %d: %s", i, status, b)
+			t.Fatalf("GET k%d after the restart: got %d %s, want 200 and the value written", i, status, b)
 		}
 	}
 }
@@ -154,7 +154,7 @@ func (want fixture) check(t *testing.T, n *Node) {
 		}
 	}
 	if status, b := ask(t, n, "PUT", "/v1/kv/default/new", []byte("still writable")); status != 204 {
-		t.Errorf("PUT: %d: %s", status, b)
+		t.Errorf("PUT of a new key: got %d %s, want 204", status, b)
 	}
 }
 
@@ -164,7 +164,7 @@ func writeFixture(t *testing.T, to string) {
 	must := func(status int, b []byte) {
 		t.Helper()
 		if status > 299 {
-			t.Fatalf("%d: %s", status, b)
+			t.Fatalf("got %d %s, want success", status, b)
 		}
 	}
 	must(ask(t, n, "POST", "/v1/buckets", []byte(`{"name":"newest","conflict":"lww"}`)))

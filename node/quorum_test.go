@@ -24,7 +24,7 @@ func TestBubbleHealthChecksNeedAQuorum(t *testing.T) {
 		n2 := b.nodes[1]
 		n3 := b.nodes[2]
 		if status, body := n1.ask("POST", "/v1/buckets", `{"name":"lww","conflict":"lww"}`); status != http.StatusCreated {
-			t.Fatal(status, body)
+			t.Fatalf("creating the bucket: got status %d, want 201; body: %s", status, body)
 		}
 		for i := range 10 {
 			n1.ask("PUT", fmt.Sprint("/v1/kv/s/k", i), "v")

@@ -40,7 +40,7 @@ func TestIgnoredSettingsAreNamed(t *testing.T) {
 	for where, text := range map[string]string{"log": logs.String(), "readyz": string(verbose)} {
 		if !strings.Contains(text, "partitions is 16 (from --partitions), but the cluster was created with 8") ||
 			strings.Contains(text, "replicas is 5") {
-			t.Errorf("%s: %s", where, text)
+			t.Errorf("%s: want a warning about partitions and none about replicas, got: %s", where, text)
 		}
 	}
 }

@@ -29,11 +29,11 @@ func TestSpareBytesAreKept(t *testing.T) {
 		b.startAll()
 		for _, path := range []string{"/readyz?verbose", "/v1/cluster"} {
 			if _, body := n.ask("GET", path, ""); !strings.Contains(body, status.NoteDiskFull) {
-				t.Errorf("%s: %s", path, body)
+				t.Errorf("%s does not mention the full disk: %s", path, body)
 			}
 		}
 		if code, body := n.ask("PUT", "/keys/k", "v"); code != 507 {
-			t.Errorf("%d %s", code, body)
+			t.Errorf("a put on a full disk got %d %s, want 507", code, body)
 		}
 	})
 }

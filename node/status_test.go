@@ -21,7 +21,7 @@ func TestStatusOfARunningNode(t *testing.T) {
 		status, b := ask(t, n, c.method, c.path, nil)
 		var doc map[string]json.RawMessage
 		if err := json.Unmarshal(b, &doc); err != nil || status/100 != 2 || len(doc[c.member]) < 2 {
-			t.Errorf("%s %s: %d %s", c.method, c.path, status, b)
+			t.Errorf("%s %s: got %d %s, want 2xx and JSON with the member %q", c.method, c.path, status, b, c.member)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func (w *whole) flip(pattern, what string) {
 	w.t.Helper()
 	files, err := filepath.Glob(filepath.Join(w.cfg.Data, pattern))
 	if err != nil || len(files) == 0 {
-		w.t.Fatal(pattern, err)
+		w.t.Fatalf("no file matches %s (error %v)", pattern, err)
 	}
 	var in []byte
 	var name string
@@ -199,7 +199,7 @@ func TestStoresThatMustNotServe(t *testing.T) {
 	path := func(i int) string { return fmt.Sprintf("/keys/k%03d-%s", i, secret(i)[100:900]) }
 	for i := range keys {
 		if status, text := ask(t, a.node, http.MethodPut, path(i)+"?w=3", []byte(secret(i)[:64])); status != 204 {
-			t.Fatalf("%d: %s", status, text)
+			t.Fatalf("PUT: got %d %s, want 204", status, text)
 		}
 	}
 
@@ -287,7 +287,7 @@ func TestDamagedValueInTheLog(t *testing.T) {
 	until(t, "the record is repaired", func() error {
 		status, got := ask(t, c.node, http.MethodGet, "/keys/k?consistency=all", nil)
 		if status == 404 || status == 200 && string(got) != value {
-			t.Fatalf("%d: %q", status, got)
+			t.Fatalf("a read of the damaged record got %d %q; it must never get 404 or a wrong value", status, got)
 		}
 		if status != 200 || step.SumStats(local{c.node}.ShardStats()).Repair.Repaired == 0 {
 			return fmt.Errorf("%d: %.100q", status, got)

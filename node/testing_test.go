@@ -39,7 +39,7 @@ func TestSwitches(t *testing.T) {
 	}
 	until(t, "a full disk", func() error { return wantStatus(t, n, http.MethodPut, "/keys/k", []byte("v"), 507) })
 	if got := shown(); !slices.Equal(got, []string{"n1 clock-offset", "n1 disk-full", "n1 raft-paused", "n1 switches"}) {
-		t.Errorf("shown: %v", got)
+		t.Errorf("the switches shown are %v, want clock-offset, disk-full, raft-paused and switches of n1", got)
 	}
 	if ahead := n.now().WallMS - time.Now().UnixMilli(); ahead < time.Hour.Milliseconds()-1000 || !n.testing.RaftPaused() {
 		t.Errorf("the clock is %d ms ahead", ahead)
@@ -56,7 +56,7 @@ func TestSwitches(t *testing.T) {
 	}
 	until(t, "room again", func() error { return wantStatus(t, n, http.MethodPut, "/keys/k", []byte("v"), 204) })
 	if got := shown(); !slices.Equal(got, []string{"n1 switches"}) {
-		t.Errorf("shown: %v", got)
+		t.Errorf("the switches shown are %v, want only n1 switches", got)
 	}
 }
 
@@ -77,7 +77,7 @@ func until(t *testing.T, what string, ok func() error) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: %v", what, err)
+			t.Fatalf("timed out waiting for %s: %v", what, err)
 		}
 	}
 }

@@ -43,7 +43,7 @@ func TestForgedActorsAreFew(t *testing.T) {
 		}
 		if r := w.put("b", "strict", "k", "1",
 			having(&step.Reply{Context: forged})); r.Code != protocol.OK && r.Code != protocol.ContextInvalid {
-			t.Fatal(w.show(r))
+			t.Fatalf("a put with a forged context got %v, want success or an invalid context", w.show(r))
 		}
 	}
 	got := w.get("c", "strict", "k")

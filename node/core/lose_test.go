@@ -52,7 +52,7 @@ func TestHintsAndMarksLoseNothing(t *testing.T) {
 			}
 		}
 		if err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatalf("the run with seed %d failed: %v", seed, err)
 		}
 		met.acked += l.acked
 		met.dropped += l.dropped

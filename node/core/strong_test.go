@@ -213,7 +213,7 @@ func TestStrongFollowsThePrimary(t *testing.T) {
 	w.expect("with an id", strongShow(w.wait(with)), "applied")
 	w.expect("without", strongShow(w.wait(without)), "primary_changed unknown")
 	if got := strongShow(w.wait(read)); got != "v" && got != "key_not_found" {
-		t.Error(got)
+		t.Errorf("the read got %s, want v or key_not_found", got)
 	}
 	if took := without.ended - without.began; took > time.Second {
 		t.Errorf("it took %v to say so", took)

@@ -62,7 +62,7 @@ func TestLongWaitsGiveWay(t *testing.T) {
 					bytes += len(c.req.Value)
 				case c.reply.Code != protocol.PrimaryUnavailable && c.reply.Code != protocol.WriteQuorumTimeout &&
 					c.reply.Code != protocol.ReadQuorumTimeout:
-					t.Error(c.reply)
+					t.Errorf("got the reply %+v, want an unavailable primary or a quorum timeout", c.reply)
 				}
 			}
 			if left == 0 || of.what == "places" && left > of.count || bytes > 4000 {

@@ -30,7 +30,7 @@ func (w *watchWorld) pull() *step.Changes {
 	req := w.req
 	r := w.do(w.a, &step.Request{Request: protocol.Request{Op: protocol.OpWatch, Bucket: "s", Timeout: 5 * time.Second}, Watch: &req})
 	if r.Code != protocol.OK {
-		w.t.Fatal(r.Code)
+		w.t.Fatalf("the pull got %v, want OK", r.Code)
 	}
 	for _, u := range r.Changes.Updates {
 		w.req.From = []step.Position{u.To}

@@ -21,7 +21,7 @@ func TestRoundTripAllocations(t *testing.T) {
 	ctx := context.Background()
 	if got := testing.AllocsPerRun(500, func() {
 		if err := c.Do(ctx, &q, &rep); err != nil || rep.Status != 200 {
-			t.Fatal(err, rep.Status)
+			t.Fatalf("the get returned status %d, error %v; want 200", rep.Status, err)
 		}
 	}); got > 7 {
 		t.Errorf("a GET allocates %v times", got)

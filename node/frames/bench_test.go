@@ -34,7 +34,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 					var rep protocol.Reply
 					for range n {
 						if err := conn.Do(context.Background(), &q, &rep); err != nil || rep.Status != 200 {
-							b.Error(err, rep.Status)
+							b.Errorf("the get returned status %d, error %v; want 200", rep.Status, err)
 							return
 						}
 					}

@@ -151,7 +151,8 @@ func TestAnnouncedRequestsCostNothing(t *testing.T) {
 		}
 		time.Sleep(11 * time.Second)
 		if s, held := b.s.port.Stats(), b.s.Gate.Memory().Stats(); s.Conns != 1 || b.s.cut.Load() != 6 || held.Used != 0 {
-			t.Errorf("later: %+v, %+v", s, held)
+			t.Errorf("after 11s: got %d cut, want 6, with 1 connection left and no memory held; port: %+v; memory: %+v",
+				b.s.cut.Load(), s, held)
 		}
 	})
 }
@@ -193,7 +194,7 @@ func TestHalfRequestsGiveWay(t *testing.T) {
 			case got == id && rep.Code == "overloaded" && rep.Outcome == protocol.NotApplied && rep.Retryable:
 				refused++
 			case got != id || rep.Status != 204:
-				t.Errorf("request %d: %d, %+v", id, got, rep)
+				t.Errorf("request %d got the reply with id %d, %+v; want its own id, and 204 or a retryable overloaded", id, got, rep)
 			}
 		}
 		if refused < 4 || uint64(refused) != b.s.Gate.Memory().Stats().GaveWay {
@@ -231,7 +232,8 @@ func TestUntakenRepliesHoldNoPlace(t *testing.T) {
 		}
 		time.Sleep(DefaultStall + time.Second)
 		if s := b.s.port.Stats(); s.Conns != 1 || b.s.cut.Load() != 4 || answers.Stats().Used != 0 {
-			t.Errorf("later: %+v, %+v", s, answers.Stats())
+			t.Errorf("after the stall: got %d cut, want 4, with 1 connection left and no memory held; port: %+v; memory: %+v",
+				b.s.cut.Load(), s, answers.Stats())
 		}
 	})
 }
@@ -261,7 +263,7 @@ func TestWritesAreAnsweredWithoutRoom(t *testing.T) {
 				return
 			}
 			if rep.Code != "overloaded" {
-				t.Errorf("read %d: %+v", id, rep)
+				t.Errorf("read %d got %+v, want overloaded", id, rep)
 			}
 			refused++
 		}

@@ -39,7 +39,8 @@ func testRing(t testing.TB) *hashring.Ring {
 	}
 	apply(hashring.Command{Kind: hashring.KindInit, Init: &hashring.Init{Cluster: testSID(99), Replicas: 3, Feature: hashring.FeatureMin}})
 	apply(hashring.Command{Kind: hashring.KindRegister, Register: &hashring.Register{Store: hashring.Store{SID: testSID(1), Node: "n1",
-		API: "127.0.0.1:7400", Gossip: "127.0.0.1:7401", Peer: "127.0.0.1:7402", Frames: "127.0.0.1:7403", Boot: 1, FeatureMax: hashring.FeatureMax}}})
+		API: "127.0.0.1:7400", Gossip: "127.0.0.1:7401", Peer: "127.0.0.1:7402", Frames: "127.0.0.1:7403",
+		Boot: 1, FeatureMax: hashring.FeatureMax}}})
 	apply(hashring.Command{Kind: hashring.KindFirstRing, FirstRing: &hashring.FirstRing{Partitions: 8, Stores: []hashring.SID{testSID(1)}}})
 	return hashring.NewRing(s)
 }

@@ -72,7 +72,7 @@ func TestRing(t *testing.T) {
 	var ring protocol.Ring
 	if err := json.Unmarshal(rep.Value, &ring); err != nil || ring.Version != rep.RingVersion ||
 		len(ring.Nodes) != 1 || ring.Nodes[0].Frames != "127.0.0.1:7403" {
-		t.Errorf("%+v: %s", rep, rep.Value)
+		t.Errorf("got %+v with the ring %s, want the reply's ring version and one node with frames at 127.0.0.1:7403", rep, rep.Value)
 	}
 	rep = do(t, c, protocol.Request{Op: protocol.OpRing, IfNoneMatch: protocol.RingETag(rep.RingVersion)})
 	if rep.Status != 304 || rep.Value != nil {
@@ -333,7 +333,7 @@ func TestIdleConnectionIsClosed(t *testing.T) {
 		t.Fatal("still open")
 	}
 	if !errors.Is(c.Err(), client.ErrGoAway) {
-		t.Error(c.Err())
+		t.Errorf("the connection ended with %v, want ErrGoAway", c.Err())
 	}
 }
 
@@ -427,7 +427,7 @@ func TestExpiryByTheClustersTime(t *testing.T) {
 		var p Printer
 		if rep := p.Print(protocol.OpGet, hashring.Eventual, &step.Reply{Code: protocol.OK, Object: o, AtMS: at},
 			&self, ring); rep.Status != status {
-			t.Errorf("at %d: %+v", at, rep)
+			t.Errorf("a get at %d ms got %+v, want status %d", at, rep, status)
 		}
 	}
 }

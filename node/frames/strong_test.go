@@ -92,7 +92,7 @@ func TestStrongBuckets(t *testing.T) {
 		}, 200},
 	} {
 		if c.got.Status != c.code || c.got.Strong != c.want || c.got.HasETag || c.got.Context != "" || c.got.Epoch != 7 {
-			t.Errorf("%s: %+v", name, c.got)
+			t.Errorf("%s: got %+v, want status %d, %+v, epoch 7, and neither ETag nor context", name, c.got, c.code, c.want)
 		}
 	}
 	ask(protocol.OpIncrement, func(q *protocol.Request) {

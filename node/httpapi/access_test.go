@@ -317,7 +317,7 @@ func TestStrangersAreRefusedOnEveryRoute(t *testing.T) {
 	}
 	for _, request := range []string{"GET /nothing", "PATCH /v1/cluster", "HEAD /keys/k", "POST /v1/kv/fixed:other"} {
 		if a := must(g.try(g.tls, "", request, "")); a.StatusCode != 401 {
-			t.Errorf("%s: status %d", request, a.StatusCode)
+			t.Errorf("%s: got status %d, want 401", request, a.StatusCode)
 		}
 	}
 	if len(g.b.requests())+len(g.b.proposed)+len(g.b.asked) > 0 || g.b.refreshed > 1 {
@@ -408,7 +408,7 @@ func TestRefusalsDoNotSayWhatExists(t *testing.T) {
 		there := g.expect(403, g.tls, secret, d.request(route), d.body).problem(t)
 		not := g.expect(403, g.tls, secret, absent.Replace(d.request(route)), absent.Replace(d.body)).problem(t)
 		if there.Detail != not.Detail {
-			t.Errorf("%s: %q, but %q", route, there.Detail, not.Detail)
+			t.Errorf("%s: the refusal reveals whether the bucket exists: %q if it does, %q if not", route, there.Detail, not.Detail)
 		}
 	}
 	for _, request := range []string{"GET /v1/buckets", "GET /v1/cluster/ring"} {
@@ -649,6 +649,6 @@ func TestRevocationEndsAStream(t *testing.T) {
 	res := must(g.tls.Do(req))
 	defer res.Body.Close()
 	if body := must(io.ReadAll(res.Body)); res.StatusCode != 200 || !bytes.Contains(body, []byte(`"code":"unauthenticated"`)) {
-		t.Errorf("status %d: %s", res.StatusCode, body)
+		t.Errorf("got status %d, want 200 with the code unauthenticated in the stream; body: %s", res.StatusCode, body)
 	}
 }

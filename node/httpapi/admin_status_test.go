@@ -252,7 +252,7 @@ large {0 15} 0 normal 0 [] map[]
 _w {100 15} 0.05 normal 0 [] map[]
 `
 	if rows != want {
-		t.Fatalf("got\n%swant\n%s", rows, want)
+		t.Fatalf("got the rows\n%swant\n%s", rows, want)
 	}
 	location := document[protocol.Location](r, 200, "GET", "/v1/cluster/locate?bucket=default&key=hot", "")
 	if key := report.Keys[0]; key.Partition != location.Partition || !slices.Equal(key.Replicas, location.Replicas) {

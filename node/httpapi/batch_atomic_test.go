@@ -34,7 +34,7 @@ func TestAtomicResults(t *testing.T) {
 			}
 		}
 		if want := []string{`201 "1.7.9" `, `204 "1.7.9" `, "204  ", `200 "1.7.4" x`, missing}; !slices.Equal(got, want) {
-			t.Errorf("again %v: %q", again, got)
+			t.Errorf("again=%v: got the results %q, want %q", again, got, want)
 		}
 		sent := r.b.requests()
 		if len(sent) != 1 || sent[0].StrongID.StampMS != 1600000000000 ||

@@ -38,7 +38,7 @@ func TestMultiGetHoldsOnePart(t *testing.T) {
 	body := keysBody(keys)
 	fmt.Fprintf(c, multiGetHead, len(body), body)
 	if head, err := in.Peek(12); err != nil || string(head) != "HTTP/1.1 200" {
-		t.Fatal(string(head), err)
+		t.Fatalf("the answer begins with %q (error %v), want HTTP/1.1 200", string(head), err)
 	}
 	await(t, "the request has left its place", func() bool { return r.h.port.Stats().InFlight == 0 && r.gate.Memory().Stats().Used > 0 })
 	// sockets hold some as well
@@ -53,7 +53,7 @@ func TestMultiGetHoldsOnePart(t *testing.T) {
 		}
 	}
 	if len(results) != keys {
-		t.Errorf("%d results", len(results))
+		t.Errorf("got %d results, want %d", len(results), keys)
 	}
 	await(t, "nothing is held", func() bool { return r.gate.Memory().Stats().Used == 0 })
 }

@@ -96,7 +96,7 @@ func TestHotPathAllocations(t *testing.T) {
 		run, d := hotCall(t, c.method)
 		run()
 		if d.status != c.status {
-			t.Fatalf("%s: status %d", c.method, d.status)
+			t.Fatalf("%s: got status %d, want %d", c.method, d.status, c.status)
 		}
 		got := testing.AllocsPerRun(200, run)
 		t.Logf("%s: %.0f allocations", c.method, got)

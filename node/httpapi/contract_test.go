@@ -276,6 +276,6 @@ func TestContractCatchesDeviations(t *testing.T) {
 		t.Error("an accepted request outside the document was not caught")
 	}
 	if got := r.b.last(t); got.Op != protocol.OpGet {
-		t.Errorf("op %v", got.Op)
+		t.Errorf("the backend got the operation %v, want a get", got.Op)
 	}
 }

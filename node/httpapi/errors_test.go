@@ -145,7 +145,7 @@ func checkProblem(t *testing.T, c protocol.Code, a *answer) {
 		t.Errorf("%s: unexpected problem %+v", row.Name, p)
 	}
 	if a.Header.Get("Content-Type") != web.TypeProblem || a.Header.Get("Quorate-Served-By") == "" {
-		t.Errorf("%s: headers %v", row.Name, a.Header)
+		t.Errorf("%s: got the headers %v, want a problem's Content-Type and Quorate-Served-By", row.Name, a.Header)
 	}
 	if row.Status == 503 || row.Status == 429 {
 		// The header only where a whole second or more is meant: clients sleep for it.
@@ -252,7 +252,7 @@ func TestProblemMembers(t *testing.T) {
 	r.b.answer(failure(protocol.NotOwner, false))
 	p = r.want(421, "not_owner", "GET", "/keys/k", "", "Quorate-Route: owner").problem(t)
 	if fmt.Sprint(p.Owners) != "[n3 n1]" {
-		t.Errorf("owners %v", p.Owners)
+		t.Errorf("got the owners %v, want [n3 n1]", p.Owners)
 	}
 	// The outcome that the core reports overrides the table.
 	rep = failure(protocol.ReplicaFailure, true)
@@ -260,12 +260,12 @@ func TestProblemMembers(t *testing.T) {
 	r.b.answer(rep)
 	p = r.want(503, "replica_failure", "PUT", "/keys/k", "v").problem(t)
 	if p.Outcome != "not_applied" {
-		t.Errorf("outcome %s", p.Outcome)
+		t.Errorf("got the outcome %q, want not_applied", p.Outcome)
 	}
 	// A read that fails internally has no outcome.
 	r.b.answer(failure(protocol.Internal, false))
 	p = r.want(500, "internal", "GET", "/keys/k", "").problem(t)
 	if p.Outcome != "" {
-		t.Errorf("outcome %s", p.Outcome)
+		t.Errorf("a failed read has the outcome %q, want none", p.Outcome)
 	}
 }

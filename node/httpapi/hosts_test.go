@@ -30,7 +30,7 @@ func TestHostsThatAreNotAllowed(t *testing.T) {
 			"POST /v1/kv/default:get|Content-Length: 0\r\n"} {
 			a := ask(in, host)
 			if a.StatusCode != 403 || !strings.HasPrefix(in, "HEAD") && a.problem(t).Code != "permission_denied" {
-				t.Errorf("%s for %s: %d %s", in, host, a.StatusCode, a.body)
+				t.Errorf("%s for %s: got %d %s, want 403 permission_denied", in, host, a.StatusCode, a.body)
 			}
 		}
 	}
@@ -41,7 +41,7 @@ func TestHostsThatAreNotAllowed(t *testing.T) {
 		"LocalHost", "node.localhost:80", "localhost.", "store.example", "STORE.example:443"} {
 		for _, in := range []string{"GET /keys/a", put, "GET /v1/cluster"} {
 			if a := ask(in, host); a.StatusCode == 403 {
-				t.Errorf("%s for %q: %d %s", in, host, a.StatusCode, a.body)
+				t.Errorf("%s for the allowed host %q was refused: %d %s", in, host, a.StatusCode, a.body)
 			}
 		}
 	}
@@ -61,7 +61,7 @@ func TestHostsThatAreNotAllowed(t *testing.T) {
 func TestAllHostsAreAllowed(t *testing.T) {
 	for _, allowed := range [][]string{nil, {"a.example", "*"}} {
 		if !newHosts(allowed).allow("evil.example:7400") {
-			t.Errorf("%q refuses", allowed)
+			t.Errorf("the list %q refuses a host, want all hosts allowed", allowed)
 		}
 	}
 }

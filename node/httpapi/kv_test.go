@@ -23,7 +23,7 @@ func TestGetOneValue(t *testing.T) {
 	r.b.answer(okReply(o))
 	a := r.want(200, "", "GET", "/v1/kv/default/k", "")
 	if string(a.body) != "<b>hi</b>" {
-		t.Errorf("body %q", a.body)
+		t.Errorf("got the body %q, want the stored value unchanged", a.body)
 	}
 	for name, want := range map[string]string{
 		"Content-Type": "text/html; charset=utf-8", "Content-Length": "9", "Etag": protocol.ETag(o.Hash()),
@@ -38,7 +38,7 @@ func TestGetOneValue(t *testing.T) {
 	got := r.b.last(t)
 	if got.Op != protocol.OpGet || got.Bucket != "default" || string(got.Key) != "k" ||
 		got.ID.String() != a.Header.Get("Quorate-Request-Id") {
-		t.Errorf("request %+v", got)
+		t.Errorf("the backend got %+v, want a get of default/k with the answer's request id", got)
 	}
 	if got.R != 0 || got.Sloppy != protocol.Unset || got.Timeout != 0 || got.OwnerOnly || got.HasAfter {
 		t.Errorf("a plain GET carries options: %+v", got)
@@ -63,10 +63,10 @@ func TestGetAbsentAndDeleted(t *testing.T) {
 	r.b.answer(rep)
 	a = r.want(404, "key_not_found", "GET", "/v1/kv/default/k", "")
 	if a.Header.Get("Quorate-Context") != rep.Context.Token() || a.Header.Get("Quorate-Receipt") == "" {
-		t.Errorf("headers %v", a.Header)
+		t.Errorf("got the headers %v, want the reply's context and a receipt", a.Header)
 	}
 	if p := a.problem(t); p.Outcome != "" || p.Retryable || p.Quorum == nil || p.Quorum.Acks != 2 {
-		t.Errorf("problem %+v", p)
+		t.Errorf("got the problem %+v, want no outcome, not retryable, and a quorum with 2 acks", p)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestExpiredSiblingIsNotShown(t *testing.T) {
 	r.b.answer(rep)
 	a := r.want(200, "", "GET", "/keys/k", "")
 	if string(a.body) != "fresh" {
-		t.Errorf("body %q", a.body)
+		t.Errorf("got the body %q, want fresh", a.body)
 	}
 	// The version is the one a client may have seen with two values: no 304.
 	r.want(200, "", "GET", "/keys/k", "", "If-None-Match: "+a.Header.Get("ETag"))
@@ -118,13 +118,14 @@ func TestSiblings(t *testing.T) {
 	got := a.problem(t)
 	if len(got.Siblings) != 2 || string(got.Siblings[0].Value) != "two\x00" || got.Siblings[0].ContentType != "image/png" ||
 		got.Siblings[0].HLC != "196608000" || got.Siblings[1].ETag != `"0000000000000001-4"` {
-		t.Errorf("siblings %+v", got)
+		t.Errorf("got %+v, want both siblings, the newest first, with their values, types, HLCs and ETags", got)
 	}
 	tag := a.Header.Get("ETag")
 	if got.Context != rep.Context.Token() || a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Quorate-Siblings") != "2" ||
 		tag != protocol.ETag(rep.Object.Hash()) || got.ETag != tag || a.Header.Get("Quorate-Receipt") == "" ||
 		got.Outcome != "" || got.Retryable {
-		t.Errorf("%+v, headers %v", got, a.Header)
+		t.Errorf("got %+v with the headers %v; want the reply's context and ETag in both, 2 siblings, a receipt, no outcome and no retry",
+			got, a.Header)
 	}
 	// RFC 9110, 13.2.1: a condition is for what would be a 200. The newest value, read before,
 	// has this ETag too.
@@ -134,7 +135,7 @@ func TestSiblings(t *testing.T) {
 	a = r.want(200, "", "GET", "/v1/kv/default/k?resolve=newest", "")
 	if string(a.body) != "two\x00" || a.Header.Get("Quorate-Siblings") != "2" ||
 		a.Header.Get("Quorate-Context") != got.Context || a.Header.Get("Content-Type") != "image/png" {
-		t.Errorf("newest: %q %v", a.body, a.Header)
+		t.Errorf("resolve=newest: got %q with the headers %v, want the PNG sibling, a count of 2 and the context of both", a.body, a.Header)
 	}
 }
 
@@ -212,12 +213,12 @@ func TestPut(t *testing.T) {
 	a := r.want(204, "", "PUT", "/v1/kv/default/k", "hello", "Content-Type: text/x")
 	if a.Header.Get("ETag") != protocol.ETag(brief.Hash()) || a.Header.Get("Quorate-Context") == "" ||
 		a.Header.Get("Quorate-Served-By") != "n2" {
-		t.Errorf("headers %v", a.Header)
+		t.Errorf("got the headers %v, want the object's ETag, a context and Quorate-Served-By n2", a.Header)
 	}
 	got := r.b.last(t)
 	if got.Op != protocol.OpPut || string(got.Value) != "hello" || got.ContentType != "text/x" ||
 		got.Sum != protocol.Checksum([]byte("hello")) || got.HasContext {
-		t.Errorf("request %+v", got)
+		t.Errorf("the backend got %+v, want a put of hello as text/x with its checksum and no context", got)
 	}
 	token := rep.Context.Token()
 	r.want(204, "", "PUT", "/v1/kv/default/k?w=3&pw=1&ttl=90s&sloppy=false",
@@ -226,7 +227,7 @@ func TestPut(t *testing.T) {
 	if got.W != 3 || got.PW != 1 || got.TTL != 90*time.Second || got.Sloppy != protocol.No || !got.HasContext ||
 		got.Context.Token() != token ||
 		got.Timeout != 250*time.Millisecond || !got.OwnerOnly || got.ContentType != "application/octet-stream" || got.Value == nil {
-		t.Errorf("request %+v", got)
+		t.Errorf("the backend got %+v, want every query parameter and header of the put, and the default content type", got)
 	}
 }
 
@@ -256,13 +257,13 @@ func TestDelete(t *testing.T) {
 	r.b.answer(rep)
 	a := r.want(204, "", "DELETE", "/v1/kv/default/k?w=2&sloppy=true", "")
 	if a.Header.Get("ETag") != `"0000000000000000"` {
-		t.Errorf("headers %v", a.Header)
+		t.Errorf("got the headers %v, want an ETag of zeros", a.Header)
 	}
 	if got := a.Header.Get("Quorate-Context"); got != rep.Context.Token() {
 		t.Errorf("context %q: not that of a client that has seen nothing", got)
 	}
 	if got := r.b.last(t); got.Op != protocol.OpDelete || got.W != 2 || got.Sloppy != protocol.Yes || len(got.Value) != 0 {
-		t.Errorf("request %+v", got)
+		t.Errorf("the backend got %+v, want a sloppy delete with W 2 and no value", got)
 	}
 	r.want(400, "invalid_argument", "DELETE", "/v1/kv/default/k", "body")
 }
@@ -290,7 +291,7 @@ func TestKeys(t *testing.T) {
 	} {
 		r.do("GET", "/v1/kv/default/"+path, "")
 		if got := r.b.last(t); string(got.Key) != key || got.Bucket != "default" {
-			t.Errorf("%s: key %q", path, got.Key)
+			t.Errorf("%s: got the key %q in bucket %s, want %q in default", path, got.Key, got.Bucket, key)
 		}
 		r.do("GET", "/keys/"+path, "")
 		if got := r.b.last(t); string(got.Key) != key || got.Bucket != "default" {
@@ -300,13 +301,13 @@ func TestKeys(t *testing.T) {
 		for _, target := range []string{"/v1/kv/fixed/?key64=" + k64, "/v1/kv/fixed?key64=" + k64} {
 			r.do("GET", target, "")
 			if got := r.b.last(t); string(got.Key) != key || got.Bucket != "fixed" {
-				t.Errorf("%s: key %q", target, got.Key)
+				t.Errorf("%s: got the key %q in bucket %s, want %q in fixed", target, got.Key, got.Bucket, key)
 			}
 		}
 		for _, target := range []string{"/keys/?key64=" + k64, "/keys?key64=" + k64} {
 			r.do("GET", target, "")
 			if got := r.b.last(t); string(got.Key) != key || got.Bucket != "default" {
-				t.Errorf("%s: key %q", target, got.Key)
+				t.Errorf("%s: got the key %q in bucket %s, want %q in default", target, got.Key, got.Bucket, key)
 			}
 		}
 	}
@@ -326,7 +327,7 @@ func TestKeys(t *testing.T) {
 	// 1,025 bytes of escape sequences are a short key.
 	r.do("GET", "/v1/kv/default/"+url.PathEscape(strings.Repeat("ä", 512)), "")
 	if got := r.b.last(t); len(got.Key) != 1024 {
-		t.Errorf("%d bytes", len(got.Key))
+		t.Errorf("got a key of %d bytes, want 1024", len(got.Key))
 	}
 }
 
@@ -466,7 +467,7 @@ func TestValueLimits(t *testing.T) {
 	rec := &discard{h: http.Header{}}
 	r.h.ServeHTTP(rec, req)
 	if rec.status != 413 || len(r.b.requests()) != n {
-		t.Errorf("status %d", rec.status)
+		t.Errorf("got status %d and %d backend requests, want 413 and none", rec.status, len(r.b.requests())-n)
 	}
 	req = r.request("PUT", "/keys/k", "0123456789", nil)
 	req.ContentLength = -1

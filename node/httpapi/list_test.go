@@ -32,7 +32,7 @@ func shelf(t testing.TB, b *fakeBackend, keys ...string) {
 			slices.Reverse(keys)
 		}
 		if req.Op != protocol.OpList || req.List.Limit < 1 || req.List.Limit > protocol.MaxListLimit {
-			t.Errorf("request %+v", req)
+			t.Errorf("the backend got %+v, want a listing with a limit from 1 to MaxListLimit", req)
 		}
 		page := &step.ListPage{Complete: true}
 		for _, k := range keys {
@@ -78,12 +78,12 @@ func TestListPages(t *testing.T) {
 	for pages := 0; ; pages++ {
 		page := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", target, ""))
 		if page.Partial || page.Cursor == "" && !*page.Complete || page.R != 1 || page.Keys[0].ETag == "" || page.Keys[0].Value != nil {
-			t.Errorf("page %+v", page)
+			t.Errorf("got the page %+v, want it not partial, complete if last, with R 1, and with ETags but no values", page)
 		}
 		got = append(got, names(page.Keys)...)
 		if page.Cursor == "" {
 			if pages != 2 {
-				t.Errorf("%d pages", pages+1)
+				t.Errorf("got %d pages, want 3", pages+1)
 			}
 			break
 		}
@@ -200,7 +200,7 @@ func TestListShowsOnlyWhatIsLive(t *testing.T) {
 	}{&b: {"b\xff", 2}, &c: {"c", 1}} { // what is shown can be replaced, without another read
 		if got, err := version.ParseContext(row.Context); err != nil ||
 			got.KeyHash != protocol.Hash("default", []byte(want.key)) || got.Bucket == 0 || len(got.Seen) != want.seen {
-			t.Errorf("%q: context %+v (%v)", want.key, got, err)
+			t.Errorf("%q: got the context %+v (error %v), want one for this key and bucket with %d dots", want.key, got, err, want.seen)
 		}
 	}
 	if *c.Key != "c" || c.Value == nil || len(c.Value) != 0 {
@@ -398,7 +398,7 @@ func TestBatch(t *testing.T) {
 	want := []int{204, 204, 504, 400, 400, 400, 400, 400, 400, 400, 400, 400, 400, 400}
 	for i, x := range got {
 		if x.Status != want[i] || (x.Status >= 400) != (x.Problem != nil) {
-			t.Errorf("operation %d: %+v", i, x)
+			t.Errorf("operation %d got %+v, want status %d, with a problem only if it failed", i, x, want[i])
 		}
 	}
 	if got[0].ETag == "" || got[0].Context == "" || got[2].Problem.Outcome != "unknown" ||
@@ -483,7 +483,7 @@ func TestBatchRefusals(t *testing.T) {
 	r.want(400, "invalid_argument", "POST", "/v1/kv/UP:get", `{"keys":["a"]}`)
 	// The default Content-Type of curl -d is accepted.
 	if a := r.raw("POST", "/v1/kv/default:get", `{"keys":["a"]}`, "Content-Type: application/x-www-form-urlencoded"); a.StatusCode != 200 {
-		t.Errorf("curl -d: %d", a.StatusCode)
+		t.Errorf("with the Content-Type of curl -d: got status %d, want 200", a.StatusCode)
 	}
 }
 
@@ -520,7 +520,7 @@ func TestBatchBounds(t *testing.T) {
 	a := <-done
 	for i, x := range decodeInto[protocol.BatchReply](t, a).Results {
 		if x.Status != 200 || *x.Key != keys[i] {
-			t.Fatalf("result %d: %+v", i, x)
+			t.Fatalf("result %d is %+v, want 200 for the key %q", i, x, keys[i])
 		}
 	}
 }

@@ -55,7 +55,7 @@ func TestConsoleFiles(t *testing.T) {
 	}
 	for _, path := range []string{"/console/none.js", "/console/../console.go", "/console/%2e%2e/web/app.js", "/console/."} {
 		if a := r.raw("GET", path, ""); a.StatusCode != 404 {
-			t.Errorf("%s: status %d", path, a.StatusCode)
+			t.Errorf("%s: got status %d, want 404", path, a.StatusCode)
 		}
 	}
 }

@@ -119,7 +119,7 @@ func TestBadRequestsReachNobody(t *testing.T) {
 		}
 		a := r.want(row.Status, c.code, c.method, c.target, "", c.headers...)
 		if p := a.problem(t); row.Outcome == protocol.NotApplied && row.Status != 404 && p.Outcome != "not_applied" {
-			t.Errorf("%s %s %v: outcome %q", c.method, c.target, c.headers, p.Outcome)
+			t.Errorf("%s %s %v: got the outcome %q, want not_applied", c.method, c.target, c.headers, p.Outcome)
 		}
 		if n := len(r.b.requests()); n != 0 {
 			t.Errorf("%s %s %v: %d requests reached the backend", c.method, c.target, c.headers, n)
@@ -186,7 +186,7 @@ func FuzzParseRequest(f *testing.F) {
 		passed = nil
 		h.ServeHTTP(httptest.NewRecorder(), &http.Request{Method: method, URL: target, Header: header, Body: http.NoBody})
 		if passed != nil && !withinContract(passed) {
-			t.Errorf("accepted %q %q: %+v", path, query, passed)
+			t.Errorf("%q %q was passed to the backend although it breaks the contract: %+v", path, query, passed)
 		}
 	})
 }

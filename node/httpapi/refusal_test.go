@@ -48,7 +48,7 @@ func TestRefusalsAreProblems(t *testing.T) {
 	} {
 		got := talk(t, tw.loop, []byte(s.in))
 		if len(got) != 1 {
-			t.Errorf("%.60q: %d answers", s.in, len(got))
+			t.Errorf("%.60q: got %d answers, want 1", s.in, len(got))
 			continue
 		}
 		a := got[0]
@@ -85,6 +85,6 @@ func TestAnswersAreNoRefusals(t *testing.T) {
 		got = append(got, http.StatusText(a.StatusCode)+" "+p.Code)
 	}
 	if text := strings.Join(got, ", "); text != "Not Found not_found, OK , OK " {
-		t.Error(text)
+		t.Errorf("got the answers %q, want not_found and then OK twice", text)
 	}
 }

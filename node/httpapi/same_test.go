@@ -81,7 +81,7 @@ func talk(t testing.TB, addr string, in []byte) []*answer {
 		a, err := parseAnswer(b, methodOfAnswer(in, next))
 		rest = bytes.NewReader(all[len(all)-rest.Len()-b.Buffered():])
 		if err != nil {
-			t.Fatalf("%q: answers %q: %v", in, all, err)
+			t.Fatalf("%q: cannot parse the answers %q: %v", in, all, err)
 		}
 		out = append(out, a)
 	}

@@ -118,7 +118,7 @@ func TestRawPaths(t *testing.T) {
 			t.Errorf("%s: unexpected status %d, body %s", path, a.StatusCode, a.body)
 		}
 		if got := r.b.last(t); string(got.Key) != key {
-			t.Errorf("%s: key %q", path, got.Key)
+			t.Errorf("%s: got the key %q, want %q", path, got.Key, key)
 		}
 	}
 }
@@ -207,7 +207,7 @@ func TestBodyBudget(t *testing.T) {
 	r.want(503, "overloaded", "PUT", "/keys/k", strings.Repeat("x", 20<<10))
 	r.want(204, "", "PUT", "/keys/k", strings.Repeat("x", 10<<10)) // the refused one gave its share back
 	if n := len(r.b.requests()); n != 1 {
-		t.Errorf("%d requests", n)
+		t.Errorf("the backend got %d requests, want 1", n)
 	}
 }
 

@@ -272,10 +272,11 @@ func TestStrongFates(t *testing.T) {
 			a := r.want(c.status, c.name, call[0], call[1], call[2])
 			p := a.problem(t)
 			if p.Outcome != c.outcome {
-				t.Errorf("%s: outcome %s", c.name, p.Outcome)
+				t.Errorf("%s: got the outcome %q, want %q", c.name, p.Outcome, c.outcome)
 			}
 			if has := c.code == protocol.PreconditionFailed; (a.Header.Get("ETag") == `"1.7.9"`) != has || (p.ETag == `"1.7.9"`) != has {
-				t.Errorf("%s: ETag %q, %q", c.name, a.Header.Get("ETag"), p.ETag)
+				t.Errorf("%s: got the ETag %q in the header and %q in the problem, "+
+					"want 1.7.9 in both if and only if a precondition failed", c.name, a.Header.Get("ETag"), p.ETag)
 			}
 			if c.status == 429 && a.Header.Get("Retry-After") == "" {
 				t.Errorf("%s: no Retry-After", c.name)
@@ -474,7 +475,7 @@ func TestStrongSameAsNetHTTP(t *testing.T) {
 			"Idempotency-Key: 1-a\r\n", "Quorate-Context: AA\r\n", "Quorate-Read-After: AA\r\n"} {
 			in := head + "\r\nHost: n\r\n" + field + "\r\n"
 			if n := tw.compare(t, []byte(in)); n != 1 {
-				t.Errorf("%q: %d answers", in, n)
+				t.Errorf("%q: got %d answers, want 1", in, n)
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func eventsOf(t *testing.T, body []byte, prefix string) string {
 		if m[2] != "" {
 			c, f := watcher.ParseCursor(m[2], "fixed", []byte(prefix))
 			if f != nil {
-				t.Fatal(f)
+				t.Fatalf("the event id %q does not parse as a cursor: %v", m[2], f)
 			}
 			m[1] += "@" + string(rune('0'+c.Positions[0].Index))
 		}
@@ -147,7 +147,7 @@ func TestWatchesLeaveConnectionsForOthers(t *testing.T) {
 	r := newRig(t, func(o *rigOptions) { o.MaxConns = 2 })
 	r.b.pulls(func(int) { r.want(503, "overloaded", "GET", "/v1/watch/fixed", "") }, step.Changes{Open: true, Updates: r.b.opening()})
 	if a := r.do("HEAD", "/v1/watch/fixed", ""); a.StatusCode != 200 {
-		t.Errorf("status %d", a.StatusCode)
+		t.Errorf("HEAD of a watch: got status %d, want 200", a.StatusCode)
 	}
 }
 

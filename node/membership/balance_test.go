@@ -70,7 +70,7 @@ func passed(t *testing.T, n *lifeNode, c hashring.Command) {
 	// the leader has gone: the next pass says it again
 	open := errors.Is(err, ringraft.ErrUnknown) || errors.Is(err, hashring.ErrNotProposed)
 	if refusal := new(hashring.Refusal); err != nil && !open && !errors.As(err, &refusal) { // refused: the ring has changed
-		t.Fatalf("%s: %v", n.name, err)
+		t.Fatalf("the proposal at %s failed unexpectedly: %v", n.name, err)
 	}
 }
 
@@ -161,7 +161,7 @@ func TestLifeGrowAndShrink(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-leaver.fatal; !errors.Is(err, ErrRemoved) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("the retired node stopped with %v, want ErrRemoved", err)
 	}
 	leaver.stop()
 	leaver.start()

@@ -105,7 +105,7 @@ func TestRingTravelsAsChanges(t *testing.T) {
 	st = nextRing(nextRing(st))
 	push()
 	if b := tap.said["b"]; len(b) != 2 || strings.Contains(b[1], `"changes"`) {
-		t.Fatalf("%s", b)
+		t.Fatalf("b was sent %s, want 2 messages, the second without changes", b)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestRingIsFetchedAsChanges(t *testing.T) {
 	}
 	must(t, all[0].fetcher.fetch(ctx, "b", false))
 	if all[0].rings.version() != st.Version || len(tap.said["b"]) != 1 {
-		t.Fatalf("ring %d, %s", all[0].rings.version(), tap.said["b"])
+		t.Fatalf("got ring %d after the messages %s, want ring %d after one message", all[0].rings.version(), tap.said["b"], st.Version)
 	}
 	ask, err := encodePayload(ringRequest{currentHead, st.Version - 2, false})
 	must(t, err)
@@ -189,7 +189,7 @@ func TestProposalIsAnsweredByChanges(t *testing.T) {
 			t.Fatalf("ring %d, %d at the leader", got.Version, all[1].rings.version())
 		}
 		if b := tap.got["b"]; len(b) == 0 || !strings.Contains(b[0], `"changes"`) || strings.Contains(b[0], `"state"`) {
-			t.Fatalf("%s", b)
+			t.Fatalf("b answered %s, want changes and not the whole state", b)
 		}
 		if len(tap.said["c"]) > 0 || len(all[1].pusher.signal) == 0 {
 			t.Fatalf("the leader is to bring it around, not %s", tap.said["c"])
@@ -201,7 +201,7 @@ func TestProposalIsAnsweredByChanges(t *testing.T) {
 		CreateBucket: &hashring.Bucket{Name: "new"},
 	})
 	if err != nil || got.Buckets["new"].ID == 0 {
-		t.Fatal(got, err)
+		t.Fatalf("Propose returned %v, %v; want a ring with the new bucket", got, err)
 	}
 	// The proposer's ring has diverged.
 	other := nextRing(all[0].Ring().State)

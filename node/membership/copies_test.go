@@ -143,7 +143,7 @@ func TestLifeAStoreMoves(t *testing.T) {
 		moved.start()
 		awaitRing(t, nodes, count, count)
 		if st, _ := moved.life.Ring().Store(moved.sid); st.Node != "moved" || st.Peer != moved.peerAddr || st.State != hashring.StoreUp {
-			t.Fatalf("registered %+v", st)
+			t.Fatalf("the ring has %+v, want the store up under its new name and address", st)
 		}
 		for _, n := range nodes {
 			n.stop()
@@ -160,7 +160,7 @@ func TestOneOfTwoProcessesYields(t *testing.T) {
 		"lower id":      {BeganMS: 5},
 	} {
 		if !a.yields(b) || b.yields(a) {
-			t.Error(name)
+			t.Errorf("%s: a must yield to b, and b must not yield to a", name)
 		}
 	}
 }
@@ -224,6 +224,6 @@ func TestACopyIsFoundBeforeItIsHeardOf(t *testing.T) {
 	twin.links.parts.Store(&parts)
 	var c *copyError
 	if err := twin.copies.ensureSole(t.Context()); !errors.As(err, &c) || c.At != "a" || !twin.raftPaused() {
-		t.Errorf("%v, votes: %t", err, !twin.raftPaused())
+		t.Errorf("got %v, votes: %t; want an error that names the copy at a, and no voting", err, !twin.raftPaused())
 	}
 }

@@ -137,11 +137,11 @@ func (n *lifeNode) start() {
 		}
 		n.stop()
 		if !strings.Contains(err.Error(), "address already in use") {
-			n.t.Fatalf("%s: %v", n.name, err)
+			n.t.Fatalf("node %s did not start: %v", n.name, err)
 		}
 		select {
 		case <-deadline:
-			n.t.Fatalf("%s: %v", n.name, err)
+			n.t.Fatalf("node %s did not start before the deadline: %v", n.name, err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -216,7 +216,7 @@ func (n *lifeNode) stop() {
 	n.gossip = nil
 	n.peers = nil
 	if err := errors.Join(errs...); err != nil {
-		n.t.Errorf("%s: %v", n.name, err)
+		n.t.Errorf("node %s did not stop cleanly: %v", n.name, err)
 	}
 }
 
@@ -251,7 +251,7 @@ func awaitRing(t *testing.T, nodes []*lifeNode, stores, owners int) {
 		lifeEventually(t, n.name+" has the ring", func() bool {
 			select {
 			case err := <-n.fatal:
-				t.Fatalf("%s: %v", n.name, err)
+				t.Fatalf("node %s failed while waiting for the ring: %v", n.name, err)
 			default:
 			}
 			if !n.hasRing() || len(n.life.Ring().Stores) != stores || !n.life.Confirmed() {

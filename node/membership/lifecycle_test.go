@@ -27,7 +27,7 @@ func TestLifeSingleNodeWithoutFlags(t *testing.T) {
 	}
 	awaitRing(t, nodes, 1, 1)
 	if st, _ := nodes[0].life.Ring().Store(nodes[0].sid); st.Boot != 2 || nodes[0].life.self.cluster() != cluster {
-		t.Fatalf("registered %+v", st)
+		t.Fatalf("the ring has %+v, want boot 2 in the same cluster", st)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestLifeFiveNodesLateJoinAndRestarts(t *testing.T) {
 	victim.start()
 	awaitRing(t, nodes, 6, 5)
 	if st, _ := late.life.Ring().Store(victim.sid); st.Boot != 2 {
-		t.Fatalf("registered %+v", st)
+		t.Fatalf("the ring has %+v, want boot 2", st)
 	}
 
 	cluster, version := nodes[0].life.self.cluster(), nodes[0].life.rings.version()
@@ -210,7 +210,7 @@ func TestLifeNameConflicts(t *testing.T) {
 	err := <-twin.fatal
 	var taken *nameTakenError
 	if !errors.As(err, &taken) || !strings.Contains(err.Error(), nodes[0].peerAddr) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("the twin stopped with %v, want a nameTakenError with the address of the name's holder", err)
 	}
 	if !strings.Contains(twin.logs.String(), "waiting for it to become free") {
 		t.Fatal("it did not wait")
@@ -244,7 +244,7 @@ func TestLifeRolledBackStoreEnds(t *testing.T) {
 	victim.change = func(c *Config) { c.Store = rolledBack{c.Store, 1} }
 	victim.start()
 	if err := <-victim.fatal; !errors.Is(err, errRolledBack) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("the node stopped with %v, want errRolledBack", err)
 	}
 	if victim.life.Confirmed() {
 		t.Fatal("it was confirmed")
@@ -295,7 +295,7 @@ func TestLifeNotProposedIsSaid(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := nodes[0].life.Propose(ctx, makeBucket("x")); !errors.Is(err, hashring.ErrNotProposed) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Propose returned %v, want ErrNotProposed", err)
 	}
 }
 

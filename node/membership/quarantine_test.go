@@ -32,7 +32,7 @@ func (n *lifeNode) ends() {
 	select {
 	case err := <-n.fatal:
 		if !errors.Is(err, errRolledBack) || !errors.As(err, &q) {
-			n.t.Fatalf("got %v", err)
+			n.t.Fatalf("the node stopped with %v, want errRolledBack and a QuarantinedError", err)
 		}
 	case <-n.confirmed:
 	}
@@ -83,7 +83,7 @@ func TestLifeACopyIsNeverConfirmed(t *testing.T) {
 	awaitRing(t, nodes, 3, 3)
 	st, _ := victim.life.Ring().Store(victim.sid)
 	if st.Boot != 2 || st.Nonce == 0 || st.Nonce != victim.life.self.nonce {
-		t.Fatalf("registered %+v", st)
+		t.Fatalf("the ring has %+v, want boot 2 with the nonce of this start", st)
 	}
 	victim.stop()
 
@@ -97,7 +97,7 @@ func TestLifeACopyIsNeverConfirmed(t *testing.T) {
 	victim.start()
 	awaitRing(t, nodes, 3, 3)
 	if st, _ := victim.life.Ring().Store(victim.sid); st.Boot != 3 {
-		t.Fatalf("registered %+v", st)
+		t.Fatalf("the ring has %+v, want boot 3", st)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestLifeARegistrationNobodyHeardOf(t *testing.T) {
 	victim.start()
 	awaitRing(t, nodes, 3, 3)
 	if st, _ := victim.life.Ring().Store(victim.sid); st.Boot != id.Boot+3 || st.Nonce != victim.life.self.nonce {
-		t.Fatalf("registered %+v", st)
+		t.Fatalf("the ring has %+v, want boot %d with the nonce of this start", st, id.Boot+3)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestPeersCompareLineages(t *testing.T) {
 		in.Starts = c.nonces
 		h := hello(l)
 		if err := peers[0].admission.acceptStart(h, &in); (err == nil) != c.want {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: acceptStart returned %v; want it to accept: %t", name, err, c.want)
 		}
 		if s, ok := peers[0].admission.seen[h.SID]; ok != c.want || s.boot != 0 && s.boot != c.boot {
 			t.Errorf("%s: it was seen: %+v, %t", name, s, ok)
@@ -308,7 +308,7 @@ func TestIntroductionsAreBounded(t *testing.T) {
 		b, err := encodePayload(in)
 		must(t, err)
 		if _, err := peers[0].Control(context.Background(), hello(peers[1]), methodCluster, b); !errors.Is(err, errPayload) {
-			t.Fatalf("%d starts: %v", len(starts), err)
+			t.Fatalf("an introduction with %d starts got %v, want errPayload", len(starts), err)
 		}
 	}
 }
@@ -324,7 +324,7 @@ func TestARefusedStoreMayOnlyAsk(t *testing.T) {
 		_, err := peers[0].Control(context.Background(), old, method, []byte(`{}`))
 		refused := err != nil && strings.Contains(err.Error(), "rolled back")
 		if asks := method == methodCluster || method == methodRing; refused == asks {
-			t.Errorf("%s: %v", method, err)
+			t.Errorf("%s from a rolled-back store got %v; want a refusal: %t", method, err, !asks)
 		}
 	}
 }
@@ -337,7 +337,7 @@ func TestAStoreThatWasSetBackKeepsItsRing(t *testing.T) {
 	old.rings.learn(newest)
 	sound.rings.learn(newest)
 	if old.rings.version() != 9 || old.cfg.Store.Identity().Quarantine == nil {
-		t.Errorf("ring %d, %+v", old.rings.version(), old.cfg.Store.Identity())
+		t.Errorf("got ring %d and the identity %+v, want ring 9 and a quarantine", old.rings.version(), old.cfg.Store.Identity())
 	}
 	if sound.rings.version() != newest.Version || sound.cfg.Store.Identity().Quarantine != nil {
 		t.Errorf("a sound one has ring %d", sound.rings.version())

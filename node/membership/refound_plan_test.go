@@ -73,7 +73,7 @@ func surveyed(t *testing.T) []*surveyResponse {
 func TestPlanRefound(t *testing.T) {
 	p, err := planRefound(surveyed(t), nil)
 	if err != nil || p.refused != "" || p.founder.Node != "n3" {
-		t.Fatalf("%+v, %v", p, err)
+		t.Fatalf("got the plan %+v, error %v; want n3 as founder and no refusal", p, err)
 	}
 	if c := p.how.Copies; len(c) != 2 || c[0].SID != (hashring.SID{2}) || c[0].Nonce != 20 || len(p.how.Away) != 0 {
 		t.Errorf("not the newest first: %+v", p.how)
@@ -107,13 +107,13 @@ func TestPlanRefound(t *testing.T) {
 		p, err := planRefound(change(surveyed(t)))
 		switch {
 		case err != nil:
-			t.Errorf("%s: %v", want, err)
+			t.Errorf("case %q: planning failed: %v", want, err)
 		case want == none || p == nil:
 			if p != nil || want != none {
-				t.Errorf("%q: %+v", want, p)
+				t.Errorf("case %q: got the plan %+v; want a plan: %t", want, p, want != none)
 			}
 		case want == "" && p.refused != "" || !strings.Contains(p.refused, want):
-			t.Errorf("%q, not %q", p.refused, want)
+			t.Errorf("got the refusal %q, want %q", p.refused, want)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func TestOnlyAPlanThatStillHoldsFoundsAGroup(t *testing.T) {
 			_, err = l.Control(context.Background(), hello(peers[1]), methodFound, in)
 			l.background.Wait()
 			if (err == nil) != c.ok || (l.rings.version() == 1000) != c.ok {
-				t.Errorf("ring %d: %v", l.rings.version(), err)
+				t.Errorf("got ring %d, error %v; want ring 1000 accepted: %t", l.rings.version(), err, c.ok)
 			}
 		})
 	}

@@ -109,7 +109,7 @@ func TestAStoreSpeaksForItself(t *testing.T) {
 		}, true},
 	} {
 		if err := authorize(&c.c, me, v, ring); (err == nil) != c.ok {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: authorize returned %v; want it to allow: %t", name, err, c.ok)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestLifeALiveStoreIsNotReplaced(t *testing.T) {
 	err := <-twin.fatal
 	var taken *nameTakenError
 	if !errors.As(err, &taken) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("the twin stopped with %v, want a nameTakenError", err)
 	}
 	if st, _ := nodes[0].life.Ring().Store(nodes[0].sid); st.State != hashring.StoreUp {
 		t.Fatalf("the live store is %s", st.State)
@@ -199,7 +199,7 @@ func TestLifeAReplacedStoreEnds(t *testing.T) {
 	}
 	nodes[0].life.rings.learn(&next)
 	if err := <-nodes[0].fatal; !errors.Is(err, errReplaced) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("the node stopped with %v, want errReplaced", err)
 	}
 }
 

@@ -31,7 +31,7 @@ func TestReportsKeepTheLatestOfEachKind(t *testing.T) {
 	want := []strong.Report{{Partition: 2, Kind: strong.Activate, Epoch: 9}, {Partition: 7, Kind: strong.Silent, Epoch: 4},
 		{Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: a}, {Partition: 7, Kind: strong.LearnerReady, Epoch: 3, Prefer: b}}
 	if got := reportsOf(w.take(nil)); !slices.Equal(got, want) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("got the reports %+v, want %+v", got, want)
 	}
 	if left := w.take(nil); len(left) != 0 {
 		t.Fatalf("taken twice: %+v", left)
@@ -51,7 +51,7 @@ func TestReportsThatWereNotDeliveredYieldToNewerOnesAndAge(t *testing.T) {
 	w.putBack(held)
 	want := []strong.Report{{Partition: 1, Kind: strong.Silent, Epoch: 4}, {Partition: 2, Kind: strong.Silent, Epoch: 3}}
 	if got := reportsOf(w.take(nil)); !slices.Equal(got, want) {
-		t.Fatalf("%+v", got)
+		t.Fatalf("got the reports %+v, want %+v", got, want)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestVoteSpared(t *testing.T) {
 		}
 		alive := func(sid hashring.SID) bool { return all[sid] && sid != x.dead }
 		if got := voteSpared(x.self, x.voters, hashring.NewRing(st), alive); got != x.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: voteSpared returned %v, want %v", name, got, x.want)
 		}
 	}
 }

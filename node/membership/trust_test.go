@@ -59,7 +59,7 @@ func TestACertificateSpeaksOnlyForItsNode(t *testing.T) {
 		must(t, err)
 		if _, err := a.Control(t.Context(), verified(c, unregistered, 1), methodPropose,
 			payload); err == nil || !strings.Contains(err.Error(), "may not act for node b") {
-			t.Errorf("%s: %v", cmd.Kind, err)
+			t.Errorf("%s: got %v, want a refusal to act for node b", cmd.Kind, err)
 		}
 	}
 

@@ -123,7 +123,7 @@ func TestPromiseIsToOneSetOnly(t *testing.T) {
 	// c initiates and gets a's promise; then b wants a too and is refused.
 	must(t, c.cfg.Store.SetPromise(store.Promise{Set: setC, Initiator: c.self.sid}))
 	if out := askPromise(t, c, a, setC); out.Set != setC || promiseOf(a).Initiator != c.self.sid {
-		t.Fatalf("%+v", out)
+		t.Fatalf("got the answer %+v, want a promise to c's set with c as its initiator", out)
 	}
 	if out := askPromise(t, c, a, setC); out.Set != setC {
 		t.Fatal("asking twice must be the same")
@@ -149,7 +149,7 @@ func TestPromiseIsRefusedInACluster(t *testing.T) {
 	l := fakeLives(2)
 	must(t, l[1].cfg.Store.SetCluster(hashring.SID{7}))
 	if out := askPromise(t, l[0], l[1], hashring.SID{1}); out.Cluster != (hashring.SID{7}) || !out.Set.IsZero() {
-		t.Fatalf("%+v", out)
+		t.Fatalf("got the answer %+v, want the node's cluster and no promise", out)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestPromiseHoldsWhenItsInitiatorIsSilent(t *testing.T) {
 	must(t, l[1].cfg.Store.SetPromise(store.Promise{Set: hashring.SID{9}, Initiator: l[2].self.sid}))
 	delete(l[1].links.parts.Load().peer.(*fakePeer).to, "c") // the initiator does not answer
 	if out := askPromise(t, l[0], l[1], hashring.SID{5}); out.Set != (hashring.SID{9}) {
-		t.Fatalf("%+v", out)
+		t.Fatalf("got the answer %+v, want the earlier promise kept", out)
 	}
 }
 
@@ -217,7 +217,7 @@ func TestSecondProcessAtOneBootIsRefused(t *testing.T) {
 func TestCallsBeforeStartAreRefused(t *testing.T) {
 	l := New(Config{Store: &fakeStore{}, Log: slog.New(slog.DiscardHandler)})
 	if _, err := l.Control(context.Background(), peer.Hello{}, methodRing, nil); !errors.Is(err, errStarting) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("a call before the start got %v, want errStarting", err)
 	}
 	if l.handlers["status"] != nil || l.handlers[methodPropose] == nil {
 		t.Fatal("wrong methods")
@@ -241,7 +241,7 @@ func FuzzLifecycleControl(f *testing.F) {
 		from.Cluster = hashring.SID{7}
 		out, err := l[0].Control(context.Background(), from, method, payload)
 		if err == nil && !strings.HasPrefix(string(out), `{"v":1`) {
-			t.Fatalf("answer %s", out)
+			t.Fatalf("got the answer %s, want it to begin with version 1", out)
 		}
 	})
 }

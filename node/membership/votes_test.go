@@ -105,7 +105,7 @@ func TestWhoMayVote(t *testing.T) {
 			l.Want(5, hashring.SID{2})
 		}
 		if got := l.confirmer.vouchedFor(); got != c.want {
-			t.Errorf("%s: %t", name, got)
+			t.Errorf("%s: vouchedFor returned %t, want %t", name, got, c.want)
 		}
 	}
 }

@@ -97,7 +97,7 @@ func TestProposalsGoTogether(t *testing.T) {
 		t.Fatalf("%d heard, refused: %v", len(heard), not)
 	}
 	if c.asked > 30 {
-		t.Fatalf("%d commands", c.asked)
+		t.Fatalf("got %d commands, want at most 30", c.asked)
 	}
 	for _, cmd := range c.taken {
 		if cmd.Filled != nil &&
@@ -121,7 +121,7 @@ func TestPurgeRoundsFitACommand(t *testing.T) {
 		}
 	}
 	if len(c.taken) < 10 || len(c.taken) > 40 {
-		t.Fatalf("%d commands", len(c.taken))
+		t.Fatalf("got %d commands, want 10 to 40", len(c.taken))
 	}
 }
 

@@ -17,7 +17,7 @@ func TestVersionETags(t *testing.T) {
 			t.Errorf("%s, want %s", tag, want)
 		}
 		if got, ok := ParseVersionETag(tag); !ok || got != v {
-			t.Errorf("%s: %v, %v", tag, got, ok)
+			t.Errorf("parsing %s: got %v, %v; want %v, true", tag, got, ok, v)
 		}
 	}
 	for _, bad := range []string{"", `"`, `""`, `1.2.3`, `"1.2"`, `"1.2.3.4"`, `"1.2.x"`, `"+1.2.3"`, `"1.02.3"`, `"0.0.0"`, `W/"1.2.3"`,
@@ -46,11 +46,11 @@ func FuzzCondition(f *testing.F) {
 			t.Errorf("%q %q: no condition", match, none)
 		}
 		if c.IfNoneMatch && (c.IfPresent || !c.IfMatch.IsZero()) || c.IfPresent && !c.IfMatch.IsZero() || len(c.Or) >= strong.MaxMatches {
-			t.Errorf("%q %q: %+v", match, none, c)
+			t.Errorf("If-Match %q, If-None-Match %q: the condition %+v is of more than one kind or has too many versions", match, none, c)
 		}
 		for _, v := range append(slices.Clone(c.Or), c.IfMatch) {
 			if got, ok := ParseVersionETag(VersionETag(v)); !v.IsZero() && v != unmatchable && (!ok || got != v) {
-				t.Errorf("%q: %v", match, v)
+				t.Errorf("If-Match %q: the version %v does not survive printing and parsing", match, v)
 			}
 		}
 	})
@@ -89,14 +89,16 @@ func TestLookStrong(t *testing.T) {
 		{"absent, and asked for", nil, "*", "", 0, protocol.PreconditionFailed},
 	} {
 		got, f := PresentStrong(&step.Reply{Strong: &step.StrongReply{Value: c.value}}, c.match, c.none)
-		if (f == nil) != (c.code == protocol.OK) || f != nil && f.Code != c.code || f == nil && (got.Status != c.status || got.Version != v.Version || (got.Value == nil) != (c.status == 304)) {
-			t.Errorf("%s: %+v, %v", c.name, got, f)
+		if (f == nil) != (c.code == protocol.OK) || f != nil && f.Code != c.code ||
+			f == nil && (got.Status != c.status || got.Version != v.Version || (got.Value == nil) != (c.status == 304)) {
+			t.Errorf("%s: got %+v, fault %v; want status %d, code %v, the value's version, and the value unless 304",
+				c.name, got, f, c.status, c.code)
 		}
 	}
 	if _, f := PresentStrong(&step.Reply{Code: protocol.ReadQuorumTimeout}, "", ""); f == nil || f.Code != protocol.ReadQuorumTimeout {
-		t.Error(f)
+		t.Errorf("got the fault %v, want ReadQuorumTimeout", f)
 	}
 	if _, f := PresentStrong(&step.Reply{}, "", ""); f == nil || f.Code != protocol.KeyNotFound {
-		t.Error(f)
+		t.Errorf("got the fault %v, want KeyNotFound", f)
 	}
 }

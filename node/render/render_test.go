@@ -24,8 +24,15 @@ func TestFault(t *testing.T) {
 		{Refuse(protocol.BucketNotFound, ""), true, protocol.NotApplied, 0},
 		{Refuse(protocol.Internal, ""), false, protocol.OutcomeNone, 0},
 		{Refuse(protocol.Starting, ""), true, protocol.NotApplied, DefaultRetryAfter},
-		{FromReply(&step.Reply{Code: protocol.ReplicaFailure, Outcome: protocol.Unknown, RetryAfter: 3 * time.Second}), true, protocol.Unknown, 3 * time.Second},
-		{FromReply(&step.Reply{Code: protocol.QuorumUnavailable, RetryAfter: time.Nanosecond}), true, protocol.NotApplied, time.Millisecond},
+		{FromReply(&step.Reply{
+			Code:       protocol.ReplicaFailure,
+			Outcome:    protocol.Unknown,
+			RetryAfter: 3 * time.Second,
+		}), true, protocol.Unknown, 3 * time.Second},
+		{FromReply(&step.Reply{
+			Code:       protocol.QuorumUnavailable,
+			RetryAfter: time.Nanosecond,
+		}), true, protocol.NotApplied, time.Millisecond},
 	} {
 		if got := c.f.Outcome(c.write); got != c.fate {
 			t.Errorf("%v of a write=%v: %v", c.f, c.write, got)
@@ -41,7 +48,13 @@ func TestFault(t *testing.T) {
 
 func TestLook(t *testing.T) {
 	at := func(actor uint64, value string, expiry int64) version.Sibling {
-		return version.Sibling{Dot: version.Dot{Actor: version.Actor(actor), Counter: 1}, HLC: version.HLC(actor), Value: []byte(value), Sum: protocol.Checksum([]byte(value)), ExpiryMS: expiry}
+		return version.Sibling{
+			Dot:      version.Dot{Actor: version.Actor(actor), Counter: 1},
+			HLC:      version.HLC(actor),
+			Value:    []byte(value),
+			Sum:      protocol.Checksum([]byte(value)),
+			ExpiryMS: expiry,
+		}
 	}
 	object := func(all ...version.Sibling) *version.Object {
 		o := &version.Object{Siblings: all}
@@ -90,11 +103,14 @@ func TestLook(t *testing.T) {
 				t.Errorf("%s: a context where nothing is shown, or none: %v", c.name, f)
 			}
 		}
-		if v.Status != c.status || shown.String() != c.shown || (f == nil) != (c.code == protocol.OK) || f != nil && (f.Code != c.code || f.Damaged != (c.code == protocol.Internal)) {
-			t.Errorf("%s: %d %q, %v", c.name, v.Status, shown.String(), f)
+		if v.Status != c.status || shown.String() != c.shown || (f == nil) != (c.code == protocol.OK) ||
+			f != nil && (f.Code != c.code || f.Damaged != (c.code == protocol.Internal)) {
+			t.Errorf("%s: got %d %q, fault %v; want %d %q, code %v, damaged only if internal",
+				c.name, v.Status, shown.String(), f, c.status, c.shown, c.code)
 		}
 	}
-	if _, f := Present(&step.Reply{Code: protocol.ReadQuorumTimeout}, 0, "", false, &Scratch{}); f == nil || f.Code != protocol.ReadQuorumTimeout {
-		t.Error(f)
+	if _, f := Present(&step.Reply{Code: protocol.ReadQuorumTimeout}, 0, "", false,
+		&Scratch{}); f == nil || f.Code != protocol.ReadQuorumTimeout {
+		t.Errorf("got the fault %v, want ReadQuorumTimeout", f)
 	}
 }

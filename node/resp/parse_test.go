@@ -86,7 +86,7 @@ func FuzzParser(f *testing.F) {
 		p := parserOf(encoded.Bytes())
 		for _, args := range all {
 			if again, _, err := p.next(maxCommand); err != nil || !slices.EqualFunc(args, again, bytes.Equal) {
-				t.Fatalf("%q became %q, %v", args, again, err)
+				t.Fatalf("encoding and parsing turned %q into %q (error %v), want it unchanged", args, again, err)
 			}
 		}
 	})
@@ -110,7 +110,7 @@ func TestPatterns(t *testing.T) {
 		}
 	}
 	if match([]byte(strings.Repeat("*a", 127)+"b"), bytes.Repeat([]byte("a"), 1024)) { // exponential for a naive matcher
-		t.Error("a match")
+		t.Error("a pattern that ends in b matched a key without b")
 	}
 }
 

@@ -132,7 +132,7 @@ func (r *rig) dial() *resptest.Client { return resptest.New(r.pipe()) }
 func (r *rig) play(c *resptest.Client, script string) {
 	r.t.Helper()
 	for _, wrong := range c.Play(script) {
-		r.t.Error(wrong)
+		r.t.Errorf("the script got a wrong reply: %v", wrong)
 	}
 }
 

@@ -64,7 +64,8 @@ func TestAbsences(t *testing.T) {
 	all := a.All()
 	if len(all) != absencesMax-1 || all[0].SID != sid(5) || all[len(all)-1].SID != sid(10) ||
 		!all[len(all)-1].Stopped || all[0].Stopped || all[0].AgoMS < 3_500_000 {
-		t.Errorf("%d: %+v ... %+v", len(all), all[0], all[len(all)-1])
+		t.Errorf("got %d absences, from %+v to %+v; want %d, from store 5 (not stopped, about an hour ago) to store 10 (stopped)",
+			len(all), all[0], all[len(all)-1], absencesMax-1)
 	}
 	for _, x := range all {
 		if x.SID == sid(9) {

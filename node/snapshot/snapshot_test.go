@@ -25,10 +25,10 @@ func TestRecordFormat(t *testing.T) {
 	const want = "036b6579" + "0102030405060708" + "02" + "00ac020a746578742f706c61696e0576616c7565" + "01050204"
 	b := AppendRecord(nil, &sample)
 	if got := hex.EncodeToString(b); got != want {
-		t.Errorf("got %s", got)
+		t.Errorf("the record is encoded as %s, want %s", got, want)
 	}
 	if r, rest, err := DecodeRecord(b); err != nil || len(rest) > 0 || !reflect.DeepEqual(r, sample) {
-		t.Errorf("got %+v, %x, %v", r, rest, err)
+		t.Errorf("decoded %+v with the rest %x, error %v; want %+v and no rest", r, rest, err, sample)
 	}
 	for n := range b {
 		if _, _, err := DecodeRecord(b[:n]); err == nil {
@@ -49,12 +49,12 @@ func TestMessageDetectsEveryFlippedBit(t *testing.T) {
 	}
 	b := m.Encode()
 	if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, m) {
-		t.Fatalf("got %+v, %v", got, err)
+		t.Fatalf("decoded %+v, error %v; want %+v", got, err, m)
 	}
 	for i := range 8 * len(b) {
 		b[i/8] ^= 1 << (i % 8)
 		if _, err := Decode(b); err == nil {
-			t.Errorf("bit %d", i)
+			t.Errorf("flipping bit %d went unnoticed", i)
 		}
 		b[i/8] ^= 1 << (i % 8)
 	}
@@ -69,7 +69,7 @@ func FuzzDecode(f *testing.F) {
 			return
 		}
 		if again, err := Decode(m.Encode()); err != nil || !reflect.DeepEqual(again.Records, m.Records) {
-			t.Fatalf("%+v became %+v, %v", m, again, err)
+			t.Fatalf("encoding and decoding turned %+v into %+v (error %v), want the same records", m, again, err)
 		}
 		for _, r := range m.Records {
 			if len(r.Values) > 0 && !objectOf(r.Values, 1).Valid() {
@@ -85,7 +85,7 @@ func TestRestoredCounterJoinsToItsSum(t *testing.T) {
 		v := Value{Counter: true, Sum: sum, Stripes: 3}
 		if c := counterOf(v, hashring.MaxIncarnation).Join(counterOf(v,
 			hashring.MaxIncarnation)); c.Sum() != sum || !c.Exists() || c.Stripes != 3 {
-			t.Errorf("%v became %+v", sum, c)
+			t.Errorf("the sum %v was restored as %+v, want an existing counter with that sum and 3 stripes", sum, c)
 		}
 	}
 }

@@ -29,10 +29,10 @@ func TestStrongStatsAddUp(t *testing.T) {
 		name := got.Type().Field(i).Name
 		switch f := got.Field(i); {
 		case f.CanInt() && f.Int() != 2*int64(i+1), f.CanUint() && f.Uint() != 2*uint64(i+1):
-			t.Errorf("%s: %v", name, f)
+			t.Errorf("the sum of %s is %v, want %d", name, f, 2*(i+1))
 		}
 	}
 	if len(sum.Lags) != 2 || sum.Lags[a] != (StrongLag{Partitions: 1, Entries: 15, Snapshots: 1}) || sum.Lags[b].Partitions != 2 {
-		t.Errorf("lags: %v", sum.Lags)
+		t.Errorf("got the lags %v, want two: a with 1 partition, 15 entries and 1 snapshot, and b with 2 partitions", sum.Lags)
 	}
 }

@@ -197,7 +197,8 @@ func TestClientsCannotWriteAStripe(t *testing.T) {
 		r.Bucket, r.Key = "b", step.StripeKey([]byte("k"), 0)
 		if rep := c.Do(context.Background(),
 			&r); !Spread(&r) || rep.Code != protocol.InvalidArgument || rep.Outcome != protocol.NotApplied {
-			t.Errorf("operation %d: %v, %v", r.Op, rep.Code, rep.Outcome)
+			t.Errorf("operation %d: got %v, %v, spread: %t; want InvalidArgument, NotApplied, spread",
+				r.Op, rep.Code, rep.Outcome, Spread(&r))
 		}
 	}
 	wantSum(t, c, "1")
@@ -296,7 +297,7 @@ func TestADeleteStopsWhenItsTimeIsUp(t *testing.T) {
 			return nil
 		}
 		if rep := remove(b.node()); rep.Outcome != protocol.Unknown || len(b.values) != 1 {
-			t.Errorf("%v, %d keys", rep.Outcome, len(b.values))
+			t.Errorf("got the outcome %v and %d keys left, want Unknown and 1", rep.Outcome, len(b.values))
 		}
 	})
 }

@@ -69,7 +69,10 @@ func TestFaultsShowAtFirstSight(t *testing.T) {
 	p.press(button("Restart n1"))
 	p.healthy(5)
 
-	for _, c := range []struct{ fault, node, doing, cure string }{{"Pause", "n2", "paused", "Resume"}, {"Cut off", "n3", "cut off", "Reconnect"}} {
+	for _, c := range []struct{ fault, node, doing, cure string }{
+		{"Pause", "n2", "paused", "Resume"},
+		{"Cut off", "n3", "cut off", "Reconnect"},
+	} {
 		p.press(button(c.fault + " " + c.node))
 		p.says("#nodes [data-node="+c.node+"] .state", "(not answering|down).*"+c.doing)
 		p.says("#verdict:not(.good)", c.node)
@@ -95,7 +98,8 @@ func TestANodesOwnConsole(t *testing.T) {
 	p.healthy(3)
 	p.await(`!$("#nodes button")`)
 
-	p.await(`(await (await fetch("/v1/inspect/default/cart:alice")).json()).replicas.every((r) => r.dots.length === 2)`) // the demo writes it
+	// The demo writes this key.
+	p.await(`(await (await fetch("/v1/inspect/default/cart:alice")).json()).replicas.every((r) => r.dots.length === 2)`)
 	p.press("#to-keys")
 	p.openKey("cart:alice")
 	p.says("#key", `2 siblings.*"olives".*"salt".*Replicas.*n\d.*n\d.*n\d`)
@@ -108,7 +112,8 @@ func TestANodesOwnConsole(t *testing.T) {
 	p.openKey("x\xff\x00")
 	p.says("#key", `^x\\xff\\x00.*00 01 fe`)
 	p.openKey("x" + markup)
-	p.await(fmt.Sprintf(`$("#key h2").innerText === "x" + %[1]q && $("#key pre").innerText.trim() === %[1]q && !window.ran && !$("main img, main script")`, markup))
+	p.await(fmt.Sprintf(`$("#key h2").innerText === "x" + %[1]q && `+
+		`$("#key pre").innerText.trim() === %[1]q && !window.ran && !$("main img, main script")`, markup))
 
 	p.await(`(location.hash = "#keys/locks/am9i")`)
 	p.await(`$("#key pre")?.innerText.trim() === "mine" || ` + retry("#key"))

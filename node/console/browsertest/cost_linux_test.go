@@ -68,8 +68,10 @@ func startCluster(b *testing.B, nodes, partitions int) *cluster {
 	c, dir := &cluster{b: b}, b.TempDir()
 	addr := func(node, port int) string { return "127.0.0.1:" + strconv.Itoa(27000+3*node+port) }
 	for i := range nodes {
-		cmd := exec.Command(*binary, "serve", "--name", strconv.Itoa(i), "--data", filepath.Join(dir, strconv.Itoa(i)), "--api", addr(i, 0), "--gossip", addr(i, 1), "--peer", addr(i, 2),
-			"--join", addr(0, 1)+","+addr(1, 1)+","+addr(2, 1), "--bootstrap-expect", strconv.Itoa(nodes), "--partitions", strconv.Itoa(partitions), "--disk-reserve-bytes", "1")
+		cmd := exec.Command(*binary, "serve", "--name", strconv.Itoa(i), "--data", filepath.Join(dir, strconv.Itoa(i)),
+			"--api", addr(i, 0), "--gossip", addr(i, 1), "--peer", addr(i, 2),
+			"--join", addr(0, 1)+","+addr(1, 1)+","+addr(2, 1), "--bootstrap-expect", strconv.Itoa(nodes),
+			"--partitions", strconv.Itoa(partitions), "--disk-reserve-bytes", "1")
 		if err := cmd.Start(); err != nil {
 			b.Fatal(err)
 		}

@@ -55,7 +55,8 @@ func run(m *testing.M) error {
 		}
 	}
 	ctx, cancel := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.NoSandbox, chromedp.DisableGPU, chromedp.IgnoreCertErrors, chromedp.StartTimeout(patience), chromedp.UserDataDir(filepath.Join(dir, "profile")),
+		chromedp.NoSandbox, chromedp.DisableGPU, chromedp.IgnoreCertErrors, chromedp.StartTimeout(patience),
+		chromedp.UserDataDir(filepath.Join(dir, "profile")),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-lcd-text", true))...)
 	defer cancel()
 	browser, cancel = chromedp.NewContext(ctx)
@@ -187,7 +188,8 @@ func (d *demo) send(method, url, body string) {
 		req, err := http.NewRequest(method, url, strings.NewReader(body))
 		check(d.t, err)
 		resp, err := http.DefaultClient.Do(req)
-		if last = err; err != nil {
+		last = err
+		if err != nil {
 			return false
 		}
 		defer resp.Body.Close()
@@ -195,7 +197,7 @@ func (d *demo) send(method, url, body string) {
 		last = string(text)
 		return resp.StatusCode < 300
 	}) {
-		d.t.Fatalf("%s %s: %v", method, url, last)
+		d.t.Fatalf("%s %s never succeeded; last answer: %v", method, url, last)
 	}
 }
 
@@ -223,7 +225,8 @@ func open(t *testing.T, url string, reasons ...string) *page {
 	})
 	t.Cleanup(func() {
 		cancel()
-		if reading.Wait(); logged.String() != "" {
+		reading.Wait()
+		if logged.String() != "" {
 			t.Errorf("the browser's console has:\n%s", logged.String())
 		}
 	})
@@ -240,7 +243,9 @@ func (p *page) do(steps ...chromedp.Action[chromedp.Void]) {
 func eval[T any](p *page, expression string) (T, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, patience)
 	defer cancel()
-	return chromedp.Run(ctx, chromedp.Evaluate[T](`(async ($, $$) => `+expression+`)((s) => document.querySelector(s), (s) => [...document.querySelectorAll(s)])`, chromedp.EvalAwaitPromise))
+	return chromedp.Run(ctx,
+		chromedp.Evaluate[T](`(async ($, $$) => `+expression+
+			`)((s) => document.querySelector(s), (s) => [...document.querySelectorAll(s)])`, chromedp.EvalAwaitPromise))
 }
 
 // await waits until an expression is true. One that throws, as during a reload, is not true yet.
@@ -293,7 +298,8 @@ func (p *page) look(name, inDocs string) {
 		p.do(chromedp.EmulateViewport(device.width, device.height))
 		p.await(fmt.Sprintf("innerWidth === %d && document.documentElement.scrollWidth <= innerWidth", device.width))
 		for _, theme := range []string{"dark", "light"} {
-			_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: theme}}})
+			_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia,
+				emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: theme}}})
 			check(p.t, err)
 			p.await(fmt.Sprintf(`(parseInt(getComputedStyle(document.body).backgroundColor.slice(4)) < 128) === %t`, theme == "dark"))
 			view := device.name + "-" + theme
@@ -308,7 +314,8 @@ func (p *page) look(name, inDocs string) {
 }
 
 func (p *page) picture(path string, shoot chromedp.Action[[]byte]) {
-	_, err := eval[bool](p, "(document.activeElement.blur(), scrollTo(0, 0), new Promise((done) => requestAnimationFrame(() => done(true))))")
+	_, err := eval[bool](p,
+		"(document.activeElement.blur(), scrollTo(0, 0), new Promise((done) => requestAnimationFrame(() => done(true))))")
 	check(p.t, err)
 	shot, err := chromedp.Run(p.ctx, shoot)
 	check(p.t, err)

@@ -49,7 +49,7 @@ func TestAnEventualPut(t *testing.T) {
 		},
 	}
 	if fault := validated(req, hashring.Eventual); fault != nil {
-		t.Fatal(fault)
+		t.Fatalf("a valid request was refused: %v", fault)
 	}
 	if req.Value == nil || req.ContentType != protocol.TypeOctets {
 		t.Errorf("got the value %v of type %q, want empty octets", req.Value, req.ContentType)

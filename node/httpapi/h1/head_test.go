@@ -98,7 +98,7 @@ func TestLengthAndCodingInAllForms(t *testing.T) {
 			for _, end := range []string{"\r\n", "\n"} {
 				in := strings.ReplaceAll(line+"\nHost: n\n"+extra+"Content-Length: 3\nTransfer-Encoding: chunked\n\n", "\n", end)
 				if _, _, v := parseText(in); v <= unusual || refusals[v].status != http.StatusBadRequest {
-					t.Errorf("%q: verdict %d", in, v)
+					t.Errorf("%q: got verdict %d, want a refusal with 400", in, v)
 				}
 			}
 		}
@@ -180,7 +180,7 @@ func FuzzHead(f *testing.F) {
 				given &&
 					strings.Join(strings.Fields(got[0]),
 						" ") != strings.Join(strings.Fields(string(text[h.known[i].from:h.known[i].to])), " ") {
-				t.Errorf("%q: %s is %q", in, name, got)
+				t.Errorf("%q: the parser and net/http disagree on %s; net/http has %q", in, name, got)
 			}
 		}
 	})

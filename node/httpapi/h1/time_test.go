@@ -109,7 +109,7 @@ func TestSlowReader(t *testing.T) {
 		time.Sleep(70 * time.Second)
 		synctest.Wait()
 		if n := r.port.Stats().Conns; n != 0 {
-			t.Errorf("%d connections", n)
+			t.Errorf("%d connections are open after 70s, want 0", n)
 		}
 	})
 }
@@ -221,7 +221,7 @@ func TestShutdownThatTakesTooLong(t *testing.T) {
 		c.send(fastGet)
 		synctest.Wait()
 		if err := r.gate.Shutdown(ctxOf(t.Context(), time.Second)); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v", err)
+			t.Errorf("Shutdown returned %v, want DeadlineExceeded", err)
 		}
 	})
 }
@@ -330,7 +330,7 @@ func TestHalfHeadsGiveWay(t *testing.T) {
 			r.close()
 			synctest.Wait()
 			if s := heads.Stats(); s.Used != 0 || s.GaveWay == 0 {
-				t.Errorf("afterwards: %+v", s)
+				t.Errorf("got the memory stats %+v after closing, want Used 0 and GaveWay above 0", s)
 			}
 		})
 	}
@@ -395,7 +395,7 @@ func TestPanic(t *testing.T) {
 		d.send(fastGet)
 		d.want(fastAnswer)
 		if !strings.Contains(log.String(), "oh") {
-			t.Errorf("log %q", log.String())
+			t.Errorf("the log does not mention the panic: %q", log.String())
 		}
 	})
 }
@@ -425,7 +425,7 @@ func TestGivenUpAnswer(t *testing.T) {
 		c := r.dial()
 		c.send(fastGet)
 		if b, err := io.ReadAll(c.in); err != nil || len(b) >= size {
-			t.Errorf("%d bytes, %v", len(b), err)
+			t.Errorf("read %d bytes (error %v), want the connection closed before %d", len(b), err, size)
 		}
 	})
 }

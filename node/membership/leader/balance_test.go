@@ -48,7 +48,7 @@ func TestBeginTakesWhatItMay(t *testing.T) {
 		t.Errorf("by itself: %v", got)
 	}
 	if got := count(true); got != [2]int{0, movesAtOnce} {
-		t.Errorf("manual: %v", got)
+		t.Errorf("with manual rebalancing: got the counts %v, want [0 %d]", got, movesAtOnce)
 	}
 	st.Accepted = true
 	st.Partitions[0].Moving = &hashring.Moving{From: a, To: c}
@@ -83,7 +83,7 @@ func TestStalledStagesHoldUpNoRebuild(t *testing.T) {
 			{Partition: 21, Kind: kind, From: c},
 		}}
 		if got, _ := startable(st, &plan, false); len(got) != 1 || got[0].Kind != hashring.PlaceRebuild {
-			t.Errorf("%s: %+v", kind, got)
+			t.Errorf("%s: got the startable changes %+v, want only the rebuild", kind, got)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func TestPlacesCountAgainstFreeSpace(t *testing.T) {
 		{Kind: hashring.PlaceCopy, To: small},
 	}, []hashring.Place{{SID: small}, {SID: small}, {SID: unknown}})
 	if len(changes) != 2 || len(grow) != 2 || !d.full(small) || d.full(unknown) {
-		t.Errorf("%+v %+v %+v", changes, grow, d)
+		t.Errorf("admitted %+v and %+v, want 2 of each, with the small store full and the unknown one not; disks: %+v", changes, grow, d)
 	}
 	changes, _ = d.admit([]hashring.PlaceChange{{Kind: hashring.PlaceCopy, To: small}, {Kind: hashring.PlaceAbort, To: small}}, nil)
 	if len(changes) != 1 || changes[0].Kind != hashring.PlaceAbort {

@@ -47,7 +47,7 @@ func TestSilenceOutlivesALeader(t *testing.T) {
 			t.Errorf("%s: the ring is to say %d s ago", name, (ago(0)-got)/1000)
 		}
 		if got := term.gone(view, st, sid); got != c.gone {
-			t.Errorf("%s: gone %v", name, got)
+			t.Errorf("%s: gone returned %v, want %v", name, got, c.gone)
 		}
 	}
 }
