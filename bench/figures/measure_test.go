@@ -62,11 +62,11 @@ func TestMeasure(t *testing.T) {
 		roundOf(map[string]float64{HTTP: 500, Etcd: 100}), roundOf(map[string]float64{HTTP: 170, Etcd: 100})}
 	m := Measure(find(t, "put-etcd-64"), rounds)
 	if m.Median != 3 || m.Min != 1.7 || m.Max != 5 || m.Verdict != FloorMet || len(m.Rounds) != 3 || m.Why != "" || m.Other != 0.1 {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want median 3, min 1.7, max 5, the floor met, 3 rounds, no Why and Other 0.1", m)
 	}
 	m = Measure(find(t, "get-etcd-64"), rounds)
 	if m.Verdict != AimMet {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want the aim met", m)
 	}
 	m = Measure(find(t, "cpu-get-r1"), rounds)
 	if m.Median != 30 || m.Verdict != FloorMet {
@@ -82,7 +82,7 @@ func TestMeasure(t *testing.T) {
 	}
 	m = Measure(find(t, "overload-shed"), rounds)
 	if m.Median != 5 || m.Verdict != Shown {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want median 5 and the verdict Shown", m)
 	}
 	m = Measure(find(t, "put-redis-64"), rounds)
 	if m.Verdict != Unmeasured || !strings.Contains(m.Why, "by zero") {
@@ -134,13 +134,13 @@ func TestOverload(t *testing.T) {
 	twice.Good = 89
 	r[Need{HTTP, Overload2}] = twice
 	if m := Measure(find(t, "overload"), []Runs{r}); m.Median != 0.89 || m.Verdict != Missed {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want median 0.89 and the verdict Missed", m)
 	}
 	once := r[Need{HTTP, Overload1}]
 	once.Good = 178 // the peak, wherever it was
 	r[Need{HTTP, Overload1}] = once
 	if m := Measure(find(t, "overload"), []Runs{r}); m.Median != 0.5 {
-		t.Errorf("%+v", m)
+		t.Errorf("got %+v, want median 0.5: 89 of the peak of 178", m)
 	}
 }
 
@@ -148,7 +148,7 @@ func TestFiguresAreSound(t *testing.T) {
 	seen := map[string]bool{}
 	for _, f := range All() {
 		if seen[f.ID] || f.What == "" || len(f.Needs) == 0 {
-			t.Errorf("%+v", f)
+			t.Errorf("a figure needs a unique ID, a description and at least one run; got %+v", f)
 		}
 		seen[f.ID] = true
 		if f.Better == Higher && f.Aim < f.Floor || f.Better == Lower && f.Aim > f.Floor && !f.aimOnly() {
@@ -156,7 +156,7 @@ func TestFiguresAreSound(t *testing.T) {
 		}
 		for _, n := range f.Needs {
 			if _, err := load.ParsePhase(n.Phase); err != nil && n.Phase != Overload1 && n.Phase != Overload2 {
-				t.Errorf("%s: %v", f.ID, err)
+				t.Errorf("figure %s needs a phase that does not parse: %v", f.ID, err)
 			}
 		}
 	}
@@ -215,7 +215,7 @@ func TestTable(t *testing.T) {
 		}
 	}
 	if got := Counts(measured(Runs{})); !strings.Contains(got, "0 missed, 43 not measured") {
-		t.Errorf("%q", got)
+		t.Errorf("got counts %q without any run, want 0 missed, 43 not measured", got)
 	}
 }
 
@@ -231,7 +231,7 @@ func TestPlot(t *testing.T) {
 			break
 		}
 		if err != nil {
-			t.Fatalf("%v in\n%s", err, svg)
+			t.Fatalf("the plot is not valid XML: %v\n%s", err, svg)
 		}
 		if e, ok := token.(xml.StartElement); ok && e.Name.Local == "rect" {
 			for _, a := range e.Attr {

@@ -49,7 +49,7 @@ func TestInnermostLayerWins(t *testing.T) {
 		}
 		for _, s := range shares {
 			if got := s.Share == 1 && s.Micros == 50 && s.Leading == c.stack[0]; got != (s.Layer == c.want) {
-				t.Errorf("%s: %+v", c.want, s)
+				t.Errorf("got share %+v, want layer %s alone to have all 50 µs, led by %s", s, c.want, c.stack[0])
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func TestEtcd(t *testing.T) {
 		}
 		for _, s := range shares {
 			if (s.Share == 1) != (s.Layer == want) {
-				t.Errorf("%s: %+v", want, s)
+				t.Errorf("got share %+v, want layer %s alone to have all the time", s, want)
 			}
 		}
 	}
@@ -101,11 +101,11 @@ func TestShares(t *testing.T) {
 		switch s.Layer {
 		case "shard":
 			if s.Share != 0.5 || s.Memory != 0.25 || s.Kernel != 0 || s.Micros != 40 {
-				t.Errorf("%+v", s)
+				t.Errorf("got %+v, want share 0.5, memory 0.25, kernel 0 and 40 µs", s)
 			}
 		case "peers":
 			if s.Share != 0.25 || s.Kernel != 0.25 {
-				t.Errorf("%+v", s)
+				t.Errorf("got %+v, want share 0.25 and kernel 0.25", s)
 			}
 		}
 	}

@@ -80,7 +80,7 @@ func TestRoutes(t *testing.T) {
 	s := newRingServers(t, false)
 	for _, o := range []Opts{opts("owner"), opts("sideways"), {"route": "owner"}} {
 		if _, err := Open("http", s.addrs(), o); err == nil {
-			t.Errorf("%v taken", o)
+			t.Errorf("options %v were accepted, want an error", o)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func TestRoutes(t *testing.T) {
 func TestClientOptions(t *testing.T) {
 	for _, o := range []Opts{{}, {"bucket": "b", "route": "fixed"}, {"bucket": "b", "transport": "post"}, {"bucket": "b", "conns": "2"}} {
 		if _, err := Open("client", []string{"127.0.0.1:1"}, o); err == nil {
-			t.Errorf("%v taken", o)
+			t.Errorf("options %v were accepted, want an error", o)
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestShed(t *testing.T) {
 	}
 	for status, body := range map[int]string{503: `{"code":"quorum_unavailable"}`, 500: `{"code":"overloaded"}`} {
 		if err := refused(status, []byte(body)); errors.Is(err, ErrShed) || !strings.Contains(err.Error(), body) {
-			t.Errorf("%d %s: %v", status, body, err)
+			t.Errorf("status %d with body %s: got %v, want an error that quotes the body and is not ErrShed", status, body, err)
 		}
 	}
 }

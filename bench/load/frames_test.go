@@ -127,7 +127,7 @@ func TestRunOverFrames(t *testing.T) {
 	}
 	for _, o := range []Opts{{}, {"bucket": "b", "conns": "0"}} {
 		if _, err := Open("frames", []string{"127.0.0.1:1"}, o); err == nil {
-			t.Errorf("%v taken", o)
+			t.Errorf("options %v were accepted, want an error", o)
 		}
 	}
 }

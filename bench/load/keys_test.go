@@ -45,7 +45,7 @@ func TestUniformReachesAll(t *testing.T) {
 func TestKeyAndValue(t *testing.T) {
 	ks := NewKeyspace(10)
 	if k := string(ks.Key(7, 80)); k != "qbench-0000000000007" {
-		t.Errorf("key %q", k)
+		t.Errorf("got key %q, want qbench-0000000000007", k)
 	}
 	if k := string(ks.Key(1234567890123, 4096)); k != "qlarge-1234567890123" {
 		t.Errorf("large key %q", k)

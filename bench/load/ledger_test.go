@@ -125,6 +125,6 @@ func TestUnread(t *testing.T) {
 	l := &Ledger{logs: []*workerLog{{acked: map[int]uint64{1: 1}}}}
 	var r Result
 	if err := l.verify(t.Context(), s, NewKeyspace(40), 80, &r); err != nil || r.Unread != 1 || r.Lost != 0 {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("got %+v, %v; want 1 key unread and none lost", r, err)
 	}
 }

@@ -7,7 +7,7 @@ func TestParsePhase(t *testing.T) {
 		"mix:64:80:zipf@0.5", "get:8:80:hot", "incr:8:80:one"} {
 		p, err := ParsePhase(s)
 		if err != nil {
-			t.Errorf("%s: %v", s, err)
+			t.Errorf("the valid phase %s was refused: %v", s, err)
 		} else if p.String() != s {
 			t.Errorf("%s came back as %s", s, p)
 		}

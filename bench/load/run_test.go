@@ -131,7 +131,7 @@ func TestRunOverHTTP(t *testing.T) {
 	for _, phase := range []string{"put:4:80:zipf", "get:4:80:zipf", "smix:4:80:uniform"} {
 		r := runPhase(t, d, ks, phase)
 		if r.Ops == 0 || r.Errs+r.Missing+r.Wrong != 0 || r.P50 <= 0 || r.P50 > r.P99 || r.P99 > r.Max*1.02 {
-			t.Errorf("%v", r)
+			t.Errorf("%s: got %v, want some operations, none failed, missing or wrong, and 0 < p50 <= p99 <= max", phase, r)
 		}
 	}
 	s.lie = true
@@ -216,7 +216,7 @@ func TestRunStops(t *testing.T) {
 	began := time.Now()
 	_, err = Run(ctx, d, NewKeyspace(10), p, Options{Dur: time.Hour})
 	if !errors.Is(err, context.Canceled) || time.Since(began) > drainMax {
-		t.Errorf("after %v: %v", time.Since(began), err)
+		t.Errorf("Run returned %v after %v, want context.Canceled within %v", err, time.Since(began), drainMax)
 	}
 }
 
@@ -300,7 +300,7 @@ func TestRunOverRedis(t *testing.T) {
 		}
 		r = runPhase(t, d, ks, "get:2:80:zipf")
 		if r.Ops == 0 || r.Errs+r.Missing+r.Wrong != 0 {
-			t.Errorf("reads: %v", r)
+			t.Errorf("got %v, want some reads and none failed, missing or wrong", r)
 		}
 	}
 }

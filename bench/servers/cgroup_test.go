@@ -16,7 +16,7 @@ func TestQuotas(t *testing.T) {
 	}
 	useless := "cgroup2 " + bare + " cgroup2 rw 0 0\ncgroup " + bare + " cgroup rw,cpuset 0 0\n"
 	if q, err := findCPUController(useless); err == nil {
-		t.Errorf("found %+v", q)
+		t.Errorf("got %+v from mounts without a CPU controller, want an error", q)
 	}
 	for mount, files := range map[string]map[string]string{
 		"cgroup " + v1 + " cgroup rw,cpu,cpuacct 0 0": {"cpu.cfs_period_us": "10000", "cpu.cfs_quota_us": "2500", "cgroup.procs": "42"},

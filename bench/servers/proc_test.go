@@ -29,7 +29,7 @@ func TestAwaitShowsLog(t *testing.T) {
 	err = await(t.Context(), p, "ready", readyMax, func(context.Context) error { return errors.New("not yet") })
 	var exit *exec.ExitError
 	if err == nil || !strings.Contains(err.Error(), "no such luck") || !errors.As(p.Wait(), &exit) || exit.ExitCode() != 3 {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want an error that quotes the log (no such luck) and a process that exited with 3", err)
 	}
 	if _, err := start("absent", t.TempDir(), nil, "/no/such/binary"); err == nil {
 		t.Error("a missing binary started")
@@ -40,7 +40,7 @@ func TestFind(t *testing.T) {
 	if _, err := find("no-such-server",
 		"apt-get install no-such-package"); !errors.Is(err, ErrMissing) ||
 		!strings.Contains(err.Error(), "apt-get install no-such-package") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want ErrMissing with the command that installs the server", err)
 	}
 }
 

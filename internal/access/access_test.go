@@ -77,7 +77,7 @@ func TestAllow(t *testing.T) {
 	} {
 		if rules.Allow(c.verb, c.bucket, []byte(c.key)) != c.want ||
 			Rules(nil).Allow(c.verb, c.bucket, []byte(c.key)) || !Everything.Allow(c.verb, c.bucket, []byte(c.key)) {
-			t.Errorf("%+v", c)
+			t.Errorf("case %+v: the rules must answer %v, empty rules must deny, and Everything must allow", c, c.want)
 		}
 	}
 }
@@ -85,7 +85,7 @@ func TestAllow(t *testing.T) {
 func TestSecrets(t *testing.T) {
 	secret := protocol.NewSecret([32]byte{255, 254})
 	if !protocol.WellFormedSecret(secret) || HashOf(secret) == HashOf(secret+"x") || HashOf(secret) == HashOf(secret[:len(secret)-1]) {
-		t.Errorf("%s", secret)
+		t.Errorf("secret %s must be well formed, and its hash must change when a character is added or removed", secret)
 	}
 	for _, bad := range []string{"", secret + "A", secret[1:] + "A", secret[:20] + "\r\n" + secret[22:], "qrt_" + strings.Repeat("=", 43)} {
 		if protocol.WellFormedSecret(bad) {

@@ -19,7 +19,7 @@ func TestWriteStaysInItsDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b, err := os.ReadFile(path); err != nil || string(b) != "x" {
-		t.Fatalf("%q, %v", b, err)
+		t.Fatalf("read back %q, %v; want x", b, err)
 	}
 	if now, err := os.Stat(outside); err != nil || !now.ModTime().Equal(long) {
 		t.Errorf("something was made in the directory of temporary files at %v, %v", now.ModTime(), err)

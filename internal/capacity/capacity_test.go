@@ -32,7 +32,7 @@ func mustPlan(t *testing.T, w Workload, c Cluster) *Plan {
 	t.Helper()
 	p, err := New(w, c, Default())
 	if err != nil {
-		t.Fatalf("%+v, %+v: %v", w, c, err)
+		t.Fatalf("cannot plan workload %+v on cluster %+v: %v", w, c, err)
 	}
 	return p
 }
@@ -63,7 +63,7 @@ func TestPaths(t *testing.T) {
 			of = writePath
 		}
 		if got := of(w, c.nodes); got != c.want {
-			t.Errorf("%+v: got %+v", c, got)
+			t.Errorf("case %+v: got path %+v, want %+v", c, got, c.want)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func TestARebuildCostsEvenWithoutClients(t *testing.T) {
 	w.Rate = 0
 	p := mustPlan(t, w, c)
 	if d := p.Degraded; d.Cores <= p.Peak.Cores || d.PeerBytes == 0 || d.LogWrites == 0 || d.DiskReads == 0 {
-		t.Errorf("%+v", d)
+		t.Errorf("got degraded load %+v, want more than the peak's %v cores, and peer bytes, log writes and disk reads", d, p.Peak.Cores)
 	}
 }
 
@@ -156,7 +156,7 @@ func TestTheSmallestClusterIsTheSmallest(t *testing.T) {
 		c.Nodes = 0
 		p := mustPlan(t, w, c)
 		if p.Fits != (p.Smallest > 0) || p.Fits && p.Cluster.Nodes != p.Smallest {
-			t.Fatalf("%+v", p)
+			t.Fatalf("a plan must fit exactly when a smallest cluster exists, and must then use that size; got %+v", p)
 		}
 		if p.Fits && !(p.Average.Limit.Fits() && p.Peak.Limit.Fits() && (p.Degraded == nil || p.Degraded.Limit.Fits())) {
 			t.Fatalf("fits, but not in every situation: %+v", p)
@@ -211,7 +211,7 @@ func TestGrowth(t *testing.T) {
 	w.Growth, c.Nodes = 5e9, 8
 	p := mustPlan(t, w, c)
 	if !p.Fits || p.FitsDays == nil || p.FullDays == nil || *p.FullDays <= *p.FitsDays {
-		t.Fatalf("%+v", p)
+		t.Fatalf("got %+v, want a plan that fits now, with FitsDays and a later FullDays", p)
 	}
 	for days, want := range map[int]bool{*p.FitsDays - 1: true, *p.FitsDays: false} {
 		w.Days = float64(days)
@@ -286,7 +286,7 @@ func TestFitSurvivesNoise(t *testing.T) {
 	for range 2000 {
 		c := Fit(Runs{5, 3, 14, run(0), ModeRuns{op(), op()}, ModeRuns{op(), op()}})
 		if err := c.Check(); err != nil {
-			t.Fatalf("%v: %+v", err, c)
+			t.Fatalf("costs fitted to noisy runs fail their check: %v; costs: %+v", err, c)
 		}
 	}
 }

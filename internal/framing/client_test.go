@@ -61,7 +61,8 @@ func TestLargeMessagesAreBounded(t *testing.T) {
 		}
 		m, err := in.Add(&Frame{Kind: KindNext, ID: 1, Payload: make([]byte, c.total-5)})
 		if err != nil || m.Dropped != c.dropped || opened != c.opened || (m.Buf != nil) == c.dropped || (m.Account != nil) == c.dropped {
-			t.Fatalf("%d: %+v, %v", c.total, m, err)
+			t.Fatalf("case %+v: got %+v, %v, opened %v; want dropped and opened as in the case, a buffer and account only if kept",
+				c, m, err, opened)
 		}
 		if m.Account != nil {
 			m.Account.Close()
@@ -77,7 +78,7 @@ func TestLargeMessagesAreBounded(t *testing.T) {
 	}
 	in.Close()
 	if budget.Stats().Used != 0 {
-		t.Errorf("%+v", budget.Stats())
+		t.Errorf("the budget is still in use after Close: %+v", budget.Stats())
 	}
 }
 

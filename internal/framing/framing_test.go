@@ -34,7 +34,7 @@ func TestBrokenFramesAreRejected(t *testing.T) {
 			"checksum":     append(f.Append(nil, 1, 0, []byte("x"))[:f.HeaderSize()], 'y'),
 		} {
 			if _, _, err := f.Parse(b); !errors.Is(err, ErrBroken) {
-				t.Errorf("%+v, %s: %v", f, name, err)
+				t.Errorf("format %+v, %s: got %v, want ErrBroken", f, name, err)
 			}
 		}
 	}
@@ -57,7 +57,7 @@ func TestReaderIsIndependentOfReadSizes(t *testing.T) {
 				got = append(got, r.Keep(f.Payload))
 			}
 			if bad != nil {
-				t.Fatal(bad)
+				t.Fatalf("the reader refused a valid stream: %v", bad)
 			}
 		}
 		if !slices.EqualFunc(got, want, bytes.Equal) || len(r.buf) > client.HeaderSize()+MaxPayload {

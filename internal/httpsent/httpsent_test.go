@@ -62,7 +62,7 @@ func TestASecondTryHidesNothing(t *testing.T) {
 		req.Header.Set("Idempotency-Key", "1-a")
 		res, err = c.Do(req)
 		if err == nil || NotSent(err) {
-			t.Errorf("body %q: %v, %v", body, res, err)
+			t.Errorf("body %q: got %v, %v; want an error that does not claim the request was never sent", body, res, err)
 		}
 		c.CloseIdleConnections()
 		if _, err := c.Get(base); !NotSent(err) {

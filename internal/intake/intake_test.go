@@ -30,7 +30,7 @@ func open(b *Budget) *client {
 func (c *client) grow(t *testing.T, n int) {
 	t.Helper()
 	if err := c.Grow(n); err != nil {
-		t.Fatalf("Grow(%d): %v; %+v", n, err, c.b.Stats())
+		t.Fatalf("Grow(%d) was refused: %v; budget: %+v", n, err, c.b.Stats())
 	}
 	c.Moved(n)
 }

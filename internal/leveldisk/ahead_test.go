@@ -28,7 +28,7 @@ func TestAheadOnDisk(t *testing.T) {
 	}
 	journals, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	if err != nil || len(journals) != 1 {
-		t.Fatal(journals, err)
+		t.Fatalf("got journals %v, %v; want exactly one", journals, err)
 	}
 	_, fills := any(journalFile{}).(aheadFile) // not on every system
 	if length(t, journals[0]) >= aheadBytes != fills {
@@ -102,11 +102,11 @@ func TestAheadWithoutSpace(t *testing.T) {
 	for _, err := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		a := ahead{file: noZeros{err: err}}
 		if got := a.wrote(100); got != nil {
-			t.Error(got)
+			t.Errorf("got %v, want no error when filling ahead fails with %v", got, err)
 		}
 	}
 	a := ahead{file: noZeros{err: syscall.EIO}}
 	if got := a.wrote(100); !errors.Is(got, syscall.EIO) {
-		t.Error(got)
+		t.Errorf("got %v, want the disk's EIO", got)
 	}
 }

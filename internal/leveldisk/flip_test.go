@@ -46,7 +46,7 @@ func TestEveryBitOfAJournal(t *testing.T) {
 		}
 	}
 	if rep, err := Scan(d); err != nil || rep.Records != n || len(rep.Cuts) != 0 {
-		t.Fatalf("unharmed: %+v, %v", rep, err)
+		t.Fatalf("scan of the undamaged journal: got %+v, %v; want %d records and no cuts", rep, err, n)
 	}
 }
 

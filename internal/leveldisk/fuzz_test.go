@@ -58,7 +58,7 @@ func FuzzJournal(f *testing.F) {
 			return nil
 		})
 		if err != nil || tl.end > tl.bad || tl.bad > int64(len(b)) {
-			t.Fatal(tl, err)
+			t.Fatalf("got tail %+v, %v; want end <= bad <= %d and no error", tl, err, len(b))
 		}
 		r := journal.NewReader(bytes.NewReader(b[:tl.end]), nil, true, true)
 		for i := 0; ; i++ {
@@ -74,7 +74,7 @@ func FuzzJournal(f *testing.F) {
 			}
 			got, err := io.ReadAll(jr)
 			if err != nil || i >= len(seen) || !bytes.Equal(got, seen[i]) {
-				t.Fatalf("record %d: %v", i, err)
+				t.Fatalf("record %d as goleveldb reads it (error %v) is not what the scan saw; the scan saw %d records", i, err, len(seen))
 			}
 		}
 		next := seqRange{0, 1}
@@ -85,7 +85,7 @@ func FuzzJournal(f *testing.F) {
 		}, &next, &n)
 		var d *ErrDamaged
 		if err != nil && !errors.As(err, &d) || err != nil && cut != nil || cut != nil && (cut.To > cut.From || cut.From != int64(len(b))) {
-			t.Fatal(cut, err)
+			t.Fatalf("got cut %+v, %v; want neither, ErrDamaged alone, or a cut alone that shortens the %d bytes", cut, err, len(b))
 		}
 	})
 }
@@ -118,7 +118,7 @@ func FuzzManifest(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := &manifest{tables: map[int64]int64{}}
 		if err := m.apply(b); err == nil && (m.journal < 0 || len(m.tables) > len(b)) {
-			t.Fatalf("%+v", m)
+			t.Fatalf("accepted a manifest with a negative journal number or more tables than bytes: %+v", m)
 		}
 	})
 }

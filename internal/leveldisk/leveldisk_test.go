@@ -199,7 +199,7 @@ func TestCutIsDone(t *testing.T) {
 	}
 	again, err := Scan(fs.Dir("db"))
 	if err != nil || len(again.Cuts) != 0 || again.Records != 5 {
-		t.Fatalf("%+v, %v", again, err)
+		t.Fatalf("second scan: got %+v, %v; want 5 records and no cuts", again, err)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestTailOfZerosOrOldBytes(t *testing.T) {
 			cuts = 0 // a journal that was filled ahead ends like that
 		}
 		if got := present(t, db, n, size); got != n || len(st.Report().Cuts) != cuts {
-			t.Fatalf("%s: %d records, %+v", what, got, st.Report())
+			t.Fatalf("%s: got %d records and report %+v, want %d records and %d cuts", what, got, st.Report(), n, cuts)
 		}
 		_ = db.Close()
 	}
@@ -275,7 +275,7 @@ func TestManifestFlips(t *testing.T) {
 		if err != nil {
 			var d *ErrDamaged
 			if !errors.As(err, &d) {
-				t.Fatalf("byte %d: %v", off, err)
+				t.Fatalf("flip in byte %d: got %v, want ErrDamaged or no error", off, err)
 			}
 			refused++
 			continue
@@ -309,7 +309,7 @@ func TestTableFlips(t *testing.T) {
 		if err != nil {
 			var d *ErrDamaged
 			if !errors.As(err, &d) {
-				t.Fatalf("byte %d: %v", off, err)
+				t.Fatalf("flip in byte %d: got %v, want ErrDamaged or no error", off, err)
 			}
 			corrupt++
 			continue
@@ -388,7 +388,7 @@ func TestOlderJournalIsWhole(t *testing.T) {
 		_, err := Scan(d)
 		if c.damaged == "" {
 			if err != nil {
-				t.Errorf("%s: %v", c.name, err)
+				t.Errorf("%s: Scan returned %v, want no error", c.name, err)
 			}
 			continue
 		}
@@ -416,7 +416,7 @@ func TestUnsyncedRotation(t *testing.T) {
 			continue // several unsynced records were torn at once: looks like damage, by design
 		}
 		if err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatalf("seed %d: cannot open after the reboot: %v", seed, err)
 		}
 		_ = db.Close()
 		if st.Report().Journals == 0 {
@@ -544,7 +544,7 @@ func TestDirectory(t *testing.T) {
 		t.Fatal("opened twice")
 	}
 	if s := st.Stats(); s.Syncs < 100 || s.DirSyncs < 3 || s.BytesWritten < 10_000 || s.SyncTime <= 0 {
-		t.Fatalf("%+v", s)
+		t.Fatalf("got %+v, want at least 100 syncs, 3 directory syncs, 10,000 bytes and some sync time", s)
 	}
 	if err := errors.Join(db.Close(), st.Close()); err != nil {
 		t.Fatal(err)
@@ -556,7 +556,7 @@ func TestDirectory(t *testing.T) {
 	}
 	journals, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	if err != nil || len(journals) != 1 {
-		t.Fatal(journals, err)
+		t.Fatalf("got journals %v, %v; want exactly one", journals, err)
 	}
 	b, err := os.ReadFile(journals[0])
 	if err != nil {
@@ -580,7 +580,7 @@ func TestDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := present(t, db, 100, 100); got != 100 {
-		t.Fatalf("%d records", got)
+		t.Fatalf("got %d records after reopening, want 100", got)
 	}
 	if err := errors.Join(db.Close(), st.Close()); err != nil {
 		t.Fatal(err)
@@ -653,7 +653,7 @@ func TestFailedCompactionIsRepeated(t *testing.T) {
 	// Once only: while a compaction fails, goleveldb closes the channel on which a second call
 	// waits in a way that the race detector reports.
 	if err := db.CompactRange(util.Range{}); !errors.Is(err, crashfs.ErrFull) || !errors.Is(st.Err(), crashfs.ErrFull) {
-		t.Fatal(err, st.Err())
+		t.Fatalf("the compaction returned %v and the storage reports %v, want ErrFull from both", err, st.Err())
 	}
 	for range cap(st.begun) {
 		select {

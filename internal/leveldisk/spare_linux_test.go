@@ -21,7 +21,7 @@ func TestSpareWithHoles(t *testing.T) {
 		t.Fatalf("%d bytes of holes count", s.Held())
 	}
 	if err := s.Keep(2*sparePiece, 1<<40); err != nil || s.Held() != 2*sparePiece || OpenSpare(path).Held() != s.Held() {
-		t.Errorf("%d bytes, %v", s.Held(), err)
+		t.Errorf("Keep holds %d bytes (error %v), want %d, also after reopening", s.Held(), err, 2*sparePiece)
 	}
 }
 

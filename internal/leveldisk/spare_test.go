@@ -35,7 +35,7 @@ func TestSpareOnAFullDisk(t *testing.T) {
 	for life := range 6 {
 		db, st, err := OpenOn(base, o)
 		if err != nil {
-			t.Fatalf("life %d: %v", life, err)
+			t.Fatalf("life %d: cannot open the database: %v", life, err)
 		}
 		o.Format = false
 		fs.FullAfter(0)
@@ -99,10 +99,10 @@ func TestSpareIsKept(t *testing.T) {
 		t.Error("more was freed than there was")
 	}
 	if err := s.Keep(sparePiece, 9*sparePiece); err != nil || s.Held() != sparePiece {
-		t.Errorf("%d bytes, %v", s.Held(), err)
+		t.Errorf("Keep holds %d bytes (error %v), want %d", s.Held(), err, sparePiece)
 	}
 	if err := s.Keep(0, 9*sparePiece); err != nil || s.Held() != 0 {
-		t.Errorf("%d bytes, %v", s.Held(), err)
+		t.Errorf("Keep holds %d bytes (error %v), want 0", s.Held(), err)
 	}
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		t.Error("the file is left", err)

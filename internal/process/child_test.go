@@ -111,6 +111,6 @@ func TestTailOfALongLog(t *testing.T) {
 	c := shell(t, "")
 	expect(t, os.WriteFile(c.Log, []byte(strings.Repeat("old\n", 5000)+"last\n"), 0o600), "")
 	if got := c.Tail(); !strings.HasPrefix(got, strings.Repeat("  | old\n", 11)+"  | last\n") {
-		t.Error(got)
+		t.Errorf("want the tail to begin with the last 12 lines of the log, got\n%s", got)
 	}
 }

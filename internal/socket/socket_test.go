@@ -88,7 +88,7 @@ func TestErrorsAreThoseOfNet(t *testing.T) {
 			_, _ = a.Close(), b.Close()
 		}
 		if seen[0] != seen[1] {
-			t.Errorf("%s: want\n%sgot\n%s", name, seen[0], seen[1])
+			t.Errorf("%s: the errors differ from those of package net; want\n%sgot\n%s", name, seen[0], seen[1])
 		}
 	}
 }
@@ -102,6 +102,6 @@ func TestTransfersDoNotAllocate(t *testing.T) {
 	defer b.Close()
 	p := make([]byte, 1)
 	if n := testing.AllocsPerRun(100, func() { _, _ = a.Write(p); _, _ = b.Read(p) }); n > 0 {
-		t.Errorf("%v allocations", n)
+		t.Errorf("got %v allocations for a write and a read, want 0", n)
 	}
 }

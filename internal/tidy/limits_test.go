@@ -275,7 +275,7 @@ func TestEachLimitCanFail(t *testing.T) {
 		for file, text := range c.files {
 			f, err := parse(token.NewFileSet(), file, []byte(text))
 			if err != nil {
-				t.Fatalf("%s: %v", name, err)
+				t.Fatalf("%s: the test's source does not parse: %v", name, err)
 			}
 			parsed = append(parsed, f)
 		}

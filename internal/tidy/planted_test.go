@@ -216,7 +216,7 @@ func TestReadModule(t *testing.T) {
 		names = append(names, f.name)
 	}
 	if got := strings.Join(names, " "); got != "a.go x/b.go x/y/c_test.go" {
-		t.Errorf("read %s", got)
+		t.Errorf("got files %s, want a.go x/b.go x/y/c_test.go", got)
 	}
 }
 

@@ -47,7 +47,7 @@ func TestReceiveAllocs(t *testing.T) {
 		src.Reset(wire)
 		used, _ := in.Fill(&src)
 		if err := c.frames(in, &chunks); used != len(wire) || err != nil {
-			t.Fatal(used, err)
+			t.Fatalf("read %d bytes (error %v), want all %d and no error", used, err, len(wire))
 		}
 	})
 	if n > many*allocsReceive+1 || got < 200*many {

@@ -107,7 +107,7 @@ func TestIdleLinkStaysUp(t *testing.T) {
 		a.know(b)
 		time.Sleep(time.Hour)
 		if len(a.downs)+len(b.downs) != 0 {
-			t.Error("down")
+			t.Error("a peer was reported down during an idle hour, want the link to stay up")
 		}
 		if s := a.Stats(); s.Accepted+s.Dials != 1 || s.Writes < 3000 || s.Writes > 3700 {
 			t.Errorf("a ping a second on one connection is expected: %+v", s)
@@ -203,7 +203,7 @@ func TestSlowPeerIsGivenUp(t *testing.T) {
 		}
 		<-gone
 		if !strings.Contains(a.logs.String(), errFull.Error()) {
-			t.Errorf("%s", a.logs)
+			t.Errorf("want %q in the log, got\n%s", errFull.Error(), a.logs)
 		}
 	})
 }
@@ -216,7 +216,7 @@ func TestForgottenPeers(t *testing.T) {
 			a.waitDown(sid(3))
 			time.Sleep(tick * (quietTicks + 2))
 			if s := a.Stats(); len(s.Peers) != 0 || s.Sent != i+1 || s.Dropped != i+1 {
-				t.Errorf("%+v", s)
+				t.Errorf("got %+v, want no peers and %d messages both sent and dropped", s, i+1)
 			}
 		}
 	})
@@ -269,7 +269,7 @@ func TestHandshakeDeadline(t *testing.T) {
 		}()
 		began = time.Now()
 		if _, err := a.Raft().Dial("mute", hashring.SID{}, time.Second); err == nil || time.Since(began) != time.Second {
-			t.Errorf("%v after %s", err, time.Since(began))
+			t.Errorf("dialling a mute peer returned %v after %s, want an error after exactly 1s", err, time.Since(began))
 		}
 	})
 }

@@ -34,25 +34,25 @@ func TestCall(t *testing.T) {
 	addr := b.Addr().String()
 	got, err := a.Call(t.Context(), addr, "echo", []byte("hi"))
 	if err != nil || string(got) != "node1:hi" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("got reply %q, %v; want node1:hi", got, err)
 	}
 	var remote *RemoteError
 	if _, err = a.Call(t.Context(), addr, "typed", nil); !errors.As(err, &remote) || *remote != (RemoteError{"not_leader", "node3 is"}) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want the handler's RemoteError (not_leader, node3 is)", err)
 	}
 	if _, err = a.Call(t.Context(), addr, "other", nil); !errors.As(err, &remote) || *remote != (RemoteError{CodeFailed, "plain"}) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want a RemoteError with CodeFailed and the text plain", err)
 	}
 	// A node may call itself.
 	got, err = b.Call(t.Context(), addr, "echo", nil)
 	if err != nil || string(got) != "node2:" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("a node called itself: got reply %q, %v; want node2: and no error", got, err)
 	}
 	foreign := hello(3)
 	foreign.Cluster = hashring.ClusterID{9}
 	var refusal *RefusedError
 	if _, err = start(t, 3, as(foreign)).Call(t.Context(), addr, "echo", nil); !errors.As(err, &refusal) || refusal.Code != RefusedCluster {
-		t.Errorf("%v", err)
+		t.Errorf("call from another cluster: got %v, want RefusedCluster", err)
 	}
 }
 
@@ -69,14 +69,14 @@ func TestCallLimits(t *testing.T) {
 	defer cancel()
 	big := bytes.Repeat([]byte("ring"), maxCall/4)
 	if got, err := a.Call(ctx, addr, "echo", big); err != nil || !bytes.Equal(got, big) {
-		t.Errorf("%d bytes, %v", len(got), err)
+		t.Errorf("got %d bytes back (error %v), want the same %d that were sent", len(got), err, len(big))
 	}
 	if _, err := a.Call(t.Context(), addr, "echo", append(big, 0)); err == nil {
 		t.Error("a payload above the bound was sent")
 	}
 	var remote *RemoteError
 	if _, err := a.Call(ctx, addr, "grow", nil); !errors.As(err, &remote) || remote.Code != CodeTooLarge {
-		t.Errorf("%v", err)
+		t.Errorf("got %v for a reply above the bound, want CodeTooLarge", err)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestCallDeadlineAndCancel(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if _, err := a.Call(ctx, b.Addr().String(), "wait", nil); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v", err)
+		t.Errorf("the call returned %v, want context.DeadlineExceeded", err)
 	}
 	if left := <-entered; left <= 0 || left > 100*time.Millisecond {
 		t.Errorf("the handler has %s", left)
@@ -104,7 +104,7 @@ func TestCallDeadlineAndCancel(t *testing.T) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		if _, err := a.Call(ctx, b.Addr().String(), "wait", nil); !errors.Is(err, context.Canceled) {
-			t.Errorf("%v", err)
+			t.Errorf("the cancelled call returned %v, want context.Canceled", err)
 		}
 	})
 	if left := <-entered; left > callTimeout || left < callTimeout/2 {
@@ -113,7 +113,7 @@ func TestCallDeadlineAndCancel(t *testing.T) {
 	cancel()
 	wg.Wait()
 	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+		t.Errorf("the handler's context ended with %v, want context.Canceled", err)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestCallsAreBounded(t *testing.T) {
 	}
 	var refusal *RefusedError
 	if _, err := a.Call(t.Context(), b.Addr().String(), "x", nil); !errors.As(err, &refusal) || refusal.Code != RefusedBusy {
-		t.Errorf("%v", err)
+		t.Errorf("got %v for a call above the limit, want RefusedBusy", err)
 	}
 	close(release)
 	wg.Wait()
@@ -205,7 +205,7 @@ func TestRaftStreams(t *testing.T) {
 	}
 	var got [9]byte
 	if _, err := io.ReadFull(in, got[:]); err != nil || string(got[:]) != "raw bytes" {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("read %q, %v from the stream; want %q", got, err, "raw bytes")
 	}
 	waiting, err := a.Raft().Dial(b.Addr().String(), hashring.SID{}, time.Second)
 	if err != nil {

@@ -116,7 +116,7 @@ func TestBoundsOfChunks(t *testing.T) {
 			_, err = a.add(frameFirst, p)
 		}
 		if err == nil {
-			t.Errorf("%s: taken", name)
+			t.Errorf("%s: the last chunk was accepted, want an error", name)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (m *memory) intrude(t *testing.T, addr string, k kind, s hashring.SID) net.
 		t.Fatal(err)
 	}
 	if p, err := readPreface(c); err != nil || p.code != byte(Accepted) {
-		t.Fatal(p, err)
+		t.Fatalf("got preface %+v, %v; want the connection accepted", p, err)
 	}
 	return c
 }
@@ -107,7 +107,7 @@ func TestAnnouncedBytesCostNothing(t *testing.T) {
 		}
 		a.Send(write(b.sid, 7, 1<<20))
 		if got := b.waitMessage(); got.Head().ID != 7 {
-			t.Errorf("message %d", got.Head().ID)
+			t.Errorf("got message %d, want 7", got.Head().ID)
 		}
 		if s := a.Stats(); !s.Peers[0].Connected {
 			t.Error("the member has been disconnected")
@@ -136,7 +136,7 @@ func TestHalfMessagesGiveWay(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		b.Send(write(a.sid, 7, 3<<20))
 		if got := a.waitMessage(); got.Head().ID != 7 {
-			t.Errorf("message %d", got.Head().ID)
+			t.Errorf("got message %d, want 7", got.Head().ID)
 		}
 		began := time.Now()
 		for _, g := range gone {
@@ -146,7 +146,7 @@ func TestHalfMessagesGiveWay(t *testing.T) {
 		}
 		synctest.Wait()
 		if held := budget.Stats(); held.Used != 0 || held.GaveWay == 0 {
-			t.Errorf("%+v", held)
+			t.Errorf("got budget %+v, want nothing in use and GaveWay above 0", held)
 		}
 	})
 }
@@ -168,12 +168,12 @@ func TestSilentCallsKeepNobodyOut(t *testing.T) {
 		began := time.Now()
 		if got, err := b.Call(t.Context(), "node1", "echo",
 			[]byte("x")); err != nil || !bytes.Equal(got, []byte("x")) || time.Since(began) > 0 {
-			t.Errorf("%q, %v after %s", got, err, time.Since(began))
+			t.Errorf("got reply %q, %v after %s; want x without any wait", got, err, time.Since(began))
 		}
 		time.Sleep(callRead)
 		synctest.Wait()
 		if held := a.cfg.Unfinished.Stats(); held.Used != 0 {
-			t.Errorf("%+v", held)
+			t.Errorf("the silent calls still hold memory after their deadline: %+v", held)
 		}
 	})
 }

@@ -52,7 +52,7 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("raft dial: %v", err)
 			}
 			if len(b.ups)+len(a.ups) != 0 {
-				t.Error("up")
+				t.Error("a peer was reported up although the connection must be refused")
 			}
 		})
 	}
@@ -65,7 +65,7 @@ func TestANodeKnowsItself(t *testing.T) {
 	a.SetPeers(map[hashring.SID]string{sid(2): a.Addr().String()})
 	a.waitDown(sid(2))
 	if log := a.logs.String(); strings.Contains(log, "copy") || !strings.Contains(log, sid(2).String()+" was expected") {
-		t.Error(log)
+		t.Errorf("the log must say that %s was expected and must not speak of a copy; got\n%s", sid(2).String(), log)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestCallIntoNowhere(t *testing.T) {
 	_, err := a.Call(ctx, "192.0.2.1:7402", "x", nil)
 	var unreached *UnreachedError
 	if !errors.As(err, &unreached) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want an UnreachedError that wraps context.DeadlineExceeded", err)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestCheckRefuses(t *testing.T) {
 	var refusal *RefusedError
 	if !errors.As(err, &refusal) || refusal.Code != RefusedCheck || refusal.Reason != "boot 1 of node1 is below 4" ||
 		refusal.Remote.SID != b.sid {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want RefusedCheck from store %v with the reason that its check gave", err, b.sid)
 	}
 	if _, err := a.Call(t.Context(), b.Addr().String(), "x", nil); err != nil {
 		t.Errorf("it cannot ask why: %v", err)
@@ -139,7 +139,7 @@ func TestGarbage(t *testing.T) {
 	t.Cleanup(func() {
 		a.Send(ping(b.sid, 9))
 		if m := b.waitMessage(); m.Head().ID != 9 {
-			t.Errorf("message %d", m.Head().ID)
+			t.Errorf("got message %d after the garbage, want 9", m.Head().ID)
 		}
 		if s := b.Stats(); s.Garbage < 6 || s.Malformed < 2 {
 			t.Errorf("%d stray connections, %d malformed", s.Garbage, s.Malformed)

@@ -27,7 +27,7 @@ func TestMessagesArriveInOrderBothWays(t *testing.T) {
 		want := write(b.sid, i, int(i))
 		if m.Head().ID != i || m.Head().From != a.sid || m.Head().To != b.sid ||
 			!bytes.Equal(m.(*step.Write).Object.Siblings[0].Value, want.Object.Siblings[0].Value) {
-			t.Fatalf("message %d: %+v", i, m)
+			t.Fatalf("got %+v, want message %d from a to b with its value unchanged", m, i)
 		}
 		if m := a.waitMessage(); m.Head().ID != i || m.Head().From != b.sid || m.Kind() != step.MsgHintNotice {
 			t.Fatalf("message %d back: %+v", i, m)
@@ -35,7 +35,7 @@ func TestMessagesArriveInOrderBothWays(t *testing.T) {
 	}
 	if s := a.Stats(); s.Sent != n || s.Received != n || s.Overflow+s.Dropped+s.Malformed != 0 || len(s.Peers) != 1 ||
 		!s.Peers[0].Connected {
-		t.Errorf("%+v", s)
+		t.Errorf("got %+v, want %d sent and received, none lost or malformed, and one connected peer", s, n)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestOneConnectionForAPair(t *testing.T) {
 		b.waitMessage()
 	}
 	if n := a.Stats().Accepted + b.Stats().Accepted; n > 2 {
-		t.Errorf("%d connections", n)
+		t.Errorf("the pair accepted %d connections, want at most 2", n)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestKilledPeerIsDownAtOnceAndComesBack(t *testing.T) {
 	a.Send(ping(b.sid, 2))
 	for m := b2.waitMessage(); m.Head().ID != 2; m = b2.waitMessage() {
 		if m.Head().ID != 1 {
-			t.Fatalf("message %d", m.Head().ID)
+			t.Fatalf("got message %d, want 1 or 2", m.Head().ID)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func TestAnAcceptedConnectionIsUsedForSending(t *testing.T) {
 	a.waitUp(b.sid)
 	a.Send(ping(b.sid, 7))
 	if m := b.waitMessage(); m.Head().ID != 7 {
-		t.Errorf("message %d", m.Head().ID)
+		t.Errorf("got message %d, want 7", m.Head().ID)
 	}
 	a.Send(write(b.sid, 8, 200<<10)) // b dialled no bulk connection, and a knows no address
 	eventually(t, "the large one is dropped", func() bool { return a.Stats().Dropped == 1 })
@@ -159,7 +159,7 @@ func TestUnreachableDropsAndReports(t *testing.T) {
 	a.Send(ping(sid(9), 1)) // nobody has told where that is
 	a.waitDown(sid(9))
 	if s := a.Stats(); s.Dropped != 4 {
-		t.Errorf("%d dropped", s.Dropped)
+		t.Errorf("got %d dropped messages, want 4", s.Dropped)
 	}
 }
 
@@ -181,12 +181,12 @@ func TestLargeValueGoesInChunksBesideSmallOnes(t *testing.T) {
 		case seen:
 			seen++
 		default:
-			t.Fatalf("message %d", m.Head().ID)
+			t.Fatalf("got message %d, want 1 (the large one) or %d (the next small one)", m.Head().ID, seen)
 		}
 	}
 	b.Send(write(a.sid, 2, 70<<10)) // back on the same bulk connection
 	if m := a.waitMessage(); m.Head().ID != 2 {
-		t.Errorf("message %d", m.Head().ID)
+		t.Errorf("got message %d, want 2", m.Head().ID)
 	}
 	if n := a.Stats().Accepted + b.Stats().Accepted; n > 3 {
 		t.Errorf("%d connections for a pair", n)
@@ -200,7 +200,7 @@ func TestSendNeverWaitsAndNeverFailsAfterClose(t *testing.T) {
 	a.Send(ping(b.sid, 1))
 	a.Send(write(b.sid, 1, 100<<10))
 	if s := a.Stats(); s.Dropped != 2 {
-		t.Errorf("%d dropped", s.Dropped)
+		t.Errorf("got %d dropped messages after Close, want 2", s.Dropped)
 	}
 	b.waitDown(a.sid)
 }
@@ -218,11 +218,11 @@ func TestLaterBootReplacesConnections(t *testing.T) {
 	anew.SetPeers(map[hashring.SID]string{a.sid: a.Addr().String()})
 	a.waitDown(old.sid)
 	if h := a.waitUp(old.sid); h.Boot != 5 {
-		t.Errorf("boot %d", h.Boot)
+		t.Errorf("the peer came up with boot %d, want 5", h.Boot)
 	}
 	a.Send(ping(old.sid, 3))
 	if m := anew.waitMessage(); m.Head().ID != 3 {
-		t.Errorf("message %d", m.Head().ID)
+		t.Errorf("got message %d, want 3", m.Head().ID)
 	}
 }
 

@@ -85,12 +85,12 @@ func TestAnImpostorCannotAnswerForAnotherNode(t *testing.T) {
 		var no *RefusedError
 		if _, err := s.Call(t.Context(), impostor.Addr().String(), "m",
 			nil); !errors.As(err, &no) || no.Code != RefusedTrust || !no.Remote.SID.IsZero() {
-			t.Errorf("%+v: %v", h, err)
+			t.Errorf("impostor with hello %+v: got %v, want RefusedTrust without a remote store ID", h, err)
 		}
 	}
 	honest := start(t, 3, trusting(gate))
 	if _, from, err := s.Ask(t.Context(), honest.Addr().String(), "m", nil); err != nil || !from.Verified {
-		t.Errorf("%+v, %v", from, err)
+		t.Errorf("got hello %+v, %v from the honest node; want it verified", from, err)
 	}
 }
 
@@ -198,7 +198,7 @@ func TestConnectionsEndWithTheirLifetimeOrAuthority(t *testing.T) {
 			err := errors.Join(ca.RotateAuthority(authority.Add, time.Hour), ca.RotateAuthority(authority.Use, time.Hour),
 				ca.RotateAuthority(authority.Drop, time.Hour))
 			if _, failed := own.Reload(); err != nil || failed != nil {
-				t.Fatal(err, failed)
+				t.Fatalf("rotating the authority returned %v and reloading %v, want no errors", err, failed)
 			}
 		}
 		for _, c := range open {

@@ -71,7 +71,7 @@ func TestReadAllocs(t *testing.T) {
 	w := &b.Records[0]
 	if n := testing.AllocsPerRun(200, func() {
 		if o, err := s.Record(w.Partition, w.Bucket, w.Key); o == nil || err != nil {
-			t.Fatal(o, err)
+			t.Fatalf("got %v, %v; want the stored record", o, err)
 		}
 	}); n > 2 {
 		t.Fatalf("%v allocations for one cached record, at most 2 were needed", n)
@@ -83,7 +83,7 @@ func TestReadAllocs(t *testing.T) {
 	row := &x.Strong[1].Row
 	if n := testing.AllocsPerRun(200, func() {
 		if v, err := s.StrongValue(x.Strong[1].Partition, 1, row.Bucket, row.Key); v == nil || err != nil {
-			t.Fatal(v, err)
+			t.Fatalf("got %v, %v; want the stored strong value", v, err)
 		}
 	}); n > 2 {
 		t.Fatalf("%v allocations for one cached value, at most 2 were needed", n)

@@ -146,7 +146,7 @@ func BenchmarkRecordGet(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			k := &keys[i*7919%n]
 			if o, err := s.Record(k.p, 1, k.key); o == nil || err != nil {
-				b.Fatal(o, err)
+				b.Fatalf("got %v, %v; want the stored record", o, err)
 			}
 		}
 	})
@@ -155,7 +155,7 @@ func BenchmarkRecordGet(b *testing.B) {
 		for i := 0; b.Loop(); i++ {
 			k := &keys[i*7919%n]
 			if o, err := s.Record(k.p, 2, k.key); o != nil || err != nil {
-				b.Fatal(o, err)
+				b.Fatalf("got %v, %v for an absent key; want no record and no error", o, err)
 			}
 		}
 	})

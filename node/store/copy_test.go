@@ -41,7 +41,7 @@ func TestTakeBack(t *testing.T) {
 	onSuspect(t, dir, func(w *Suspect) {
 		h, err := w.Holdings()
 		if err != nil || h.Ring == nil || h.Ring.Version != 5 {
-			t.Fatalf("%+v, %v", h, err)
+			t.Fatalf("got holdings %+v, %v; want a ring of version 5", h, err)
 		}
 		for _, wrong := range []Start{known, {Boot: 41, Nonce: known.Nonce}, {Boot: 40, Nonce: back.Nonce},
 			{Boot: 41, Nonce: back.Nonce + 1}} {
@@ -61,10 +61,10 @@ func TestTakeBack(t *testing.T) {
 	s = openAt(t, dir)
 	now := s.Identity()
 	if now.SID != id.SID || now.Boot != 42 || now.Foreign(back.Boot, back.Nonce) {
-		t.Errorf("%+v", now)
+		t.Errorf("got identity %+v, want the old store ID, boot 42, and the start that took it back known as its own", now)
 	}
 	if ring, err := s.RingState(); err != nil || ring.Version != 7 {
-		t.Errorf("ring %+v, %v", ring, err)
+		t.Errorf("got ring %+v, %v; want version 7", ring, err)
 	}
 	shut(t, s)
 }

@@ -401,7 +401,7 @@ func TestPowerCuts(t *testing.T) {
 				t.Parallel()
 				w := newWorld(seed, crashfs.NoSync)
 				if err := w.run(cuts); err != nil {
-					t.Fatalf("seed %d: %v", seed, err)
+					t.Fatalf("the run with power cuts failed for seed %d: %v", seed, err)
 				}
 				total.Lock()
 				defer total.Unlock()
@@ -425,6 +425,6 @@ func TestMemDiskIsADisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if b, err := m.ReadFile("a"); err != nil || !bytes.Equal(b, []byte("x")) {
-		t.Fatal(b, err)
+		t.Fatalf("read back %q, %v; want x", b, err)
 	}
 }

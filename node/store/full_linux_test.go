@@ -34,7 +34,7 @@ func fillAndRead(b *testing.B, size, large int) {
 		read := func(batch *step.Batch, want bool) {
 			w := &batch.Records[0]
 			if o, err := s.Record(w.Partition, w.Bucket, w.Key); err != nil || (o != nil) != want {
-				b.Fatal(o, err)
+				b.Fatalf("got record %v, %v; want present = %v and no error", o, err, want)
 			}
 		}
 		random := rand.NewChaCha8([32]byte{})

@@ -20,7 +20,7 @@ func TestGoldenIdentity(t *testing.T) {
 		`"promise":{"set":"04000000000000000000000000000000","initiator":"05000000000000000000000000000000",` +
 		`"members":["05000000000000000000000000000000"]}}` + "\ncrc32c 9d38b5a3\n"
 	if string(b) != want {
-		t.Fatalf("got\n%swant\n%s", b, want)
+		t.Fatalf("the encoding of the identity has changed; got\n%swant\n%s", b, want)
 	}
 	for i := range b {
 		b[i] ^= 1
@@ -33,7 +33,7 @@ func TestGoldenIdentity(t *testing.T) {
 		}
 	}
 	if got, err := DecodeIdentity(b); err != nil || !reflect.DeepEqual(got, id) {
-		t.Fatal(got, err)
+		t.Fatalf("decoded %+v, %v; want %+v", got, err, id)
 	}
 }
 

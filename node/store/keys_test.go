@@ -41,7 +41,7 @@ func TestGoldenKeys(t *testing.T) {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
 		}
 		if _, err := DecodeKey(c.key); err != nil {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: the golden key does not decode: %v", c.name, err)
 		}
 	}
 }

@@ -28,7 +28,7 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	log.Flip("000001.log", bytes.Index(segment, []byte(value)), 0)
 
 	if o, err := s.Summary(1, 2, []byte("a")); err != nil || !o.IsSummary() || o.Size() != object(1, value).Size() {
-		t.Errorf("summary: %v, %v", o, err)
+		t.Errorf("got %v, %v; want a summary with the full size although the value is damaged", o, err)
 	}
 	if !s.RecordCached(1, 2, []byte("a"), true) || s.RecordCached(1, 2, []byte("a"), false) {
 		t.Error("the row cache must have the summary, and must not take it for the record")
@@ -39,16 +39,16 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	}
 	list.Query = step.RecordsQuery{Listing: step.Listing{Bucket: 2, Brief: true}}
 	if out := s.Load(list); out.Err != nil || len(out.Rows) != 2 || out.Rows[0].Object.Hash() != object(1, value).Hash() {
-		t.Errorf("keys: %+v", out)
+		t.Errorf("brief listing: got %+v, want 2 rows, the first with the hash of the undamaged object", out)
 	}
 	if out := s.Load(step.Load{
 		Partition: 1,
 		Query:     step.ScrubRecordsQuery{},
 	}); out.Err != nil || len(out.Rows) != 1 || string(out.Rows[0].Key) != "a" {
-		t.Errorf("scrub: %+v", out)
+		t.Errorf("scrub: got %+v, want key a as the only row", out)
 	}
 	if len(s.Damaged()) > 0 {
-		t.Error(<-s.Damaged())
+		t.Errorf("one damaged value was reported as damage to the store: %v", <-s.Damaged())
 	}
 }
 

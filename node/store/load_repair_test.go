@@ -68,7 +68,7 @@ func TestLoadLeafRows(t *testing.T) {
 			l.Query = q
 			out := s.Load(l)
 			if out.Err != nil || len(out.Rows) > l.MaxRows || out.More && len(out.Rows) == 0 {
-				t.Fatalf("%+v", out)
+				t.Fatalf("got page %+v, want no error, at most %d rows, and at least one if more follow", out, l.MaxRows)
 			}
 			for _, r := range out.Rows {
 				pos := antientropy.Pos{Leaf: r.Leaf, Bucket: r.Bucket, Key: r.Key}
@@ -119,19 +119,20 @@ func TestLoadObjects(t *testing.T) {
 	query := step.ObjectsQuery{Keys: keys}
 	out := s.Load(step.Load{Partition: 7, Query: query})
 	if out.Err != nil || out.More || len(out.Rows) != len(keys) {
-		t.Fatalf("%+v", out)
+		t.Fatalf("got %+v, want all %d rows in one page", out, len(keys))
 	}
 	for i, r := range out.Rows {
 		present := string(keys[i].Key) == "0" || string(keys[i].Key) == "5" && keys[i].Bucket == 1
 		if !bytes.Equal(r.Key, keys[i].Key) || r.Bucket != keys[i].Bucket || (r.Object != nil) != present || r.Damaged != (i == 1) {
-			t.Errorf("%d: %+v", i, r)
+			t.Errorf("row %d: got %+v, want key %q of bucket %d, present = %v, damaged = %v",
+				i, r, keys[i].Key, keys[i].Bucket, present, i == 1)
 		}
 	}
 	if out := s.Load(step.Load{Partition: 7, Query: query, MaxRows: 2}); len(out.Rows) != 2 || !out.More {
-		t.Errorf("%+v", out)
+		t.Errorf("with MaxRows 2: got %+v, want 2 rows and More", out)
 	}
 	if out := s.Load(step.Load{Partition: 7, Query: query, MaxBytes: 1}); len(out.Rows) != 1 || !out.More {
-		t.Errorf("%+v", out)
+		t.Errorf("with MaxBytes 1: got %+v, want 1 row and More", out)
 	}
 }
 
@@ -205,7 +206,7 @@ func TestLoadPurgeable(t *testing.T) {
 		for {
 			out := s.Load(step.Load{Partition: 7, MaxRows: rows, Query: q})
 			if out.Err != nil || len(out.Rows) > rows {
-				t.Fatalf("%+v", out)
+				t.Fatalf("got page %+v, want no error and at most %d rows", out, rows)
 			}
 			slices++
 			for _, r := range out.Rows {

@@ -17,7 +17,7 @@ func pages(t *rapid.T, s *Store, l step.Load) (rows []step.Row) {
 	for range 1000 {
 		out := s.Load(l)
 		if out.Err != nil || len(out.Rows) > l.MaxRows || out.More && len(out.Rows) == 0 {
-			t.Fatalf("%+v", out)
+			t.Fatalf("got page %+v, want no error, at most %d rows, and at least one if more follow", out, l.MaxRows)
 		}
 		rows = append(rows, out.Rows...)
 		if !out.More {
@@ -100,7 +100,7 @@ func TestLoads(t *testing.T) {
 				wantValue = ""
 			}
 			if r.Bucket != 1 || string(r.Object.Siblings[0].Value) != wantValue {
-				t.Fatalf("%+v", r)
+				t.Fatalf("got row %+v, want bucket 1 and value %q", r, wantValue)
 			}
 		}
 		if !slices.Equal(got, want) {
@@ -116,7 +116,8 @@ func TestLoads(t *testing.T) {
 		for i, r := range rows {
 			if r.Target != target || r.Bucket != hashring.BucketID(i/len(keys)) ||
 				string(r.Key) != keys[i%len(keys)] || r.Gen != r.Object.Siblings[0].Dot.Counter {
-				t.Fatalf("hint %d: %+v", i, r)
+				t.Fatalf("hint %d: got %+v, want the target asked for, bucket %d, key %q and Gen equal to its counter",
+					i, r, i/len(keys), keys[i%len(keys)])
 			}
 		}
 	})
@@ -173,12 +174,12 @@ func TestADamagedHintIsARow(t *testing.T) {
 	}
 	l := s.Load(step.Load{Partition: 7, Query: step.HintsQuery{Target: target}})
 	if l.Err != nil || len(l.Rows) != 3 {
-		t.Fatalf("%+v", l)
+		t.Fatalf("got %+v, want 3 rows, the damaged hint among them, and no error", l)
 	}
 	for i, r := range l.Rows {
 		if r.Damaged != (i == 1) || (r.Object == nil) != r.Damaged || r.Target != target || len(r.Cursor) != 9 ||
 			string(r.Key) != []string{"a", "b", "c"}[i] {
-			t.Errorf("row %d: %+v", i, r)
+			t.Errorf("row %d: got %+v; want keys a, b, c with the target and 9-byte cursors, only b damaged and without an object", i, r)
 		}
 	}
 }

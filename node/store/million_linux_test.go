@@ -115,12 +115,12 @@ func millionRun(b *testing.B, role, dir string) (opened, total time.Duration, mi
 	}
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if killed := cmd.Process.Kill(); err != nil || killed != nil {
-		b.Fatal(line, err, killed)
+		b.Fatalf("the child printed %q; reading returned %v and killing it %v, want no errors", line, err, killed)
 	}
 	_ = cmd.Wait() // it was killed
 	var open, all, kib int64
 	if _, err := fmt.Sscanf(line, "ready %d %d %d", &open, &all, &kib); err != nil {
-		b.Fatalf("%s: %q", role, line)
+		b.Fatalf("the %s child printed %q, want ready and three numbers", role, line)
 	}
 	return time.Duration(open) * time.Millisecond, time.Duration(all) * time.Millisecond, float64(kib) / 1024
 }

@@ -30,7 +30,7 @@ func TestCompactionMeetsDamage(t *testing.T) {
 	}
 	var damaged *DamagedError
 	if !errors.As(err, &damaged) || !strings.HasSuffix(damaged.File, ".ldb") || damaged.Offset == 0 || damaged.Dir != "mem" {
-		t.Fatalf("%v", err)
+		t.Fatalf("got %v, want a DamagedError with directory mem, an .ldb file and an offset", err)
 	}
 	if s != nil {
 		if err := <-s.Fatal(); !errors.As(err, &damaged) {

@@ -37,7 +37,7 @@ func TestOpenCounts(t *testing.T) {
 	s := openAt(t, dir)
 	id := s.Identity()
 	if id.SID.IsZero() || id.Boot != 2 || !id.Cluster.IsZero() || id.Promise != nil {
-		t.Fatalf("%+v", id)
+		t.Fatalf("got identity %+v, want a store ID, boot 2, no cluster and no promise", id)
 	}
 	p := Promise{Set: hashring.SID{3}, Initiator: id.SID, Members: []hashring.SID{id.SID, {4}}}
 	if err := errors.Join(s.SetPromise(p), s.SetCluster(hashring.SID{7}), s.SetCluster(hashring.SID{7})); err != nil {
@@ -50,14 +50,14 @@ func TestOpenCounts(t *testing.T) {
 		t.Fatal("an unbounded promise")
 	}
 	if free, err := s.FreeBytes(); err != nil || free == 0 {
-		t.Fatal(free, err)
+		t.Fatalf("got %d free bytes, %v; want more than 0", free, err)
 	}
 	shut(t, s)
 	s = openAt(t, dir)
 	got := s.Identity()
 	if got.SID != id.SID || got.Boot != 3 || got.Cluster != (hashring.SID{7}) || got.Promise == nil ||
 		got.Promise.Set != p.Set || len(got.Promise.Members) != 2 {
-		t.Fatalf("%+v", got)
+		t.Fatalf("got identity %+v after reopening, want the same store ID, boot 3, and the saved cluster and promise", got)
 	}
 	shut(t, s)
 	if a, b := openAt(t, t.TempDir()), openAt(t, t.TempDir()); a.Identity().SID == b.Identity().SID {
@@ -81,7 +81,7 @@ func TestRefused(t *testing.T) {
 	journal := func(dir string) string {
 		m, err := filepath.Glob(filepath.Join(dir, databaseName, "*.log"))
 		if err != nil || len(m) != 1 {
-			t.Fatal(m, err)
+			t.Fatalf("got journals %v, %v; want exactly one", m, err)
 		}
 		return m[0]
 	}
@@ -165,7 +165,7 @@ func TestRefused(t *testing.T) {
 					is = errors.As(err, c.want)
 				}
 				if !is || !strings.Contains(err.Error(), c.text) || !strings.Contains(err.Error(), dir) {
-					t.Fatalf("%v", err)
+					t.Fatalf("got %v, want an error that matches %T %v and mentions %q and the directory", err, c.want, c.want, c.text)
 				}
 			}
 			// Another store's database is recovered before its owner row can be read.
@@ -265,7 +265,7 @@ func TestInterruptedFormat(t *testing.T) {
 	}
 	s := openAt(t, dir)
 	if id := s.Identity(); id.SID != (hashring.SID{1}) || id.Boot != 1 {
-		t.Fatalf("%+v", id)
+		t.Fatalf("got identity %+v, want the store ID of the interrupted format and boot 1", id)
 	}
 	shut(t, s)
 	shut(t, openAt(t, dir))

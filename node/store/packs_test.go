@@ -130,7 +130,7 @@ func TestPacks(t *testing.T) {
 	// An entry that is added and cut in the same write is never written.
 	commitAll(t, s, 0, strongBatch(1, putEntry(strongEntry(1, entries+1, "k", ""))), cut(1, entries+1))
 	if n, _ := packsOnDisk(t, s); n != 0 || s.logs.oldest != nil {
-		t.Fatalf("%d packs", n)
+		t.Fatalf("got %d packs on disk and oldest pack %+v, want none: the entry was cut in the write that added it", n, s.logs.oldest)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestPacksStayFew(t *testing.T) {
 		t.Fatalf("%d bytes in packs for about %d that count", size, live)
 	}
 	if saved, err := s.StrongSaved(1); err != nil || len(saved.Log) != 300 {
-		t.Fatalf("%d entries, %v", len(saved.Log), err)
+		t.Fatalf("got %d log entries, %v; want 300", len(saved.Log), err)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestPackDamage(t *testing.T) {
 			for p := uint32(1); p <= 4; p++ {
 				saved, err := s.StrongSaved(p)
 				if got := errors.Is(err, step.ErrCorrupt); got != slices.Contains(c.damaged, p) {
-					t.Errorf("partition %d: %+v, %v", p, saved, err)
+					t.Errorf("partition %d: got %+v, %v; want ErrCorrupt for exactly the partitions %v", p, saved, err, c.damaged)
 				}
 				if _, err := s.StrongEntry(p, 1); errors.Is(err, step.ErrCorrupt) != slices.Contains(c.damaged, p) {
 					t.Errorf("entry 1 of partition %d: %v", p, err)
@@ -269,7 +269,7 @@ func TestPackCannotBeMoved(t *testing.T) {
 	select {
 	case d := <-s.Damaged():
 		if !strings.Contains(d.Error(), "CRC-32C") && !strings.Contains(d.Error(), "bytes") {
-			t.Fatal(d)
+			t.Fatalf("got damage report %v, want it to mention CRC-32C or bytes", d)
 		}
 	default:
 		t.Fatal("nothing is told")

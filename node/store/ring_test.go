@@ -67,10 +67,10 @@ func TestRingIsSavedByChanges(t *testing.T) {
 	}
 	// If a change does not follow the saved version, the full state is saved.
 	if err := s.SaveRingChange(ringAt(160), 155, []byte("a change")); err != nil || s.ring.changes != 0 {
-		t.Fatal(err, s.ring.changes)
+		t.Fatalf("got error %v and %d saved changes, want the full state saved and 0 changes", err, s.ring.changes)
 	}
 	if st, err := s.RingState(); err != nil || st.Version != 160 {
-		t.Fatal(st, err)
+		t.Fatalf("got ring %+v, %v; want version 160", st, err)
 	}
 	shut(t, s)
 }

@@ -86,7 +86,7 @@ func TestRowCacheLateFill(t *testing.T) {
 	c.set(key, []byte("new"))
 	c.fill(key, []byte("old"), epoch)
 	if row, _, ok := c.get(key); !ok || string(row) != "new" {
-		t.Fatalf("%q %v", row, ok)
+		t.Fatalf("got row %q (cached: %v), want new: a late fill must not replace a newer write", row, ok)
 	}
 	_, epoch, _ = c.get(key)
 	c.drop(key)
@@ -128,7 +128,7 @@ func TestRecordThroughTheCache(t *testing.T) {
 			o, err := s.Record(1, 1, []byte(key))
 			value, is := want[key]
 			if err != nil || (o != nil) != is || is && string(o.Siblings[0].Value) != value {
-				t.Fatalf("round %d: %s: %v %v", round, key, o, err)
+				t.Fatalf("round %d, %s: got %v, %v; want value %q (present: %v)", round, key, o, err, value, is)
 			}
 		}
 	}

@@ -60,7 +60,7 @@ func TestARegisteredStartLetsOlderOnesGo(t *testing.T) {
 	s = openAt(t, dir)
 	defer shut(t, s)
 	if got := s.Identity(); len(got.Starts) != 3 || got.Starts[0] != id.Starts[1] || got.Starts[2].Boot != 4 {
-		t.Fatalf("starts %+v", got.Starts)
+		t.Fatalf("got starts %+v, want 3, from the registered one to boot 4", got.Starts)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestStartsAreBounded(t *testing.T) {
 		id.count(nil)
 		tried = append(tried, Start{id.Boot, id.Nonce()})
 		if reason := id.checkStarts(); reason != "" {
-			t.Fatal(reason)
+			t.Fatalf("the starts fail their own check: %s", reason)
 		}
 	}
 	if len(id.Starts) != MaxStarts || id.Boot != 9+3*MaxStarts || id.Drew() {
@@ -93,7 +93,7 @@ func TestStartsAreBounded(t *testing.T) {
 	next := id
 	next.count(&hashring.Store{Boot: id.Boot})
 	if len(next.Starts) != 1 || !next.Drew() {
-		t.Fatalf("starts %+v", next.Starts)
+		t.Fatalf("got starts %+v, want only the new one, with a nonce drawn", next.Starts)
 	}
 	b, err := EncodeIdentity(id)
 	if err != nil {
@@ -101,7 +101,7 @@ func TestStartsAreBounded(t *testing.T) {
 	}
 	back, err := DecodeIdentity(b)
 	if err != nil || !reflect.DeepEqual(back.Starts, id.Starts) {
-		t.Fatal(err, back.Starts)
+		t.Fatalf("decoded starts %+v, %v; want %+v", back.Starts, err, id.Starts)
 	}
 	id.Starts = append(id.Starts, Start{id.Boot, 1})
 	b, err = EncodeIdentity(id)
@@ -121,11 +121,11 @@ func refusesForGood(t *testing.T, dir string, boot, registered uint64) {
 		_, err := Open(dir, Options{})
 		var q *QuarantinedError
 		if !errors.As(err, &q) || q.Boot != boot || q.Registered != registered || q.Dir != dir {
-			t.Fatalf("got %v", err)
+			t.Fatalf("got %v, want a QuarantinedError for %s with boot %d and registered boot %d", err, dir, boot, registered)
 		}
 		for _, word := range []string{dir, "rolled back or cloned", "ring recover", q.SID.String()} {
 			if !strings.Contains(err.Error(), word) {
-				t.Fatalf("%q lacks %q", err, word)
+				t.Fatalf("the error %q does not mention %q", err, word)
 			}
 		}
 	}
@@ -175,6 +175,6 @@ func TestGoldenIdentityWithStarts(t *testing.T) {
 	}
 	const want = `"boot":3,"starts":[{"boot":2,"nonce":7},{"boot":3,"nonce":18446744073709551615}],"quarantine":{"boot":3,"registered":9}}`
 	if !strings.Contains(string(b), want) {
-		t.Fatalf("%s", b)
+		t.Fatalf("got encoding\n%s\nwant it to contain\n%s", b, want)
 	}
 }

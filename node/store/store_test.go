@@ -103,7 +103,7 @@ func TestEngine(t *testing.T) {
 		Counters: []step.CountersWrite{{Partition: 1, Counters: counters}},
 	}, &step.Batch{Seq: 2, Records: []step.RecordWrite{record(1, 2, "gone", nil)}})
 	if o, err := s.Record(1, 2, []byte("k")); err != nil || !version.Same(o, object(1, "v")) || string(o.Siblings[0].Value) != "v" {
-		t.Fatalf("%v, %v", o, err)
+		t.Fatalf("got record %v, %v; want the committed one with value v", o, err)
 	}
 	for _, where := range []struct {
 		p uint32
@@ -117,13 +117,13 @@ func TestEngine(t *testing.T) {
 		t.Fatalf("a dropped record: %v, %v", o, err)
 	}
 	if o, gen, err := s.Hint(1, 2, []byte("k"), target); err != nil || gen != 4 || !version.Same(o, object(3, "h")) {
-		t.Fatalf("%v, %d, %v", o, gen, err)
+		t.Fatalf("got hint %v of generation %d, %v; want the committed one of generation 4", o, gen, err)
 	}
 	if o, _, err := s.Hint(1, 2, []byte("k"), hashring.SID{8}); o != nil || err != nil {
 		t.Fatalf("a hint for another: %v, %v", o, err)
 	}
 	if c, err := s.Counters(1); err != nil || !reflect.DeepEqual(c, counters) {
-		t.Fatalf("%v, %v", c, err)
+		t.Fatalf("got counters %+v, %v; want %+v", c, err, counters)
 	}
 	rows, err := allRows(s)
 	if err != nil {
@@ -133,7 +133,7 @@ func TestEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	if st := s.Stats(); st.Syncs == 0 || st.Written == 0 {
-		t.Fatalf("%+v", st)
+		t.Fatalf("got stats %+v, want syncs and written bytes counted", st)
 	}
 }
 
@@ -141,10 +141,10 @@ func TestClockBoundAndRingStateSurvive(t *testing.T) {
 	fs := crashfs.New(1)
 	s := openMem(t, fs, Options{})
 	if s.HLCBound() != 0 {
-		t.Fatal(s.HLCBound())
+		t.Fatalf("a new store has clock bound %d, want 0", s.HLCBound())
 	}
 	if st, err := s.RingState(); st != nil || err != nil {
-		t.Fatal(st, err)
+		t.Fatalf("a new store has ring %+v, %v; want none", st, err)
 	}
 	commitAll(t, s, 0, &step.Batch{HLCBound: 700})
 	commitAll(t, s, 300, &step.Batch{HLCBound: 900})
@@ -156,10 +156,10 @@ func TestClockBoundAndRingStateSurvive(t *testing.T) {
 	}
 	s = openMem(t, fs.Reboot(), Options{})
 	if s.HLCBound() != 900 {
-		t.Fatalf("bound %d", s.HLCBound())
+		t.Fatalf("got clock bound %d after the reboot, want 900", s.HLCBound())
 	}
 	if st, err := s.RingState(); err != nil || !reflect.DeepEqual(st, ringState(3)) {
-		t.Fatal(st, err)
+		t.Fatalf("got ring %+v, %v after the reboot; want version 3 as saved", st, err)
 	}
 	_ = s.Close()
 }
@@ -194,10 +194,10 @@ func TestCorruptRow(t *testing.T) {
 	}
 	out := s.Load(step.Load{Token: 6, Partition: 1, Query: step.RecordsQuery{Listing: step.Listing{Bucket: 2}}})
 	if !errors.Is(out.Err, step.ErrCorrupt) || len(out.Rows) != 1 || out.Token != 6 {
-		t.Fatalf("%+v", out)
+		t.Fatalf("got %+v, want ErrCorrupt, 1 row and token 6", out)
 	}
 	if o, err := s.Record(1, 2, []byte("a")); err != nil || o == nil {
-		t.Fatal(o, err)
+		t.Fatalf("got %v, %v; want the undamaged record a to be readable", o, err)
 	}
 }
 
@@ -253,7 +253,7 @@ func damagedTables(t *testing.T, n int, o Options) *crashfs.FS {
 	}
 	tables, err := fs.Dir(databaseName).List(storage.TypeTable)
 	if err != nil || len(tables) == 0 {
-		t.Fatal(tables, err)
+		t.Fatalf("got tables %v, %v after a checkpoint; want at least one", tables, err)
 	}
 	for _, fd := range tables {
 		const offset = 2600 // in a block of records alone: opening reads the first one and the last
@@ -280,14 +280,14 @@ func TestCorruptTable(t *testing.T) {
 		case errors.Is(err, step.ErrCorrupt):
 			bad++
 		case err != nil || o == nil:
-			t.Fatalf("record %d: %v, %v", i, o, err)
+			t.Fatalf("record %d: got %v, %v; want the record or ErrCorrupt", i, o, err)
 		}
 	}
 	if bad == 0 {
 		t.Fatal("no damage was noticed")
 	}
 	if d := <-s.Damaged(); !strings.HasSuffix(d.File, ".ldb") || d.Offset == 0 {
-		t.Fatalf("damaged: %+v", d)
+		t.Fatalf("got damage report %+v, want an .ldb file and an offset", d)
 	}
 }
 
@@ -317,7 +317,7 @@ func TestBigCommit(t *testing.T) {
 	for i := range 10 {
 		for p := range uint32(3) {
 			if o, err := s.Record(p+1, 1, []byte(fmt.Sprint("k", i))); err != nil || o == nil {
-				t.Fatal(p, i, o, err)
+				t.Fatalf("partition %d, key k%d: got %v, %v; want the committed record", p+1, i, o, err)
 			}
 		}
 	}
@@ -349,10 +349,10 @@ func TestFailedCommitIsFatal(t *testing.T) {
 	s = openMem(t, fs.Reboot(), Options{})
 	defer func() { _ = s.Close() }()
 	if o, err := s.Record(1, 1, []byte("before")); err != nil || o == nil {
-		t.Fatal(o, err)
+		t.Fatalf("got %v, %v; want the record committed before the failure", o, err)
 	}
 	if o, err := s.Record(1, 1, []byte("after")); err != nil || o != nil {
-		t.Fatal(o, err)
+		t.Fatalf("got %v, %v; want no record from the write after the failure", o, err)
 	}
 }
 

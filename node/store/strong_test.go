@@ -116,22 +116,22 @@ func TestStrongEngine(t *testing.T) {
 	for life := range 2 {
 		saved, err := s.StrongSaved(1)
 		if err != nil || saved.Hard != h || len(saved.Log) != 4 || saved.Suspect {
-			t.Fatalf("%+v, %v", saved, err)
+			t.Fatalf("got saved state %+v, %v; want hard state %+v, 4 entries and not suspect", saved, err, h)
 		}
 		if last := saved.Log[3]; last.Epoch != 4 || !last.Tombstone || saved.Log[0].Epoch != 2 ||
 			saved.Log[0].Tombstone || saved.Log[0] != strong.HeaderOf(strongEntry(2, 3, "a", "1")) {
-			t.Fatalf("%+v", saved.Log)
+			t.Fatalf("got log %+v, want it to begin with the write of a in epoch 2 and end with a tombstone of epoch 4", saved.Log)
 		}
 		for range 2 { // from the database, then from the cache
 			if v, err := s.StrongValue(1, 9, 2, []byte("b")); err != nil || !reflect.DeepEqual(v, strongValue(2, 4, "2")) {
-				t.Fatalf("%+v, %v", v, err)
+				t.Fatalf("got value %+v, %v; want %+v", v, err, strongValue(2, 4, "2"))
 			}
 		}
 		if e, err := s.StrongEntry(1, 4); err != nil || !reflect.DeepEqual(e, strongEntry(2, 4, "b", "2")) {
-			t.Fatalf("%+v, %v", e, err)
+			t.Fatalf("got entry %+v, %v; want %+v", e, err, strongEntry(2, 4, "b", "2"))
 		}
 		if c, err := s.StrongCompletion(1, 9, completion(700).ID); err != nil || !reflect.DeepEqual(c, completion(700)) {
-			t.Fatalf("%+v, %v", c, err)
+			t.Fatalf("got completion record %+v, %v; want %+v", c, err, completion(700))
 		}
 		v, err1 := s.StrongValue(1, 8, 2, []byte("b"))
 		w, err2 := s.StrongValue(2, 9, 2, []byte("b"))
@@ -286,7 +286,7 @@ func TestStrongDamage(t *testing.T) {
 		s = openMem(t, fs.Reboot(), Options{})
 		for i, read := range c.reads {
 			if err := read(s); !errors.Is(err, step.ErrCorrupt) {
-				t.Errorf("%s, read %d: %v", name, i, err)
+				t.Errorf("%s, read %d: got %v, want ErrCorrupt", name, i, err)
 			}
 		}
 		s.sweeper.done.Wait()
@@ -332,12 +332,12 @@ func TestLoadStrong(t *testing.T) {
 		}
 		rows := strongPages(t, s, l, step.StrongPartQuery{Part: strong.PartValues, Generation: 9})
 		if len(rows) != 3*len(keys) {
-			t.Fatalf("%d values", len(rows))
+			t.Fatalf("got %d values, want %d", len(rows), 3*len(keys))
 		}
 		for i, r := range rows {
 			if want := [3]hashring.BucketID{1, 2, 300}[i/len(keys)]; r.Bucket != want ||
 				string(r.Key) != keys[i%len(keys)] || r.Done != nil || r.Value.Live() && r.Value.Sum != 7 {
-				t.Fatalf("row %d: %+v", i, r)
+				t.Fatalf("row %d: got %+v, want bucket %d, key %q, no completion record, and sum 7 if live", i, r, want, keys[i%len(keys)])
 			}
 		}
 		rows = strongPages(t, s, l, step.StrongPartQuery{Part: strong.PartCompletions, Generation: 9})
@@ -346,7 +346,7 @@ func TestLoadStrong(t *testing.T) {
 		}
 		for i, r := range rows {
 			if !reflect.DeepEqual(r.Done, completion(int64(10*i))) {
-				t.Fatalf("row %d: %+v", i, r.Done)
+				t.Fatalf("row %d: got completion record %+v, want %+v", i, r.Done, completion(int64(10*i)))
 			}
 		}
 	})
@@ -379,11 +379,11 @@ func TestLoadStrong(t *testing.T) {
 			l.Query = step.LiveValuesQuery{Listing: q, Generation: 9}
 			out := s.Load(l)
 			if out.Err != nil || len(out.Rows) > l.MaxRows {
-				t.Fatalf("%d rows, %v", len(out.Rows), out.Err)
+				t.Fatalf("got %d rows, %v; want at most %d and no error", len(out.Rows), out.Err, l.MaxRows)
 			}
 			for _, r := range out.Rows {
 				if r.Bucket != 2 || !r.Strong.Live() || r.Strong.Version.Epoch != 1 || q.Brief && r.Strong.Data != nil {
-					t.Fatalf("%+v", r)
+					t.Fatalf("got row %+v, want a live value of bucket 2 and epoch 1, without data in a brief listing", r)
 				}
 				got = append(got, string(r.Key))
 				if q.Reverse {

@@ -63,10 +63,10 @@ func successor(t *testing.T, dir string, old Identity, where string) {
 	id := s.Identity()
 	if id.SID == old.SID || id.Cluster != old.Cluster || id.Boot != 1 || id.Replaces == nil ||
 		id.Replaces.SID != old.SID || filepath.Join(dir, id.Replaces.Aside) != where {
-		t.Fatalf("identity %+v", id)
+		t.Fatalf("got identity %+v, want a new store of the same cluster at boot 1 that replaces %v, set aside in %s", id, old.SID, where)
 	}
 	if c, err := s.Counters(1); err != nil || c.Keys != 0 {
-		t.Fatal(c, err)
+		t.Fatalf("got counters %+v, %v; want a successor without keys", c, err)
 	}
 	for _, name := range []string{identityName, databaseName + "/CURRENT", raftName + "/CURRENT"} {
 		if _, err := os.Stat(filepath.Join(where, name)); err != nil {
@@ -86,7 +86,7 @@ func TestSetAside(t *testing.T) {
 	dir, id := inCluster(t)
 	where := setAsideAll(t, dir, tornTable)
 	if !strings.HasPrefix(where, dir+string(filepath.Separator)) || !strings.Contains(where, id.SID.Short()) {
-		t.Fatal(where)
+		t.Fatalf("the store was set aside in %s, want a path below %s that contains %s", where, dir, id.SID.Short())
 	}
 	successor(t, dir, id, where)
 	// A second time, beside the first.
@@ -96,7 +96,7 @@ func TestSetAside(t *testing.T) {
 	withRaft(t, dir)
 	successor(t, dir, id, setAsideAll(t, dir, errors.New("again")))
 	if m, err := filepath.Glob(filepath.Join(dir, asidePrefix+"*")); err != nil || len(m) != 2 {
-		t.Fatal(m, err)
+		t.Fatalf("got set-aside directories %v, %v; want 2", m, err)
 	}
 }
 
@@ -123,7 +123,7 @@ func TestSetAsideGoesOnAfterACrash(t *testing.T) {
 			var d *DamagedError
 			if _, err := Open(dir, Options{}); !errors.As(err, &d) || d.File != tornTable.File || d.Offset != 700 ||
 				d.Reason != tornTable.Reason {
-				t.Fatalf("opened: %v", err)
+				t.Fatalf("Open returned %v, want the original damage: %v", err, tornTable)
 			}
 			if got := setAsideAll(t, dir, d); got != where {
 				t.Fatalf("set aside in %s, begun in %s", got, where)
@@ -136,7 +136,7 @@ func TestSetAsideGoesOnAfterACrash(t *testing.T) {
 // A store without a cluster or a readable identity cannot be replaced.
 func TestWrecksOfClustersOnly(t *testing.T) {
 	if w, err := OpenSuspect(filled(t)); err == nil {
-		t.Fatalf("%+v", w.Identity())
+		t.Fatalf("OpenSuspect opened a store that is in no cluster, want an error; identity: %+v", w.Identity())
 	}
 	dir, _ := inCluster(t)
 	if err := os.WriteFile(filepath.Join(dir, identityName), []byte("nonsense"), 0o600); err != nil {

@@ -44,7 +44,7 @@ func TestGoldenBytes(t *testing.T) {
 	for _, m := range goldenMessages() {
 		b := AppendMessage(nil, m)
 		if _, err := DecodeMessage(b); err != nil {
-			t.Errorf("%s: %v", m.Kind(), err)
+			t.Errorf("the golden message %s does not decode: %v", m.Kind(), err)
 		}
 		fmt.Fprintf(&out, "%s %s\n", m.Kind(), hex.EncodeToString(b))
 	}

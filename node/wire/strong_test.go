@@ -335,7 +335,7 @@ func TestStrongRefused(t *testing.T) {
 	} {
 		b := AppendMessage(nil, &step.StrongParcel{Messages: []*strong.Message{m}})
 		if m, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %+v, %v", name, m, err)
+			t.Errorf("%s: got %+v, %v; want ErrMalformed", name, m, err)
 		}
 	}
 	head := AppendMessage(nil, &step.StrongParcel{})
@@ -353,7 +353,7 @@ func TestStrongRefused(t *testing.T) {
 		"too many": binary.AppendUvarint(nil, MaxStrongMessages+1),
 	} {
 		if m, err := DecodeMessage(append(bytes.Clone(head), tail...)); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %+v, %v", name, m, err)
+			t.Errorf("%s: got %+v, %v; want ErrMalformed", name, m, err)
 		}
 	}
 }
@@ -407,7 +407,7 @@ func TestStrongMessageSize(t *testing.T) {
 	m := &step.StrongParcel{Messages: []*strong.Message{small, large}}
 	b := AppendMessage(nil, m)
 	if _, err := DecodeMessage(b); err != nil {
-		t.Fatalf("%d bytes: %v", len(b), err)
+		t.Fatalf("a parcel of %d bytes with the largest key and value does not decode: %v", len(b), err)
 	}
 	for _, x := range m.Messages {
 		got := len(unsplit.appendStrongMessage(nil, x))

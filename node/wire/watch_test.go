@@ -47,7 +47,7 @@ func busyPositions(partitions, stores int) []step.Position {
 func TestPositionsFitAHeader(t *testing.T) {
 	for _, c := range []struct{ partitions, stores, most int }{{256, 30, 8 << 10}, {hashring.MaxPartitions, 200, 60 << 10}} {
 		if n := len(AppendPositions(nil, busyPositions(c.partitions, c.stores))) * 4 / 3; n > c.most {
-			t.Errorf("%+v: %d bytes", c, n)
+			t.Errorf("%d partitions on %d stores take %d bytes in a header, want at most %d", c.partitions, c.stores, n, c.most)
 		}
 	}
 }

@@ -63,7 +63,7 @@ func TestRecordRoundTrip(t *testing.T) {
 		b := AppendRecord([]byte("before"), want)[6:]
 		got, err := DecodeRecord(b)
 		if err != nil || !reflect.DeepEqual(normal(got), normal(want)) {
-			t.Fatalf("%v (%v), stored %v", got, err, want)
+			t.Fatalf("decoded record %v, %v; want %v", got, err, want)
 		}
 		flipped := bytes.Clone(b)
 		at := rapid.IntRange(0, len(b)-1).Draw(t, "at")
@@ -92,7 +92,7 @@ func TestObjectRoundTrip(t *testing.T) {
 		b := AppendObject(nil, want)
 		got, err := DecodeObject(b)
 		if err != nil || !reflect.DeepEqual(normal(got), normal(want)) || !bytes.Equal(AppendObject(nil, got), b) {
-			t.Fatalf("%v (%v), encoded %v", got, err, want)
+			t.Fatalf("decoded object %v, %v; want %v, encoding to the same bytes again", got, err, want)
 		}
 		if want.Size() < len(b)/2 {
 			t.Fatalf("%d bytes, Size said %d", len(b), want.Size())
@@ -107,7 +107,8 @@ func TestDecodedSlicesHaveNoSpareRoom(t *testing.T) {
 		t.Fatal(err)
 	}
 	if cap(o.Context) != len(o.Context) || cap(o.Siblings) != len(o.Siblings) || cap(o.Siblings[0].Value) != 10 {
-		t.Fatalf("capacities %d, %d, %d", cap(o.Context), cap(o.Siblings), cap(o.Siblings[0].Value))
+		t.Fatalf("got capacities %d, %d, %d for context, siblings and value; want %d, %d, 10",
+			cap(o.Context), cap(o.Siblings), cap(o.Siblings[0].Value), len(o.Context), len(o.Siblings))
 	}
 }
 
@@ -195,7 +196,7 @@ func TestRefused(t *testing.T) {
 		"scan limit":       AppendMessage(nil, &step.Scan{Limit: MaxRows + 1}),
 	} {
 		if m, err := DecodeMessage(b); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %+v, %v", name, m, err)
+			t.Errorf("%s: got %+v, %v; want ErrMalformed", name, m, err)
 		}
 	}
 }
@@ -228,7 +229,7 @@ func TestDetailIsCut(t *testing.T) {
 	m := &step.Forwarded{Reply: &step.Reply{Detail: strings.Repeat("x", MaxDetail-1) + "ü"}}
 	got, err := DecodeMessage(AppendMessage(nil, m))
 	if err != nil || got.(*step.Forwarded).Reply.Detail != strings.Repeat("x", MaxDetail-1) {
-		t.Fatalf("%d bytes, %v", len(got.(*step.Forwarded).Reply.Detail), err)
+		t.Fatalf("got %+v, %v; want the detail cut to %d bytes, before the character that does not fit", got, err, MaxDetail-1)
 	}
 }
 
@@ -241,7 +242,7 @@ func TestLargestObject(t *testing.T) {
 	}
 	b := AppendObject(make([]byte, 0, MaxEncodedObject), o)
 	if _, err := DecodeObject(b); err != nil || len(b) > MaxEncodedObject {
-		t.Fatalf("%d bytes: %v", len(b), err)
+		t.Fatalf("the largest object takes %d bytes and decodes with error %v; want at most %d and no error", len(b), err, MaxEncodedObject)
 	}
 	o.Siblings = append(o.Siblings, version.Sibling{Dot: version.Dot{Actor: 1, Counter: 100}, Value: value})
 	if _, err := DecodeObject(AppendObject(b[:0], o)); !errors.Is(err, ErrMalformed) {

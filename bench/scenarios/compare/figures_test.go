@@ -25,7 +25,7 @@ func TestPresets(t *testing.T) {
 		o, err := parse(strings.Fields(line))
 		if err != nil || o.rounds != want.rounds || o.keys != want.keys || o.dur != want.dur ||
 			o.settle != want.settle || o.only != want.only {
-			t.Errorf("%q: %+v, %v", line, o, err)
+			t.Errorf("parse(%q) = %+v, %v; want the rounds, keys, dur, settle and only of %+v", line, o, err, want)
 		}
 	}
 	doc := filepath.Join(t.TempDir(), "doc.md")
@@ -35,7 +35,7 @@ func TestPresets(t *testing.T) {
 	for _, line := range []string{"-only x", "-svg f", "-doc f", "-figures -quick -doc " + doc, "-figures -doc " + doc,
 		"-figures -doc /no/such", "-figures -only cpu -doc ../../docs/BENCHMARKS.md", "-figures -keys 100"} {
 		if _, err := parse(strings.Fields(line)); err == nil {
-			t.Errorf("%q taken", line)
+			t.Errorf("arguments %q were accepted, want an error", line)
 		}
 	}
 }
@@ -43,14 +43,14 @@ func TestPresets(t *testing.T) {
 func TestChosen(t *testing.T) {
 	all, err := chosen("")
 	if err != nil || len(all) != len(figures.All()) {
-		t.Errorf("%d figures, %v", len(all), err)
+		t.Errorf("the empty pattern chose %d figures (error %v), want all %d", len(all), err, len(figures.All()))
 	}
 	if some, err := chosen("^cpu-"); err != nil || len(some) != 3 {
-		t.Errorf("%d figures, %v", len(some), err)
+		t.Errorf("^cpu- chose %d figures (error %v), want 3", len(some), err)
 	}
 	for _, bad := range []string{"nothing-like-it", "("} {
 		if _, err := chosen(bad); err == nil {
-			t.Errorf("%q taken", bad)
+			t.Errorf("pattern %q was accepted, want an error", bad)
 		}
 	}
 }
@@ -93,10 +93,10 @@ func TestDoc(t *testing.T) {
 	}
 	svg, err := os.ReadFile(filepath.Join(filepath.Dir(file), docPlot))
 	if err != nil || !strings.HasPrefix(string(svg), "<svg ") {
-		t.Errorf("plot %.40q, %v", svg, err)
+		t.Errorf("the plot begins with %.40q (error %v), want an <svg> element", svg, err)
 	}
 	if _, err := replaceBetween("nothing", "x"); !errors.Is(err, errNoMarks) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v for a text without marks, want errNoMarks", err)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestTurn(t *testing.T) {
 			got = append(got, c.name)
 		}
 		if strings.Join(got, " ") != want {
-			t.Errorf("round %d: %v", round, got)
+			t.Errorf("round %d: got the order %v, want %s", round, got, want)
 		}
 	}
 }

@@ -31,10 +31,10 @@ func TestReport(t *testing.T) {
 	rep.summarise(o)
 	if len(rep.Summary) != 2 || rep.Summary[0].Rate != 200 || rep.Summary[0].RateMin != 100 ||
 		rep.Summary[0].RateMax != 300 || rep.Summary[0].RSSMiB != 3 {
-		t.Errorf("summary %+v", rep.Summary)
+		t.Errorf("got summary %+v, want 2 rows, the first with rate 200 (100 to 300) and 3 MiB", rep.Summary)
 	}
 	if len(rep.Ratios) != 1 {
-		t.Fatalf("ratios %+v", rep.Ratios)
+		t.Fatalf("got ratios %+v, want exactly one", rep.Ratios)
 	}
 	r := rep.Ratios[0]
 	if r.Rate != 2 || r.P99 != 0.3 || r.ServerCPU != 0.5 || r.verdict() != "1.3: met" {
@@ -42,7 +42,7 @@ func TestReport(t *testing.T) {
 	}
 	r.Rate = 1.29
 	if r.verdict() != "1.3: missed" {
-		t.Errorf("1.29 is %q", r.verdict())
+		t.Errorf("got verdict %q for a ratio of 1.29, want 1.3: missed", r.verdict())
 	}
 	text := rep.markdown()
 	for _, want := range []string{"| put:64:80:zipf | quorate | 200 (100 to 300) |", "| put:64:80:zipf | quorate / etcd | 2.00 |"} {
@@ -58,7 +58,7 @@ func TestReport(t *testing.T) {
 		t.Errorf("a noisy run passed in silence:\n%s", text)
 	}
 	if rep.dataError() != nil {
-		t.Error(rep.dataError())
+		t.Errorf("got the data error %v, want none: noise is not a data error", rep.dataError())
 	}
 	rep.Runs[3].Missing = 1
 	if rep.dataError() == nil {
@@ -77,7 +77,7 @@ func TestAbreast(t *testing.T) {
 		runOf("strong", 50, 6), runOf("oldstrong", 200, 30)}}
 	rep.summarise(o)
 	if len(rep.Ratios) != 1 {
-		t.Fatalf("ratios %+v", rep.Ratios)
+		t.Fatalf("got ratios %+v, want exactly one", rep.Ratios)
 	}
 	if r := rep.Ratios[0]; r.Rate != 1.1 || r.P99 != 0.5 || r.verdict() != "0.97: met" {
 		t.Errorf("ratio %+v is %q", r, r.verdict())
@@ -99,12 +99,12 @@ func TestParse(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.Contains(o.systems, "redis") || len(o.phases) != 8 || o.phases[7].Rate != 2000 {
-		t.Errorf("%+v", o)
+		t.Errorf("got %+v, want redis among the systems and 8 phases, the last at rate 2000", o)
 	}
 	for _, args := range [][]string{{"-systems", "mysql"}, {"-systems", "oldstrong"}, {"-systems", "etcd,etcd"},
 		{"-phases", "load:1:80:zipf"}, {"-rounds", "0"}, {"-rates", "x"}, {"extra"}} {
 		if _, err := parse(args); err == nil {
-			t.Errorf("%v taken", args)
+			t.Errorf("arguments %v were accepted, want an error", args)
 		}
 	}
 	if got := valueSizes(o.phases); !slices.Equal(got, []int{80}) {

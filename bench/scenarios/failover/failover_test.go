@@ -9,11 +9,11 @@ import (
 func TestParse(t *testing.T) {
 	o, err := parse(nil)
 	if err != nil || len(o.only) != len(parts) || o.nodes != 5 {
-		t.Errorf("%+v %v", o, err)
+		t.Errorf("got defaults %+v, %v; want all %d parts and 5 nodes", o, err, len(parts))
 	}
 	for _, bad := range []string{"-only nothing", "-nodes 2", "-kills 0", "-rate 0", "-paused 1ms", "x"} {
 		if _, err := parse(strings.Fields(bad)); err == nil {
-			t.Errorf("%q taken", bad)
+			t.Errorf("arguments %q were accepted, want an error", bad)
 		}
 	}
 }
@@ -24,7 +24,7 @@ func TestTheBusiestIsNext(t *testing.T) {
 		last, want int
 	}{{[]int{0, 1, 1, 2}, -1, 1}, {[]int{0, 1, 2}, 0, 1}, {[]int{0, 1, 2}, 2, 0}, {[]int{-1, -1, 2}, 0, 2}} {
 		if got := (ring{c.primaries}).busiest(3, c.last); got != c.want {
-			t.Errorf("%v after %d: %d", c.primaries, c.last, got)
+			t.Errorf("primaries %v, last node %d: got node %d as the busiest, want %d", c.primaries, c.last, got, c.want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func TestReport(t *testing.T) {
 	for _, builds := range [][]build{rep.builds(), nil} {
 		svg := plot(builds, o.keys)
 		if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil || strings.Contains(svg, "NaN") {
-			t.Errorf("%v in\n%s", err, svg)
+			t.Errorf("want a plot of valid XML without NaN; got error %v for\n%s", err, svg)
 		}
 	}
 }
@@ -79,6 +79,7 @@ func TestIdleTimeDoesNotDiluteReclaiming(t *testing.T) {
 	r := reclaim{Baseline: load.Result{Curve: curve}, After: load.Result{Curve: curve}}
 	r.summarise(options{rate: 1000}, historyOf("...+"), historyOf("+..+"+strings.Repeat(".", 120)))
 	if r.IdleP99 != 2 || r.BusyP99 != 6 || r.BusySeconds != 1 || r.Remark != "" {
-		t.Error(r.IdleP99, r.BusyP99, r.BusySeconds, r.Remark)
+		t.Errorf("got idle p99 %v, busy p99 %v, %v busy seconds, remark %q; want 2, 6, 1 and no remark",
+			r.IdleP99, r.BusyP99, r.BusySeconds, r.Remark)
 	}
 }

@@ -121,7 +121,7 @@ func TestReloadKeepsTheOldFilesUntilTheNewOnesAreWhole(t *testing.T) {
 		before := d.Files()
 		ok(0, writeFiles(a.Dir("n1"), files...))
 		if changed, err := d.Reload(); changed || err == nil || d.Files() != before {
-			t.Errorf("%s: changed %v, %v", name, changed, err)
+			t.Errorf("%s: Reload returned %v, %v; want false, an error, and the old files still in use", name, changed, err)
 		}
 		config := d.ServerConfig()
 		ok(0, os.RemoveAll(a.Dir("n1")))
@@ -152,12 +152,12 @@ func TestHoldersOneStepApartUnderstandEachOther(t *testing.T) {
 		refused bool
 	}{{Use, true}, {Add, false}, {Add, false}, {Drop, true}, {Use, false}, {Use, true}, {Drop, false}} {
 		if err := rotate(s.step); (err != nil) != s.refused {
-			t.Fatalf("%s: %v", s.step, err)
+			t.Fatalf("step %s: got error %v, want refused = %v", s.step, err, s.refused)
 		}
 		for _, d := range []*trust.Dir{n1, n2} {
 			ok(d.Reload())
 			if err := errors.Join(understand(n1, n2), understand(n2, n1)); err != nil {
-				t.Fatalf("%s: %v", s.step, err)
+				t.Fatalf("after step %s the nodes do not understand each other: %v", s.step, err)
 			}
 		}
 	}
@@ -183,7 +183,7 @@ func TestAuthorityOverwritesNothingAndKeepsFilesPrivate(t *testing.T) {
 		{trust.Identity{Role: trust.Node, Name: "n2"}, []string{"h:7400"}},
 	} {
 		if _, err := a.Issue(s, day); err == nil {
-			t.Errorf("issued %v", s)
+			t.Errorf("a certificate was issued for %v, want an error", s)
 		}
 	}
 	for _, path := range ok(filepath.Glob(filepath.Join(root, "*", "*"))) {

@@ -131,14 +131,14 @@ func TestEveryBitOfASegment(t *testing.T) {
 		db, err := open(flipped, o)
 		if victim == "" && at < len(segment)-headerSize {
 			if d, is := leveldisk.AsDamaged(err); !is || d.File != segmentName(1) || d.Offset > int64(at) {
-				t.Fatalf("offset %d: %v", at, err)
+				t.Fatalf("flip at offset %d: got %v, want damage reported in segment 1 at or before that offset", at, err)
 			}
 			continue
 		}
 		must(t, err)
 		if victim != "" {
 			if v, err := db.Get([]byte(victim)); !errors.Is(err, ErrDamagedValue) {
-				t.Fatalf("offset %d: %q, %v", at, v, err)
+				t.Fatalf("flip at offset %d: got value %q, %v; want ErrDamagedValue", at, v, err)
 			}
 			must(t, want.write(db, model{victim: "repaired"}))
 		}

@@ -288,7 +288,7 @@ func FuzzFrame(f *testing.F) {
 			}
 		})
 		if p, _, _ := (&DB{o: small()}).pointerIn([]byte(key(1)), append([]byte{pointerTag}, rows...)); p.size > maxBatch {
-			t.Fatalf("%+v", p)
+			t.Fatalf("got pointer %+v, want a size of at most %d", p, maxBatch)
 		}
 	})
 }

@@ -211,7 +211,7 @@ func TestChooseVictims(t *testing.T) {
 	}{{1000, 500, 0, []uint64{2, 1}}, {1000, 55, 0, []uint64{2}}, {1000, 5, 0, nil}, {100, 500, 0, []uint64{2, 1, 3}},
 		{1000, 500, 0.4, []uint64{2, 1, 3}}, {1000, 100, 1, []uint64{2, 1}}} {
 		if got := chooseVictims(segments, c.free, c.budget, c.margin); !slices.Equal(got, c.want) {
-			t.Errorf("%+v: %v", c, got)
+			t.Errorf("case %+v: got victims %v, want %v", c, got, c.want)
 		}
 	}
 }
@@ -346,7 +346,7 @@ func TestStartRemovesUnusedSegments(t *testing.T) {
 	must(t, err)
 	must(t, errors.Join(file.Close(), started(t, fs, small()).Close()))
 	if names := fs.Dir("log").Names(); len(names) != 1 {
-		t.Error(names)
+		t.Errorf("got segment files %v after a start, want exactly one", names)
 	}
 }
 
@@ -410,7 +410,7 @@ func TestFewReplacedKeysWaitLongerForAWalk(t *testing.T) {
 			db.reclaimer.mu.Unlock()
 			db.replaced.Store(c.replaced)
 			if db.reclaimDue() != c.want {
-				t.Errorf("%+v", c)
+				t.Errorf("case %+v: got reclaimDue = %v, want %v", c, !c.want, c.want)
 			}
 		}
 	})
