@@ -186,6 +186,6 @@ func TestAForgedContextCannotRuinACounter(t *testing.T) {
 // The head admits a striped counter. Its stripes come into being later, perhaps after the bucket got a ttl.
 func TestAStripeMayBeNewInABucketWithATTL(t *testing.T) {
 	w := counterWorld(t)
-	r := w.do(w.node("a"), w.request(protocol.OpIncrement, "ttl", step.StripePrefix+"\x00n", "", []opt{by(1)}))
+	r := w.do(w.node("a"), w.request(protocol.OpIncrement, "ttl", protocol.StripePrefix+"\x00n", "", []opt{by(1)}))
 	w.expect("increment", r.Code.String(), "ok")
 }

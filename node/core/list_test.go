@@ -289,7 +289,7 @@ func TestListsJumpOverStripes(t *testing.T) {
 		w.put("a", "strict", key, "v", wOf(protocol.All))
 	}
 	for i := range 200 {
-		w.put("a", "strict", fmt.Sprint(step.StripePrefix, "\x01", i), "v", wOf(protocol.All))
+		w.put("a", "strict", fmt.Sprint(protocol.StripePrefix, "\x01", i), "v", wOf(protocol.All))
 	}
 	scans := 0
 	w.fate = func(_, _ *wnode, m step.Message) fate {

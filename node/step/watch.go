@@ -69,7 +69,7 @@ const (
 	ScanChanged                     // those that the purge clock does not cover, with or without a value (N4)
 )
 
-// PollKind says what a MsgPoll asks for.
+// PollKind says what a Poll asks for.
 type PollKind uint8
 
 const (

@@ -14,7 +14,7 @@ import (
 )
 
 // MaxKey is the longest key of a striped counter, in bytes.
-const MaxKey = protocol.MaxKey - len(step.StripePrefix) - 1
+const MaxKey = protocol.MaxKey - len(protocol.StripePrefix) - 1
 
 // width is how many stripes one request asks at a time in one room. At a distance it asks them all.
 const width = 16

@@ -128,13 +128,19 @@ func readVersions(d *decoder) []strong.Version {
 	return out
 }
 
-// appendRequest appends every field except Waiter. A context is encoded only if its Has flag is set, and
-// the list fields only for OpList. No node forwards a list, so its End and Reverse have no encoding.
+// appendRequest appends what another shard needs of a request: the parsed forms, but neither the client's texts that
+// they come from nor what never leaves the node. A context is encoded only if its Has flag is set, and the list
+// fields only for OpList. No node forwards a list, so its End and Reverse have no encoding. Validation has lowered the
+// counts to protocol.MaxCount, so each fits in a byte.
 func (sp *splitter) appendRequest(dst []byte, r *step.Request) []byte {
 	list := r.Op == protocol.OpList
-	f := bitIf(!r.ID.IsZero(), reqID) | bitIf(r.HasContext, reqContext) | bitIf(r.HasAfter, reqAfter) |
-		bitIf(r.OwnerOnly, reqOwnerOnly) | bitIf(list, reqList) | bitIf(list && r.List.Values,
-		reqValues) | bitIf(r.ReadFirst, reqReadFirst) |
+	f := bitIf(!r.ID.IsZero(), reqID) |
+		bitIf(r.HasContext, reqContext) |
+		bitIf(r.HasAfter, reqAfter) |
+		bitIf(r.OwnerOnly, reqOwnerOnly) |
+		bitIf(list, reqList) |
+		bitIf(list && r.List.Values, reqValues) |
+		bitIf(r.ReadFirst, reqReadFirst) |
 		bitIf(hasStrong(r), reqStrong)
 	more := bitIf(r.Idempotent, reqIdempotent) | bitIf(r.Earlier != nil, reqEarlier)
 	dst = append(dst, byte(r.Op), f, more, byte(r.R), byte(r.W), byte(r.PW), byte(r.Sloppy), r.Hops)

@@ -128,8 +128,10 @@ func (sp *splitter) appendValueBody(dst []byte, v *strong.Value) []byte {
 	if v.Tombstone {
 		return append(dst, valTombstone)
 	}
-	f := bitIf(v.Counter, valCounter) | bitIf(v.ContentType != "",
-		valContentType) | bitIf(v.Stripes != 0, valStripes) | bitIf(v.ExpiryMS != 0, valExpiry)
+	f := bitIf(v.Counter, valCounter) |
+		bitIf(v.ContentType != "", valContentType) |
+		bitIf(v.Stripes != 0, valStripes) |
+		bitIf(v.ExpiryMS != 0, valExpiry)
 	dst = append(dst, f)
 	if f&valExpiry != 0 {
 		dst = binary.AppendUvarint(dst, uint64(v.ExpiryMS))

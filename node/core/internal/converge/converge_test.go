@@ -102,6 +102,16 @@ func TestATargetMakesUpForMarks(t *testing.T) {
 	}
 }
 
+func TestNoExchangeIsAwaitedWithAStoreThatOwnsNothing(t *testing.T) {
+	_, c := newConverger("a")
+	if tickets := c.repair.wantExchange(0, kerneltest.SID("b")); len(tickets) != 1 {
+		t.Errorf("got the tickets %+v for another owner, want one", tickets)
+	}
+	if tickets := c.repair.wantExchange(0, kerneltest.SID("z")); len(tickets) != 0 {
+		t.Errorf("got the tickets %+v for a store that owns nothing, want none", tickets)
+	}
+}
+
 // A purge pays for the records that it scans, not for their values or the rest of the partition. After a
 // mass delete it would otherwise take hours at the floor.
 func TestPurgeSliceCost(t *testing.T) {

@@ -58,8 +58,8 @@ func (c *handoff) offer(p uint32, l *antientropy.HintLine) {
 	case l.Dirty != 0:
 		c.sendMark(p, l)
 	}
-	if role, _ := c.Ring().Role(p,
-		recipient); l.Hints > 0 && role != hashring.Out && c.Peers.Reachable(recipient) && !c.mayDrop(p, recipient) {
+	role, _ := c.Ring().Role(p, recipient)
+	if l.Hints > 0 && role != hashring.Out && c.Peers.Reachable(recipient) && !c.mayDrop(p, recipient) {
 		c.Send(&step.HintNotice{Header: step.Header{To: recipient, Partition: p}})
 	}
 }
@@ -254,8 +254,8 @@ func (c *handoff) ownHints(p uint32, from, line hashring.SID, rows []step.Row) [
 // follows.
 func (c *handoff) lineFor(p uint32, store, from hashring.SID) (line hashring.SID, more bool) {
 	for _, l := range c.Hints.Index().Lines(p) {
-		if recipient, ok := c.recipient(p,
-			l.Target); l.Hints == 0 || !ok || recipient != store || slices.Compare(l.Target[:], from[:]) < 0 {
+		recipient, ok := c.recipient(p, l.Target)
+		if l.Hints == 0 || !ok || recipient != store || slices.Compare(l.Target[:], from[:]) < 0 {
 			continue
 		}
 		if !line.IsZero() {

@@ -208,7 +208,7 @@ func (c *repairer) repairAlone(o *recordRepair) {
 	c.readLeafRow(o, func() { c.stageRepaired(o, object) })
 }
 
-// stageRepaired is stageRecord for an unreadable old object. The leaf row supplies the old version for the
+// stageRepaired is Records.Stage for an unreadable old object. The leaf row supplies the old version for the
 // tree. The counters use another replica's copy of that version, if one exists and has a fixed form.
 // Otherwise they overcount by one record, which is safe, until the scrub recounts the partition.
 func (c *repairer) stageRepaired(o *recordRepair, now *version.Object) {

@@ -28,7 +28,7 @@ type contact struct {
 	lowSpace bool          // the store refuses writes (D3)
 }
 
-// silent reports whether a ping has gone unanswered for contactFor.
+// silent reports whether a ping has gone unanswered for kernel.ContactFor.
 func (k contact) silent(now time.Duration) bool {
 	return k.waiting != 0 && now >= k.waiting+kernel.ContactFor
 }

@@ -12,7 +12,7 @@ import (
 
 // A request is planned against one ring. If its partition enters a new stage, owners that know this refuse
 // the plan, and the others may not form a quorum. No replica is missing, so the request waits for the
-// newer ring and is planned again within its deadline. It waits at most parkedFor, like a parked message.
+// newer ring and is planned again within its deadline. It waits at most ParkedFor, like a parked message.
 
 // replanner is an op that can be planned again with the current ring.
 type replanner interface{ replan() }

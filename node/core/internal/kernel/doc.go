@@ -13,7 +13,7 @@
 // # Invariants
 //
 //  1. A record, its leaf row, its hash tree and its partition's counters change together, in one batch (D1, D5).
-//     There is no way to stage one without the others.
+//     Records.Stage keeps all four. Only a record that is unreadable or in no tree leaves the counters to the caller.
 //  2. A read sees every staged row, and says which batch makes it durable.
 //  3. An Origin is answered or declined once. That returns its share of every budget (Turns, KeyQueues).
 //  4. Only the holder of the Control changes the time, the ring and the store's standing. Components get the Kernel,

@@ -31,7 +31,7 @@ const (
 	feedFor = 2 * time.Minute
 )
 
-// Poll is a MsgPoll at its source.
+// Poll is a step.Poll at its source.
 type Poll struct {
 	Partition uint32
 	Kind      step.PollKind

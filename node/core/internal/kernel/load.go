@@ -34,7 +34,7 @@ func SizeOf(rows []step.Row) (n int64) {
 	return n
 }
 
-// ScanListing returns the keys that a MsgScan asks for.
+// ScanListing returns the keys that a step.Scan asks for.
 func ScanListing(m *step.Scan) step.Listing {
 	return step.Listing{
 		Bucket:  m.Bucket,
@@ -47,7 +47,7 @@ func ScanListing(m *step.Scan) step.Listing {
 	}
 }
 
-// ScanLoad returns a load of query with the partition and the limits of a MsgScan.
+// ScanLoad returns a load of query with the partition and the limits of a step.Scan.
 func ScanLoad(m *step.Scan, query step.Query) step.Load {
 	return step.Load{
 		Partition: m.Partition,

@@ -45,7 +45,7 @@ type Reader interface {
 // FromClient returns the origin of a request from one of this node's ports.
 func FromClient(r *step.Request) Origin { return Origin{req: r, waiter: r.Waiter} }
 
-// FromPeer returns the origin of a MsgForward.
+// FromPeer returns the origin of a request that another store has forwarded.
 func FromPeer(m *step.Forward) Origin { return Origin{from: m.From, id: m.ID} }
 
 // FromRound returns the origin of a shared read.

@@ -16,7 +16,7 @@ type SliceRead struct {
 	m *step.SliceRead
 }
 
-// ReadSlice returns the read that a MsgSlice asks for.
+// ReadSlice returns the read that m asks for.
 func (k *Kernel) ReadSlice(m *step.SliceRead) SliceRead { return SliceRead{k: k, m: m} }
 
 // Reply sends the slice, or why there is none.

@@ -219,7 +219,7 @@ func (o *listOp) take(p *partition, m *step.ScanReply) {
 	if _, _, ok := step.SplitStripeKey(p.cursor); ok { // reading through all stripes could take longer than any deadline
 		p.cursor = step.StripeKey(nil, step.MaxStripes)
 		if o.req.List.Reverse {
-			p.cursor = []byte(step.StripePrefix)
+			p.cursor = []byte(protocol.StripePrefix)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// Retries back off from strongRetryMin to strongRetryMax. A change of configuration or local role triggers
+	// Retries back off from retryMin to retryMax. A change of configuration or local role triggers
 	// one immediately.
 	retryMin = 20 * time.Millisecond
 	retryMax = 160 * time.Millisecond
@@ -53,7 +53,7 @@ type clientOp struct {
 	ended        bool          // answered or declined
 	wake         time.Duration // when quorumRead next needs a step
 
-	prev, next *clientOp // links in the strongQueue
+	prev, next *clientOp // links in the waitQueue
 }
 
 // forwardCopy is one forward. Each has its own id, so that a duplicate reply cannot match another copy.

@@ -23,7 +23,8 @@ const (
 	// watchWindow limits the sum of the limits of a watch's outstanding polls. It leaves out the brief polls for
 	// changes, of which every partition may have one.
 	watchWindow = 2 << 20
-	// limitGrowth is the factor by which a partition's limit grows, from briefBytes to pollBytes, while it has more.
+	// limitGrowth is the factor by which a partition's limit grows while it has more, from kernel.BriefBytes to
+	// kernel.PollBytes.
 	limitGrowth = 4
 	// pollTimeout is how long an answer may take, beyond the time that the poll waits for a change.
 	pollTimeout = protocol.DefaultDeadline + 2*kernel.TickEvery
