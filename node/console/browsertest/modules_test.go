@@ -48,7 +48,8 @@ func TestALargeClusterNeedsFewElements(t *testing.T) {
 		const nodes = Array.from({length: 40}, (_, i) => ({sid: "s" + i, name: "store-eu-west-" + i, zone: "eu-west-1a",
 			state: i === 17 ? "down" : "up", version: "1", partitions: 307, keys: 1e7, bytes: 3e10}));
 		const layout = {tag: "t", degraded: [],
-			stores: Object.fromEntries(nodes.map((n) => [n.sid, {full: [], primary: [], building: n === nodes[3] ? [100, 101, 102] : undefined, suffer: 16}]))};
+			stores: Object.fromEntries(nodes.map((n) => [n.sid, {full: [], primary: [],
+				building: n === nodes[3] ? [100, 101, 102] : undefined, suffer: 16}]))};
 		for (let p = 0; p < 4096; p++) {
 			const owners = [0, 1, 2].map((k) => (p * 7 + k * (1 + (p % 13))) % 40);
 			owners.forEach((i) => layout.stores["s" + i].full.push(p));
