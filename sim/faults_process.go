@@ -416,7 +416,9 @@ var otherFaults = []class{
 func (n *node) rollBack(image *engine, store int) {
 	w := n.w
 	st, known := w.auth.ringAt(w.auth.state.Version).Store(n.sid)
-	if !known || n.suspect || n.store != store || slices.Contains(image.starts, st.Nonce) || !w.canLose(n) || !n.startKnown(st.Nonce) {
+	sameStore := known && !n.suspect && n.store == store
+	startedSince := !slices.Contains(image.starts, st.Nonce)
+	if !sameStore || !startedSince || !w.canLose(n) || !n.startKnown(st.Nonce) {
 		return
 	}
 	n.kill(true)

@@ -111,7 +111,9 @@ func (l *load) strongFrame(q *protocol.Request, req *step.Request) {
 	if req.Level != protocol.LevelDefault {
 		q.Consistency = req.Level.String()
 	}
-	q.Delta, q.IfMatch, q.IdempotencyKey = req.Delta, render.VersionETag(req.If.IfMatch), l.keyTexts[req.StrongID]
+	q.Delta = req.Delta
+	q.IfMatch = render.VersionETag(req.If.IfMatch)
+	q.IdempotencyKey = l.keyTexts[req.StrongID]
 	if req.If.IfNoneMatch {
 		q.IfNoneMatch = "*"
 	}

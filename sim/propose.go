@@ -30,7 +30,8 @@ func (s *shard) propose(p step.Proposal) {
 	luck := w.ctlRand.IntN(40)
 	w.do(d, func() {
 		a := &w.auth
-		if a.outage > 0 || luck == 0 || n.inc == inc && !a.serves(n) {
+		lost := a.outage > 0 || luck == 0
+		if lost || n.inc == inc && !a.serves(n) {
 			w.probe.hit(pProposalLost)
 			w.do(between(w.ctlRand, 0, time.Second), func() { answer(false) })
 			return

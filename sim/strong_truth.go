@@ -214,7 +214,8 @@ func (t *strongTruth) staged(n *node, p uint32, list []step.StrongWrite) {
 				v.seen = w.Hard.Base.Index // the snapshot replaces its log
 			}
 			// the store leaves and drops its log
-			if r := n.eng.parts[p].strong; r != nil && (w.Hard.Applied < v.hard.Applied || w.Hard.Applied == 0 && cutsTail(list)) {
+			dropsLog := w.Hard.Applied < v.hard.Applied || w.Hard.Applied == 0 && cutsTail(list)
+			if r := n.eng.parts[p].strong; r != nil && dropsLog {
 				sp := t.part(p)
 				sp.lost[n.sid] = max(sp.lost[n.sid], r.lastIndex(), had) // include entries that are still being synced
 			}
@@ -265,8 +266,9 @@ func (t *strongTruth) create(n *node, p uint32, e *strong.Entry) {
 }
 
 func sameEntry(a, b *strong.Entry) bool {
-	if a.At() != b.At() || a.Kind != b.Kind || a.Bucket != b.Bucket || !bytes.Equal(a.Key, b.Key) ||
-		(a.Value == nil) != (b.Value == nil) || (a.Done == nil) != (b.Done == nil) {
+	sameKey := a.Bucket == b.Bucket && bytes.Equal(a.Key, b.Key)
+	sameParts := (a.Value == nil) == (b.Value == nil) && (a.Done == nil) == (b.Done == nil)
+	if a.At() != b.At() || a.Kind != b.Kind || !sameKey || !sameParts {
 		return false
 	}
 	if a.Done != nil && *a.Done != *b.Done || !slices.EqualFunc(a.More, b.More, sameChange) {

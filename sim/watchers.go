@@ -195,7 +195,8 @@ func (x *watcher) take(ch *step.Changes) {
 	}
 	x.synced = x.synced || ch.Synced
 	x.unavailable = ch.Unavailable
-	if ch.Open && (x.cursor == nil || x.restless == 0 || x.rand.IntN(4) == 0) {
+	savesAlways := x.cursor == nil || x.restless == 0
+	if ch.Open && (savesAlways || x.rand.IntN(4) == 0) {
 		x.save()
 	}
 }

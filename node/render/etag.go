@@ -32,7 +32,8 @@ func ParseVersionETag(text string) (v strong.Version, ok bool) {
 	if len(text) < 2 || text[0] != '"' || text[len(text)-1] != '"' {
 		return v, false
 	}
-	if v = parseVersion(text[1 : len(text)-1]); v == unmatchable {
+	v = parseVersion(text[1 : len(text)-1])
+	if v == unmatchable {
 		return strong.Version{}, false
 	}
 	return v, true
@@ -65,7 +66,8 @@ func Condition(match, noneMatch string) (c strong.Condition, f *Fault) {
 	if match != "" && noneMatch != "" {
 		return c, Refuse(protocol.InvalidArgument, "a write cannot have both If-Match and If-None-Match")
 	}
-	switch match, noneMatch = strings.Trim(match, " \t"), strings.Trim(noneMatch, " \t"); {
+	match, noneMatch = strings.Trim(match, " \t"), strings.Trim(noneMatch, " \t")
+	switch {
 	case noneMatch == "*":
 		c.IfNoneMatch = true
 	case noneMatch != "":
@@ -87,7 +89,8 @@ func matchAny(c *strong.Condition, list string) *Fault {
 			return Refuse(protocol.InvalidArgument, `If-Match must be * or a list of quoted ETags, such as "1.7.42"`)
 		}
 		v := parseVersion(opaque)
-		switch list = rest; {
+		list = rest
+		switch {
 		case weak || v == unmatchable: // can never match
 		case c.IfMatch.IsZero():
 			c.IfMatch = v

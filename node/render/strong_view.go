@@ -25,7 +25,8 @@ func PresentStrong(rep *step.Reply, match, noneMatch string) (v StrongResult, f 
 		v.Value, v.Version = s.Value, s.Value.Version
 	}
 	if match != "" {
-		if f = checkMatch(rep, match, &v); f != nil {
+		f = checkMatch(rep, match, &v)
+		if f != nil {
 			return v, f
 		}
 	}
@@ -52,7 +53,12 @@ func checkMatch(rep *step.Reply, match string, v *StrongResult) *Fault {
 	if f != nil || c.Holds(v.Value) {
 		return f
 	}
-	return &Fault{Code: protocol.PreconditionFailed, Detail: "the key's current version does not match If-Match", Reply: rep, ETag: VersionETag(v.Version)}
+	return &Fault{
+		Code:   protocol.PreconditionFailed,
+		Detail: "the key's current version does not match If-Match",
+		Reply:  rep,
+		ETag:   VersionETag(v.Version),
+	}
 }
 
 // matchesVersion is MatchesETag for a strong bucket's version.

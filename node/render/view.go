@@ -20,8 +20,14 @@ type View struct {
 
 // siblingsFault returns the fault for a read that found siblings.
 func siblingsFault(rep *step.Reply, hash uint64, seen []*version.Sibling) *Fault {
-	return &Fault{Code: protocol.Siblings, Reply: rep, ETag: protocol.ETag(hash), Siblings: seen,
-		Detail: "the key has " + strconv.Itoa(len(seen)) + " concurrent values: write the merged value with this context, or read with resolve=newest"}
+	return &Fault{
+		Code:     protocol.Siblings,
+		Reply:    rep,
+		ETag:     protocol.ETag(hash),
+		Siblings: seen,
+		Detail: "the key has " + strconv.Itoa(len(seen)) +
+			" concurrent values: write the merged value with this context, or read with resolve=newest",
+	}
 }
 
 // Scratch is caller-owned space that avoids an allocation for an object with a single value.
