@@ -271,7 +271,8 @@ func (n *bubbleNode) ask(method, path, body string) (int, string) {
 	n.b.t.Helper()
 	req, err := http.NewRequest(method, "http://"+n.addr(7400)+path, bytes.NewReader([]byte(body)))
 	if err != nil {
-		n.b.t.Fatal(err)
+		n.b.t.Error(err) // not Fatal, since other goroutines than the test's ask too
+		return 0, err.Error()
 	}
 	res, err := n.b.client.Do(req)
 	if err != nil {

@@ -338,7 +338,7 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 		for _, out := range c.Step(step.Now{Mono: w.now}, []step.Event{m}).Now {
 			if out.Message.Kind() == step.MsgForwarded && out.Message.Head().ID == uint64(id) &&
 				out.Message.(*step.Forwarded).Reply == nil {
-				if out.Message.(*step.Forwarded).Echo != (step.Echo{c.kernel.Config().Boot, w.now}) {
+				if out.Message.(*step.Forwarded).Echo != (step.Echo{Boot: c.kernel.Config().Boot, At: w.now}) {
 					t.Errorf("the answer echoes %v, want the owner's present clock", out.Message.(*step.Forwarded).Echo)
 				}
 				return step.RefusalOf(out.Message).String()
@@ -346,14 +346,14 @@ func TestHowOldAForwardMayBe(t *testing.T) {
 		}
 		return "taken"
 	}
-	heard := func(ago time.Duration) step.Echo { return step.Echo{c.kernel.Config().Boot, w.now - ago} }
+	heard := func(ago time.Duration) step.Echo { return step.Echo{Boot: c.kernel.Config().Boot, At: w.now - ago} }
 	w.expect("just heard", forward(2*time.Second, heard(0)), "taken")
 	w.expect("at the bound", forward(2*time.Second, heard(eventual.ForwardFor)), "taken")
 	w.expect("over it", forward(2*time.Second, heard(eventual.ForwardFor+1)), "late")
 	w.expect("two thirds of the deadline", forward(60*time.Millisecond, heard(40*time.Millisecond)), "taken")
 	w.expect("more of the deadline", forward(60*time.Millisecond, heard(40*time.Millisecond+1)), "late")
 	w.expect("no time left", forward(0, heard(1)), "late")
-	w.expect("of the process before", forward(2*time.Second, step.Echo{c.kernel.Config().Boot + 1, w.now}), "late")
+	w.expect("of the process before", forward(2*time.Second, step.Echo{Boot: c.kernel.Config().Boot + 1, At: w.now}), "late")
 	w.expect("of the future", forward(2*time.Second, heard(-1)), "late")
 	w.expect("never heard", forward(2*time.Second, step.Echo{}), "late")
 }
@@ -395,7 +395,7 @@ func TestAForwardedDeleteHasAContext(t *testing.T) {
 	m := &step.Forward{
 		Header:  step.Header{From: sidOf("d"), ID: 1, RingVersion: w.ring.Version, Epoch: 5},
 		Timeout: time.Second,
-		Echo:    step.Echo{c.kernel.Config().Boot, w.now},
+		Echo:    step.Echo{Boot: c.kernel.Config().Boot, At: w.now},
 		Request: &step.Request{Request: protocol.Request{Op: protocol.OpDelete, Bucket: "strict", Key: []byte("k")}, ID: [16]byte{1}},
 	}
 	out := c.Step(step.Now{Mono: w.now}, []step.Event{m})

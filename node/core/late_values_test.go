@@ -30,7 +30,7 @@ func TestARepeatStandsForTheKeptForward(t *testing.T) {
 			Repeat:  isRepeat,
 			Request: r,
 			Timeout: protocol.DefaultDeadline,
-			Echo:    step.Echo{c.kernel.Config().Boot, w.now - echoAge},
+			Echo:    step.Echo{Boot: c.kernel.Config().Boot, At: w.now - echoAge},
 		}
 		ready := c.Step(step.Now{Mono: w.now}, []step.Event{m})
 		for _, out := range ready.Now {

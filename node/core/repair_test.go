@@ -33,7 +33,14 @@ func (w *world) keep(n *wnode, bucket, key string, o *version.Object) {
 	b, _ := w.ring.Bucket(bucket)
 	hash := protocol.Hash(bucket, []byte(key))
 	p := w.ring.PartitionOf(hash)
-	n.disk.apply([]*step.Batch{{Records: []step.RecordWrite{{p, b.ID, []byte(key), step.LeafOf(hash), o, o.Hash(), false}}}})
+	n.disk.apply([]*step.Batch{{Records: []step.RecordWrite{{
+		Partition: p,
+		Bucket:    b.ID,
+		Key:       []byte(key),
+		Leaf:      step.LeafOf(hash),
+		Object:    o,
+		Version:   o.Hash(),
+	}}}})
 
 }
 

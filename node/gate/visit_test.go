@@ -28,8 +28,10 @@ func TestAllPortsShareTheSlots(t *testing.T) {
 		a := g.NewPort(PortConfig{Name: "a"})
 		b := g.NewPort(PortConfig{Name: "b"})
 		first := newVisit(a)
-		if first.Enter() != nil || first.Enter() != nil || newVisit(b).Enter() != nil {
-			t.Fatal("a request was refused below the limit")
+		for _, v := range []*Visit{first, first, newVisit(b)} { // entering again takes no second slot
+			if v.Enter() != nil {
+				t.Fatal("a request was refused below the limit")
+			}
 		}
 		for _, fault := range []*render.Fault{newVisit(a).Enter(), newVisit(b).Enter(), b.CheckRoom()} {
 			if codeOf(fault) != protocol.Overloaded {

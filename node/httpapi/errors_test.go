@@ -237,8 +237,8 @@ func TestProblemMembers(t *testing.T) {
 	}
 	q := p.Quorum
 	if q.N != 3 || q.Need != 2 || q.Acks != 1 || q.Owners != 1 || q.Fallbacks != 0 || len(q.Failed) != 2 ||
-		q.Failed[0] != (protocol.ProblemReplica{"n3", "timeout"}) ||
-		q.Failed[1] != (protocol.ProblemReplica{testSID(77).String(), "unreachable"}) {
+		q.Failed[0] != (protocol.ProblemReplica{Node: "n3", Reason: "timeout"}) ||
+		q.Failed[1] != (protocol.ProblemReplica{Node: testSID(77).String(), Reason: "unreachable"}) {
 		t.Errorf("unexpected quorum %+v", q)
 	}
 	rep = failure(protocol.QuorumUnavailable, true)

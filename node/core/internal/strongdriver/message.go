@@ -32,7 +32,7 @@ func (c *Driver) sendAll(p uint32, sends []strong.Send) {
 			parcel := &inlineParcel{StrongParcel: step.StrongParcel{Header: step.Header{To: s.To, Partition: p}}}
 			m = &parcel.StrongParcel
 			m.Messages = parcel.buf[:0]
-			out = append(out, step.Gated{s.Gate, step.Out{Message: m}})
+			out = append(out, step.Gated{Seq: s.Gate, Out: step.Out{Message: m}})
 		}
 		m.Messages = append(m.Messages, s.Msg)
 	}

@@ -315,7 +315,7 @@ func (o *watch) OnMessage(message step.Message) {
 		o.fail(p)
 	default:
 		p.answered(m, o.c.Mono())
-		o.add(step.Update{m.Partition, m.Rows, p.at})
+		o.add(step.Update{Partition: m.Partition, Rows: m.Rows, To: p.at})
 	}
 }
 
