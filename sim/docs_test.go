@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -114,11 +115,51 @@ func (p *page) plantedBugs() {
 }
 
 var (
-	// violationSite matches a line that reports a violation: its kind, and the expression for its message.
-	violationSite = regexp.MustCompile(`(?m)(?:violate|wrong)\(.*?"([A-Z0-9][A-Z0-9_.]+)", (?:.*Detail: )?(?:fmt\.Sprintf\()?(.*)$`)
-	// variablePart matches the parts of that expression that are not fixed text.
-	variablePart = regexp.MustCompile(`%[a-z]|^[^"]+"?|" \+ .*`)
+	// violationKind matches the kind of a violation, such as LOST or E6.
+	violationKind = regexp.MustCompile(`^[A-Z0-9][A-Z0-9_.]+$`)
+	formatVerb    = regexp.MustCompile(`%[a-z]`)
 )
+
+// reported returns the kind and the message of the violation that a call of violate or wrong reports, if the call
+// names its kind. The message is the argument after the kind, or the field Detail.
+func reported(call *ast.CallExpr) (kind, message string, ok bool) {
+	method, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || method.Sel.Name != "violate" && method.Sel.Name != "wrong" {
+		return "", "", false
+	}
+	for i, arg := range call.Args {
+		if literal, ok := arg.(*ast.CompositeLit); ok {
+			fields := map[string]ast.Expr{}
+			for _, element := range literal.Elts {
+				field := element.(*ast.KeyValueExpr)
+				fields[field.Key.(*ast.Ident).Name] = field.Value
+			}
+			kind = fixedText(fields["Kind"])
+			return kind, fixedText(fields["Detail"]), violationKind.MatchString(kind)
+		}
+		kind = fixedText(arg)
+		if violationKind.MatchString(kind) {
+			return kind, fixedText(call.Args[i+1]), true
+		}
+	}
+	return "", "", false
+}
+
+// fixedText returns the text of a string expression, with … for what varies.
+func fixedText(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		text, _ := strconv.Unquote(e.Value) // empty for a number
+		return strings.ReplaceAll(formatVerb.ReplaceAllString(text, "…"), "\n", " ")
+	case *ast.BinaryExpr:
+		return fixedText(e.X) + fixedText(e.Y)
+	case *ast.CallExpr:
+		if f, ok := e.Fun.(*ast.SelectorExpr); ok && f.Sel.Name == "Sprintf" {
+			return fixedText(e.Args[0])
+		}
+	}
+	return "…"
+}
 
 func (p *page) checks() {
 	p.table("# Checks\n\n## Client history",
@@ -133,9 +174,14 @@ func (p *page) checks() {
 			"A failed assertion in production code is also reported under its rule.", "Kind", "Message", "File in `sim`")
 	var rows [][]string
 	for _, file := range p.sources(".") {
-		for _, m := range violationSite.FindAllStringSubmatch(p.read(file), -1) {
-			message, _, _ := strings.Cut(strings.TrimPrefix(variablePart.ReplaceAllString(m[2], "…"), `"`), `"`)
-			rows = append(rows, []string{backticks(m[1]), strings.ReplaceAll(message, `\n`, " "), file})
+		for n := range ast.Preorder(p.parse(file)) {
+			call, isCall := n.(*ast.CallExpr)
+			if !isCall {
+				continue
+			}
+			if kind, message, ok := reported(call); ok {
+				rows = append(rows, []string{backticks(kind), message, file})
+			}
 		}
 	}
 	slices.SortFunc(rows, slices.Compare)
@@ -149,11 +195,7 @@ type constant struct{ value, comment string }
 // constants returns the non-empty string constants of the package in dir, with their comments.
 func (p *page) constants(dir string) (out []constant) {
 	for _, file := range p.sources(dir) {
-		f, err := parser.ParseFile(gotoken.NewFileSet(), file, nil, parser.ParseComments)
-		if err != nil {
-			p.t.Fatal(err)
-		}
-		for n := range ast.Preorder(f) {
+		for n := range ast.Preorder(p.parse(file)) {
 			if v, ok := n.(*ast.ValueSpec); ok && len(v.Values) == 1 {
 				if lit, ok := v.Values[0].(*ast.BasicLit); ok && lit.Kind == gotoken.STRING && lit.Value != `""` {
 					out = append(out, constant{strings.Trim(lit.Value, `"`), cmp.Or(v.Comment.Text(), v.Doc.Text())})
@@ -162,6 +204,14 @@ func (p *page) constants(dir string) (out []constant) {
 		}
 	}
 	return out
+}
+
+func (p *page) parse(file string) *ast.File {
+	f, err := parser.ParseFile(gotoken.NewFileSet(), file, nil, parser.ParseComments)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return f
 }
 
 // sources returns the Go files in dir, without tests.
