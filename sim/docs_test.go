@@ -120,26 +120,29 @@ var (
 	formatVerb    = regexp.MustCompile(`%[a-z]`)
 )
 
-// reported returns the kind and the message of the violation that a call of violate or wrong reports, if the call
-// names its kind. The message is the argument after the kind, or the field Detail.
-func reported(call *ast.CallExpr) (kind, message string, ok bool) {
-	method, ok := call.Fun.(*ast.SelectorExpr)
-	if !ok || method.Sel.Name != "violate" && method.Sel.Name != "wrong" {
-		return "", "", false
-	}
-	for i, arg := range call.Args {
-		if literal, ok := arg.(*ast.CompositeLit); ok {
-			fields := map[string]ast.Expr{}
-			for _, element := range literal.Elts {
-				field := element.(*ast.KeyValueExpr)
-				fields[field.Key.(*ast.Ident).Name] = field.Value
-			}
-			kind = fixedText(fields["Kind"])
-			return kind, fixedText(fields["Detail"]), violationKind.MatchString(kind)
+// reported returns the kind and the message of the violation that n describes, if n names the kind. n is a Violation,
+// or a call of wrong or about, in which the message follows the kind.
+func reported(n ast.Node) (kind, message string, ok bool) {
+	switch n := n.(type) {
+	case *ast.CompositeLit:
+		if name, ok := n.Type.(*ast.Ident); !ok || name.Name != "Violation" {
+			break
 		}
-		kind = fixedText(arg)
-		if violationKind.MatchString(kind) {
-			return kind, fixedText(call.Args[i+1]), true
+		fields := map[string]ast.Expr{}
+		for _, element := range n.Elts {
+			field := element.(*ast.KeyValueExpr)
+			fields[field.Key.(*ast.Ident).Name] = field.Value
+		}
+		kind = fixedText(fields["Kind"])
+		return kind, fixedText(fields["Detail"]), violationKind.MatchString(kind)
+	case *ast.CallExpr:
+		if f, ok := n.Fun.(*ast.SelectorExpr); !ok || f.Sel.Name != "wrong" && f.Sel.Name != "about" {
+			break
+		}
+		for i, arg := range n.Args {
+			if kind := fixedText(arg); violationKind.MatchString(kind) {
+				return kind, fixedText(n.Args[i+1]), true
+			}
 		}
 	}
 	return "", "", false
@@ -175,11 +178,7 @@ func (p *page) checks() {
 	var rows [][]string
 	for _, file := range p.sources(".") {
 		for n := range ast.Preorder(p.parse(file)) {
-			call, isCall := n.(*ast.CallExpr)
-			if !isCall {
-				continue
-			}
-			if kind, message, ok := reported(call); ok {
+			if kind, message, ok := reported(n); ok {
 				rows = append(rows, []string{backticks(kind), message, file})
 			}
 		}
