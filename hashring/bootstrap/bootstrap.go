@@ -2,6 +2,25 @@
 // there are enough promises, and which store may found the cluster (PROTOCOLS.md, 1.1, rules B1 to B7). It
 // is pure: the node sends the messages and persists the decisions. A model test runs the same code under
 // random reordering, delays, message loss and crashes.
+//
+// # Steps
+//
+//  1. A node tries every --join address. If it sees enough stores and no cluster, and its store id is the lowest, it
+//     becomes an initiator.
+//  2. It promises itself to its own set, and asks the others for their promises.
+//  3. It founds the cluster once enough stores have promised, each of which finds more than half of its own founders
+//     among them.
+//
+// # Invariants
+//
+//  1. A store is promised to at most one set, and syncs that promise before it answers (B1).
+//  2. Only the initiator's own word releases a store from its promise (B4).
+//  3. An abandoned set is never founded, however late its messages arrive (B5).
+//
+// # The design that lost
+//
+// A promise that expires would spare the wait for a silent initiator. But that initiator may have founded the cluster,
+// and the released stores would found a second one.
 package bootstrap
 
 import (

@@ -1,6 +1,20 @@
 // Package ringraft runs the small Raft group that commits ring commands (PROTOCOLS.md, 1). The data path
 // never waits for it: if the group loses its quorum, requests continue with the last known ring.
 //
+// # The steps of a change
+//
+//  1. The leader's Propose appends a command to Raft's log. A follower refuses it, and names the leader.
+//  2. Once it is committed, every member applies it with hashring.State.Apply, which may still refuse it.
+//  3. The new state goes to Config.OnState.
+//
+// # Invariants
+//
+//  1. A state's version is the Raft index of its command, and a published state never changes.
+//  2. A command carries its preconditions, so it may be proposed again after ErrUnknown.
+//  3. A member that has lost its log does not vote again (Config.MustExist), since it has forgotten its votes.
+//
+// # What is left out
+//
 // It avoids three features of hashicorp/raft: VerifyLeader, which a reply sent before the call can satisfy
 // (use Barrier); LeadershipTransfer, which can leave the group leaderless; and pipelined replication,
 // which can deadlock a follower.

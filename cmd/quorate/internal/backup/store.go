@@ -1,5 +1,3 @@
-// Package backup creates, checks and restores backups (docs/BACKUP.md). It talks to a cluster through
-// /v1/snapshots, and keeps its files in a Store.
 package backup
 
 import (
