@@ -11,6 +11,13 @@
 //	health.go           readiness; quorum.go, clock.go and space.go keep what it and the shards need to know
 //	suspect.go          the reduced node that runs while a store must not serve
 //
+// # Steps of a start
+//
+//  1. Open the trust directory, the listeners and the store. A store that must not serve starts the reduced node instead.
+//  2. Build the shards, membership and the gate, and open the peer port.
+//  3. Run the shards, and join the cluster.
+//  4. Begin the background work, and serve the client ports.
+//
 // # Invariants
 //
 //   - A part starts after those that it calls, and stops before them. The client ports open last and close first.

@@ -139,10 +139,10 @@ func (r *Run) NextPart(ctx context.Context) Part {
 	// The shards' own timeouts come first, because their replies say more.
 	ctx, cancel := context.WithTimeout(ctx, r.timeLeft()+time.Second)
 	defer cancel()
-	width := r.cfg.Visit.Widen(min(r.maxWidth, r.cfg.Count-r.next))
-	tasks := make(chan task, width)
+	wanted := min(r.maxWidth, r.cfg.Count-r.next)
+	tasks := make(chan task, wanted)
 	defer close(tasks)
-	results := make(chan result, width)
+	results := make(chan result, wanted)
 	work := func() { // a new goroutine for each operation would grow its stack each time
 		for t := range tasks {
 			results <- r.perform(ctx, t)
@@ -152,6 +152,8 @@ func (r *Run) NextPart(ctx context.Context) Part {
 	part := Part{From: r.next}
 	running, workers := 0, 0
 	for {
+		// A node that is busy now may have room after the next result.
+		width := r.cfg.Visit.Widen(min(wanted, running+r.cfg.Count-r.next))
 		for !r.Done() && running < width && r.fits(part.ValueBytes, running) {
 			tasks <- r.nextTask()
 			running++

@@ -22,10 +22,11 @@ func del(c *call, keys [][]byte) *failure {
 		}
 		return f
 	})
-	if f == nil {
-		c.out.integer(deleted.Load())
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.integer(deleted.Load())
+	return nil
 }
 
 // remove deletes a key and reports whether it had a value.
@@ -69,10 +70,11 @@ func getdel(c *call, args [][]byte) *failure {
 		}
 		return deletion(args[0]), nil
 	})
-	if f == nil {
-		c.out.value(&old)
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.value(&old)
+	return nil
 }
 
 // DELEX key IFEQ value
@@ -88,8 +90,9 @@ func delex(c *call, args [][]byte) *failure {
 		}
 		return deletion(args[0]), nil
 	})
-	if f == nil {
-		c.out.flag(equal)
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.flag(equal)
+	return nil
 }

@@ -139,10 +139,11 @@ func (c *call) setTTL(key []byte, ttl time.Duration, holds ttlCondition) (f *fai
 			return expiry(key, ttl), nil
 		})
 	}
-	if f == nil {
-		c.out.flag(done)
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.flag(done)
+	return nil
 }
 
 // GETEX key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]
@@ -167,8 +168,9 @@ func getex(c *call, args [][]byte) (f *failure) {
 		}
 		return expiry(args[0], ttl), nil
 	})
-	if f == nil {
-		c.out.value(&old)
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.value(&old)
+	return nil
 }

@@ -5,10 +5,11 @@ import "sync/atomic"
 // GET key
 func get(c *call, args [][]byte) *failure {
 	v, f := c.fetch(args[0])
-	if f == nil {
-		c.out.value(&v)
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.value(&v)
+	return nil
 }
 
 // MGET key [key ...]
@@ -47,19 +48,21 @@ func exists(c *call, keys [][]byte) *failure {
 		}
 		return f
 	})
-	if f == nil {
-		c.out.integer(found.Load())
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.integer(found.Load())
+	return nil
 }
 
 // STRLEN key
 func strlen(c *call, args [][]byte) *failure {
 	v, f := c.read(args[0])
-	if f == nil {
-		c.out.integer(int64(len(v.data)))
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.integer(int64(len(v.data)))
+	return nil
 }
 
 // TYPE key

@@ -90,10 +90,11 @@ func auth(c *call, args [][]byte) *failure {
 		return badSyntax
 	}
 	f := c.login(string(args[len(args)-1]))
-	if f == nil {
-		c.out.ok()
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.ok()
+	return nil
 }
 
 // QUIT

@@ -85,10 +85,11 @@ func setex(unit timeUnit) func(*call, [][]byte) *failure {
 // SETNX key value
 func setnx(c *call, args [][]byte) *failure {
 	_, done, f := c.store(args[0], args[1], setOptions{condition: "nx"})
-	if f == nil {
-		c.out.flag(done)
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.flag(done)
+	return nil
 }
 
 // set stores a value and prints the reply of SET.
@@ -162,10 +163,11 @@ func mset(c *call, args [][]byte) (f *failure) {
 			return f
 		})
 	}
-	if f == nil {
-		c.out.ok()
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.ok()
+	return nil
 }
 
 // APPEND key value
@@ -177,10 +179,11 @@ func appendTo(c *call, args [][]byte) *failure {
 		}
 		return req, f
 	})
-	if f == nil {
-		c.out.integer(int64(len(old.data) + len(args[1])))
+	if f != nil {
+		return f
 	}
-	return f
+	c.out.integer(int64(len(old.data) + len(args[1])))
+	return nil
 }
 
 // INCR key, INCRBY key n, and DECR and DECRBY with a sign of -1
@@ -197,10 +200,11 @@ func incr(sign int64) func(*call, [][]byte) *failure {
 			return overflows
 		}
 		sum, f := c.add(args[0], sign*delta)
-		if f == nil {
-			c.out.integer(sum)
+		if f != nil {
+			return f
 		}
-		return f
+		c.out.integer(sum)
+		return nil
 	}
 }
 
