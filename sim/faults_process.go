@@ -417,8 +417,11 @@ func (n *node) rollBack(image *engine, store int) {
 	w := n.w
 	st, known := w.auth.ringAt(w.auth.state.Version).Store(n.sid)
 	sameStore := known && !n.suspect && n.store == store
+	if !sameStore {
+		return
+	}
 	startedSince := !slices.Contains(image.starts, st.Nonce)
-	if !sameStore || !startedSince || !w.canLose(n) || !n.startKnown(st.Nonce) {
+	if !startedSince || !w.canLose(n) || !n.startKnown(st.Nonce) {
 		return
 	}
 	n.kill(true)

@@ -136,8 +136,25 @@ func (o *watch) survey() survey {
 	// No partition is followed until all have a position (N1), so one that cannot get it holds up the others.
 	if !s.open && s.unavailable > 0 {
 		s.unavailable = len(o.partitions)
+		o.holdAll(now)
+	} else {
+		o.stalled = 0
 	}
 	return s
+}
+
+// holdAll notes that no partition is being followed. Nothing is heard of those that have a position meanwhile, so after
+// a while each must answer again before it counts as served (N7).
+func (o *watch) holdAll(now time.Duration) {
+	o.stalled = cmp.Or(o.stalled, max(now, 1))
+	if !lasted(o.stalled, heldAfter, now) {
+		return
+	}
+	for i := range o.partitions {
+		p := &o.partitions[i]
+		p.following.held = cmp.Or(p.following.held, o.stalled)
+		p.behind = true
+	}
 }
 
 // assignTurns lets the first unfinished scans proceed, as many as fit the window. As their slices grow, later ones

@@ -47,6 +47,7 @@ type watch struct {
 	polls      uint64
 	due        bool
 	wake       time.Duration // when its timer fires; 0: none is set
+	stalled    time.Duration // since when it has waited for the position of an unavailable partition; 0: it does not
 	out        step.Changes
 	bytes      int  // of out
 	news       bool // out has something that must not wait
