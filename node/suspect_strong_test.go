@@ -12,8 +12,15 @@ import (
 	"github.com/quoratedb/quorate/node/store"
 )
 
+// The position of the kind in a row's key, and two kinds, as node/store/internal/layout defines them.
+const (
+	kindOffset = 4
+	kindHard   = 7
+	kindPack   = 12
+)
+
 // spoil flips a bit in each row of a kind, bypassing the store. The tables stay intact.
-func (w *whole) spoil(kind store.Kind) {
+func (w *whole) spoil(kind byte) {
 	w.t.Helper()
 	s, err := store.Open(w.cfg.Data, store.Options{}) // copies the rows of the log to goleveldb
 	must(w.t, err)
@@ -23,7 +30,7 @@ func (w *whole) spoil(kind store.Kind) {
 	it := db.NewIterator(nil, nil)
 	batch := new(leveldb.Batch)
 	for it.Next() {
-		if k, err := store.DecodeKey(it.Key()); err == nil && k.Kind == kind {
+		if it.Key()[kindOffset] == kind {
 			v := append([]byte(nil), it.Value()...)
 			v[len(v)/2] ^= 4
 			batch.Put(it.Key(), v)
@@ -52,7 +59,7 @@ func TestUnreadableStrongRows(t *testing.T) {
 			return wantStatus(t, a.node, http.MethodPut, fmt.Sprintf("/v1/kv/s/k%d", i), []byte("v"), 204)
 		})
 	}
-	for _, kind := range []store.Kind{store.KindHard, store.KindPack} {
+	for _, kind := range []byte{kindHard, kindPack} {
 		old := c.node.self
 		c.stop()
 		c.spoil(kind)

@@ -8,6 +8,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -119,13 +120,13 @@ func (s *Store) write(c *commit) error {
 type cacheUpdater struct{ rows *rowCache }
 
 func (r cacheUpdater) Put(key, value []byte) {
-	if k := Kind(key[headSize-1]); k == KindRecord || k == KindValue {
+	if k := layout.Kind(key[layout.HeadSize-1]); k == layout.KindRecord || k == layout.KindValue {
 		r.rows.set(key, value)
 	}
 }
 
 func (r cacheUpdater) Delete(key []byte) {
-	if k := Kind(key[headSize-1]); k == KindRecord || k == KindValue {
+	if k := layout.Kind(key[layout.HeadSize-1]); k == layout.KindRecord || k == layout.KindValue {
 		r.rows.drop(key)
 	}
 }
@@ -151,13 +152,13 @@ func (c *commit) add(shard int, b *step.Batch) {
 	}
 	for i := range b.Counters {
 		w := &b.Counters[i]
-		c.value = appendCounters(c.value[:0], &w.Counters)
-		c.key = appendCountersKey(c.key[:0], w.Partition)
+		c.value = layout.AppendCounters(c.value[:0], &w.Counters)
+		c.key = layout.AppendCountersKey(c.key[:0], w.Partition)
 		c.batch.Put(c.key, c.value)
 	}
 	if b.HLCBound != 0 {
-		c.value = appendBound(c.value[:0], b.HLCBound)
-		c.key = appendHLCKey(c.key[:0], shard)
+		c.value = layout.AppendBound(c.value[:0], b.HLCBound)
+		c.key = layout.AppendHLCKey(c.key[:0], shard)
 		c.batch.Put(c.key, c.value)
 	}
 }
@@ -188,26 +189,26 @@ func (c *commit) forgetBusy() {
 
 // record adds a record and its leaf row to the same batch (D5).
 func (c *commit) record(w *step.RecordWrite) {
-	c.key = appendRecordKey(c.key[:0], w.Partition, w.Bucket, w.Key)
+	c.key = layout.AppendRecordKey(c.key[:0], w.Partition, w.Bucket, w.Key)
 	if w.Object == nil {
 		c.batch.Delete(c.key)
-		c.key = appendLeafKey(c.key[:0], w.Partition, w.Leaf, w.Bucket, w.Key)
+		c.key = layout.AppendLeafKey(c.key[:0], w.Partition, w.Leaf, w.Bucket, w.Key)
 		c.batch.Delete(c.key)
 		return
 	}
 	c.value = wire.AppendRecord(c.value[:0], w.Object)
 	c.batch.Put(c.key, c.value)
-	c.key = appendLeafKey(c.key[:0], w.Partition, w.Leaf, w.Bucket, w.Key)
+	c.key = layout.AppendLeafKey(c.key[:0], w.Partition, w.Leaf, w.Bucket, w.Key)
 	c.value = binary.BigEndian.AppendUint64(c.value[:0], w.LeafVersion())
 	c.batch.Put(c.key, c.value)
 }
 
 func (c *commit) hint(w *step.HintWrite) {
-	c.key = appendHintKey(c.key[:0], w.Partition, w.Target, w.Bucket, w.Key)
+	c.key = layout.AppendHintKey(c.key[:0], w.Partition, w.Target, w.Bucket, w.Key)
 	if w.Object == nil {
 		c.batch.Delete(c.key)
 		return
 	}
-	c.value = appendHint(c.value[:0], w.Gen, w.Object)
+	c.value = layout.AppendHint(c.value[:0], w.Gen, w.Object)
 	c.batch.Put(c.key, c.value)
 }

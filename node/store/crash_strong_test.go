@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -133,34 +134,34 @@ func (sp *strongModel) apply(w *strong.Write) {
 // strongRows applies a write to the expected rows.
 func strongRows(rows map[string]string, w *step.StrongWrite) {
 	p := w.Partition
-	cut := func(kind Kind, g uint64, is func(Key) bool) {
+	cut := func(kind layout.Kind, g uint64, is func(layout.Key) bool) {
 		for key := range rows {
-			if k, err := DecodeKey([]byte(key)); err == nil && k.Partition == p && k.Kind == kind && k.Generation == g && is(k) {
+			if k, err := layout.DecodeKey([]byte(key)); err == nil && k.Partition == p && k.Kind == kind && k.Generation == g && is(k) {
 				delete(rows, key)
 			}
 		}
 	}
-	all := func(Key) bool { return true }
+	all := func(layout.Key) bool { return true }
 	switch w.Kind {
 	case strong.PutHard:
-		rows[string(appendHardKey(nil, p))] = string(wire.AppendHard(nil, &w.Hard))
+		rows[string(layout.AppendHardKey(nil, p))] = string(wire.AppendHard(nil, &w.Hard))
 	case strong.PutEntry:
 		if w.Entry.Size() > packedMax {
-			rows[string(appendEntryKey(nil, p, w.Entry.Index))] = string(wire.AppendStrongEntry(nil, w.Entry))
+			rows[string(layout.AppendEntryKey(nil, p, w.Entry.Index))] = string(wire.AppendStrongEntry(nil, w.Entry))
 		}
 	case strong.CutTail:
-		cut(KindEntry, 0, func(k Key) bool { return k.Index >= w.Index })
+		cut(layout.KindEntry, 0, func(k layout.Key) bool { return k.Index >= w.Index })
 	case strong.CutHead:
-		cut(KindEntry, 0, func(k Key) bool { return k.Index <= w.Index })
+		cut(layout.KindEntry, 0, func(k layout.Key) bool { return k.Index <= w.Index })
 	case strong.PutValue:
-		rows[string(appendValueKey(nil, p, w.Generation, w.Row.Bucket, w.Row.Key))] = string(wire.AppendStrongValue(nil, w.Row.Value))
+		rows[string(layout.AppendValueKey(nil, p, w.Generation, w.Row.Bucket, w.Row.Key))] = string(wire.AppendStrongValue(nil, w.Row.Value))
 	case strong.DropValue:
-		delete(rows, string(appendValueKey(nil, p, w.Generation, w.Row.Bucket, w.Row.Key)))
+		delete(rows, string(layout.AppendValueKey(nil, p, w.Generation, w.Row.Bucket, w.Row.Key)))
 	case strong.PutCompletion:
-		rows[string(appendDoneKey(nil, p, w.Generation, w.Row.Done.ID))] = string(wire.AppendCompletion(nil, w.Row.Done))
+		rows[string(layout.AppendDoneKey(nil, p, w.Generation, w.Row.Done.ID))] = string(wire.AppendCompletion(nil, w.Row.Done))
 	case strong.DropGeneration:
-		cut(KindValue, w.Generation, all)
-		cut(KindDone, w.Generation, all)
+		cut(layout.KindValue, w.Generation, all)
+		cut(layout.KindDone, w.Generation, all)
 	}
 }
 
@@ -204,12 +205,12 @@ func (m *shardModel) checkStrong(s *Store, k int) error {
 // dropGarbage removes rows that may or may not be swept yet: obsolete generations and expired records.
 func (m *shardModel) dropGarbage(rows map[string]string) {
 	for key := range rows {
-		k, err := DecodeKey([]byte(key))
-		if err != nil || k.Kind != KindValue && k.Kind != KindDone {
+		k, err := layout.DecodeKey([]byte(key))
+		if err != nil || k.Kind != layout.KindValue && k.Kind != layout.KindDone {
 			continue
 		}
 		sp := m.strongPart(k.Partition)
-		if k.Generation != sp.hard.Generation || k.Kind == KindDone && k.ID.StampMS < sp.expired[k.Generation] {
+		if k.Generation != sp.hard.Generation || k.Kind == layout.KindDone && k.ID.StampMS < sp.expired[k.Generation] {
 			delete(rows, key)
 		}
 	}
@@ -223,8 +224,8 @@ func (w *world) checkSwept(s *Store) error {
 		return err
 	}
 	for key := range all {
-		k, err := DecodeKey([]byte(key))
-		if err != nil || k.Kind != KindValue && k.Kind != KindDone {
+		k, err := layout.DecodeKey([]byte(key))
+		if err != nil || k.Kind != layout.KindValue && k.Kind != layout.KindDone {
 			continue
 		}
 		if g := w.shards[k.Partition/2].strongPart(k.Partition).hard.Generation; k.Generation != g {

@@ -16,6 +16,7 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -117,8 +118,8 @@ func (m *shardModel) rows(k int) map[string]string {
 	out := map[string]string{}
 	for _, b := range m.all[:k] {
 		for _, w := range b.Records {
-			rec := string(appendRecordKey(nil, w.Partition, w.Bucket, w.Key))
-			leaf := string(appendLeafKey(nil, w.Partition, w.Leaf, w.Bucket, w.Key))
+			rec := string(layout.AppendRecordKey(nil, w.Partition, w.Bucket, w.Key))
+			leaf := string(layout.AppendLeafKey(nil, w.Partition, w.Leaf, w.Bucket, w.Key))
 			if w.Object == nil {
 				delete(out, rec)
 				delete(out, leaf)
@@ -128,18 +129,18 @@ func (m *shardModel) rows(k int) map[string]string {
 			out[leaf] = string(binary.BigEndian.AppendUint64(nil, w.Object.Hash()))
 		}
 		for _, h := range b.Hints {
-			key := string(appendHintKey(nil, h.Partition, h.Target, h.Bucket, h.Key))
+			key := string(layout.AppendHintKey(nil, h.Partition, h.Target, h.Bucket, h.Key))
 			if h.Object == nil {
 				delete(out, key)
 				continue
 			}
-			out[key] = string(appendHint(nil, h.Gen, h.Object))
+			out[key] = string(layout.AppendHint(nil, h.Gen, h.Object))
 		}
 		for _, c := range b.Counters {
-			out[string(appendCountersKey(nil, c.Partition))] = string(appendCounters(nil, &c.Counters))
+			out[string(layout.AppendCountersKey(nil, c.Partition))] = string(layout.AppendCounters(nil, &c.Counters))
 		}
 		if b.HLCBound != 0 {
-			out[string(appendHLCKey(nil, m.id))] = string(appendBound(nil, b.HLCBound))
+			out[string(layout.AppendHLCKey(nil, m.id))] = string(layout.AppendBound(nil, b.HLCBound))
 		}
 		for i := range b.Strong {
 			strongRows(out, &b.Strong[i])
@@ -308,11 +309,11 @@ func (m *shardModel) check(s *Store, all map[string]string) error {
 	}
 	got := map[string]string{}
 	for key, v := range all {
-		d, err := DecodeKey([]byte(key))
+		d, err := layout.DecodeKey([]byte(key))
 		if err != nil {
 			return wrong("key %x: %v", key, err)
 		}
-		if d.Kind != KindMeta && int(d.Partition/2) == m.id || key == string(appendHLCKey(nil, m.id)) {
+		if d.Kind != layout.KindMeta && int(d.Partition/2) == m.id || key == string(layout.AppendHLCKey(nil, m.id)) {
 			got[key] = v
 		}
 	}
@@ -349,18 +350,18 @@ func allRows(s *Store) (map[string]string, error) {
 func checkLeaves(all map[string]string) error {
 	got, want := map[string]string{}, map[string]string{}
 	for key, v := range all {
-		k, err := DecodeKey([]byte(key))
+		k, err := layout.DecodeKey([]byte(key))
 		switch {
 		case err != nil:
 			return wrong("key %x: %v", key, err)
-		case k.Kind == KindLeaf:
+		case k.Kind == layout.KindLeaf:
 			got[key] = v
-		case k.Kind == KindRecord:
+		case k.Kind == layout.KindRecord:
 			o, err := wire.DecodeRecord([]byte(v))
 			if err != nil {
 				return wrong("record %x: %v", key, err)
 			}
-			leaf := appendLeafKey(nil, k.Partition, step.LeafOf(protocol.Hash("b", k.Key)), k.Bucket, k.Key)
+			leaf := layout.AppendLeafKey(nil, k.Partition, step.LeafOf(protocol.Hash("b", k.Key)), k.Bucket, k.Key)
 			want[string(leaf)] = string(binary.BigEndian.AppendUint64(nil, o.Hash()))
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 )
 
@@ -58,7 +59,7 @@ func TestShippedRowsAreNotCached(t *testing.T) {
 	s.rows = newRowCache(0)
 	for _, merging := range []bool{false, true} {
 		s.Load(step.Load{Partition: 1, Query: step.ObjectsQuery{Keys: []step.Row{{Bucket: 2, Key: []byte("a")}}, Brief: merging}})
-		if _, _, cached := s.rows.get(appendRecordKey(nil, 1, 2, []byte("a"))); cached != merging {
+		if _, _, cached := s.rows.get(layout.AppendRecordKey(nil, 1, 2, []byte("a"))); cached != merging {
 			t.Errorf("merging %v, cached %v", merging, cached)
 		}
 	}

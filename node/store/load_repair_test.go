@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -99,7 +100,7 @@ func TestLoadObjects(t *testing.T) {
 		batch.Records = append(batch.Records, record(7, 1, fmt.Sprint(i), object(uint64(i+1), "value")))
 	}
 	commitAll(t, s, 0, batch)
-	at := appendRecordKey(nil, 7, 1, []byte("3"))
+	at := layout.AppendRecordKey(nil, 7, 1, []byte("3"))
 	row, err := s.db.Get(at)
 	if err != nil {
 		t.Fatal(err)
@@ -143,7 +144,7 @@ func TestLoadObjectsWarms(t *testing.T) {
 	load := func() {
 		s.Load(step.Load{Partition: 7, Query: step.ObjectsQuery{Keys: []step.Row{{Bucket: 1, Key: key}}, Brief: true}})
 	}
-	known := func() bool { _, _, ok := s.rows.get(appendRecordKey(nil, 7, 1, key)); return ok }
+	known := func() bool { _, _, ok := s.rows.get(layout.AppendRecordKey(nil, 7, 1, key)); return ok }
 	for _, o := range []*version.Object{object(1, "value"), nil, object(2, "again")} {
 		load()
 		if !known() {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
+	"github.com/quoratedb/quorate/node/store/internal/query"
 )
 
 // pages walks a load to its end, checking the bounds of each slice.
@@ -136,7 +138,7 @@ func TestLoadBounds(t *testing.T) {
 	list := func(b hashring.BucketID) step.Loaded {
 		return s.Load(step.Load{Partition: 1, Query: step.RecordsQuery{Listing: step.Listing{Bucket: b}}})
 	}
-	if out := list(1); len(out.Rows) != loadRows || !out.More {
+	if out := list(1); len(out.Rows) != query.DefaultRows || !out.More {
 		t.Fatalf("%d rows, more %v", len(out.Rows), out.More)
 	}
 	if out := list(2); len(out.Rows) != 1 || !out.More {
@@ -163,7 +165,7 @@ func TestADamagedHintIsARow(t *testing.T) {
 		})
 	}
 	commitAll(t, s, 0, batch)
-	at := appendHintKey(nil, 7, target, 2, []byte("b"))
+	at := layout.AppendHintKey(nil, 7, target, 2, []byte("b"))
 	v, err := s.db.Get(at)
 	if err != nil {
 		t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -127,7 +128,7 @@ func (l *logs) store(c *commit, p uint32, lg *partLog, e *strong.Entry) location
 	if e.Size() <= packedMax {
 		return l.add(p, lg, c.value, strong.HeaderOf(e))
 	}
-	c.key = appendEntryKey(c.key[:0], p, e.Index)
+	c.key = layout.AppendEntryKey(c.key[:0], p, e.Index)
 	c.batch.Put(c.key, c.value)
 	return location{head: strong.HeaderOf(e)}
 }
@@ -199,7 +200,7 @@ func (l *logs) unlink(k *pack) {
 func (l *logs) drop(c *commit, p uint32, index uint64, at *location, tail bool) {
 	k := at.pack
 	if k == nil {
-		c.key = appendEntryKey(c.key[:0], p, index)
+		c.key = layout.AppendEntryKey(c.key[:0], p, index)
 		c.batch.Delete(c.key)
 		return
 	}
@@ -221,7 +222,7 @@ func (l *logs) drop(c *commit, p uint32, index uint64, at *location, tail bool) 
 func (l *logs) remove(c *commit, k *pack) {
 	if k.body == nil {
 		l.unlink(k)
-		c.key = appendPackKey(c.key[:0], k.number)
+		c.key = layout.AppendPackKey(c.key[:0], k.number)
 		c.batch.Delete(c.key)
 	}
 }
@@ -241,7 +242,7 @@ func (l *logs) cutTail(c *commit, p uint32, lg *partLog, from uint64) {
 	if keep == 0 && lg.packed {
 		l.open = nil // its number is below the new begin
 		lg.begin, lg.packed = l.next, false
-		c.key = appendMetaLogKey(c.key[:0], p)
+		c.key = layout.AppendMetaLogKey(c.key[:0], p)
 		c.value = appendBegin(c.value[:0], lg.begin)
 		c.batch.Put(c.key, c.value)
 	}
@@ -340,9 +341,9 @@ func (l *logs) entryFrom(lg *partLog, p uint32, index uint64, at location) ([]by
 func (l *logs) entryAt(p uint32, index uint64, at location) ([]byte, error) {
 	var buf [keyBufSize]byte
 	if at.pack == nil {
-		return l.host.row(appendEntryKey(buf[:0], p, index))
+		return l.host.row(layout.AppendEntryKey(buf[:0], p, index))
 	}
-	row, err := l.host.row(appendPackKey(buf[:0], at.pack.number))
+	row, err := l.host.row(layout.AppendPackKey(buf[:0], at.pack.number))
 	if row == nil || err != nil {
 		return nil, err
 	}

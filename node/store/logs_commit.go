@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -63,8 +64,8 @@ func (l *logs) closePacks(c *commit) error {
 			l.unlink(k)
 			continue
 		}
-		k.body = endSeal(k.body, 0)
-		c.key = appendPackKey(c.key[:0], k.number)
+		k.body = layout.EndSeal(k.body, 0)
+		c.key = layout.AppendPackKey(c.key[:0], k.number)
 		c.batch.Put(c.key, k.body)
 	}
 	l.open = nil
@@ -98,7 +99,7 @@ func (l *logs) written(c *commit) {
 func (l *logs) move(c *commit, k *pack) error {
 	row, err := k.body, error(nil)
 	if row == nil {
-		c.key = appendPackKey(c.key[:0], k.number)
+		c.key = layout.AppendPackKey(c.key[:0], k.number)
 		row, err = l.host.row(c.key)
 		if err == nil {
 			row, err = openPack(row, k.number)

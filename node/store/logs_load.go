@@ -10,6 +10,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -61,36 +62,36 @@ func (l *logs) load(host logHost, db *logdb.DB) error {
 }
 
 func (l *logs) loadBegins() error {
-	prefix := appendMetaKey(nil, metaLog)
-	it := l.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
+	prefix := layout.AppendMetaKey(nil, layout.MetaLog)
+	it := l.db.NewIterator(&util.Range{Start: prefix, Limit: layout.Upper(prefix)})
 	defer it.Release()
 	for it.Next() {
 		rest := it.Key()[len(prefix):]
 		if len(rest) != 4 {
-			return fmt.Errorf("%w: %w", step.ErrCorrupt, ErrKey)
+			return fmt.Errorf("%w: %w", step.ErrCorrupt, layout.ErrKey)
 		}
 		p := binary.BigEndian.Uint32(rest)
-		n, err := decodeAt(it, true, decodeBegin)
+		n, err := layout.DecodeAt(it, true, decodeBegin)
 		if err != nil {
 			return err
 		}
 		l.begins[p], l.next = n, max(l.next, n)
 	}
-	return readError(it.Error())
+	return layout.ReadError(it.Error())
 }
 
 // loadPacks reads all packs, oldest first, and returns their entries by partition.
 func (l *logs) loadPacks() (map[uint32][]found, error) {
-	prefix := appendHead(nil, NoPartition, KindPack)
-	it := l.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
+	prefix := layout.AppendHead(nil, layout.NoPartition, layout.KindPack)
+	it := l.db.NewIterator(&util.Range{Start: prefix, Limit: layout.Upper(prefix)})
 	defer it.Release()
 	all := map[uint32][]found{}
 	for it.Next() {
-		key, err := DecodeKey(it.Key())
+		key, err := layout.DecodeKey(it.Key())
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 		}
-		row, err := decodeAt(it, true, func(row []byte) ([]byte, error) { return openPack(row, key.Index) })
+		row, err := layout.DecodeAt(it, true, func(row []byte) ([]byte, error) { return openPack(row, key.Index) })
 		if err != nil {
 			return nil, err
 		}
@@ -108,7 +109,7 @@ func (l *logs) loadPacks() (map[uint32][]found, error) {
 		l.link(k)
 		l.next = max(l.next, k.number+1)
 	}
-	return all, readError(it.Error())
+	return all, layout.ReadError(it.Error())
 }
 
 // readLog assembles a partition's log from its packed entries and its entry rows. On error the log lists
@@ -151,15 +152,15 @@ func (l *logs) readLog(p uint32, packed []found) (*partLog, error) {
 // entryRows appends the entries after base that have their own rows. It seeks to base because a million
 // deletion markers may precede it.
 func (l *logs) entryRows(p uint32, base uint64, all []found) ([]found, error) {
-	r := util.Range{Start: appendEntryKey(nil, p, base+1), Limit: upper(appendHead(nil, p, KindEntry))}
+	r := util.Range{Start: layout.AppendEntryKey(nil, p, base+1), Limit: layout.Upper(layout.AppendHead(nil, p, layout.KindEntry))}
 	it := l.db.NewIterator(&r)
 	defer it.Release()
 	for it.Next() {
-		k, err := DecodeKey(it.Key())
+		k, err := layout.DecodeKey(it.Key())
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 		}
-		e, err := decodeAt(it, true, wire.DecodeStrongEntry)
+		e, err := layout.DecodeAt(it, true, wire.DecodeStrongEntry)
 		if err != nil {
 			return nil, err
 		}
@@ -168,7 +169,7 @@ func (l *logs) entryRows(p uint32, base uint64, all []found) ([]found, error) {
 		}
 		all = append(all, found{e.Index, location{head: strong.HeaderOf(e)}})
 	}
-	return all, readError(it.Error())
+	return all, layout.ReadError(it.Error())
 }
 
 // logOf returns a partition's log, reading it on first use. Errors: step.ErrCorrupt.

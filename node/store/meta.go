@@ -9,22 +9,19 @@ import (
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-func appendHLCKey(dst []byte, shard int) []byte {
-	return appendMetaKey(dst, metaHLC, byte(shard>>8), byte(shard))
-}
 
 // HLCBound returns the greatest clock bound that any shard made durable before this start (E9).
 func (s *Store) HLCBound() version.HLC { return s.hlcBound }
 
 func (s *Store) readBounds() (bound version.HLC, err error) {
-	prefix := appendMetaKey(nil, metaHLC)
-	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: upper(prefix)})
+	prefix := layout.AppendMetaKey(nil, layout.MetaHLC)
+	it := s.db.NewIterator(&util.Range{Start: prefix, Limit: layout.Upper(prefix)})
 	defer it.Release()
 	for it.Next() {
-		h, err := decodeAt(it, true, decodeBound)
+		h, err := layout.DecodeAt(it, true, layout.DecodeBound)
 		if err != nil {
 			return 0, s.damagedRow("a clock bound", err)
 		}
@@ -41,18 +38,18 @@ func (s *Store) readBounds() (bound version.HLC, err error) {
 func (s *Store) checkCounters() error {
 	it := s.db.NewIterator(nil)
 	defer it.Release()
-	for next := uint32(0); it.Seek(appendHead(nil, next, 0)); {
-		key, err := DecodeKey(it.Key())
-		if err != nil || key.Partition == NoPartition { // store-wide rows come last
+	for next := uint32(0); it.Seek(layout.AppendHead(nil, next, 0)); {
+		key, err := layout.DecodeKey(it.Key())
+		if err != nil || key.Partition == layout.NoPartition { // store-wide rows come last
 			break
 		}
-		if !it.Seek(appendCountersKey(nil, key.Partition)) {
+		if !it.Seek(layout.AppendCountersKey(nil, key.Partition)) {
 			break
 		}
 		next = key.Partition + 1
 	}
 	if err := it.Error(); err != nil {
-		return s.damagedRow("the counters", readError(err))
+		return s.damagedRow("the counters", layout.ReadError(err))
 	}
 	return nil
 }
@@ -75,14 +72,14 @@ func (s *Store) explain(what string, err error) error {
 
 // checkOwner compares the database's owner row with the identity file.
 func (s *Store) checkOwner(id Identity) error {
-	v, err := s.db.Get(appendMetaKey(nil, metaOwner))
+	v, err := s.db.Get(layout.AppendMetaKey(nil, layout.MetaOwner))
 	if v == nil && err == nil {
 		return fmt.Errorf("%w: the database in %s names no store but the identity file names %v", ErrMismatch, s.disk.Path(), id.SID)
 	}
 	if err != nil {
 		return s.damagedRow("the owner row", err)
 	}
-	sid, boot, err := decodeOwner(v)
+	sid, boot, err := layout.DecodeOwner(v)
 	switch {
 	case err != nil:
 		return s.damagedRow("the owner row", err)
@@ -99,7 +96,7 @@ func (s *Store) checkOwner(id Identity) error {
 }
 
 func (s *Store) putOwner(id Identity) error {
-	return s.put(appendMetaKey(nil, metaOwner), appendOwner(nil, id.SID, id.Boot))
+	return s.put(layout.AppendMetaKey(nil, layout.MetaOwner), layout.AppendOwner(nil, id.SID, id.Boot))
 }
 
 // put writes one row, durably.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 )
 
@@ -55,8 +56,8 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 		SegmentSize:  16 * tree.WriteBuffer,
 		OpenSegments: files,
 		LargeValue:   cmp.Or(o.LargeValue, defaultLargeValue),
-		Separable:    separable,
-		Summarize:    summarize,
+		Separable:    layout.Separable,
+		Summarize:    layout.Summarize,
 		Free:         s.usableBytes,
 		Reserve:      o.Reserve,
 		OnDamage:     s.onDamage,

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 )
 
 // A pack is one row that holds the log entries of one synced write, from any partitions. Entries live for
@@ -45,7 +46,7 @@ type pack struct {
 }
 
 func beginPack(dst []byte, number uint64) []byte {
-	return binary.BigEndian.AppendUint64(beginSeal(dst[:0]), number)
+	return binary.BigEndian.AppendUint64(layout.BeginSeal(dst[:0]), number)
 }
 
 func appendFrame(dst []byte, p uint32, size int) []byte {
@@ -54,7 +55,7 @@ func appendFrame(dst []byte, p uint32, size int) []byte {
 
 // openPack verifies a pack's row and returns it without the checksum. Errors: step.ErrCorrupt.
 func openPack(row []byte, number uint64) ([]byte, error) {
-	body, err := unseal(row)
+	body, err := layout.Unseal(row)
 	if err != nil {
 		return nil, err
 	}
@@ -87,11 +88,11 @@ func eachFrame(row []byte, each func(p uint32, at, size int) error) error {
 // appendBegin encodes the value of a metaLog row.
 func appendBegin(dst []byte, number uint64) []byte {
 	from := len(dst)
-	return endSeal(binary.BigEndian.AppendUint64(beginSeal(dst), number), from)
+	return layout.EndSeal(binary.BigEndian.AppendUint64(layout.BeginSeal(dst), number), from)
 }
 
 func decodeBegin(b []byte) (uint64, error) {
-	body, err := unseal(b)
+	body, err := layout.Unseal(b)
 	if err == nil && len(body) != 8 {
 		err = fmt.Errorf("%w: a log's start row has %d bytes", step.ErrCorrupt, len(body))
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -153,7 +154,7 @@ func (w *packWorld) tidy(t *rapid.T) {
 	live := 0
 	l := &w.s.logs
 	for k := l.oldest; k != nil; k = k.newer {
-		row := rows[string(appendPackKey(nil, k.number))]
+		row := rows[string(layout.AppendPackKey(nil, k.number))]
 		if len(row) != packHead+k.size+4 || k.live == 0 || k.liveBytes > k.size || k.body != nil {
 			t.Fatalf("pack %d of %d bytes in a row of %d, %d entries count, %d bytes", k.number, k.size, len(row), k.live, k.liveBytes)
 		}
@@ -162,7 +163,7 @@ func (w *packWorld) tidy(t *rapid.T) {
 		live = live + k.liveBytes
 	}
 	for key := range rows {
-		if Kind(key[headSize-1]) == KindPack {
+		if layout.Kind(key[layout.HeadSize-1]) == layout.KindPack {
 			n--
 		}
 	}

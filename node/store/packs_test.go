@@ -12,6 +12,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -39,7 +40,7 @@ func TestGoldenPack(t *testing.T) {
 		want = strings.NewReplacer("PACKED1", hex.EncodeToString(wire.AppendStrongEntry(nil, barrier(1))), "PACKED2",
 			hex.EncodeToString(wire.AppendStrongEntry(nil, barrier(300)))).Replace(want)
 		got := []byte(rows[string(b)])
-		body, err := unseal(got)
+		body, err := layout.Unseal(got)
 		if err != nil || "01"+hex.EncodeToString(body)+"CRC" != want {
 			t.Errorf("row %s is %x, want %s, %v", key, got, want, err)
 		}
@@ -55,7 +56,7 @@ func FuzzPack(f *testing.F) {
 	f.Add(uint64(2), beginPack(nil, 2))
 	f.Add(uint64(3), append(beginPack(nil, 3), 0, 0, 0, 1, 0xff, 0xff, 0xff, 0xff))
 	f.Fuzz(func(t *testing.T, number uint64, b []byte) {
-		for _, row := range [][]byte{b, endSeal(bytes.Clone(b), 0)} {
+		for _, row := range [][]byte{b, layout.EndSeal(bytes.Clone(b), 0)} {
 			body, err := openPack(row, number)
 			if err != nil {
 				if !errors.Is(err, step.ErrCorrupt) {
@@ -84,7 +85,7 @@ func packsOnDisk(t testing.TB, s *Store) (n, size int) {
 		t.Fatal(err)
 	}
 	for key, v := range rows {
-		if Kind(key[headSize-1]) == KindPack {
+		if layout.Kind(key[layout.HeadSize-1]) == layout.KindPack {
 			n, size = n+1, size+len(v)
 		}
 	}
@@ -180,7 +181,7 @@ func twoPacks(t *testing.T) (*crashfs.FS, *Store) {
 // checksum breaks only the logs it contradicts.
 func TestPackDamage(t *testing.T) {
 	pack := func(number uint64, frames ...[]byte) []byte {
-		return endSeal(append(beginPack(nil, number), slices.Concat(frames...)...), 0)
+		return layout.EndSeal(append(beginPack(nil, number), slices.Concat(frames...)...), 0)
 	}
 	frame := func(p uint32, e *strong.Entry) []byte {
 		b := wire.AppendStrongEntry(nil, e)
@@ -191,22 +192,22 @@ func TestPackDamage(t *testing.T) {
 		key, row []byte
 		damaged  []uint32
 	}{
-		"a bit":             {appendPackKey(nil, 1), nil, []uint32{1, 2, 3, 4}},
-		"nothing":           {appendPackKey(nil, 1), []byte{}, []uint32{1, 2, 3, 4}},
-		"under another key": {appendPackKey(nil, 3), pack(1, one), []uint32{1, 2, 3, 4}},
-		"half a frame":      {appendPackKey(nil, 1), pack(1, one, one[:5]), []uint32{1, 2, 3, 4}},
-		"half an entry":     {appendPackKey(nil, 1), pack(1, one[:len(one)-1]), []uint32{1, 2, 3, 4}},
-		"a rotten entry": {appendPackKey(nil, 1),
+		"a bit":             {layout.AppendPackKey(nil, 1), nil, []uint32{1, 2, 3, 4}},
+		"nothing":           {layout.AppendPackKey(nil, 1), []byte{}, []uint32{1, 2, 3, 4}},
+		"under another key": {layout.AppendPackKey(nil, 3), pack(1, one), []uint32{1, 2, 3, 4}},
+		"half a frame":      {layout.AppendPackKey(nil, 1), pack(1, one, one[:5]), []uint32{1, 2, 3, 4}},
+		"half an entry":     {layout.AppendPackKey(nil, 1), pack(1, one[:len(one)-1]), []uint32{1, 2, 3, 4}},
+		"a rotten entry": {layout.AppendPackKey(nil, 1),
 			pack(1, append(slices.Clone(one[:len(one)-1]), one[len(one)-1]^1)), []uint32{1, 2, 3, 4}},
-		"no key of a pack":   {append(appendPackKey(nil, 1), 1), pack(1), []uint32{1, 2, 3, 4}},
-		"a log's beginning":  {appendMetaLogKey(nil, 2), []byte{1, 2}, []uint32{1, 2, 3, 4}},
-		"... of nobody":      {append(appendMetaLogKey(nil, 2), 0), appendBegin(nil, 1), []uint32{1, 2, 3, 4}},
-		"an entry is twice":  {appendPackKey(nil, 9), pack(9, one), []uint32{1}},
-		"an entry lacks":     {appendPackKey(nil, 1), pack(1, one), []uint32{2}},
-		"an entry too many":  {appendPackKey(nil, 9), pack(9, frame(3, strongEntry(1, 3, "c", ""))), []uint32{3}},
-		"a row is a pack's":  {appendEntryKey(nil, 2, 2), wire.AppendStrongEntry(nil, strongEntry(1, 2, "b", "2")), []uint32{2}},
-		"a log and no store": {appendPackKey(nil, 9), pack(9, frame(4, strongEntry(1, 1, "d", ""))), []uint32{4}},
-		"what came before":   {appendMetaLogKey(nil, 1), appendBegin(nil, 2), []uint32{1}},
+		"no key of a pack":   {append(layout.AppendPackKey(nil, 1), 1), pack(1), []uint32{1, 2, 3, 4}},
+		"a log's beginning":  {layout.AppendMetaLogKey(nil, 2), []byte{1, 2}, []uint32{1, 2, 3, 4}},
+		"... of nobody":      {append(layout.AppendMetaLogKey(nil, 2), 0), appendBegin(nil, 1), []uint32{1, 2, 3, 4}},
+		"an entry is twice":  {layout.AppendPackKey(nil, 9), pack(9, one), []uint32{1}},
+		"an entry lacks":     {layout.AppendPackKey(nil, 1), pack(1, one), []uint32{2}},
+		"an entry too many":  {layout.AppendPackKey(nil, 9), pack(9, frame(3, strongEntry(1, 3, "c", ""))), []uint32{3}},
+		"a row is a pack's":  {layout.AppendEntryKey(nil, 2, 2), wire.AppendStrongEntry(nil, strongEntry(1, 2, "b", "2")), []uint32{2}},
+		"a log and no store": {layout.AppendPackKey(nil, 9), pack(9, frame(4, strongEntry(1, 1, "d", ""))), []uint32{4}},
+		"what came before":   {layout.AppendMetaLogKey(nil, 1), appendBegin(nil, 2), []uint32{1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs, s := twoPacks(t)
@@ -260,7 +261,7 @@ func TestPackDamage(t *testing.T) {
 // cut.
 func TestPackCannotBeMoved(t *testing.T) {
 	_, s := twoPacks(t)
-	if err := s.put(appendPackKey(nil, 1), []byte("rot")); err != nil {
+	if err := s.put(layout.AppendPackKey(nil, 1), []byte("rot")); err != nil {
 		t.Fatal(err)
 	}
 	s.logs.slack = -1000
@@ -339,7 +340,7 @@ func TestReadWhilePacksMove(t *testing.T) {
 	if b, err := s.logs.entryFrom(lg, 1, 1, was); b == nil || err != nil {
 		t.Fatalf("an entry that has moved: %x, %v", b, err)
 	}
-	if err := deleteRow(s, appendPackKey(nil, lg.locations[0].pack.number)); err != nil {
+	if err := deleteRow(s, layout.AppendPackKey(nil, lg.locations[0].pack.number)); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := s.logs.entryFrom(lg, 1, 1, was); !errors.Is(err, step.ErrCorrupt) {

@@ -1,14 +1,9 @@
 package store
 
 import (
-	"errors"
-	"fmt"
-
-	lverrors "github.com/syndtr/goleveldb/leveldb/errors"
-
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
-	"github.com/quoratedb/quorate/node/store/internal/logdb"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -45,7 +40,7 @@ const (
 
 func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, keep caching) (*version.Object, error) {
 	var buf [keyBufSize]byte
-	at := appendRecordKey(buf[:0], p, b, key)
+	at := layout.AppendRecordKey(buf[:0], p, b, key)
 	v, epoch, ok := s.rows.get(at)
 	ok = ok && (summary || !wire.IsSummary(v))
 	if !ok {
@@ -72,21 +67,21 @@ func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, 
 // step.ErrCorrupt.
 func (s *Store) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error) {
 	var buf [keyBufSize]byte
-	v, err := s.get(appendHintKey(buf[:0], p, target, b, key))
+	v, err := s.get(layout.AppendHintKey(buf[:0], p, target, b, key))
 	if v == nil || err != nil {
 		return nil, 0, err
 	}
-	return decodeHint(v)
+	return layout.DecodeHint(v)
 }
 
 // Counters returns a partition's counters. Errors: step.ErrCorrupt.
 func (s *Store) Counters(p uint32) (step.Counters, error) {
 	var buf [keyBufSize]byte
-	v, err := s.get(appendCountersKey(buf[:0], p))
+	v, err := s.get(layout.AppendCountersKey(buf[:0], p))
 	if v == nil || err != nil {
 		return step.Counters{}, err
 	}
-	return decodeCounters(v)
+	return layout.DecodeCounters(v)
 }
 
 // get returns a copy of a row, or nil if there is none.
@@ -109,14 +104,5 @@ func (s *Store) read(key []byte, brief bool) (v []byte, err error) {
 	if err != nil {
 		s.checkDamage(err)
 	}
-	return v, readError(err)
-}
-
-// readError wraps damage in a table or the log in step.ErrCorrupt, so that the row is quarantined and
-// never treated as absent (D4).
-func readError(err error) error {
-	if err != nil && (lverrors.IsCorrupted(err) || errors.Is(err, logdb.ErrDamagedValue)) {
-		return fmt.Errorf("%w: %w", step.ErrCorrupt, err)
-	}
-	return err
+	return v, layout.ReadError(err)
 }

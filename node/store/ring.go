@@ -9,6 +9,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 )
 
 // The ring state is saved as one row. It can reach a megabyte, so each later change
@@ -30,7 +31,7 @@ type ringSaved struct {
 }
 
 func appendRingChangeKey(dst []byte, version uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendMetaKey(dst, metaRing), version)
+	return binary.BigEndian.AppendUint64(layout.AppendMetaKey(dst, layout.MetaRing), version)
 }
 
 // RingState returns the last saved ring state, or nil. Errors: step.ErrCorrupt, or those of
@@ -42,11 +43,11 @@ func (s *Store) RingState() (*hashring.State, error) {
 	defer s.inUse.leave()
 	s.ring.mu.Lock()
 	defer s.ring.mu.Unlock()
-	v, err := s.row(appendMetaKey(nil, metaRing))
+	v, err := s.row(layout.AppendMetaKey(nil, layout.MetaRing))
 	if v == nil || err != nil {
 		return nil, err
 	}
-	body, err := unseal(v)
+	body, err := layout.Unseal(v)
 	if err != nil {
 		return nil, fmt.Errorf("ring state: %w", err)
 	}
@@ -73,21 +74,21 @@ func (s *Store) ringChanges() (changes [][]byte, bytes int, err error) {
 	it := s.db.NewIterator(ringChangeRange())
 	defer it.Release()
 	for it.Next() {
-		body, err := decodeAt(it, false, unseal)
+		body, err := layout.DecodeAt(it, false, layout.Unseal)
 		if err != nil {
 			return nil, 0, fmt.Errorf("ring change: %w", err)
 		}
-		changes, bytes = append(changes, body), bytes+len(body)+sealOverhead
+		changes, bytes = append(changes, body), bytes+len(body)+layout.SealOverhead
 	}
 	if err := it.Error(); err != nil {
 		s.checkDamage(err)
-		return nil, 0, readError(err)
+		return nil, 0, layout.ReadError(err)
 	}
 	return changes, bytes, nil
 }
 
 func ringChangeRange() *util.Range {
-	return &util.Range{Start: appendRingChangeKey(nil, 0), Limit: upper(appendMetaKey(nil, metaRing))}
+	return &util.Range{Start: appendRingChangeKey(nil, 0), Limit: layout.Upper(layout.AppendMetaKey(nil, layout.MetaRing))}
 }
 
 // SaveRingState saves st durably, so that a restart needs no Raft quorum.
@@ -120,7 +121,7 @@ func (s *Store) ringBatch(st *hashring.State, from uint64, change []byte) (*leve
 	b, saved := &leveldb.Batch{}, s.ring.ringSaved
 	follows := change != nil && from != 0 && from == saved.version
 	saved.version = st.Version
-	saved.changed += len(change) + sealOverhead
+	saved.changed += len(change) + layout.SealOverhead
 	saved.changes++
 	if follows && saved.changes <= maxRingChanges && saved.changed <= saved.whole {
 		b.Put(appendRingChangeKey(nil, st.Version), sealed(change))
@@ -130,15 +131,15 @@ func (s *Store) ringBatch(st *hashring.State, from uint64, change []byte) (*leve
 	if err != nil {
 		return nil, saved, err
 	}
-	b.Put(appendMetaKey(nil, metaRing), sealed(body))
+	b.Put(layout.AppendMetaKey(nil, layout.MetaRing), sealed(body))
 	it := s.db.NewIterator(ringChangeRange())
 	defer it.Release()
 	for it.Next() {
 		b.Delete(it.Key())
 	}
-	return b, ringSaved{version: st.Version, whole: len(body) + sealOverhead}, it.Error()
+	return b, ringSaved{version: st.Version, whole: len(body) + layout.SealOverhead}, it.Error()
 }
 
 func sealed(body []byte) []byte {
-	return endSeal(append(beginSeal(make([]byte, 0, len(body)+sealOverhead)), body...), 0)
+	return layout.EndSeal(append(layout.BeginSeal(make([]byte, 0, len(body)+layout.SealOverhead)), body...), 0)
 }

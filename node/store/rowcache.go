@@ -120,6 +120,12 @@ func (c *rowCache) fillScanned(key, row []byte, before *cacheEpochs) {
 	c.fill(key, row, before[h%cacheStripes][h>>56])
 }
 
+// scanFiller returns fillScanned for a scan that is about to take its snapshot.
+func (c *rowCache) scanFiller() func(key, row []byte) {
+	before := c.epochs()
+	return func(key, row []byte) { c.fillScanned(key, row, before) }
+}
+
 // set must be called for every written row once it is durable.
 func (c *rowCache) set(key, row []byte) {
 	s, h := c.find(key)

@@ -18,6 +18,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -171,8 +172,8 @@ func TestCorruptRow(t *testing.T) {
 	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, "v")), record(1, 2, "b", object(2, "w"))},
 		Hints:    []step.HintWrite{{Partition: 1, Bucket: 2, Key: []byte("b"), Object: object(3, "h")}},
 		Counters: []step.CountersWrite{{Partition: 1}}})
-	for _, key := range [][]byte{appendRecordKey(nil, 1, 2, []byte("b")),
-		appendHintKey(nil, 1, hashring.SID{}, 2, []byte("b")), appendCountersKey(nil, 1)} {
+	for _, key := range [][]byte{layout.AppendRecordKey(nil, 1, 2, []byte("b")),
+		layout.AppendHintKey(nil, 1, hashring.SID{}, 2, []byte("b")), layout.AppendCountersKey(nil, 1)} {
 		v, err := s.db.Get(key)
 		if err != nil {
 			t.Fatal(err)
@@ -210,7 +211,7 @@ func TestRowsKeepNoBlocks(t *testing.T) {
 	if err := s.db.Compact(); err != nil {
 		t.Fatal(err)
 	}
-	row, err := s.get(appendRecordKey(nil, 1, 2, []byte("key-7")))
+	row, err := s.get(layout.AppendRecordKey(nil, 1, 2, []byte("key-7")))
 	if err != nil || len(row) == 0 || cap(row) > 2*len(row) {
 		t.Errorf("%d bytes in %d, %v", len(row), cap(row), err)
 	}
@@ -227,7 +228,7 @@ func TestLargeRowsAreNotCopied(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	row, err := s.get(appendRecordKey(nil, 1, 2, []byte("key")))
+	row, err := s.get(layout.AppendRecordKey(nil, 1, 2, []byte("key")))
 	runtime.ReadMemStats(&after)
 	if n := after.TotalAlloc - before.TotalAlloc; err != nil || len(row) < len(value) || n > uint64(len(value))*3/2 {
 		t.Errorf("%d bytes were allocated for a row of %d, %v", n, len(row), err)

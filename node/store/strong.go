@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -26,27 +27,27 @@ func (s *Store) addStrong(c *commit, writes []step.StrongWrite) error {
 				return err
 			}
 		case strong.PutHard:
-			c.key = appendHardKey(c.key[:0], p)
+			c.key = layout.AppendHardKey(c.key[:0], p)
 			c.value = wire.AppendHard(c.value[:0], &w.Hard)
 			c.batch.Put(c.key, c.value)
 		case strong.PutValue:
-			c.key = appendValueKey(c.key[:0], p, w.Generation, w.Row.Bucket, w.Row.Key)
+			c.key = layout.AppendValueKey(c.key[:0], p, w.Generation, w.Row.Bucket, w.Row.Key)
 			c.value = wire.AppendStrongValue(c.value[:0], w.Row.Value)
 			c.batch.Put(c.key, c.value)
 			c.indexExpiry(w)
 		case strong.DropValue:
-			c.key = appendValueKey(c.key[:0], p, w.Generation, w.Row.Bucket, w.Row.Key)
+			c.key = layout.AppendValueKey(c.key[:0], p, w.Generation, w.Row.Bucket, w.Row.Key)
 			c.batch.Delete(c.key)
 			c.indexExpiry(w)
 		case strong.PutCompletion:
-			c.key = appendDoneKey(c.key[:0], p, w.Generation, w.Row.Done.ID)
+			c.key = layout.AppendDoneKey(c.key[:0], p, w.Generation, w.Row.Done.ID)
 			c.value = wire.AppendCompletion(c.value[:0], w.Row.Done)
 			c.batch.Put(c.key, c.value)
 		case strong.Expire:
 			c.garbage = append(c.garbage, expired(p, w.Generation, w.StampMS))
 		case strong.DropGeneration:
-			c.garbage = append(c.garbage, generation(p, KindValue, w.Generation),
-				generation(p, KindDone, w.Generation), generation(p, KindExpiry, w.Generation))
+			c.garbage = append(c.garbage, generation(p, layout.KindValue, w.Generation),
+				generation(p, layout.KindDone, w.Generation), generation(p, layout.KindExpiry, w.Generation))
 		default:
 			return fmt.Errorf("unknown kind of strong write %d", w.Kind)
 		}
@@ -58,11 +59,11 @@ func (s *Store) addStrong(c *commit, writes []step.StrongWrite) error {
 func (c *commit) indexExpiry(w *step.StrongWrite) {
 	expiryMS := w.Row.Value.Expiry()
 	if w.OldExpiryMS != 0 && w.OldExpiryMS != expiryMS {
-		c.key = appendExpiryKey(c.key[:0], w.Partition, w.Generation, w.OldExpiryMS, w.Row.Bucket, w.Row.Key)
+		c.key = layout.AppendExpiryKey(c.key[:0], w.Partition, w.Generation, w.OldExpiryMS, w.Row.Bucket, w.Row.Key)
 		c.batch.Delete(c.key)
 	}
 	if expiryMS != 0 {
-		c.key = appendExpiryKey(c.key[:0], w.Partition, w.Generation, expiryMS, w.Row.Bucket, w.Row.Key)
+		c.key = layout.AppendExpiryKey(c.key[:0], w.Partition, w.Generation, expiryMS, w.Row.Bucket, w.Row.Key)
 		c.batch.Put(c.key, nil)
 	}
 }
@@ -100,7 +101,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 		return out, fmt.Errorf("%w: the log begins at %d but its base is %d", step.ErrCorrupt, first, out.Hard.Base.Index)
 	}
 	var left []garbage
-	for _, k := range []Kind{KindValue, KindDone, KindExpiry} {
+	for _, k := range []layout.Kind{layout.KindValue, layout.KindDone, layout.KindExpiry} {
 		all, err := s.generations(p, k)
 		if err != nil {
 			return out, err
@@ -123,7 +124,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 
 // hard returns a partition's hard row, or nil if there is none. Errors: step.ErrCorrupt.
 func (s *Store) hard(p uint32) (*strong.Hard, error) {
-	row, err := s.row(appendHardKey(nil, p))
+	row, err := s.row(layout.AppendHardKey(nil, p))
 	if row == nil || err != nil {
 		return nil, err
 	}
@@ -132,20 +133,20 @@ func (s *Store) hard(p uint32) (*strong.Hard, error) {
 }
 
 // generations returns the few generations that have rows of kind k, with one seek for each.
-func (s *Store) generations(p uint32, k Kind) (out []uint64, err error) {
-	head := appendHead(nil, p, k)
-	it := s.db.NewIterator(&util.Range{Start: head, Limit: upper(head)})
+func (s *Store) generations(p uint32, k layout.Kind) (out []uint64, err error) {
+	head := layout.AppendHead(nil, p, k)
+	it := s.db.NewIterator(&util.Range{Start: head, Limit: layout.Upper(head)})
 	defer it.Release()
 	for ok := it.Next(); ok; {
-		at, err := DecodeKey(it.Key())
+		at, err := layout.DecodeKey(it.Key())
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 		}
 		out = append(out, at.Generation)
-		next := upper(appendGeneration(nil, p, k, at.Generation))
+		next := layout.Upper(layout.AppendGeneration(nil, p, k, at.Generation))
 		ok = next != nil && it.Seek(next)
 	}
-	return out, readError(it.Error())
+	return out, layout.ReadError(it.Error())
 }
 
 // StrongValue returns a key's value in a generation, or nil if there is none. Errors: step.ErrCorrupt.
@@ -155,7 +156,7 @@ func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, ke
 	}
 	defer s.inUse.leave()
 	var buf [keyBufSize]byte
-	at := appendValueKey(buf[:0], p, generation, b, key)
+	at := layout.AppendValueKey(buf[:0], p, generation, b, key)
 	row, epoch, cached := s.rows.get(at)
 	if !cached {
 		var err error
@@ -177,7 +178,7 @@ func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, ke
 // StrongCompletion returns a request's completion record, or nil. Errors: step.ErrCorrupt.
 func (s *Store) StrongCompletion(p uint32, generation uint64, id strong.RequestID) (*strong.Completion, error) {
 	var buf [keyBufSize]byte
-	v, err := s.get(appendDoneKey(buf[:0], p, generation, id))
+	v, err := s.get(layout.AppendDoneKey(buf[:0], p, generation, id))
 	if v == nil || err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -98,7 +99,7 @@ func TestStrongExpiries(t *testing.T) {
 		strongBatch(1, put("renewed", 10, 300), put("kept", 20, 20), put("persisted", 30, 0), drop))
 	got := ""
 	query := step.StrongPartQuery{Part: strong.PartExpiries, Generation: 9, After: []byte{7: 20}}
-	for _, row := range s.loadStrong(&step.Load{Partition: 1, MaxRows: 10, MaxBytes: 1000}, query).Strong.Rows {
+	for _, row := range s.Load(step.Load{Partition: 1, MaxRows: 10, MaxBytes: 1000, Query: query}).Strong.Rows {
 		got += fmt.Sprintf("%s@%d ", row.Key, row.Value.ExpiryMS)
 	}
 	if want := "kept@20 renewed@300 "; got != want {
@@ -237,26 +238,26 @@ func TestStrongDamage(t *testing.T) {
 		at     []byte              // where the changed row goes, nil: to its place
 		reads  []func(*Store) error
 	}{
-		"hard row":    {appendHardKey(nil, 1), flip, nil, []func(*Store) error{saved}},
-		"no hard row": {appendHardKey(nil, 1), drop, nil, []func(*Store) error{saved}},
-		"pack": {appendPackKey(nil, 1), flip, nil, []func(*Store) error{saved, func(s *Store) error {
+		"hard row":    {layout.AppendHardKey(nil, 1), flip, nil, []func(*Store) error{saved}},
+		"no hard row": {layout.AppendHardKey(nil, 1), drop, nil, []func(*Store) error{saved}},
+		"pack": {layout.AppendPackKey(nil, 1), flip, nil, []func(*Store) error{saved, func(s *Store) error {
 			_, err := s.StrongEntry(1, 3)
 			return err
 		}}},
-		"no pack":         {appendPackKey(nil, 1), drop, nil, []func(*Store) error{saved}},
-		"pack of another": {appendPackKey(nil, 1), other, appendPackKey(nil, 2), []func(*Store) error{saved}},
-		"entry": {appendEntryKey(nil, 1, 4), flip, nil, []func(*Store) error{saved, func(s *Store) error {
+		"no pack":         {layout.AppendPackKey(nil, 1), drop, nil, []func(*Store) error{saved}},
+		"pack of another": {layout.AppendPackKey(nil, 1), other, layout.AppendPackKey(nil, 2), []func(*Store) error{saved}},
+		"entry": {layout.AppendEntryKey(nil, 1, 4), flip, nil, []func(*Store) error{saved, func(s *Store) error {
 			_, err := s.StrongEntry(1, 4)
 			return err
 		}}},
-		"no entry": {appendEntryKey(nil, 1, 4), drop, nil, []func(*Store) error{saved}},
-		"entry of another": {appendEntryKey(nil, 1, 4), other, appendEntryKey(nil, 1, 5),
+		"no entry": {layout.AppendEntryKey(nil, 1, 4), drop, nil, []func(*Store) error{saved}},
+		"entry of another": {layout.AppendEntryKey(nil, 1, 4), other, layout.AppendEntryKey(nil, 1, 5),
 			[]func(*Store) error{saved, func(s *Store) error { _, err := s.StrongEntry(1, 4); return err }}},
-		"value": {appendValueKey(nil, 1, 9, 2, []byte("a")), flip, nil, []func(*Store) error{func(s *Store) error {
+		"value": {layout.AppendValueKey(nil, 1, 9, 2, []byte("a")), flip, nil, []func(*Store) error{func(s *Store) error {
 			_, err := s.StrongValue(1, 9, 2, []byte("a"))
 			return err
 		}, load(step.StrongPartQuery{Generation: 9}), load(step.LiveValuesQuery{Listing: step.Listing{Bucket: 2}, Generation: 9})}},
-		"completion record": {appendDoneKey(nil, 1, 9, id), flip, nil, []func(*Store) error{func(s *Store) error {
+		"completion record": {layout.AppendDoneKey(nil, 1, 9, id), flip, nil, []func(*Store) error{func(s *Store) error {
 			_, err := s.StrongCompletion(1, 9, id)
 			return err
 		}, load(step.StrongPartQuery{Part: strong.PartCompletions, Generation: 9})}},
@@ -427,7 +428,7 @@ func TestSweep(t *testing.T) {
 			t.Fatal(err)
 		}
 		for key := range all {
-			if k, err := DecodeKey([]byte(key)); err == nil && (k.Kind == KindValue || k.Kind == KindDone) {
+			if k, err := layout.DecodeKey([]byte(key)); err == nil && (k.Kind == layout.KindValue || k.Kind == layout.KindDone) {
 				out[garbageKey{k.Partition, k.Kind, k.Generation}]++
 			}
 		}
@@ -452,14 +453,14 @@ func TestSweep(t *testing.T) {
 		Generation: 5,
 		StampMS:    1000,
 	}, strong.Write{Kind: strong.Expire, Generation: 5, StampMS: -5}))
-	value5, done5 := garbageKey{1, KindValue, 5}, garbageKey{1, KindDone, 5}
+	value5, done5 := garbageKey{1, layout.KindValue, 5}, garbageKey{1, layout.KindDone, 5}
 	want := map[garbageKey]int{
-		value5:            rows,
-		done5:             rows - 1000,
-		{1, KindValue, 6}: rows,
-		{1, KindDone, 6}:  rows,
-		{2, KindValue, 5}: rows,
-		{2, KindDone, 5}:  rows,
+		value5:                   rows,
+		done5:                    rows - 1000,
+		{1, layout.KindValue, 6}: rows,
+		{1, layout.KindDone, 6}:  rows,
+		{2, layout.KindValue, 5}: rows,
+		{2, layout.KindDone, 5}:  rows,
 	}
 	if got := count(s); !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
@@ -473,8 +474,8 @@ func TestSweep(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	delete(want, garbageKey{1, KindValue, 6})
-	delete(want, garbageKey{1, KindDone, 6})
+	delete(want, garbageKey{1, layout.KindValue, 6})
+	delete(want, garbageKey{1, layout.KindDone, 6})
 	if got := count(s); !reflect.DeepEqual(got, want) {
 		t.Errorf("after a start: %v, want %v", got, want)
 	}
@@ -498,7 +499,7 @@ func TestSweepIsSynced(t *testing.T) {
 		fs.PowerCut()
 		_ = s.Close() // without power it cannot end well
 		s = openMem(t, fs.Reboot(), crashOptions)
-		if left, err := s.generations(1, KindValue); err != nil || len(left) > 0 {
+		if left, err := s.generations(1, layout.KindValue); err != nil || len(left) > 0 {
 			t.Fatalf("seed %d: generations %v are back, %v", seed, left, err)
 		}
 		if err := s.Close(); err != nil {

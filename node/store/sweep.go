@@ -8,6 +8,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -29,20 +30,20 @@ type garbage struct {
 // garbageKey identifies a range of garbage. Each generation has three.
 type garbageKey struct {
 	partition  uint32
-	kind       Kind
+	kind       layout.Kind
 	generation uint64
 }
 
 // generation returns the range of all rows of kind k in generation g.
-func generation(p uint32, k Kind, g uint64) garbage {
-	prefix := appendGeneration(nil, p, k, g)
-	return garbage{garbageKey{p, k, g}, prefix, upper(prefix)}
+func generation(p uint32, k layout.Kind, g uint64) garbage {
+	prefix := layout.AppendGeneration(nil, p, k, g)
+	return garbage{garbageKey{p, k, g}, prefix, layout.Upper(prefix)}
 }
 
 // expired returns the range of completion records stamped before stampMS.
 func expired(p uint32, g uint64, stampMS int64) garbage {
-	r := generation(p, KindDone, g)
-	r.limit = appendDoneKey(nil, p, g, strong.RequestID{StampMS: max(stampMS, 0)})
+	r := generation(p, layout.KindDone, g)
+	r.limit = layout.AppendDoneKey(nil, p, g, strong.RequestID{StampMS: max(stampMS, 0)})
 	return r
 }
 
@@ -123,9 +124,9 @@ func (w *sweeper) moved(r *garbage, at []byte) {
 	default: // the range grew in the meantime
 		now.start, at = r.limit, r.limit
 	}
-	if bytes.Equal(at, upper(appendGeneration(nil, r.partition, r.kind, r.generation))) {
+	if bytes.Equal(at, layout.Upper(layout.AppendGeneration(nil, r.partition, r.kind, r.generation))) {
 		delete(w.swept, r.garbageKey) // the whole generation is gone
-	} else if r.kind == KindDone {
+	} else if r.kind == layout.KindDone {
 		w.swept[r.garbageKey] = at
 	}
 }

@@ -1,4 +1,4 @@
-package store
+package query
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -29,10 +30,10 @@ const (
 )
 
 // loadLeafRows walks the leaf rows of Leaves, or of all leaves, in one pass.
-func (s *Store) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
+func (s *Source) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	r := leafRange(l.Partition, q)
-	it := s.db.NewIterator(&r)
+	it := s.DB.NewIterator(&r)
 	defer it.Release()
 	left := q.Leaves
 	skipped := 0
@@ -52,7 +53,7 @@ func (s *Store) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 		if q.Leaves != nil && left[0] > k.Leaf {
 			skipped++
 			if skipped > leapRows {
-				ok, skipped = it.Seek(appendLeafKey(nil, l.Partition, left[0], 0, nil)), 0
+				ok, skipped = it.Seek(layout.AppendLeafKey(nil, l.Partition, left[0], 0, nil)), 0
 			} else {
 				ok = it.Next()
 			}
@@ -63,21 +64,21 @@ func (s *Store) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 			return out
 		}
 		row := step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Version: version, Leaf: k.Leaf}
-		size += headSize + 2 + 8 + 8 + len(row.Key)
+		size += layout.HeadSize + 2 + 8 + 8 + len(row.Key)
 		out.Rows = append(out.Rows, row)
 		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: row.Key}
 		ok = it.Next()
 	}
-	out.Err = readError(it.Error())
+	out.Err = layout.ReadError(it.Error())
 	return out
 }
 
-func leafRow(it *logdb.Iterator) (Key, uint64, error) {
-	row, err := rowAt(it, true)
+func leafRow(it *logdb.Iterator) (layout.Key, uint64, error) {
+	row, err := layout.RowAt(it, true)
 	if err != nil {
-		return Key{}, 0, err
+		return layout.Key{}, 0, err
 	}
-	k, err := DecodeKey(it.Key())
+	k, err := layout.DecodeKey(it.Key())
 	if err != nil || len(row) != 8 || k.Leaf >= step.Leaves {
 		return k, 0, fmt.Errorf("%w: a leaf row of %d and %d bytes", step.ErrCorrupt, len(it.Key()), len(row))
 	}
@@ -86,36 +87,34 @@ func leafRow(it *logdb.Iterator) (Key, uint64, error) {
 
 // leafRange starts behind After or at the first of Leaves, whichever is later, and ends at Upto.
 func leafRange(p uint32, q step.LeafRowsQuery) util.Range {
-	head := appendHead(nil, p, KindLeaf)
-	r := util.Range{Start: head, Limit: upper(head)}
+	head := layout.AppendHead(nil, p, layout.KindLeaf)
+	r := util.Range{Start: head, Limit: layout.Upper(head)}
 	if a := q.After; a.Compare(antientropy.Pos{}) > 0 {
-		r.Start = append(appendLeafKey(nil, p, a.Leaf, a.Bucket, a.Key), 0)
+		r.Start = append(layout.AppendLeafKey(nil, p, a.Leaf, a.Bucket, a.Key), 0)
 	}
 	if len(q.Leaves) > 0 {
-		if first := appendLeafKey(nil, p, q.Leaves[0], 0, nil); bytes.Compare(first, r.Start) > 0 {
+		if first := layout.AppendLeafKey(nil, p, q.Leaves[0], 0, nil); bytes.Compare(first, r.Start) > 0 {
 			r.Start = first
 		}
 	}
 	if u := q.Upto; u.Compare(antientropy.Pos{}) > 0 && u.Leaf < step.Leaves {
-		r.Limit = append(appendLeafKey(nil, p, u.Leaf, u.Bucket, u.Key), 0)
+		r.Limit = append(layout.AppendLeafKey(nil, p, u.Leaf, u.Bucket, u.Key), 0)
 	}
 	return r
 }
 
 // loadObjects reads the records of the given keys. A damaged record does not fail the others.
-func (s *Store) loadObjects(l *step.Load, q step.ObjectsQuery) step.Loaded {
+func (s *Source) loadObjects(l *step.Load, q step.ObjectsQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	size, keep := 0, cacheNothing
-	if q.Brief { // a shard is about to merge these keys
-		keep = cacheAbsentToo
-	}
+	size := 0
+	keep := q.Brief // a shard is about to merge these keys
 	for i := range q.Keys {
 		if len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
 			out.More = true
 			break
 		}
 		row := step.Row{Bucket: q.Keys[i].Bucket, Key: q.Keys[i].Key}
-		o, err := s.record(l.Partition, row.Bucket, row.Key, q.Summaries, keep)
+		o, err := s.Record(l.Partition, row.Bucket, row.Key, q.Summaries, keep)
 		switch {
 		case errors.Is(err, step.ErrCorrupt):
 			row.Damaged = true
@@ -140,14 +139,14 @@ func trimmed(o *version.Object, brief bool) *version.Object {
 
 // loadPurgeable scans the partition for records that hold only tombstones or expire by AtMS. It skips a
 // corrupt record, which stays until it is repaired. A damaged table ends the slice.
-func (s *Store) loadPurgeable(l *step.Load, q step.PurgeableQuery) step.Loaded {
+func (s *Source) loadPurgeable(l *step.Load, q step.PurgeableQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	r := recordRange(l.Partition, q.After)
-	var before *cacheEpochs
+	var fill func(key, row []byte)
 	if q.Warm {
-		before = s.rows.epochs()
+		fill = s.Warm()
 	}
-	it := s.db.NewIterator(&r)
+	it := s.DB.NewIterator(&r)
 	defer it.Release()
 	walked := 0
 	read := 0
@@ -159,12 +158,12 @@ func (s *Store) loadPurgeable(l *step.Load, q step.PurgeableQuery) step.Loaded {
 			out.More = true
 			return out
 		}
-		k, err := DecodeKey(it.Key())
+		k, err := layout.DecodeKey(it.Key())
 		if err != nil {
 			out.Err = fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 			return out
 		}
-		brief, _ := rowAt(it, true) // an unreadable row fails to decode below
+		brief, _ := layout.RowAt(it, true) // an unreadable row fails to decode below
 		walked, read = walked+1, read+len(it.Key())+len(brief)
 		key := bytes.Clone(k.Key)
 		out.Last = antientropy.Pos{Bucket: k.Bucket, Key: key}
@@ -172,26 +171,26 @@ func (s *Store) loadPurgeable(l *step.Load, q step.PurgeableQuery) step.Loaded {
 		if err != nil || !concernsPurge(o, q.AtMS) {
 			continue
 		}
-		o, err = decodeAt(it, q.Brief, wire.DecodeSummary)
+		o, err = layout.DecodeAt(it, q.Brief, wire.DecodeSummary)
 		if err != nil {
 			continue
 		}
 		if q.Warm && (!it.InLog() || wire.IsSummary(brief)) { // an untagged summary would be mistaken for a record
-			s.rows.fillScanned(it.Key(), brief, before)
+			fill(it.Key(), brief)
 		}
 		size += len(key) + o.Size()
 		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Object: trim(o, q.Brief)})
 	}
-	out.Err = readError(it.Error())
+	out.Err = layout.ReadError(it.Error())
 	return out
 }
 
 // recordRange returns a partition's records after a position.
 func recordRange(p uint32, after antientropy.Pos) util.Range {
-	head := appendHead(nil, p, KindRecord)
-	r := util.Range{Start: head, Limit: upper(head)}
+	head := layout.AppendHead(nil, p, layout.KindRecord)
+	r := util.Range{Start: head, Limit: layout.Upper(head)}
 	if after.Bucket != 0 || len(after.Key) > 0 {
-		r.Start = append(appendRecordKey(nil, p, after.Bucket, after.Key), 0)
+		r.Start = append(layout.AppendRecordKey(nil, p, after.Bucket, after.Key), 0)
 	}
 	return r
 }

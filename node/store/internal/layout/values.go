@@ -1,4 +1,4 @@
-package store
+package layout
 
 import (
 	"encoding/binary"
@@ -17,18 +17,22 @@ import (
 // defines the encoding of records.
 const (
 	sealFormat   = 1
-	sealOverhead = 1 + 4
+	SealOverhead = 1 + 4
 )
 
-func beginSeal(dst []byte) []byte { return append(dst, sealFormat) }
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func endSeal(dst []byte, from int) []byte {
+// BeginSeal begins a sealed value. Its fields follow, and then EndSeal.
+func BeginSeal(dst []byte) []byte { return append(dst, sealFormat) }
+
+// EndSeal ends the sealed value that begins at dst[from].
+func EndSeal(dst []byte, from int) []byte {
 	return binary.BigEndian.AppendUint32(dst, crc32.Checksum(dst[from:], castagnoli))
 }
 
-// unseal checks and strips the seal. Errors: step.ErrCorrupt.
-func unseal(b []byte) ([]byte, error) {
-	if len(b) < sealOverhead {
+// Unseal checks and strips the seal. Errors: step.ErrCorrupt.
+func Unseal(b []byte) ([]byte, error) {
+	if len(b) < SealOverhead {
 		return nil, fmt.Errorf("%w: %d bytes", step.ErrCorrupt, len(b))
 	}
 	body := b[:len(b)-4]
@@ -42,16 +46,16 @@ func unseal(b []byte) ([]byte, error) {
 	return body[1:], nil
 }
 
-// appendHint encodes the generation and then the object.
-func appendHint(dst []byte, gen uint64, o *version.Object) []byte {
+// AppendHint encodes the generation and then the object.
+func AppendHint(dst []byte, gen uint64, o *version.Object) []byte {
 	from := len(dst)
-	dst = binary.AppendUvarint(beginSeal(dst), gen)
-	return endSeal(wire.AppendObject(dst, o), from)
+	dst = binary.AppendUvarint(BeginSeal(dst), gen)
+	return EndSeal(wire.AppendObject(dst, o), from)
 }
 
-// decodeHint reads a hint; the object's values alias b. Errors: step.ErrCorrupt.
-func decodeHint(b []byte) (*version.Object, uint64, error) {
-	body, err := unseal(b)
+// DecodeHint reads a hint; the object's values alias b. Errors: step.ErrCorrupt.
+func DecodeHint(b []byte) (*version.Object, uint64, error) {
+	body, err := Unseal(b)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -66,9 +70,10 @@ func decodeHint(b []byte) (*version.Object, uint64, error) {
 	return o, gen, nil
 }
 
-func appendCounters(dst []byte, c *step.Counters) []byte {
+// AppendCounters encodes a KindCounters row.
+func AppendCounters(dst []byte, c *step.Counters) []byte {
 	from := len(dst)
-	dst = beginSeal(dst)
+	dst = BeginSeal(dst)
 	for _, v := range [...]uint64{c.Keys, c.Tombstones, c.Bytes, c.Expiring, uint64(len(c.Hints))} {
 		dst = binary.AppendUvarint(dst, v)
 	}
@@ -79,14 +84,15 @@ func appendCounters(dst []byte, c *step.Counters) []byte {
 			dst = binary.AppendUvarint(dst, v)
 		}
 	}
-	return endSeal(dst, from)
+	return EndSeal(dst, from)
 }
 
 // minHintLine is the minimum encoded size of a hint line, used to validate the line count.
 const minHintLine = len(hashring.SID{}) + 4
 
-func decodeCounters(b []byte) (step.Counters, error) {
-	body, err := unseal(b)
+// DecodeCounters reads a KindCounters row. Errors: step.ErrCorrupt.
+func DecodeCounters(b []byte) (step.Counters, error) {
+	body, err := Unseal(b)
 	if err != nil {
 		return step.Counters{}, err
 	}
@@ -119,15 +125,16 @@ func (d *fields) hintLine() antientropy.HintLine {
 	return l
 }
 
-// appendOwner encodes the store id and the boot count.
-func appendOwner(dst []byte, sid hashring.SID, boot uint64) []byte {
+// AppendOwner encodes the store id and the boot count.
+func AppendOwner(dst []byte, sid hashring.SID, boot uint64) []byte {
 	from := len(dst)
-	dst = append(beginSeal(dst), sid[:]...)
-	return endSeal(binary.AppendUvarint(dst, boot), from)
+	dst = append(BeginSeal(dst), sid[:]...)
+	return EndSeal(binary.AppendUvarint(dst, boot), from)
 }
 
-func decodeOwner(b []byte) (sid hashring.SID, boot uint64, err error) {
-	body, err := unseal(b)
+// DecodeOwner reads the MetaOwner row. Errors: step.ErrCorrupt.
+func DecodeOwner(b []byte) (sid hashring.SID, boot uint64, err error) {
+	body, err := Unseal(b)
 	if err != nil {
 		return sid, 0, err
 	}
@@ -139,13 +146,15 @@ func decodeOwner(b []byte) (sid hashring.SID, boot uint64, err error) {
 	return sid, boot, nil
 }
 
-func appendBound(dst []byte, h version.HLC) []byte {
+// AppendBound encodes a MetaHLC row.
+func AppendBound(dst []byte, h version.HLC) []byte {
 	from := len(dst)
-	return endSeal(binary.BigEndian.AppendUint64(beginSeal(dst), uint64(h)), from)
+	return EndSeal(binary.BigEndian.AppendUint64(BeginSeal(dst), uint64(h)), from)
 }
 
-func decodeBound(b []byte) (version.HLC, error) {
-	body, err := unseal(b)
+// DecodeBound reads a MetaHLC row. Errors: step.ErrCorrupt.
+func DecodeBound(b []byte) (version.HLC, error) {
+	body, err := Unseal(b)
 	if err != nil || len(body) != 8 {
 		return 0, fmt.Errorf("%w: clock bound of %d bytes", step.ErrCorrupt, len(b))
 	}

@@ -1,4 +1,4 @@
-package store
+package query
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/protocol"
@@ -20,22 +21,22 @@ import (
 const scrubRows = 1024
 
 // loadScrubRecords verifies records against their checksums and leaf rows.
-func (s *Store) loadScrubRecords(l *step.Load, q step.ScrubRecordsQuery) step.Loaded {
+func (s *Source) loadScrubRecords(l *step.Load, q step.ScrubRecordsQuery) step.Loaded {
 	return s.scrubRange(l, recordRange(l.Partition, q.After), q.Names)
 }
 
 // loadScrubLeaves verifies leaf rows against their records.
-func (s *Store) loadScrubLeaves(l *step.Load, q step.ScrubLeavesQuery) step.Loaded {
+func (s *Source) loadScrubLeaves(l *step.Load, q step.ScrubLeavesQuery) step.Loaded {
 	return s.scrubRange(l, leafRange(l.Partition, step.LeafRowsQuery{After: q.After}), nil)
 }
 
 // scrubRange verifies a slice of the rows in r. It reads a snapshot, and writes replace a record and its leaf row
 // atomically, so any mismatch is damage.
-func (s *Store) scrubRange(l *step.Load, r util.Range, names map[hashring.BucketID]string) step.Loaded {
+func (s *Source) scrubRange(l *step.Load, r util.Range, names map[hashring.BucketID]string) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	snap, err := s.db.Snapshot()
+	snap, err := s.DB.Snapshot()
 	if err != nil {
-		out.Err = readError(err)
+		out.Err = layout.ReadError(err)
 		return out
 	}
 	defer snap.Release()
@@ -59,7 +60,7 @@ func (s *scrubber) walk(out *step.Loaded, r *util.Range) {
 			out.More = true
 			return
 		}
-		k, err := DecodeKey(it.Key())
+		k, err := layout.DecodeKey(it.Key())
 		if err != nil {
 			out.Err = errors.Join(step.ErrCorrupt, err)
 			return
@@ -81,20 +82,20 @@ func (s *scrubber) walk(out *step.Loaded, r *util.Range) {
 			out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Damaged: true})
 		}
 	}
-	out.Err = readError(it.Error())
+	out.Err = layout.ReadError(it.Error())
 }
 
 // isDamage reports whether a failed read means that the row is lost. Only then may the copies of
 // other owners replace it: they may lack a write.
 func isDamage(err error) bool {
-	return errors.Is(readError(err), step.ErrCorrupt) || errors.Is(err, syscall.EIO)
+	return errors.Is(layout.ReadError(err), step.ErrCorrupt) || errors.Is(err, syscall.EIO)
 }
 
 // verify reports whether a record and its leaf row match, given either one, and how many extra bytes it
 // read. It adds a matching record to counted.
-func (s *scrubber) verify(k *Key, value []byte, counted *step.Counters) (intact bool, read int, err error) {
+func (s *scrubber) verify(k *layout.Key, value []byte, counted *step.Counters) (intact bool, read int, err error) {
 	record, leaf := value, value
-	if k.Kind == KindRecord {
+	if k.Kind == layout.KindRecord {
 		name, ok := s.names[k.Bucket]
 		if !ok {
 			o, err := wire.DecodeRecord(value) // its bucket was deleted
@@ -103,11 +104,11 @@ func (s *scrubber) verify(k *Key, value []byte, counted *step.Counters) (intact 
 			}
 			return err == nil, 0, nil
 		}
-		s.buf = appendLeafKey(s.buf[:0], k.Partition, step.LeafOf(protocol.Hash(name, k.Key)), k.Bucket, k.Key)
+		s.buf = layout.AppendLeafKey(s.buf[:0], k.Partition, step.LeafOf(protocol.Hash(name, k.Key)), k.Bucket, k.Key)
 		leaf, err = s.snap.Get(s.buf)
 		read = len(leaf)
 	} else {
-		s.buf = appendRecordKey(s.buf[:0], k.Partition, k.Bucket, k.Key)
+		s.buf = layout.AppendRecordKey(s.buf[:0], k.Partition, k.Bucket, k.Key)
 		record, err = s.snap.Get(s.buf)
 		read = len(record)
 	}
@@ -116,7 +117,7 @@ func (s *scrubber) verify(k *Key, value []byte, counted *step.Counters) (intact 
 	}
 	o, err := wire.DecodeRecord(record)
 	intact = err == nil && o.Hash() == binary.BigEndian.Uint64(leaf)
-	if intact && k.Kind == KindRecord {
+	if intact && k.Kind == layout.KindRecord {
 		counted.Count(o)
 	}
 	return intact, read, nil

@@ -1,4 +1,4 @@
-package store
+package layout
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // TestGoldenKeys: the layout is on disk. A change needs a new format of the directory.
@@ -23,19 +24,19 @@ func TestGoldenKeys(t *testing.T) {
 		key  []byte
 		want string
 	}{
-		{"record", appendRecordKey(nil, 7, 9, []byte("k\x00")), "00000007" + "01" + "0000000000000009" + "6b00"},
-		{"leaf", appendLeafKey(nil, 7, 4095, 9, []byte("k")), "00000007" + "02" + "0fff" + "0000000000000009" + "6b"},
-		{"hint", appendHintKey(nil, 7, sid, 9, []byte("k")),
+		{"record", AppendRecordKey(nil, 7, 9, []byte("k\x00")), "00000007" + "01" + "0000000000000009" + "6b00"},
+		{"leaf", AppendLeafKey(nil, 7, 4095, 9, []byte("k")), "00000007" + "02" + "0fff" + "0000000000000009" + "6b"},
+		{"hint", AppendHintKey(nil, 7, sid, 9, []byte("k")),
 			"00000007" + "03" + "aa0000000000000000000000000000bb" + "0000000000000009" + "6b"},
-		{"counters", appendCountersKey(nil, 7), "00000007" + "04"},
-		{"log entry", appendEntryKey(nil, 7, 300), "00000007" + "06" + "000000000000012c"},
-		{"hard row", appendHardKey(nil, 7), "00000007" + "07"},
-		{"value", appendValueKey(nil, 7, 3, 9, []byte("k")), "00000007" + "0a" + "0000000000000003" + "0000000000000009" + "6b"},
-		{"completion record", appendDoneKey(nil, 7, 3, strong.RequestID{StampMS: 258, Nonce: [16]byte{0xaa, 15: 0xbb}}),
+		{"counters", AppendCountersKey(nil, 7), "00000007" + "04"},
+		{"log entry", AppendEntryKey(nil, 7, 300), "00000007" + "06" + "000000000000012c"},
+		{"hard row", AppendHardKey(nil, 7), "00000007" + "07"},
+		{"value", AppendValueKey(nil, 7, 3, 9, []byte("k")), "00000007" + "0a" + "0000000000000003" + "0000000000000009" + "6b"},
+		{"completion record", AppendDoneKey(nil, 7, 3, strong.RequestID{StampMS: 258, Nonce: [16]byte{0xaa, 15: 0xbb}}),
 			"00000007" + "0b" + "0000000000000003" + "0000000000000102" + "aa0000000000000000000000000000bb"},
-		{"clock bound", appendHLCKey(nil, 258), "ffffffff" + "0f" + "68" + "0102"},
-		{"owner", appendMetaKey(nil, metaOwner), "ffffffff" + "0f" + "6f"},
-		{"ring", appendMetaKey(nil, metaRing), "ffffffff" + "0f" + "72"},
+		{"clock bound", AppendHLCKey(nil, 258), "ffffffff" + "0f" + "68" + "0102"},
+		{"owner", AppendMetaKey(nil, MetaOwner), "ffffffff" + "0f" + "6f"},
+		{"ring", AppendMetaKey(nil, MetaRing), "ffffffff" + "0f" + "72"},
 	} {
 		if got := hex.EncodeToString(c.key); got != c.want {
 			t.Errorf("%s: %s, want %s", c.name, got, c.want)
@@ -59,10 +60,10 @@ func TestGoldenValues(t *testing.T) {
 		got  []byte
 		want string
 	}{
-		{"counters", appendCounters(nil, &c),
+		{"counters", AppendCounters(nil, &c),
 			"01" + "ac02" + "02" + "f0a204" + "05" + "01" + "01000000000000000000000000000000" + "03" + "28" + "ac02" +
 				"808040" + "64ceba53"},
-		{"bound", appendBound(nil, 0x0102), "01" + "0000000000000102" + "bd42566b"},
+		{"bound", AppendBound(nil, 0x0102), "01" + "0000000000000102" + "bd42566b"},
 	} {
 		if got := hex.EncodeToString(v.got); got != v.want {
 			t.Errorf("%s: %s, want %s", v.name, got, v.want)
@@ -102,23 +103,23 @@ func drawKey(t *rapid.T, label string) Key {
 func (k Key) encode() []byte {
 	switch k.Kind {
 	case KindLeaf:
-		return appendLeafKey(nil, k.Partition, k.Leaf, k.Bucket, k.Key)
+		return AppendLeafKey(nil, k.Partition, k.Leaf, k.Bucket, k.Key)
 	case KindHint:
-		return appendHintKey(nil, k.Partition, k.Target, k.Bucket, k.Key)
+		return AppendHintKey(nil, k.Partition, k.Target, k.Bucket, k.Key)
 	case KindEntry:
-		return appendEntryKey(nil, k.Partition, k.Index)
+		return AppendEntryKey(nil, k.Partition, k.Index)
 	case KindHard:
-		return appendHardKey(nil, k.Partition)
+		return AppendHardKey(nil, k.Partition)
 	case KindValue:
-		return appendValueKey(nil, k.Partition, k.Generation, k.Bucket, k.Key)
+		return AppendValueKey(nil, k.Partition, k.Generation, k.Bucket, k.Key)
 	case KindDone:
-		return appendDoneKey(nil, k.Partition, k.Generation, k.ID)
+		return AppendDoneKey(nil, k.Partition, k.Generation, k.ID)
 	case KindPack:
-		return appendPackKey(nil, k.Index)
+		return AppendPackKey(nil, k.Index)
 	case KindExpiry:
-		return appendExpiryKey(nil, k.Partition, k.Generation, k.ExpiryMS, k.Bucket, k.Key)
+		return AppendExpiryKey(nil, k.Partition, k.Generation, k.ExpiryMS, k.Bucket, k.Key)
 	}
-	return appendRecordKey(nil, k.Partition, k.Bucket, k.Key)
+	return AppendRecordKey(nil, k.Partition, k.Bucket, k.Key)
 }
 
 // TestKeyOrder: the order of rows is (partition, kind, leaf or target, bucket, key).
@@ -144,23 +145,23 @@ func TestUpper(t *testing.T) {
 	for _, c := range []struct{ in, want []byte }{
 		{[]byte{1, 2}, []byte{1, 3}}, {[]byte{1, 0xff}, []byte{2}}, {[]byte{0xff, 0xff}, nil}, {nil, nil},
 	} {
-		if got := upper(c.in); !slices.Equal(got, c.want) {
+		if got := Upper(c.in); !slices.Equal(got, c.want) {
 			t.Errorf("upper(%x) = %x, want %x", c.in, got, c.want)
 		}
 	}
 }
 
 func FuzzDecodeKey(f *testing.F) {
-	f.Add(appendRecordKey(nil, 7, 9, []byte("k")))
-	f.Add(appendLeafKey(nil, 7, 1, 9, []byte("k")))
-	f.Add(appendHintKey(nil, 7, hashring.SID{1}, 9, []byte("k")))
-	f.Add(appendHLCKey(nil, 3))
-	f.Add(appendEntryKey(nil, 7, 1))
-	f.Add(appendHardKey(nil, 7))
-	f.Add(appendPackKey(nil, 7))
-	f.Add(appendValueKey(nil, 7, 1, 9, []byte("k")))
-	f.Add(appendDoneKey(nil, 7, 1, strong.RequestID{StampMS: 1}))
-	f.Add(appendExpiryKey(nil, 7, 1, 1000, 9, []byte("k")))
+	f.Add(AppendRecordKey(nil, 7, 9, []byte("k")))
+	f.Add(AppendLeafKey(nil, 7, 1, 9, []byte("k")))
+	f.Add(AppendHintKey(nil, 7, hashring.SID{1}, 9, []byte("k")))
+	f.Add(AppendHLCKey(nil, 3))
+	f.Add(AppendEntryKey(nil, 7, 1))
+	f.Add(AppendHardKey(nil, 7))
+	f.Add(AppendPackKey(nil, 7))
+	f.Add(AppendValueKey(nil, 7, 1, 9, []byte("k")))
+	f.Add(AppendDoneKey(nil, 7, 1, strong.RequestID{StampMS: 1}))
+	f.Add(AppendExpiryKey(nil, 7, 1, 1000, 9, []byte("k")))
 	f.Add([]byte{0, 0, 0, 1, byte(KindHint), 1, 2, 3})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		k, err := DecodeKey(b)
@@ -174,22 +175,23 @@ func FuzzDecodeKey(f *testing.F) {
 }
 
 func FuzzValues(f *testing.F) {
-	f.Add(appendCounters(nil, &step.Counters{Keys: 1, Hints: []antientropy.HintLine{{Hints: 2}}}))
-	f.Add(appendHint(nil, 5, object(1, "v")))
-	f.Add(appendOwner(nil, hashring.SID{1}, 3))
-	f.Add(appendBound(nil, 77))
-	f.Add(endSeal([]byte{sealFormat, 0, 0, 0, 0xff, 0xff, 0xff, 0x7f}, 0))
+	f.Add(AppendCounters(nil, &step.Counters{Keys: 1, Hints: []antientropy.HintLine{{Hints: 2}}}))
+	sibling := version.Sibling{Dot: version.Dot{Actor: 5, Counter: 1}, HLC: 1, Value: []byte("v")}
+	f.Add(AppendHint(nil, 5, version.Write(nil, nil, sibling)))
+	f.Add(AppendOwner(nil, hashring.SID{1}, 3))
+	f.Add(AppendBound(nil, 77))
+	f.Add(EndSeal([]byte{sealFormat, 0, 0, 0, 0xff, 0xff, 0xff, 0x7f}, 0))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		// Also try a valid seal, or the checksum would keep all garbage from the decoders.
-		for _, v := range [][]byte{b, endSeal(append([]byte{sealFormat}, b...), 0)} {
-			if c, err := decodeCounters(v); err == nil && len(c.Hints)*minHintLine > len(v) {
+		for _, v := range [][]byte{b, EndSeal(append([]byte{sealFormat}, b...), 0)} {
+			if c, err := DecodeCounters(v); err == nil && len(c.Hints)*minHintLine > len(v) {
 				t.Fatalf("%d hint counts from %d bytes", len(c.Hints), len(v))
 			}
-			if o, _, err := decodeHint(v); err == nil && !o.Valid() {
+			if o, _, err := DecodeHint(v); err == nil && !o.Valid() {
 				t.Fatal("an invalid object")
 			}
-			_, _, _ = decodeOwner(v)
-			_, _ = decodeBound(v)
+			_, _, _ = DecodeOwner(v)
+			_, _ = DecodeBound(v)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package store
+package query
 
 import (
 	"bytes"
@@ -7,27 +7,28 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
 // loadStrong reads a slice of a generation's values, completion records or expiries. The cursor is the part of a
 // row's key after the generation.
-func (s *Store) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
+func (s *Source) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	kind := KindValue
+	kind := layout.KindValue
 	switch q.Part {
 	case strong.PartCompletions:
-		kind = KindDone
+		kind = layout.KindDone
 	case strong.PartExpiries:
-		kind = KindExpiry
+		kind = layout.KindExpiry
 	}
-	prefix := appendGeneration(nil, l.Partition, kind, q.Generation)
-	r := util.Range{Start: prefix, Limit: upper(prefix)}
+	prefix := layout.AppendGeneration(nil, l.Partition, kind, q.Generation)
+	r := util.Range{Start: prefix, Limit: layout.Upper(prefix)}
 	if len(q.After) > 0 {
 		r.Start = append(append(bytes.Clone(prefix), q.After...), 0)
 	}
-	it := s.db.NewIterator(&r)
+	it := s.DB.NewIterator(&r)
 	defer it.Release()
 	size := 0
 	for it.Next() {
@@ -35,7 +36,7 @@ func (s *Store) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
 			out.More = true
 			return out
 		}
-		row, err := decodeAt(it, false, func(value []byte) (strong.Row, error) {
+		row, err := layout.DecodeAt(it, false, func(value []byte) (strong.Row, error) {
 			size += len(it.Key()) + len(value)
 			return strongRow(it.Key(), value)
 		})
@@ -46,19 +47,19 @@ func (s *Store) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
 		out.Strong.Rows = append(out.Strong.Rows, row)
 		out.Strong.Next = append(out.Strong.Next[:0], it.Key()[len(prefix):]...)
 	}
-	out.Err = readError(it.Error())
+	out.Err = layout.ReadError(it.Error())
 	return out
 }
 
 func strongRow(key, value []byte) (strong.Row, error) {
-	k, err := DecodeKey(key)
+	k, err := layout.DecodeKey(key)
 	if err != nil {
 		return strong.Row{}, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 	}
-	if k.Kind == KindExpiry {
+	if k.Kind == layout.KindExpiry {
 		return strong.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Value: &strong.Value{ExpiryMS: k.ExpiryMS}}, nil
 	}
-	if k.Kind == KindDone {
+	if k.Kind == layout.KindDone {
 		c, err := wire.DecodeCompletion(value)
 		if err == nil && c.ID != k.ID {
 			err = fmt.Errorf("%w: a completion record is stored under the wrong id", step.ErrCorrupt)
@@ -71,18 +72,18 @@ func strongRow(key, value []byte) (strong.Row, error) {
 
 // loadStrongLive reads a slice of one bucket's live values. Skipping tombstones is cheap: they are removed
 // with their log entries, so the log's length bounds their number.
-func (s *Store) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded {
+func (s *Source) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
-	it := s.keysOf(q.Listing, appendValueKey(nil, l.Partition, q.Generation, q.Bucket, nil))
+	it := s.keysOf(q.Listing, layout.AppendValueKey(nil, l.Partition, q.Generation, q.Bucket, nil))
 	defer it.Release()
 	size := 0
 	for it.Next() {
-		k, err := DecodeKey(it.Key())
+		k, err := layout.DecodeKey(it.Key())
 		if err != nil {
 			out.Err = fmt.Errorf("%w: %w", step.ErrCorrupt, err)
 			return out
 		}
-		v, err := decodeAt(it, q.Brief, wire.DecodeStrongValue)
+		v, err := layout.DecodeAt(it, q.Brief, wire.DecodeStrongValue)
 		if err != nil {
 			out.Err = err
 			return out
@@ -100,6 +101,6 @@ func (s *Store) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded
 		size += len(k.Key) + v.Size()
 		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Strong: v})
 	}
-	out.Err = readError(it.Error())
+	out.Err = layout.ReadError(it.Error())
 	return out
 }
