@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/buildinfo"
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/peer"
 	"github.com/quoratedb/quorate/node/step"
@@ -82,10 +83,11 @@ func (n *Node) peerConfig() peer.Config {
 			n.ready.settle(sid)
 			n.clock.meet()
 		},
-		Foreign: func(h peer.Hello, addr string) { n.foreign.Meet(h.Cluster, h.Node, addr) },
-		Dial:    dial,
-		Gate:    n.gate(),
-		Log:     n.log,
+		Foreign:    func(h peer.Hello, addr string) { n.foreign.Meet(h.Cluster, h.Node, addr) },
+		Unfinished: intake.New(n.budget.Peers, nil),
+		Dial:       dial,
+		Gate:       n.gate(),
+		Log:        n.log,
 	})
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/gate"
 )
 
@@ -14,6 +15,7 @@ func (n *Node) openGate(behind gate.Backend, metrics prometheus.Registerer) {
 		Required:    func() bool { return !n.acceptsPlain() },
 		MaxValue:    n.cfg.MaxValueBytes,
 		MaxInFlight: n.cfg.MaxInFlight,
+		Memory:      intake.New(n.budget.Clients, nil),
 		Metrics:     metrics,
 		Log:         n.log,
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/memory"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/membership"
@@ -28,6 +29,7 @@ import (
 // Node is one running node.
 type Node struct {
 	cfg     Config
+	budget  memory.Budget
 	log     *slog.Logger
 	seams   seams
 	testing *testswitch.Switches
@@ -109,6 +111,7 @@ func newNode(s seams, cfg Config, log *slog.Logger) (*Node, error) {
 	}
 	return &Node{
 		cfg:      cfg,
+		budget:   memory.Split(cfg.Memory),
 		log:      log,
 		seams:    s,
 		testing:  switches,

@@ -38,6 +38,7 @@ type prefetcher struct {
 	ring      *hashring.Ring
 	roundTrip func() distance.RoundTrip // decides the default deadline
 
+	maxBytes    int // at most maxHeldBytes
 	fetches     map[rowName]*fetch
 	held, bytes int // of the events in fetches
 	expired     time.Time
@@ -73,6 +74,7 @@ func newPrefetcher(self hashring.SID, s backing, out outlet, wake chan struct{})
 		self:      self,
 		out:       out,
 		roundTrip: distance.None,
+		maxBytes:  maxHeldBytes,
 		fetches:   map[rowName]*fetch{},
 		todo:      make(chan *fetch, maxHeld),
 		done:      newQueue[*fetch](),
@@ -145,7 +147,7 @@ func (p *prefetcher) hold(e step.Event, now time.Time) bool {
 	} else {
 		size = wire.SizeHint(e.(step.Message))
 	}
-	if max(p.held, len(p.fetches)) >= maxHeld/share || p.bytes >= maxHeldBytes/share {
+	if max(p.held, len(p.fetches)) >= maxHeld/share || p.bytes >= p.maxBytes/share {
 		if fromClient { // a message is dropped, as by a full mailbox
 			p.refuse(req, "too many requests are waiting for this node's disk")
 		}

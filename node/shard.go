@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"runtime"
 	"sync/atomic"
@@ -74,6 +75,7 @@ func newShard(cfg step.Config, s backing, out outlet, commit *committer, clock f
 	want func(uint64, hashring.SID), propose func(step.Proposal), report func([]strong.Report)) *shard {
 	sh := &shard{id: cfg.Shard, mailbox: newMailbox(), out: out, commit: commit, loads: newQueue[step.Load](), asks: make(chan func(*core.Core)), clock: clock, want: want, propose: propose, report: report, reportDamage: s.ReportDamage}
 	sh.prefetch = newPrefetcher(cfg.Self, s, out, sh.mailbox.signal)
+	sh.prefetch.maxBytes = min(cmp.Or(cfg.StagedBytes, maxHeldBytes), maxHeldBytes)
 	sh.prefetch.roundTrip = func() distance.RoundTrip { return clock().RoundTrip }
 	sh.core = core.New(cfg, &sh.prefetch.engine)
 	commit.serve(cfg.Shard, sh.mailbox)

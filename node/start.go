@@ -10,7 +10,6 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/metrics"
 	"github.com/quoratedb/quorate/node/peer"
@@ -63,7 +62,12 @@ func (n *Node) start(ctx context.Context) error {
 
 // openStore opens the data directory, and gives the client ports the file descriptors that it leaves over.
 func (n *Node) openStore(p *ports) error {
-	options := store.Options{OtherFiles: otherFiles, Reserve: n.cfg.DiskReserve}
+	options := store.Options{
+		WriteBuffer: int(n.budget.WriteBuffer),
+		CacheBytes:  int(n.budget.RowCache),
+		OtherFiles:  otherFiles,
+		Reserve:     n.cfg.DiskReserve,
+	}
 	files, err := options.FilesLeft()
 	if err != nil {
 		return err
@@ -73,7 +77,7 @@ func (n *Node) openStore(p *ports) error {
 		return err
 	}
 	n.self = n.store.Identity().SID
-	n.maxConns = shareFiles(files, p.frames != nil, p.redis != nil)
+	n.maxConns = shareFiles(min(files, otherFiles+n.budget.Connections), p.frames != nil, p.redis != nil)
 	// After a quick restart, new writes would be stamped ahead of the time. The wait is 250 ms at most.
 	time.Sleep(version.ResumeAfter(n.store.HLCBound(), n.readClocks().Wall))
 	return nil
@@ -128,20 +132,21 @@ func (n *Node) shardConfig() step.Config {
 		Nonce:         identity.Nonce(),
 		HLCBound:      n.store.HLCBound(),
 		HintBytes:     n.cfg.HintBytesMax / int64(count),
+		StagedBytes:   int(n.budget.Staged) / count,
 		HintAge:       n.hintAge(),
 		RepairOff:     n.testing.RepairOff(),
 		RepairTarget:  n.cfg.RepairTarget,
 		RepairFloor:   n.cfg.RepairFloor,
 		RepairCeiling: n.cfg.RepairCeiling,
 		ScrubEvery:    n.cfg.ScrubEvery,
-		Strong:        strong.Options{Lease: n.cfg.StrongLease},
+		Strong:        strong.Options{Lease: n.cfg.StrongLease, CacheBytes: n.strongCacheBytes()},
 		Hot:           hotModes[n.cfg.HotKeys],
 		HotRate:       float64(n.cfg.HotKeyRate),
 
 		// Requests that wait may hold a quarter of the gate's slots and an eighth of its memory.
 		KeyWrites: min(max(minKeyWrites, n.cfg.MaxInFlight/4), step.MaxKeyWrites),
 		WaitCount: max(1, n.cfg.MaxInFlight/4/count),
-		WaitBytes: gate.DefaultMemory / 8 / count,
+		WaitBytes: int(n.budget.Clients) / 8 / count,
 	}
 }
 
@@ -156,6 +161,12 @@ func (n *Node) shardCount() int {
 		return n.cfg.Shards
 	}
 	return runtime.GOMAXPROCS(0)
+}
+
+// strongCacheBytes returns the share of one strong partition's log, as if the node held them all.
+func (n *Node) strongCacheBytes() int {
+	const most = 4 << 20
+	return int(min(n.budget.StrongLogs/int64(max(1, n.cfg.Partitions)), most))
 }
 
 // hintAge converts the setting for the core, where a negative age means no limit.

@@ -7,11 +7,15 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime/debug"
+	"slices"
+	"strings"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
 	"github.com/quoratedb/quorate/cmd/quorate/internal/conf"
+	"github.com/quoratedb/quorate/internal/memory"
 	"github.com/quoratedb/quorate/node"
 	"github.com/quoratedb/quorate/node/membership"
 )
@@ -61,6 +65,7 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 	if err := preflight(ctx, &cfg); err != nil {
 		return err
 	}
+	a.limitMemory(memory.Split(cfg.Memory), log)
 	stop := a.signals(s, l, level, log, withStdin)
 	defer stop.close()
 	cfg.Reload = stop.reload
@@ -78,6 +83,15 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 		}
 		log.Error("the node stopped because of its store; restarting to recover", "error", err)
 	}
+}
+
+// limitMemory makes Go's collector keep the process within the budget, unless the operator has set its limit.
+func (a *app) limitMemory(b memory.Budget, log *slog.Logger) {
+	if slices.ContainsFunc(a.environ, func(v string) bool { return strings.HasPrefix(v, "GOMEMLIMIT=") }) {
+		log.Warn("GOMEMLIMIT is set, so the process may exceed --memory", "memory", memory.Size(b.Total))
+		return
+	}
+	debug.SetMemoryLimit(b.Runtime)
 }
 
 // startError wraps a startup failure. A restart would not help, because startup already tries to recover

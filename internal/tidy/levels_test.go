@@ -38,6 +38,7 @@ var table = []unit{
 	{dir: "internal/httpsent", level: 0, class: adapter},
 	{dir: "internal/intake", level: 0, class: adapter},
 	{dir: "internal/limitlog", level: 0, class: adapter},
+	{dir: "internal/memory", level: 0, class: adapter},
 	{dir: "internal/plant", level: 0, class: pure},
 	{dir: "internal/process", level: 0, class: adapter},
 	{dir: "internal/socket", level: 0, class: adapter},

@@ -50,6 +50,9 @@ type Config struct {
 	// KeyWrites limits the unanswered writes of one key (K2). 0: MaxKeyWrites.
 	KeyWrites int
 
+	// StagedBytes limits the writes that are not durable yet; more are Overloaded. 0, and at most: 64 MiB.
+	StagedBytes int
+
 	// Strong configures the replicas of strong partitions.
 	Strong strong.Options
 	// WaitCount and WaitBytes limit the long-waiting client requests to strong buckets and the total size

@@ -53,7 +53,7 @@ func newCluster(o *Options, dir string) (*cluster, error) {
 		n := &child{api: at(3*i + 2), switches: filepath.Join(dir, name+".switches")}
 		args := []string{"serve", "--name", name, "--data", filepath.Join(dir, name), "--api", n.api, "--gossip", ends[i].Gossip,
 			"--peer", ends[i].Peer, "--log-format", "text", "--stop-with-stdin", "--testing.switches", n.switches,
-			"--disk-reserve-bytes", "67108864",
+			"--disk-reserve-bytes", "67108864", "--memory", "512MiB",
 			"--partitions", "64"} // fewer than the default, so that membership changes finish within a short run
 		if runtime.GOOS == "linux" || runtime.GOOS == "darwin" { // other systems lack a suitable clock
 			args = append(args, "--strong-lease", "1s")

@@ -85,6 +85,7 @@ func (c *Cluster) start(size int, change []func(*node.Config)) error {
 			BootstrapExpect: size,
 			Partitions:      16,
 			Replicas:        3,
+			Memory:          4 << 30, // so that no limit depends on the machine
 			Shards:          1,
 			MaxValueBytes:   1 << 20,
 			MaxInFlight:     4096,

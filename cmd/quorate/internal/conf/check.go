@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/memory"
 	"github.com/quoratedb/quorate/node"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -110,6 +111,9 @@ func check(l *Loaded) error {
 		if d.v < d.low || d.v > d.high {
 			fault(d.key, fmt.Errorf("%v is outside %v to %v", d.v, d.low, d.high))
 		}
+	}
+	if c.Memory != memory.Auto && c.Memory < memory.Least {
+		fault("memory", fmt.Errorf("%v is neither auto nor at least %v", c.Memory, memory.Least))
 	}
 	fault("strong-lease", checkLease(c.StrongLease, node.BootTime()))
 	fault("capacity", checkCapacity(c.Capacity))

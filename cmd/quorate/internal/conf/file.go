@@ -107,6 +107,9 @@ func checkType(k Key, v *yaml.Node) error {
 	case kindDuration:
 		_, err := time.ParseDuration(v.Value)
 		ok = v.Tag == "!!str" && err == nil
+	case kindSize:
+		_, err := k.parse(v.Value)
+		ok = (v.Tag == "!!str" || v.Tag == "!!int") && err == nil
 	case kindList:
 		ok = v.Tag == "!!str" || (v.Kind == yaml.SequenceNode && allStrings(v))
 	}
@@ -126,6 +129,7 @@ var wants = [...]string{
 	kindBool:     "true or false",
 	kindDuration: `a duration such as 10s`,
 	kindList:     "a list of strings",
+	kindSize:     "a size such as 512MiB",
 }
 
 func allStrings(v *yaml.Node) bool {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/memory"
 	"github.com/quoratedb/quorate/node"
 )
 
@@ -39,10 +40,11 @@ const (
 	kindBool
 	kindDuration
 	kindList
+	kindSize
 )
 
 func (k kind) name() string {
-	return [...]string{"string", "integer", "true or false", "duration", "list"}[k]
+	return [...]string{"string", "integer", "true or false", "duration", "list", "size"}[k]
 }
 
 // Keys lists every key in the order of node.Config.
@@ -76,6 +78,8 @@ func kindOf(t reflect.Type) kind {
 	switch {
 	case t == reflect.TypeFor[time.Duration]():
 		return kindDuration
+	case t == reflect.TypeFor[memory.Size]():
+		return kindSize
 	case t == reflect.TypeFor[[]string]():
 		return kindList
 	case t.Kind() == reflect.Bool:
@@ -102,6 +106,10 @@ func (k Key) parse(text string) (any, error) {
 	case kindDuration:
 		if d, err := time.ParseDuration(text); err == nil {
 			return d.String(), nil
+		}
+	case kindSize:
+		if new(memory.Size).UnmarshalText([]byte(text)) == nil {
+			return text, nil
 		}
 	case kindList:
 		return splitList(text), nil

@@ -155,7 +155,11 @@ func decode(k *koanf.Koanf, into *node.Config) error {
 		Result:      into,
 		TagName:     "koanf",
 		ErrorUnused: true,
-		DecodeHook:  mapstructure.ComposeDecodeHookFunc(mapstructure.StringToTimeDurationHookFunc(), commaList),
+		DecodeHook: mapstructure.ComposeDecodeHookFunc(
+			mapstructure.StringToTimeDurationHookFunc(),
+			mapstructure.TextUnmarshallerHookFunc(),
+			commaList,
+		),
 	}})
 }
 

@@ -120,6 +120,7 @@ func (p nodePlan) args(first []nodePlan) []string {
 	args := []string{"serve", "--name", p.name, "--data", p.data, "--api", p.api, "--gossip", p.gossip, "--peer", p.peer,
 		"--log-format", "text", "--stop-with-stdin", "--disk-reserve-bytes", "67108864"} // small, so that the demo runs on a small disk
 	args = append(args, "--hot-key-rate", hotKeyRate)
+	args = append(args, "--memory", "512MiB") // the nodes share one machine
 	if p.redis != "" {
 		args = append(args, "--redis", p.redis)
 	}

@@ -56,7 +56,7 @@ func (k *Kernel) NextSeq() uint64 {
 func (k *Kernel) Durable() uint64 { return k.batches.durable }
 
 // OverlayFull reports whether writes must be refused until the disk has caught up.
-func (k *Kernel) OverlayFull() bool { return k.batches.stagedBytes > MaxOverlay }
+func (k *Kernel) OverlayFull() bool { return k.batches.stagedBytes > k.cfg.StagedBytes }
 
 // AwaitSync calls the op's OnDurable when batch seq is durable, which may be immediately.
 func (k *Kernel) AwaitSync(seq, id uint64) {

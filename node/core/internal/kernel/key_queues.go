@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxKeyBytes limits the size of a key's unanswered writes.
-	maxKeyBytes = MaxOverlay / 4
+	// keyShare is how many keys with the most bytes of unanswered writes would fill the overlay.
+	keyShare = 4
 	// MaxKeyOps limits a key's eventual writes in flight, including answered ones that wait for a slow owner.
 	MaxKeyOps = MaxOps / 2
 	// minKeyRetry is the delay suggested while a queue's pace is not known yet.
@@ -56,7 +56,7 @@ func (t *KeyQueues) Enqueue(to *Origin, r *step.Request) bool {
 	}
 	hash := protocol.Hash(r.Bucket, r.Key)
 	q, known := t.byHash[hash]
-	if q.waiting >= k.cfg.KeyWrites || q.bytes >= maxKeyBytes || q.ops >= MaxKeyOps {
+	if q.waiting >= k.cfg.KeyWrites || q.bytes >= k.cfg.StagedBytes/keyShare || q.ops >= MaxKeyOps {
 		reply := Refusal(r, k.ring.Locate(r.Bucket, r.Key), protocol.HotKeyThrottled, DetailTooManyWrites)
 		reply.RetryAfter = q.drainTime(k.now.Mono)
 		k.stats.Refused++

@@ -11,7 +11,7 @@ import (
 // Limits of a shard. A test reaches each of them.
 const (
 	MaxOps     = 16 << 10 // requests in flight; more are Overloaded
-	MaxOverlay = 64 << 20 // bytes staged and not yet durable; more writes are Overloaded
+	MaxOverlay = 64 << 20 // the highest step.Config.StagedBytes
 	MaxParked  = 1024     // peer messages waiting for a newer ring
 	MaxLoads   = 16 << 10 // slices being read for listings and hand-offs; more are refused
 )
@@ -62,6 +62,7 @@ func withDefaults(cfg step.Config) step.Config {
 	cfg.RepairCeiling = cmp.Or(cfg.RepairCeiling, defaultRepairCeiling)
 	cfg.HotRate = cmp.Or(cfg.HotRate, defaultHotRate)
 	cfg.KeyWrites = cmp.Or(cfg.KeyWrites, step.MaxKeyWrites)
+	cfg.StagedBytes = min(cmp.Or(cfg.StagedBytes, MaxOverlay), MaxOverlay)
 	cfg.WaitCount = cmp.Or(cfg.WaitCount, defaultWaitCount)
 	cfg.WaitBytes = cmp.Or(cfg.WaitBytes, defaultWaitBytes)
 	return cfg

@@ -1,0 +1,65 @@
+// Package memory turns the one setting --memory into the limits of a node's caches, indexes and queues.
+//
+// Two things keep a node within the setting. Whatever grows with the data or the load has a share of it, and Go's
+// collector is told the rest, so that it runs more often rather than let garbage pass the limit. No file is mapped
+// into memory, so the page cache never counts as the node's.
+//
+// The caches and indexes stay full, and take half of the setting at most. The queues are empty unless a client, a
+// peer or the disk is slow, and one fault seldom fills several, so their shares overlap.
+package memory
+
+const (
+	// Least is the smallest setting. The largest request and the largest message between nodes must fit.
+	Least Size = 256 << 20
+
+	// programBytes is what is resident outside Go's heap and stacks: mostly the pages of the binary.
+	programBytes = 40 << 20
+	// connectionBytes estimates the buffers and the stack of a client's connection.
+	connectionBytes = 24 << 10
+)
+
+// Budget holds the shares of one setting, in bytes unless noted. Each is for the whole node.
+type Budget struct {
+	Total int64
+	// Runtime is the soft limit of Go's heap and stacks.
+	Runtime int64
+
+	// Indexes holds the hash indexes of tables, 5 bytes a key. Lookups read the others from their files.
+	Indexes int64
+	// OpenTables holds the lists of blocks of the tables that scans and compactions have opened.
+	OpenTables int64
+	// RowCache holds recently used rows. It stops growing early, because the page cache is nearly as fast.
+	RowCache int64
+	// WriteBuffer is goleveldb's memtable. All the store's buffers together are about sixteen times as large.
+	WriteBuffer int64
+	// StrongLogs holds the applied entries that a lagging member may still ask for.
+	StrongLogs int64
+
+	// Clients holds large requests and unsent replies, and Peers the large messages being received.
+	Clients, Peers int64
+	// Staged holds the writes that wait for a sync, and as much again the requests that wait for a read.
+	Staged int64
+	// Connections is how many connections clients may have.
+	Connections int
+}
+
+// Split divides a setting of at least Least. Auto stands for the default of this machine.
+func Split(setting Size) Budget {
+	if setting == Auto {
+		setting = machineDefault()
+	}
+	total := int64(setting)
+	return Budget{
+		Total:       total,
+		Runtime:     total - total/32 - programBytes,
+		Indexes:     16<<20 + (total-int64(Least))*3/8,
+		OpenTables:  total / 32,
+		RowCache:    min(total/16, 64<<20),
+		WriteBuffer: min(total/128, 4<<20),
+		StrongLogs:  total / 32,
+		Clients:     min(total*3/16, 512<<20),
+		Peers:       min(total*3/16, 256<<20),
+		Staged:      total / 32,
+		Connections: int(total / 8 / connectionBytes),
+	}
+}
