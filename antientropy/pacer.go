@@ -14,16 +14,17 @@ const (
 	ClassScrub                 // reading records and trees again
 	ClassRefill                // filling a building store
 	ClassBackup                // reading slices for a backup
-	classCount
+	ClassPurge                 // finding and dropping tombstones
+	ClassCount                 // the number of classes
 )
 
 func (c Class) String() string {
-	return [...]string{"handoff", "exchange", "scrub", "refill", "backup"}[c]
+	return [...]string{"handoff", "exchange", "scrub", "refill", "backup", "purge"}[c]
 }
 
 // weights are the classes' shares when all are busy. They favor work that restores redundancy, without
 // starving the scrub.
-var weights = [classCount]int64{4, 3, 1, 4, 3}
+var weights = [ClassCount]int64{4, 3, 1, 4, 3, 2}
 
 const (
 	quantum    = 64 << 10 // bytes per turn and unit of weight
@@ -66,15 +67,15 @@ type Pacer struct {
 	rate     int64
 	credit   int64 // in bytes times 1e9; may be negative by one ticket
 	last     Duration
-	queues   [classCount][]ticket
-	deficit  [classCount]int64
+	queues   [ClassCount][]ticket
+	deficit  [ClassCount]int64
 	turn     Class
 	visited  bool     // this turn's quantum has been added
 	spent    int64    // bytes granted since the last sample
 	baseline Duration // the foreground's p99 without background work; 0: not known
 	windows  int      // how many the baseline is the average of, at most learnOver
 	// Granted counts the bytes of each class.
-	Granted [classCount]int64
+	Granted [ClassCount]int64
 }
 
 type ticket struct {
@@ -221,7 +222,7 @@ func (p *Pacer) serveTurn() (uint64, bool) {
 }
 
 func (p *Pacer) pass() {
-	p.turn = (p.turn + 1) % classCount
+	p.turn = (p.turn + 1) % ClassCount
 	p.visited = false
 }
 

@@ -136,7 +136,7 @@ func TestPacerFloorAndBurst(t *testing.T) {
 		now, wake := Duration(0), Duration(0)
 		var sum, most, allowed, biggest int64
 		for now < 20*time.Second {
-			for c := range classCount {
+			for c := range ClassCount {
 				for len(p.queues[c]) < 20 && (c == ClassExchange || rng.IntN(3) == 0) {
 					id++
 					cost[id], class[id] = 1+rng.Int64N(512<<10), c
@@ -192,7 +192,7 @@ func TestPacerSharesByWeight(t *testing.T) {
 	p := NewPacer(paced)
 	id := uint64(0)
 	run := func(classes ...Class) {
-		p.Granted = [classCount]int64{}
+		p.Granted = [ClassCount]int64{}
 		for range 2000 {
 			for _, c := range classes {
 				for len(p.queues[c]) < 8 {
@@ -204,14 +204,14 @@ func TestPacerSharesByWeight(t *testing.T) {
 			p.accrue(wake)
 		}
 	}
-	run(ClassHandOff, ClassExchange, ClassScrub, ClassRefill, ClassBackup)
+	run(ClassHandOff, ClassExchange, ClassScrub, ClassRefill, ClassBackup, ClassPurge)
 	unit := p.Granted[ClassScrub]
-	for c := range classCount {
+	for c := range ClassCount {
 		if got := p.Granted[c] / weights[c]; got*10 < unit*8 || got*10 > unit*12 {
 			t.Errorf("%v got %d, the scrub %d", c, p.Granted[c], unit)
 		}
 	}
-	for c := range classCount {
+	for c := range ClassCount {
 		p.queues[c] = nil
 	}
 	run(ClassScrub)

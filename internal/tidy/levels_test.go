@@ -66,6 +66,7 @@ var table = []unit{
 	{dir: "node/core/internal/converge", level: 7, class: pure},
 	{dir: "node/core/internal/eventual", level: 7, class: pure},
 	{dir: "node/core/internal/listing", level: 7, class: pure},
+	{dir: "node/core/internal/purge", level: 7, class: pure},
 	{dir: "node/core/internal/reclaim", level: 7, class: pure},
 	{dir: "node/core/internal/sharing", level: 7, class: pure},
 	{dir: "node/core/internal/strongdriver", level: 7, class: pure},

@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/eventual"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/core/internal/listing"
+	"github.com/quoratedb/quorate/node/core/internal/purge"
 	"github.com/quoratedb/quorate/node/core/internal/reclaim"
 	"github.com/quoratedb/quorate/node/core/internal/sharing"
 	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
@@ -24,6 +25,7 @@ type Core struct {
 	sources  *eventual.Source
 	strong   *strongdriver.Driver
 	converge *converge.Converger
+	purge    *purge.Purger
 	listings *listing.Listings
 	sharing  *sharing.Sharer
 	watches  *watch.Watches
@@ -35,6 +37,8 @@ func New(cfg step.Config, engine step.Engine) *Core {
 	k, control := kernel.New(cfg, engine)
 	c := &Core{kernel: k, control: control}
 	c.converge = converge.New(k)
+	c.purge = purge.New(k, c.converge)
+	c.converge.AfterEachExchange(c.purge.OnExchangeEnded)
 	c.strong = strongdriver.New(k)
 	c.eventual = eventual.NewRequests(k, c.route, c.converge)
 	c.sources = eventual.NewSource(c.eventual)
@@ -114,6 +118,7 @@ func (c *Core) onEvent(e step.Event) {
 	case *step.View:
 		c.control.SetView(e)
 		c.converge.OnView()
+		c.purge.OnView()
 		c.watches.OnView()
 	case step.Confirmed:
 		c.control.Confirm()
@@ -127,6 +132,7 @@ func (c *Core) onEvent(e step.Event) {
 		c.watches.Drain()
 	case *step.Decided:
 		c.converge.OnDecided(e)
+		c.purge.OnDecided(e)
 	}
 }
 
@@ -144,6 +150,7 @@ func (c *Core) onDown(store hashring.SID) {
 	c.control.MarkGone(store)
 	c.strong.OnDown(store)
 	c.converge.OnDown(store)
+	c.purge.OnDown(store)
 	c.control.TellOpsDown(store)
 }
 
@@ -157,6 +164,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 	c.control.InstallRing(r)
 	c.eventual.ResetPeers()
 	c.converge.OnRing(old)
+	c.purge.OnRing(old)
 	c.strong.OnRing(old)
 	c.reclaim.OnRing(old)
 	c.sources.OnRing(old)
@@ -182,6 +190,7 @@ func (c *Core) tick() {
 	c.control.MeasureClients()
 	c.strong.Tick()
 	c.converge.Tick()
+	c.purge.Tick()
 	c.reclaim.Tick()
 	c.control.ExpirePolls()
 	c.sources.CheckContacts()

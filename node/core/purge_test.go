@@ -7,7 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core/internal/converge"
+	"github.com/quoratedb/quorate/node/core/internal/purge"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -503,7 +503,7 @@ func TestPurgeWithANewStore(t *testing.T) {
 
 // A shard leads a bounded number of rounds at a time, and all partitions have theirs.
 func TestPurgeRoundsAreBounded(t *testing.T) {
-	w := newPurgeWorld(t, "abc", 3*converge.MaxRounds*2)
+	w := newPurgeWorld(t, "abc", 3*purge.MaxRounds*2)
 	for i := range 300 {
 		key := string(rune('a'+i%26)) + string(rune('a'+i/26))
 		w.put("a", "sloppy", key, "v")
@@ -518,12 +518,12 @@ func TestPurgeRoundsAreBounded(t *testing.T) {
 		}
 		return left == 0
 	})
-	if most != converge.MaxRounds {
+	if most != purge.MaxRounds {
 		t.Errorf("%d rounds at a time", most)
 	}
 	for _, n := range w.nodes {
-		if n.core.converge.Backlog().Surveys != 0 || n.core.PurgeStatus().Walks != 0 {
-			t.Errorf("%s still runs %d surveys and %d walks", n.name, n.core.converge.Backlog().Surveys, n.core.PurgeStatus().Walks)
+		if n.core.purge.Pending() != nil || n.core.PurgeStatus().Walks != 0 {
+			t.Errorf("%s still runs %v and %d walks", n.name, n.core.purge.Pending(), n.core.PurgeStatus().Walks)
 		}
 	}
 }

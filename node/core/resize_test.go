@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core/internal/converge"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/core/internal/purge"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -177,7 +177,7 @@ func fillBringsTombstones(w *fillWorld) {
 	w.decide = nil
 	w.until("b is full", w.settled)
 	w.failsLoad = nil
-	w.run(converge.WalkRetry + 5*time.Second)
+	w.run(purge.WalkRetry + 5*time.Second)
 	w.expect("in the end", w.atOwners("single", "k"), "---")
 }
 

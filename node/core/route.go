@@ -186,6 +186,10 @@ func (c *Core) dispatch(m step.Message) {
 		}
 	case *step.Poll:
 		c.routePoll(m)
+	case *step.RoundAsk:
+		c.purge.OnAsk(m)
+	case *step.RoundAnswer:
+		c.purge.OnAnswer(m)
 	default:
 		c.converge.OnMessage(m)
 	}

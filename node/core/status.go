@@ -13,7 +13,7 @@ func (c *Core) Stats() step.Stats {
 	s := c.control.CurrentStats()
 	s.Ops = c.inFlight()
 	s.Repair = c.converge.RepairStats()
-	s.Purge = c.converge.PurgeStats()
+	s.Purge = c.purge.CurrentStats()
 	s.Strong = c.strong.CurrentStats()
 	s.Keys += s.Strong.Keys
 	return s
@@ -38,7 +38,7 @@ func (c *Core) Behind(now time.Duration) (partitions int, known bool) {
 func (c *Core) RepairStatus() step.RepairStatus { return c.converge.RepairStatus() }
 
 // PurgeStatus returns the state of the shard's purge rounds. It is too slow for the hot path.
-func (c *Core) PurgeStatus() step.PurgeStatus { return c.converge.PurgeStatus() }
+func (c *Core) PurgeStatus() step.PurgeStatus { return c.purge.Status() }
 
 // CompareNow requests a new, thorough exchange with every other full owner of a partition (-1: of all the
 // shard's partitions) and returns the number requested. It is for operators; routine exchanges run without
@@ -73,6 +73,7 @@ func (c *Core) Pending() string {
 		c.strong.Pending(),
 		c.sharing.Pending(),
 		c.converge.Pending(),
+		c.purge.Pending(),
 		c.control.Pending(),
 	)
 	return strings.Join(work, ", ")

@@ -136,18 +136,18 @@ type RepairStats struct {
 	Recounted        uint64 // partitions whose counters the scrub corrected
 
 	// Gauges.
-	DebtKeys     uint64        // estimated keys that differ and are not repaired yet
-	Behind       time.Duration // the largest lag of any partition
-	Partitions   int           // partitions that are compared with other stores
-	Lagging      int           // those that differ, or have not been compared since the start
-	Dirty        int           // pairs for which a thorough exchange is wanted
-	Running      int           // exchanges led
-	UnknownTrees int           // trees still being built
-	Quarantined  int           // records known to be damaged
-	Lost         []LostRecord  // those that cannot be repaired
-	Rate         int64         // bytes per second allowed for background work
-	P99          time.Duration // client latency in the last second
-	Granted      [5]int64      // bytes, by antientropy.Class
+	DebtKeys     uint64                        // estimated keys that differ and are not repaired yet
+	Behind       time.Duration                 // the largest lag of any partition
+	Partitions   int                           // partitions that are compared with other stores
+	Lagging      int                           // those that differ, or have not been compared since the start
+	Dirty        int                           // pairs for which a thorough exchange is wanted
+	Running      int                           // exchanges led
+	UnknownTrees int                           // trees still being built
+	Quarantined  int                           // records known to be damaged
+	Lost         []LostRecord                  // those that cannot be repaired
+	Rate         int64                         // bytes per second allowed for background work
+	P99          time.Duration                 // client latency in the last second
+	Granted      [antientropy.ClassCount]int64 // bytes, by antientropy.Class
 }
 
 // LostRecord locates a record of which no full owner has an intact copy. No exchange of its partition can

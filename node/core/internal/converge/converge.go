@@ -16,14 +16,15 @@ type Converger struct {
 	repair  *repairer
 	lag     *lagTracker
 	handoff *handoff
-	purge   *purger
 	fill    *filler
 	leave   *leaver
+
+	afterExchange func(p uint32)
 }
 
 // New returns a Converger that waits for its first ring.
 func New(k *kernel.Kernel) *Converger {
-	c := &Converger{}
+	c := &Converger{afterExchange: func(uint32) {}}
 	c.repair = &repairer{
 		Kernel:     k,
 		onEnded:    c.onExchangeEnded,
@@ -43,12 +44,6 @@ func New(k *kernel.Kernel) *Converger {
 		catchUps: map[pullKey]*catchUp{},
 		owed:     map[uint32]int{},
 	}
-	c.purge = &purger{
-		Kernel:     k,
-		repair:     c.repair,
-		partitions: map[uint32]*purgePartition{},
-		rounds:     map[uint32]*roundRun{},
-	}
 	c.fill = &filler{Kernel: k, repair: c.repair}
 	c.leave = &leaver{Kernel: k, repair: c.repair}
 	return c
@@ -58,7 +53,6 @@ func New(k *kernel.Kernel) *Converger {
 func (c *Converger) OnRing(old *hashring.Ring) {
 	c.repair.onRing(old)
 	c.lag.onRing()
-	c.purge.onRing(old)
 	c.fill.onRing()
 	c.leave.onRing()
 }
@@ -67,7 +61,6 @@ func (c *Converger) OnRing(old *hashring.Ring) {
 func (c *Converger) OnView() {
 	c.repair.updatePairs() // a building store may have another source now
 	c.lag.review()
-	c.purge.onView()
 }
 
 // OnConfirmed starts the work that only a confirmed owner may do.
@@ -81,7 +74,6 @@ func (c *Converger) OnConfirmed() {
 func (c *Converger) OnDown(store hashring.SID) {
 	c.repair.onDown(store)
 	c.lag.onDown(store)
-	c.purge.onDown(store)
 }
 
 // OnHeard records that a store has sent a message, or is connected again.
@@ -89,13 +81,12 @@ func (c *Converger) OnHeard(store hashring.SID) { c.lag.onHeard(store) }
 
 // OnDecided passes the result of a proposal to the worker that made it.
 func (c *Converger) OnDecided(d *step.Decided) {
-	if c.fill.onDecided(d) || c.leave.onDecided(d) {
-		return
+	if !c.fill.onDecided(d) {
+		c.leave.onDecided(d)
 	}
-	c.purge.onDecided(d)
 }
 
-// OnMessage handles a message of a hand-off, a mark, an exchange or a purge round, and ignores all others.
+// OnMessage handles a message of a hand-off, a mark or an exchange, and ignores all others.
 func (c *Converger) OnMessage(m step.Message) {
 	switch m := m.(type) {
 	case *step.HintNotice:
@@ -110,10 +101,6 @@ func (c *Converger) OnMessage(m step.Message) {
 		c.handoff.onMarkMet(m)
 	case *step.Exchange:
 		c.repair.onExchange(m)
-	case *step.RoundAsk:
-		c.purge.onRoundAsk(m)
-	case *step.RoundAnswer:
-		c.purge.onRoundAnswer(m)
 	}
 }
 
@@ -127,12 +114,11 @@ func (c *Converger) OnTimer(kind kernel.TimerKind, id uint64) {
 	}
 }
 
-// Tick starts the scrubs, repairs, hand-offs and purge rounds that are due.
+// Tick starts the scrubs, repairs and hand-offs that are due.
 func (c *Converger) Tick() {
 	c.repair.tick()
 	c.lag.review()
 	c.handoff.offerAll()
-	c.purge.tick()
 }
 
 // TickHints evicts the hints that are too many or too old, and reports the marks that this store has made up for.
@@ -153,7 +139,7 @@ func (c *Converger) LeadExchanges() {
 
 // onExchangeEnded resumes the work that waits for the exchanges of a partition.
 func (c *Converger) onExchangeEnded(p uint32) {
-	c.purge.onExchangeEnded(p)
+	c.afterExchange(p)
 	c.lag.advance(p)
 }
 
@@ -198,12 +184,6 @@ func (c *Converger) RepairStats() step.RepairStats { return c.repair.currentStat
 // RepairStatus returns the state of every pair of replicas that this store compares.
 func (c *Converger) RepairStatus() step.RepairStatus { return c.repair.status() }
 
-// PurgeStats returns the counters and gauges of purge rounds.
-func (c *Converger) PurgeStats() step.PurgeStats { return c.purge.currentStats() }
-
-// PurgeStatus returns the state of the purge rounds that this shard leads.
-func (c *Converger) PurgeStatus() step.PurgeStatus { return c.purge.status() }
-
 // Backlog counts the unfinished work that no status shows.
 type Backlog struct {
 	Fills       int  // whose source is this store
@@ -211,7 +191,6 @@ type Backlog struct {
 	Pulls       int  // of hints, running
 	QueuedPulls int
 	CatchUps    int // marks that this store is making up for
-	Surveys     int // for purge rounds
 }
 
 // Backlog returns the unfinished work.
@@ -222,7 +201,6 @@ func (c *Converger) Backlog() Backlog {
 		Pulls:       c.handoff.pulls,
 		QueuedPulls: len(c.handoff.noticed),
 		CatchUps:    len(c.handoff.catchUps),
-		Surveys:     c.purge.surveys,
 	}
 }
 

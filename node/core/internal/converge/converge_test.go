@@ -111,25 +111,3 @@ func TestNoExchangeIsAwaitedWithAStoreThatOwnsNothing(t *testing.T) {
 		t.Errorf("got the tickets %+v for a store that owns nothing, want none", tickets)
 	}
 }
-
-// A purge pays for the records that it scans, not for their values or the rest of the partition. After a
-// mass delete it would otherwise take hours at the floor.
-func TestPurgeSliceCost(t *testing.T) {
-	for name, test := range map[string]struct {
-		counters step.Counters
-		want     int64
-	}{
-		"every other key is deleted": {step.Counters{Keys: 4000, Tombstones: 4000, Bytes: 4 << 20}, 2 * purgeRows * scanCost},
-		"one key is deleted":         {step.Counters{Keys: 8000, Tombstones: 1, Bytes: 8 << 20}, purgeSlice},
-		"keys only expire":           {step.Counters{Keys: 8000, Expiring: 8000, Bytes: 8 << 20}, purgeSlice},
-		"a small partition":          {step.Counters{Keys: 5, Tombstones: 5, Bytes: 1000}, 1000},
-	} {
-		k, c := newConverger("a")
-		k.Partition(0).SetTotals(test.counters)
-		c.purge.loadSlice(step.Load{MaxRows: purgeRows, Query: step.PurgeableQuery{}}, func(*step.Loaded) {})
-		k.Grant()
-		if got := c.RepairStats().Granted[antientropy.ClassExchange]; got != test.want {
-			t.Errorf("%s: paid for %d bytes, want %d", name, got, test.want)
-		}
-	}
-}

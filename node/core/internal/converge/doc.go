@@ -13,9 +13,9 @@
 // The other workers need to know that some stores are equal. Each asks the repairer for a ticket, which is met by a
 // complete exchange that began after it was issued:
 //
-//	behind.go   after a restart or a cut, until this store has caught up
-//	fill.go     before a building store counts as full, or a place moves
-//	purge*.go   before tombstones are dropped
+//	behind.go       after a restart or a cut, until this store has caught up
+//	fill.go         before a building store counts as full, or a place moves
+//	comparison.go   for package purge, before tombstones are dropped
 //
 // leave.go drops what this store no longer owns. repair_scrub.go finds damaged records, and repair_record.go replaces
 // them with those of the other owners.
@@ -25,11 +25,10 @@
 //  1. A message of an exchange leaves only when all that it reveals is durable, so equal trees stay equal in a crash.
 //  2. An exchange, and any proof that rests on it, belongs to one stage and purge generation of its partition (E7).
 //  3. A hint is dropped only when its target has synced it, or else the other owners have (E3).
-//  4. Only a committed purge round drops a tombstone (E5).
-//  5. Every slice that is read or sent is paid for at the pacer.
+//  4. Every slice that is read or sent is paid for at the pacer.
 //
 // # The design that lost
 //
-// Tombstones could simply be dropped after a grace period. A hint or an absent owner that outlasts the period then
-// brings the deleted value back, and the operator must see to it that none does. A purge round proves that instead.
+// Each worker could compare replicas in a way of its own. With tickets there is one protocol to get right, and one
+// exchange serves all who wait for it.
 package converge

@@ -1,4 +1,4 @@
-package converge
+package purge
 
 import (
 	"slices"
@@ -19,16 +19,16 @@ const (
 	WalkRetry  = 30 * time.Second // retry delay after a failed read
 )
 
-// purgeWalk applies a committed round at a full owner. Values that had expired at the round's time T
+// walk applies a committed round at a full owner. Values that had expired at the round's time T
 // become tombstones with the same dot, identically on all owners (E8). Records with only tombstones
 // covered by the purge clock are dropped (E5). The guard handles copies that arrive later (E6).
 //
 // The walk starts once everything staged before the commit is durable, and acts on each key's newest
 // object. Later merges already use the new clock and the new T.
-type purgeWalk struct {
-	c          *purger
+type walk struct {
+	c          *Purger
 	id         uint64
-	partition  *purgePartition
+	partition  *partition
 	generation uint64
 	after      antientropy.Pos
 	more       bool
@@ -40,7 +40,7 @@ type purgeWalk struct {
 
 // needsWalk reports whether this store is a full owner with purgeable records, and a round has been
 // committed since its last walk. After a restart, any committed round counts.
-func (c *purger) needsWalk(p *purgePartition) bool {
+func (c *Purger) needsWalk(p *partition) bool {
 	at := c.Ring().Purge(p.ID()).Generation
 	if at <= p.walked {
 		return false
@@ -57,7 +57,7 @@ func (c *purger) needsWalk(p *purgePartition) bool {
 
 // rewalk schedules another walk of partitions where this store was being filled with a bucket. The fill
 // may have brought tombstones that the other owners have since dropped.
-func (c *purger) rewalk(old *hashring.Ring) {
+func (c *Purger) rewalk(old *hashring.Ring) {
 	if old == nil || old.Resizing == 0 {
 		return
 	}
@@ -66,7 +66,7 @@ func (c *purger) rewalk(old *hashring.Ring) {
 		if !old.Filling(bucket, id, c.Self()) || c.Ring().Kept(id, old) {
 			continue
 		}
-		p := c.partition(id)
+		p := c.partitionOf(id)
 		p.walked = 0
 		if p.walk != nil {
 			p.walk.generation = 0 // the running walk may have passed them
@@ -75,14 +75,14 @@ func (c *purger) rewalk(old *hashring.Ring) {
 }
 
 // beginWalks starts the walks that are due in partitions changed since old, or in all if old is nil.
-func (c *purger) beginWalks(old *hashring.Ring) {
+func (c *Purger) beginWalks(old *hashring.Ring) {
 	for at := c.Config().Shard; at < len(c.Ring().Partitions) && c.walks < maxWalks; at += c.Config().Shards {
 		id := uint32(at)
 		if c.Ring().Kept(id, old) {
 			continue
 		}
-		if p := c.partition(id); p.walk == nil && p.retry <= c.Mono() && c.needsWalk(p) {
-			w := &purgeWalk{c: c, partition: p, generation: c.Ring().Purge(id).Generation}
+		if p := c.partitionOf(id); p.walk == nil && p.retry <= c.Mono() && c.needsWalk(p) {
+			w := &walk{c: c, partition: p, generation: c.Ring().Purge(id).Generation}
 			w.id = c.Ops.Add(w)
 			p.walk = w
 			c.walks++
@@ -91,7 +91,7 @@ func (c *purger) beginWalks(old *hashring.Ring) {
 	}
 }
 
-func (w *purgeWalk) read() {
+func (w *walk) read() {
 	l := step.Load{
 		Partition: w.partition.ID(),
 		MaxRows:   purgeRows,
@@ -101,7 +101,7 @@ func (w *purgeWalk) read() {
 	w.c.loadSlice(l, func(l *step.Loaded) { w.loaded(l) })
 }
 
-func (w *purgeWalk) loaded(l *step.Loaded) {
+func (w *walk) loaded(l *step.Loaded) {
 	if l.Err != nil {
 		w.partition.retry = w.c.Mono() + WalkRetry
 		w.end()
@@ -115,26 +115,26 @@ func (w *purgeWalk) loaded(l *step.Loaded) {
 }
 
 // stays reports whether a row is a tombstone that this round cannot drop. During a mass delete most are.
-func (w *purgeWalk) stays(r step.Row) bool {
+func (w *walk) stays(r step.Row) bool {
 	uncovered := kernel.OnlyTombstones(r.Object) && !antientropy.Purgeable(r.Object, w.c.Records.PurgeClock(w.partition.ID()))
 	return uncovered && !plant.Is(plant.PurgeUnproven) || w.keptForRetries(r)
 }
 
 // keptForRetries reports whether a row is a tombstone whose retry window has not ended (E16b).
-func (w *purgeWalk) keptForRetries(r step.Row) bool {
+func (w *walk) keptForRetries(r step.Row) bool {
 	return kernel.OnlyTombstones(r.Object) && w.c.Records.AwaitsRetries(w.partition.ID(), r.Object)
 }
 
 // next processes only a few rows, because each may need a lookup and all owners walk at the same time.
-func (w *purgeWalk) next() {
+func (w *walk) next() {
 	rows := w.rows[:min(len(w.rows), settleRows)]
 	w.rows = w.rows[len(rows):]
-	w.c.Pacer.Pay(antientropy.ClassExchange, int64(len(rows))*step.RowCost, func() {
+	w.c.Pacer.Pay(antientropy.ClassPurge, int64(len(rows))*step.RowCost, func() {
 		w.c.Records.WarmSummaries(w.partition.ID(), rows, func() { w.settle(rows) })
 	})
 }
 
-func (w *purgeWalk) settle(rows []step.Row) {
+func (w *walk) settle(rows []step.Row) {
 	if role, ok := w.c.Ring().Role(w.partition.ID(), w.c.Self()); !ok || role != hashring.Filled {
 		w.end() // no longer a full owner
 		return
@@ -147,7 +147,7 @@ func (w *purgeWalk) settle(rows []step.Row) {
 }
 
 // expiredBy returns T, which is the same at all owners (E8).
-func (w *purgeWalk) expiredBy() int64 {
+func (w *walk) expiredBy() int64 {
 	if plant.Is(plant.ExpiredByOwnClock) {
 		return w.c.Now().WallMS
 	}
@@ -155,7 +155,7 @@ func (w *purgeWalk) expiredBy() int64 {
 }
 
 // key drops or converts one key and returns the batch, or 0 if nothing changed.
-func (w *purgeWalk) key(r *step.Row) uint64 {
+func (w *walk) key(r *step.Row) uint64 {
 	bucket, ok := w.c.Ring().BucketByID(r.Bucket)
 	if !ok || !w.c.Ring().Owns(w.partition.ID(), w.c.Ring().N(bucket, w.partition.ID()), w.c.Self()) {
 		return 0
@@ -184,7 +184,7 @@ func (w *purgeWalk) key(r *step.Row) uint64 {
 }
 
 // OnDurable continues with the next rows or slice, or ends the walk.
-func (w *purgeWalk) OnDurable() {
+func (w *walk) OnDurable() {
 	if len(w.rows) > 0 {
 		w.next()
 		return
@@ -201,14 +201,14 @@ func (w *purgeWalk) OnDurable() {
 	w.c.beginWalks(nil)
 }
 
-func (w *purgeWalk) end() {
+func (w *walk) end() {
 	w.c.Ops.Remove(w.id)
 	w.partition.walk = nil
 	w.c.walks--
 }
 
-func (w *purgeWalk) OnMessage(step.Message)   {}
-func (w *purgeWalk) OnTimer(kernel.TimerKind) {}
-func (w *purgeWalk) OnDown(hashring.SID)      {}
+func (w *walk) OnMessage(step.Message)   {}
+func (w *walk) OnTimer(kernel.TimerKind) {}
+func (w *walk) OnDown(hashring.SID)      {}
 
-func (w *purgeWalk) Activity() string { return "purge walks" }
+func (w *walk) Activity() string { return "purge walks" }

@@ -1,15 +1,18 @@
-package converge
+package purge
 
 import (
+	"fmt"
+
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/node/step"
 )
 
-func (c *purger) status() step.PurgeStatus {
+// Status returns the state of the rounds that this shard leads.
+func (c *Purger) Status() step.PurgeStatus {
 	s := step.PurgeStatus{Walks: c.walks}
 	for _, loaded := range c.Partitions() {
 		id := loaded.ID()
-		p := c.partition(id)
+		p := c.partitionOf(id)
 		s.Tombstones += p.Counters().Tombstones
 		s.Expiring += p.Counters().Expiring
 		run := c.rounds[id]
@@ -40,7 +43,8 @@ func (c *purger) status() step.PurgeStatus {
 	return s
 }
 
-func (c *purger) currentStats() step.PurgeStats {
+// CurrentStats returns the counters and gauges of purge rounds.
+func (c *Purger) CurrentStats() step.PurgeStats {
 	s := c.Stats().Purge
 	s.Running = len(c.rounds)
 	for _, p := range c.partitions { // order-free: counts
@@ -49,4 +53,12 @@ func (c *purger) currentStats() step.PurgeStats {
 		}
 	}
 	return s
+}
+
+// Pending describes the unfinished work that no status shows, for debugging a cluster that should be idle.
+func (c *Purger) Pending() []string {
+	if c.surveys == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%d surveys", c.surveys)}
 }

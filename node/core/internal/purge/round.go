@@ -1,7 +1,6 @@
-package converge
+package purge
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -15,8 +14,8 @@ import (
 // roundRun is a round that this shard leads.
 type roundRun struct {
 	*antientropy.Round
-	c         *purger
-	partition *purgePartition
+	c         *Purger
+	partition *partition
 	config    antientropy.RoundConfig
 	stores    []antientropy.Member
 	wake      time.Duration
@@ -28,13 +27,13 @@ type roundRun struct {
 
 // roundPass tracks the lead's exchanges with one owner in one phase.
 type roundPass struct {
-	with    hashring.SID
-	tickets []ticket
-	until   time.Duration
-	done    bool
+	with     hashring.SID
+	complete func() bool
+	until    time.Duration
+	done     bool
 }
 
-func (c *purger) beginRound(p *purgePartition, stores []antientropy.Member) {
+func (c *Purger) beginRound(p *partition, stores []antientropy.Member) {
 	at := &c.Ring().Partitions[p.ID()]
 	c.lastRound++
 	cfg := antientropy.RoundConfig{
@@ -55,7 +54,7 @@ func (c *purger) beginRound(p *purgePartition, stores []antientropy.Member) {
 }
 
 // roundDo performs the actions that the round asks for.
-func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
+func (c *Purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 	if r.over {
 		return
 	}
@@ -85,13 +84,13 @@ func (c *purger) roundDo(r *roundRun, do antientropy.RoundDo) {
 }
 
 // askRound sends a request to a store, which may be this one.
-func (c *purger) askRound(r *roundRun, store hashring.SID, m *step.RoundMessage) {
+func (c *Purger) askRound(r *roundRun, store hashring.SID, m *step.RoundMessage) {
 	c.Send(&step.RoundAsk{Header: step.Header{To: store, Partition: r.partition.ID()}, Round: m})
 }
 
 // exchange requests new, thorough exchanges with an owner.
 func (r *roundRun) exchange(with hashring.SID) {
-	pass := roundPass{with: with, tickets: r.c.repair.wantExchange(r.partition.ID(), with), until: r.c.Mono() + passTimeout}
+	pass := roundPass{with: with, complete: r.c.repair.Compare(r.partition.ID(), with), until: r.c.Mono() + passTimeout}
 	for i := range r.passes {
 		if r.passes[i].with == with {
 			r.passes[i] = pass
@@ -102,7 +101,7 @@ func (r *roundRun) exchange(with hashring.SID) {
 }
 
 // roundTick handles a round's timer and finished exchanges.
-func (c *purger) roundTick(r *roundRun) {
+func (c *Purger) roundTick(r *roundRun) {
 	if r.wake != 0 && r.wake <= c.Mono() {
 		c.roundDo(r, r.Wake(c.Mono()))
 	}
@@ -110,17 +109,16 @@ func (c *purger) roundTick(r *roundRun) {
 }
 
 // roundPasses reports finished exchanges to the round.
-func (c *purger) roundPasses(r *roundRun) {
+func (c *Purger) roundPasses(r *roundRun) {
 	for i := 0; i < len(r.passes) && !r.over; i++ {
 		pass := &r.passes[i]
 		if pass.done {
 			continue
 		}
-		if c.repair.lapsed(pass.tickets) || slices.ContainsFunc(pass.tickets, func(t ticket) bool { return t.id == never }) {
-			pass.tickets = c.repair.wantExchange(r.partition.ID(), pass.with) // the pair may be scheduled by now
-		}
-		met := c.repair.exchangesMet(pass.tickets) || plant.Is(plant.PurgeSkipsPasses)
-		if !met && c.Mono() < pass.until {
+		met := pass.complete() || plant.Is(plant.PurgeSkipsPasses)
+		// An exchange ends by itself once it makes no progress, so one that is running is waited for.
+		patient := c.Mono() < pass.until || c.repair.Comparing(r.partition.ID())
+		if !met && patient {
 			continue
 		}
 		ask := r.ask
@@ -132,16 +130,16 @@ func (c *purger) roundPasses(r *roundRun) {
 	}
 }
 
-// onExchangeEnded advances p's round after one of its exchanges has ended.
-func (c *purger) onExchangeEnded(p uint32) {
+// OnExchangeEnded advances p's round after one of its exchanges has ended.
+func (c *Purger) OnExchangeEnded(p uint32) {
 	if r := c.rounds[p]; r != nil {
 		c.roundPasses(r)
 	}
 }
 
-// onRoundAnswer handles an answer. If a newer ring exists, it waits for that, since the set of stores may
+// OnAnswer handles an answer. If a newer ring exists, it waits for that, since the set of stores may
 // have changed.
-func (c *purger) onRoundAnswer(m *step.RoundAnswer) {
+func (c *Purger) OnAnswer(m *step.RoundAnswer) {
 	if c.RingIsStale() {
 		c.Park(m)
 		return
@@ -159,7 +157,7 @@ func (c *purger) onRoundAnswer(m *step.RoundAnswer) {
 }
 
 // roundRing completes the round if the ring contains its commit, and aborts it if its conditions changed.
-func (c *purger) roundRing(r *roundRun, stores []antientropy.Member) {
+func (c *Purger) roundRing(r *roundRun, stores []antientropy.Member) {
 	at := &c.Ring().Partitions[r.partition.ID()]
 	gen := c.Ring().Purge(r.partition.ID()).Generation
 	if r.Phase() == antientropy.Committing && gen == r.config.Generation+1 {
@@ -170,7 +168,7 @@ func (c *purger) roundRing(r *roundRun, stores []antientropy.Member) {
 }
 
 // propose proposes the commit. The ring state refuses it if the round's conditions have changed.
-func (c *purger) propose(r *roundRun, k *antientropy.Commit) {
+func (c *Purger) propose(r *roundRun, k *antientropy.Commit) {
 	clock := clockOf(k.Clock)
 	if c.Ring().PurgeClock(k.Partition).Join(clock).Bytes() > c.Ring().ClockLimit() {
 		c.roundDo(r, r.Bar(c.Mono(), antientropy.ClockFull))
@@ -187,8 +185,8 @@ func (c *purger) propose(r *roundRun, k *antientropy.Commit) {
 	}})
 }
 
-// onDecided passes a proposal's result to its round.
-func (c *purger) onDecided(d *step.Decided) {
+// OnDecided passes a proposal's result to its round.
+func (c *Purger) OnDecided(d *step.Decided) {
 	for _, id := range kernel.SortedKeys(c.rounds) {
 		if r := c.rounds[id]; r.token == d.Token {
 			c.roundDo(r, r.Committed(c.Mono(), d.Applied))
@@ -197,7 +195,7 @@ func (c *purger) onDecided(d *step.Decided) {
 	}
 }
 
-func (c *purger) endRound(r *roundRun) {
+func (c *Purger) endRound(r *roundRun) {
 	p := r.partition
 	r.over = true
 	delete(c.rounds, p.ID())

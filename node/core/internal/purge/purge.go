@@ -1,4 +1,4 @@
-package converge
+package purge
 
 import (
 	"cmp"
@@ -10,15 +10,6 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 )
 
-// Purge rounds remove tombstones without letting deleted values return (E5, E8, PROTOCOLS 2.1):
-//
-//	purge.go          the lead schedules rounds
-//	purge_round.go    the lead drives one antientropy.Round
-//	purge_answer.go   all stores report; owners also survey and confirm
-//	purge_walk.go     full owners drop keys after the commit
-//	purge_status.go   status and statistics
-//
-// Nothing else drops a tombstone, and in particular no timer (E5).
 const (
 	MaxRounds       = 16              // concurrent rounds per shard; matches its exchange limit, a few KiB each
 	waves           = 8               // per PurgeEvery; rounds that start together can share one ring command
@@ -28,12 +19,21 @@ const (
 	passTimeout     = 2 * time.Minute // delay before requesting an unfinished exchange again
 )
 
-// purger leads purge rounds and takes part in those of other stores.
-type purger struct {
-	*kernel.Kernel
-	repair *repairer
+// Repairer compares this store's replicas with those of other owners.
+type Repairer interface {
+	// Compare requests new, thorough exchanges of p with peer, and returns a function that reports whether they are
+	// complete.
+	Compare(p uint32, peer hashring.SID) (complete func() bool)
+	// Comparing reports whether this store is leading an exchange of p now.
+	Comparing(p uint32) bool
+}
 
-	partitions map[uint32]*purgePartition
+// Purger leads a shard's purge rounds and takes part in those of other stores.
+type Purger struct {
+	*kernel.Kernel
+	repair Repairer
+
+	partitions map[uint32]*partition
 	rounds     map[uint32]*roundRun // the rounds that this shard leads, by partition
 	lastRound  uint32               // counter for round ids
 	wave       time.Duration        // earliest start of the next wave
@@ -41,8 +41,18 @@ type purger struct {
 	surveys    int
 }
 
-// purgePartition is the purge state of one partition.
-type purgePartition struct {
+// New returns a Purger that waits for its first ring.
+func New(k *kernel.Kernel, repair Repairer) *Purger {
+	return &Purger{
+		Kernel:     k,
+		repair:     repair,
+		partitions: map[uint32]*partition{},
+		rounds:     map[uint32]*roundRun{},
+	}
+}
+
+// partition is the purge state of one partition.
+type partition struct {
 	*kernel.Partition
 	due     time.Duration // earliest start of the next round
 	idle    int           // consecutive rounds and expiry checks that found nothing
@@ -52,31 +62,31 @@ type purgePartition struct {
 	last    time.Duration // time of the last commit led here; 0: none
 
 	survey *survey
-	walk   *purgeWalk
+	walk   *walk
 	walked uint64        // the last generation whose walk is complete
 	retry  time.Duration // earliest retry of a failed walk
 }
 
 // mayHavePurgeable reports whether the partition has tombstones, or values that will become ones.
-func (p *purgePartition) mayHavePurgeable() bool {
+func (p *partition) mayHavePurgeable() bool {
 	counters := p.Counters()
 	return counters.Tombstones > 0 || counters.Expiring > 0
 }
 
-func (c *purger) partition(id uint32) *purgePartition {
+func (c *Purger) partitionOf(id uint32) *partition {
 	if c.partitions[id] == nil {
-		c.partitions[id] = &purgePartition{Partition: c.Partition(id)}
+		c.partitions[id] = &partition{Partition: c.Partition(id)}
 	}
 	return c.partitions[id]
 }
 
 // enabled reports whether this store may take part in purge rounds.
-func (c *purger) enabled() bool {
+func (c *Purger) enabled() bool {
 	return c.Ring() != nil && c.Config().Starts > 0
 }
 
-// tick advances the running rounds, and starts the walks and rounds that are due.
-func (c *purger) tick() {
+// Tick advances the running rounds, and starts the walks and rounds that are due.
+func (c *Purger) Tick() {
 	if !c.enabled() {
 		return
 	}
@@ -94,17 +104,17 @@ func (c *purger) tick() {
 }
 
 // leads reports whether this store leads p's rounds, which the first full owner does.
-func (c *purger) leads(p uint32) bool {
+func (c *Purger) leads(p uint32) bool {
 	full := c.Ring().Filled(p, len(c.Ring().Partitions[p].Replicas))
 	return len(full) > 0 && full[0] == c.Self()
 }
 
 // beginWave starts rounds where there is something to purge, most overdue first.
-func (c *purger) beginWave() {
-	var due []*purgePartition
+func (c *Purger) beginWave() {
+	var due []*partition
 	for _, loaded := range c.Partitions() {
 		id := loaded.ID()
-		p := c.partition(id)
+		p := c.partitionOf(id)
 		switch {
 		case c.rounds[id] != nil || p.walk != nil || !c.leads(id) || c.needsWalk(p): // busy, or not led here
 		case !p.mayHavePurgeable():
@@ -117,7 +127,7 @@ func (c *purger) beginWave() {
 			c.checkExpired(p)
 		}
 	}
-	slices.SortStableFunc(due, func(a, b *purgePartition) int { return cmp.Compare(a.due, b.due) })
+	slices.SortStableFunc(due, func(a, b *partition) int { return cmp.Compare(a.due, b.due) })
 	stores := c.inService()
 	for _, p := range due {
 		if why, store := c.blocker(p.ID(), stores); why != antientropy.NotBlocked {
@@ -130,7 +140,7 @@ func (c *purger) beginWave() {
 
 // blocker returns what prevents a round from starting: an owner that is not in service, or any suspect or
 // unreachable store.
-func (c *purger) blocker(p uint32, stores []antientropy.Member) (antientropy.Why, hashring.SID) {
+func (c *Purger) blocker(p uint32, stores []antientropy.Member) (antientropy.Why, hashring.SID) {
 	if sid, how := c.Ring().Unsettled(p); how != "" {
 		return antientropy.StoreUnfit, sid
 	}
@@ -146,7 +156,7 @@ func (c *purger) blocker(p uint32, stores []antientropy.Member) (antientropy.Why
 }
 
 // blocked records why rounds are blocked, and since when.
-func (p *purgePartition) blocked(now time.Duration, b antientropy.Block) {
+func (p *partition) blocked(now time.Duration, b antientropy.Block) {
 	if b.Why == p.block.Why && b.Store == p.block.Store {
 		b.Since = p.block.Since
 	} else if b.Since == 0 {
@@ -156,7 +166,7 @@ func (p *purgePartition) blocked(now time.Duration, b antientropy.Block) {
 }
 
 // inService returns all stores that are not retired. Any of them may hold hints or mint dots.
-func (c *purger) inService() (out []antientropy.Member) {
+func (c *Purger) inService() (out []antientropy.Member) {
 	for i := range c.Ring().Stores {
 		if s := &c.Ring().Stores[i]; s.State != hashring.StoreRetired {
 			out = append(out, antientropy.Member{Store: s.SID, Boot: s.Boot})
@@ -165,7 +175,7 @@ func (c *purger) inService() (out []antientropy.Member) {
 	return out
 }
 
-func (c *purger) members(sids []hashring.SID) (out []antientropy.Member) {
+func (c *Purger) members(sids []hashring.SID) (out []antientropy.Member) {
 	for _, sid := range sids {
 		st, _ := c.Ring().Store(sid)
 		out = append(out, antientropy.Member{Store: sid, Boot: st.Boot})
@@ -175,7 +185,7 @@ func (c *purger) members(sids []hashring.SID) (out []antientropy.Member) {
 
 // scheduleNext schedules the partition's next round. It backs off while rounds purge nothing, for example
 // because a tombstone is unreadable.
-func (c *purger) scheduleNext(p *purgePartition, something bool) {
+func (c *Purger) scheduleNext(p *partition, something bool) {
 	p.idle = min(p.idle+1, maxIdleBackoff)
 	if something {
 		p.idle = 0
@@ -184,7 +194,7 @@ func (c *purger) scheduleNext(p *purgePartition, something bool) {
 }
 
 // checkExpired checks whether a partition without tombstones has expired values.
-func (c *purger) checkExpired(p *purgePartition) {
+func (c *Purger) checkExpired(p *partition) {
 	if c.surveys >= maxSurveys {
 		return
 	}
@@ -200,8 +210,8 @@ func (c *purger) checkExpired(p *purgePartition) {
 	})
 }
 
-// onRing ends the rounds that the new ring commits or invalidates, and starts the resulting walks.
-func (c *purger) onRing(old *hashring.Ring) {
+// OnRing ends the rounds that the new ring commits or invalidates, and starts the resulting walks.
+func (c *Purger) OnRing(old *hashring.Ring) {
 	if !c.enabled() || !c.Ring().HasRing() {
 		return
 	}
@@ -213,8 +223,8 @@ func (c *purger) onRing(old *hashring.Ring) {
 	c.beginWalks(old)
 }
 
-// onView tells the running rounds which stores are unreachable.
-func (c *purger) onView() {
+// OnView tells the running rounds which stores are unreachable.
+func (c *Purger) OnView() {
 	for _, id := range kernel.SortedKeys(c.rounds) {
 		r := c.rounds[id]
 		for _, m := range r.stores {
@@ -225,8 +235,8 @@ func (c *purger) onView() {
 	}
 }
 
-// onDown tells the running rounds that the connection to a store was lost.
-func (c *purger) onDown(store hashring.SID) {
+// OnDown tells the running rounds that the connection to a store was lost.
+func (c *Purger) OnDown(store hashring.SID) {
 	for _, id := range kernel.SortedKeys(c.rounds) {
 		r := c.rounds[id]
 		c.roundDo(r, r.Down(c.Mono(), store))

@@ -1,6 +1,8 @@
-package converge
+package purge
 
 import (
+	"errors"
+
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
@@ -16,10 +18,12 @@ const (
 	maxSeen       = hashring.MaxClockBytes / 9 // actors: more would not fit a purge clock
 )
 
-// onRoundAsk answers a round's lead. An unconfirmed store stays silent, because it may have been rolled
+var errTooManyLoads = errors.New("too many slices are being read")
+
+// OnAsk answers a round's lead. An unconfirmed store stays silent, because it may have been rolled
 // back (D6). A store that has heard of a newer ring waits for it. So if it holds a dot from a store that
 // the lead does not know yet, the answer reveals that ring to the lead.
-func (c *purger) onRoundAsk(m *step.RoundAsk) {
+func (c *Purger) OnAsk(m *step.RoundAsk) {
 	confirmed := c.Confirmed() || plant.Is(plant.ReportUnconfirmed)
 	if !c.enabled() || c.Excluded() || !confirmed || m.Round == nil {
 		return
@@ -38,8 +42,8 @@ func (c *purger) onRoundAsk(m *step.RoundAsk) {
 
 // report sends this store's pending hints, marks and minted dots for the partition, all as of one step. It
 // waits for the sync, so that a crash can neither bring a hint back nor lose a reported dot.
-func (c *purger) report(m *step.RoundAsk) {
-	p := c.partition(m.Partition)
+func (c *Purger) report(m *step.RoundAsk) {
+	p := c.partitionOf(m.Partition)
 	rep := &antientropy.Report{
 		Ask:        m.Round.Report.Ask,
 		Boot:       c.Config().Starts,
@@ -60,7 +64,7 @@ func (c *purger) report(m *step.RoundAsk) {
 	c.SendAfter(seq, &step.RoundAnswer{Header: step.Header{To: m.From, Partition: p.ID()}, Round: &step.RoundMessage{Report: rep}})
 }
 
-func (c *purger) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
+func (c *Purger) confirm(to hashring.SID, partition uint32, ask uint64, seen version.Vector) {
 	c.SendAfter(c.LastSeq(), &step.RoundAnswer{
 		Header: step.Header{To: to, Partition: partition},
 		Round: &step.RoundMessage{Survey: seen != nil, Confirmation: &antientropy.Confirmation{
@@ -75,8 +79,8 @@ func (c *purger) confirm(to hashring.SID, partition uint32, ask uint64, seen ver
 
 // survey reads a partition's purgeable records and joins their contexts.
 type survey struct {
-	c         *purger
-	partition *purgePartition
+	c         *Purger
+	partition *partition
 	from      hashring.SID
 	ask       uint64
 	seen      version.Vector
@@ -88,8 +92,8 @@ type survey struct {
 
 // surveyFor starts the survey that a lead asks for. It ignores duplicates; a new request replaces the
 // running one.
-func (c *purger) surveyFor(m *step.RoundAsk) {
-	p := c.partition(m.Partition)
+func (c *Purger) surveyFor(m *step.RoundAsk) {
+	p := c.partitionOf(m.Partition)
 	ask := m.Round.Confirmation.Ask
 	duplicate := p.survey != nil && p.survey.from == m.From && p.survey.ask == ask
 	if duplicate || c.surveys >= maxSurveys {
@@ -100,7 +104,7 @@ func (c *purger) surveyFor(m *step.RoundAsk) {
 	}})
 }
 
-func (c *purger) beginSurvey(p *purgePartition, s *survey) {
+func (c *Purger) beginSurvey(p *partition, s *survey) {
 	s.partition = p
 	if p.survey == nil {
 		c.surveys++
@@ -150,8 +154,8 @@ func sliceCost(c step.Counters, tombstones int) int64 {
 }
 
 // loadSlice reads a slice when the pacer allows it.
-func (c *purger) loadSlice(l step.Load, then func(*step.Loaded)) {
-	c.Pacer.Pay(antientropy.ClassExchange, sliceCost(c.Partition(l.Partition).Counters(), l.MaxRows), func() {
+func (c *Purger) loadSlice(l step.Load, then func(*step.Loaded)) {
+	c.Pacer.Pay(antientropy.ClassPurge, sliceCost(c.Partition(l.Partition).Counters(), l.MaxRows), func() {
 		if c.LoadsFull() {
 			then(&step.Loaded{Err: errTooManyLoads})
 			return
