@@ -10,9 +10,12 @@ import (
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/node/core"
 	"github.com/quoratedb/quorate/node/metrics"
+	"github.com/quoratedb/quorate/node/progress"
+	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // local is the node as the packages status and metrics read it.
@@ -33,6 +36,24 @@ func (l local) ShardStats() (published []*step.Stats) {
 		}
 	}
 	return published
+}
+
+// taskReports returns the progress of the background work of the shards and the store.
+func (l local) taskReports() (reports progress.Reports) {
+	if store := l.n.storeTasks.Load(); store != nil {
+		reports = *store
+	}
+	for _, shard := range l.ShardStats() {
+		reports.Add(&shard.Tasks)
+	}
+	return reports
+}
+
+func (l local) unfinishedTasks() []protocol.TaskStatus {
+	reports := l.taskReports()
+	ring := l.Ring()
+	self := render.Self{SID: l.n.self, Node: l.n.cfg.Name}
+	return status.Tasks(&reports, func(sid hashring.SID) string { return self.NodeName(ring, sid) })
 }
 
 func (l local) Report(ctx context.Context) status.Report {
@@ -56,6 +77,7 @@ func (l local) Report(ctx context.Context) status.Report {
 		Disk:       max(disk.LiveBytes, int64(total.Bytes)) + disk.DeadBytes,
 		Dead:       disk.DeadBytes,
 		Reclaiming: disk.Reclaiming,
+		Tasks:      l.unfinishedTasks(),
 		Trust:      n.trustReport(),
 		Open:       n.isOpen(),
 		Away:       n.away.All(),
@@ -138,6 +160,7 @@ func (l local) scrape() *metrics.Snapshot {
 	s := &metrics.Snapshot{
 		Shards:           step.SumStats(l.ShardStats()),
 		Store:            n.store.Stats(),
+		Tasks:            l.taskReports(),
 		Peers:            n.peers.Stats(),
 		Raft:             n.membership.RaftStatus(),
 		Ring:             n.ring.Load(),

@@ -18,6 +18,7 @@ import (
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/metrics"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/proposals"
 	"github.com/quoratedb/quorate/node/sightings"
 	"github.com/quoratedb/quorate/node/status"
@@ -73,6 +74,7 @@ type Node struct {
 	incidents     sightings.IncidentLog
 	foreign       sightings.ForeignClusters
 	strongChanges metrics.StrongChanges
+	storeTasks    atomic.Pointer[progress.Reports] // the store's background work; nil for the first second
 
 	// Stopping.
 	cancel   context.CancelFunc

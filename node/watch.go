@@ -7,15 +7,17 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/limitlog"
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/status"
 	"github.com/quoratedb/quorate/node/store"
 )
 
-// watch handles store failures and periodically checks clocks, free space and lost records.
+// watch handles store failures and periodically checks clocks, free space, lost records and stalled work.
 func (n *Node) watch(ctx context.Context) {
 	tick := time.NewTicker(spaceEvery)
 	defer tick.Stop()
 	limited := limitlog.New(n.log)
+	var storeJobs progress.Tracker
 	for {
 		select {
 		case err := <-n.store.Fatal():
@@ -34,6 +36,8 @@ func (n *Node) watch(ctx context.Context) {
 			n.watchSpace()
 			n.store.Yield(n.clientsSlow())
 			n.warnOfLostRecords(limited)
+			n.storeTasks.Store(new(storeJobs.Observe(n.now().Mono, n.store.Jobs())))
+			n.warnOfStalledTasks(limited)
 		case <-ctx.Done():
 			return
 		}
@@ -44,6 +48,15 @@ func (n *Node) watch(ctx context.Context) {
 func (n *Node) warnOfLostRecords(log *limitlog.Logger) {
 	if note := status.LostNote(local{n}.ShardStats(), n.ring.Load()); note != "" {
 		log.Warn("lost", "damaged records cannot be repaired", "detail", note)
+	}
+}
+
+// warnOfStalledTasks logs a warning while background work makes no progress.
+func (n *Node) warnOfStalledTasks(log *limitlog.Logger) {
+	for _, task := range (local{n}).unfinishedTasks() {
+		if task.Stalled {
+			log.Warn("stalled "+task.Name, "background work is stalled", "detail", status.StalledNote(task))
+		}
 	}
 }
 

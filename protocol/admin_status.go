@@ -75,10 +75,26 @@ type NodeStatus struct {
 	DeadBytes  int64  `json:"dead_bytes,omitempty"`        // the part of DiskBytes that is deleted or overwritten
 	Reclaiming bool   `json:"reclaiming,omitempty"`        // it is freeing those bytes
 
+	Tasks []TaskStatus `json:"tasks,omitempty"` // its background tasks that have unfinished work
+
 	Trust   *NodeTrust `json:"trust,omitempty"`   // nil without a trust directory
 	Open    bool       `json:"open,omitempty"`    // other machines can use it without credentials
 	Note    string     `json:"note,omitempty"`    // for the operator
 	Testing []string   `json:"testing,omitempty"` // like ClusterStatus.Testing, without the node name
+}
+
+// TaskStatus is the progress of one kind of background work at one node. docs/OPERATIONS.md lists the tasks and their units.
+type TaskStatus struct {
+	Name string `json:"name"`
+	Jobs int    `json:"jobs"` // due and unfinished
+	Done uint64 `json:"done"` // since the node started
+	Left uint64 `json:"left"` // an estimate
+
+	// The rest describes the job that has made no progress for the longest time.
+	StillMS   int64  `json:"still_ms"`
+	Stalled   bool   `json:"stalled,omitempty"` // for five minutes or more
+	Partition *int   `json:"partition,omitempty"`
+	WaitsFor  string `json:"waits_for,omitempty"` // the node that holds it up, if known
 }
 
 // PartitionHealth counts partitions by how many owners serve them. Building replicas do not count.

@@ -38,7 +38,7 @@ var alertStories = map[string]struct {
 }{
 	"outage": {loseTheMajority, []string{"NodeUnreachable", "NodeDown", "PartitionsBelowQuorum", "NoRaftLeader", "NoPrimary",
 		"RequestsFailing", "SlowRequests", "HotKeyThrottled"}},
-	"machines":  {spoilMachines, []string{"DiskFull", "DiskFilling", "RepairBehind", "ClockWrong"}},
+	"machines":  {spoilMachines, []string{"DiskFull", "DiskFilling", "RepairBehind", "TaskStalled", "ClockWrong"}},
 	"absence":   {loseANode, []string{"HintsOverflow", "NodeNotRemoved"}},
 	"elections": {freezeLeaders, []string{"FrequentElections"}},
 	"damage":    {damageAllCopies, []string{"DataDamaged", "RecordsLost"}},
@@ -81,7 +81,11 @@ func hurriedRules(t *testing.T) string {
 	text, err := os.ReadFile("../../deploy/prometheus/rules.yml")
 	orFatal(t, err)
 	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(string(text), "for: 4s")
-	return strings.NewReplacer("debt_keys[1h]", "debt_keys[5s]", "behind_seconds > 3600", "behind_seconds > 10").Replace(rules)
+	return strings.NewReplacer(
+		"debt_keys[1h]", "debt_keys[5s]",
+		"behind_seconds > 3600", "behind_seconds > 10",
+		"still_seconds > 900", "still_seconds > 10",
+	).Replace(rules)
 }
 
 func orFatal(t *testing.T, err error) {

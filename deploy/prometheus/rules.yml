@@ -183,6 +183,16 @@ groups:
           summary: "Replicas at {{ $labels.instance }} have differed for an hour."
           runbook_url: https://github.com/quoratedb/quorate/blob/main/deploy/RUNBOOK.md#quoraterepairbehind
 
+      - alert: QuorateTaskStalled
+        expr: |
+          quorate_task_still_seconds > 900
+          or group without (alertname, alertstate, severity) (ALERTS{alertname="QuorateTaskStalled",alertstate="firing"}
+            and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
+        labels: {severity: warning}
+        annotations:
+          summary: "The task {{ $labels.task }} at {{ $labels.instance }} has made no progress for 15 minutes."
+          runbook_url: https://github.com/quoratedb/quorate/blob/main/deploy/RUNBOOK.md#quoratetaskstalled
+
       - alert: QuorateNodeNotRemoved
         expr: |
           max by (job) (quorate_partitions_absent) > 0

@@ -59,6 +59,7 @@ var table = []unit{
 	{dir: "hashring/bootstrap", level: 4, class: pure},
 	{dir: "hashring/planner", level: 4, class: pure},
 	{dir: "internal/trust/authority", level: 4, class: adapter},
+	{dir: "node/progress", level: 4, class: pure},
 	{dir: "quorum", level: 4, class: pure},
 	{dir: "quorum/strong", level: 4, class: pure},
 	{dir: "node/step", level: 5, class: pure},

@@ -12,14 +12,16 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/sharing"
 	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
 	"github.com/quoratedb/quorate/node/core/internal/watch"
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/step"
 )
 
 // Core is one shard. It wires the components together and passes each event to them in a fixed order.
 // It is not safe for concurrent use.
 type Core struct {
-	kernel  *kernel.Kernel
-	control kernel.Control
+	kernel   *kernel.Kernel
+	control  kernel.Control
+	progress progress.Tracker // only for Stats: no decision depends on it
 
 	eventual *eventual.Requests
 	sources  *eventual.Source

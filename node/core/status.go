@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -16,7 +17,13 @@ func (c *Core) Stats() step.Stats {
 	s.Purge = c.purge.CurrentStats()
 	s.Strong = c.strong.CurrentStats()
 	s.Keys += s.Strong.Keys
+	s.Tasks = c.progress.Observe(c.kernel.Mono(), c.jobs())
 	return s
+}
+
+// jobs lists the shard's unfinished background work.
+func (c *Core) jobs() (jobs []progress.Job) {
+	return jobs
 }
 
 // Behind counts the shard's partitions in which this store may lack acknowledged writes, in either mode (E18).

@@ -17,6 +17,7 @@ import (
 	"github.com/quoratedb/quorate/hashring/ringraft"
 	"github.com/quoratedb/quorate/node/admin"
 	"github.com/quoratedb/quorate/node/peer"
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/protocol"
@@ -27,6 +28,7 @@ type Snapshot struct {
 	Shards        step.Stats // the sum over all shards
 	Prefetches    uint64     // rows read outside the shards
 	Store         store.Stats
+	Tasks         progress.Reports // of the shards and the store
 	Peers         peer.Stats
 	Raft          ringraft.Status
 	Ring          *hashring.Ring // nil until one is known
@@ -84,6 +86,7 @@ var all = slices.Concat(
 	trustMetrics,
 	repairMetrics,
 	purgeMetrics,
+	taskMetrics(),
 	strongMetrics,
 	moveMetrics,
 	lossMetrics,

@@ -42,6 +42,8 @@ type Report struct {
 	Room       *int64 `json:"room,omitempty"` // see RoomForMoves; nil if unknown
 	Reclaiming bool   `json:"reclaiming,omitempty"`
 
+	Tasks []protocol.TaskStatus `json:"tasks,omitempty"`
+
 	Trust *protocol.NodeTrust `json:"trust,omitempty"`
 	Open  bool                `json:"open,omitempty"` // other machines can use it without credentials
 
@@ -75,6 +77,12 @@ func (r *Report) show(node *protocol.NodeStatus) {
 	}
 	if r.Lost != "" {
 		admin.AddNote(node, r.Lost)
+	}
+	node.Tasks = r.Tasks
+	for _, task := range r.Tasks {
+		if task.Stalled {
+			admin.AddNote(node, StalledNote(task))
+		}
 	}
 }
 

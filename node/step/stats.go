@@ -5,6 +5,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/progress"
 )
 
 // Stats holds a shard's gauges and its counters since the process started.
@@ -24,6 +25,7 @@ type Stats struct {
 	MarksMade, MarksCleared          uint64 // dirty marks (E3)
 	ParkedDropped                    uint64
 	Corrupt                          uint64 // reads of a record that failed its checksum
+	Tasks                            progress.Reports
 	Purge                            PurgeStats
 	Strong                           StrongStats
 	Hot                              HotStats

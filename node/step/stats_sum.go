@@ -44,6 +44,7 @@ func (t *Stats) add(s *Stats) {
 	}
 	t.ParkedDropped += s.ParkedDropped
 	t.Corrupt += s.Corrupt
+	t.Tasks.Add(&s.Tasks)
 	t.Purge.Add(&s.Purge)
 	t.Hot.add(&s.Hot)
 	t.Ops += s.Ops
