@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/gossip"
@@ -61,6 +62,7 @@ func (l local) Report(ctx context.Context) status.Report {
 	shards := l.ShardStats()
 	total := step.SumStats(shards)
 	disk := n.store.Stats()
+	behind, lagging := n.behind(ctx)
 	report := status.Report{
 		Version:    buildinfo.Version,
 		Testing:    n.testing.Active(),
@@ -69,7 +71,8 @@ func (l local) Report(ctx context.Context) status.Report {
 		Hints:      total.Hints,
 		HintBytes:  total.HintBytes,
 		DebtKeys:   total.Repair.DebtKeys,
-		Behind:     backend{n}.Behind(ctx),
+		Behind:     behind,
+		Lagging:    lagging,
 		Dirty:      status.MarkedPartitions(shards),
 		Lost:       status.LostNote(shards, n.ring.Load()),
 		Rate:       total.Repair.Rate,
@@ -157,6 +160,8 @@ func (l local) scrape() *metrics.Snapshot {
 	n := l.n
 	now := n.now()
 	leader, _ := n.membership.Leader()
+	behind, lagging := n.behind(context.Background())
+	lags := func(p uint32, member hashring.SID) bool { return member == n.self && slices.Contains(lagging, p) }
 	s := &metrics.Snapshot{
 		Shards:           step.SumStats(l.ShardStats()),
 		Store:            n.store.Stats(),
@@ -166,12 +171,13 @@ func (l local) scrape() *metrics.Snapshot {
 		Ring:             n.ring.Load(),
 		StrongChanges:    &n.strongChanges,
 		Answers:          n.answers,
+		Lags:             lags,
 		WallMS:           now.WallMS,
 		ClusterMS:        now.Cluster.BestMS(),
 		Ready:            n.NotReady() == "",
 		HasQuorum:        backend{n}.NoQuorum() == "",
 		HasRaftLeader:    !leader.IsZero() && backend{n}.Alive(leader),
-		PartitionsBehind: backend{n}.Behind(context.Background()),
+		PartitionsBehind: behind,
 		PeersAlive:       n.aliveCount(),
 		GossipHealth:     n.gossip.HealthScore(),
 		ForeignClusters:  len(n.foreign.List()),

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -38,7 +39,7 @@ func (n *Node) lacksQuorum() string {
 	if ring == nil || !ring.HasRing() {
 		return "this node does not know the ring yet"
 	}
-	health := admin.Health(ring, n.reaches)
+	health := admin.Health(ring, n.reaches, admin.IgnoreLag)
 	served := health.OK + health.Degraded
 	if served >= hashring.Majority(health.Total) {
 		return ""
@@ -72,34 +73,51 @@ func (b backend) NoQuorum() string {
 	return b.n.lacksQuorum()
 }
 
-// Behind counts the partitions in which this node's replica may lack acknowledged writes (E18). It asks the shards,
-// because their published statistics date from before a pause. If a shard does not answer, all its partitions count.
-func (b backend) Behind(ctx context.Context) (partitions int) {
-	n := b.n
+// Behind counts the partitions in which this node's replica may lack acknowledged writes (E18).
+func (b backend) Behind(ctx context.Context) int {
+	partitions, _ := b.n.behind(ctx)
+	return partitions
+}
+
+// behind returns that count, and lists in order the strong partitions among them. It asks the shards, because their
+// published statistics date from before a pause. If a shard does not answer, all its partitions count.
+func (n *Node) behind(ctx context.Context) (partitions int, lagging []uint32) {
 	ring := n.ring.Load()
 	if ring == nil {
-		return 0
+		return 0, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for _, s := range n.router.shards {
-		behind, known := 0, false
-		s.ask(ctx, func(c *core.Core) { behind, known = c.Behind(n.now().Mono) })
+		var behind int
+		var strong []uint32
+		known := false
+		s.ask(ctx, func(c *core.Core) {
+			now := n.now().Mono
+			behind, known = c.Behind(now)
+			strong = c.Lagging(now)
+		})
 		if !known {
-			behind = n.ownedInShard(ring, s.id)
+			behind, strong = n.heldInShard(ring, s.id)
 		}
 		partitions += behind
+		lagging = append(lagging, strong...)
 	}
-	return partitions
+	slices.Sort(lagging)
+	return partitions, lagging
 }
 
-func (n *Node) ownedInShard(ring *hashring.Ring, shard int) (partitions int) {
-	for p := shard; p < len(ring.Partitions); p += len(n.router.shards) {
-		if _, owns := ring.Role(uint32(p), n.self); owns {
-			partitions++
+// heldInShard counts the partitions that this node owns in a shard, and lists the strong ones of which it is a member.
+func (n *Node) heldInShard(ring *hashring.Ring, shard int) (owned int, strong []uint32) {
+	for p := uint32(shard); int(p) < len(ring.Partitions); p += uint32(len(n.router.shards)) {
+		if _, owns := ring.Role(p, n.self); owns {
+			owned++
+		}
+		if slices.Contains(ring.StrongMembers(p), n.self) {
+			strong = append(strong, p)
 		}
 	}
-	return partitions
+	return owned, strong
 }
 
 // answers reports whether a store is alive and connected. /v1/cluster also probes each node, which a scrape must

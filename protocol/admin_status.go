@@ -101,7 +101,7 @@ type TaskStatus struct {
 type PartitionHealth struct {
 	Total       int `json:"total"`
 	OK          int `json:"ok"`           // every owner serves and is full
-	Degraded    int `json:"degraded"`     // not all owners serve, but a quorum does
+	Degraded    int `json:"degraded"`     // a quorum serves, but not all owners do, or a strong member lags
 	BelowQuorum int `json:"below_quorum"` // some owners serve, but not a quorum
 	Lost        int `json:"lost"`         // no full owner serves
 }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/protocol"
@@ -17,14 +18,20 @@ const (
 	partitionLost
 )
 
+// Lags reports whether a member of strong partition p may lack committed entries (E18).
+type Lags func(p uint32, member hashring.SID) bool
+
+// IgnoreLag is the Lags of a caller that only asks who is reachable.
+func IgnoreLag(uint32, hashring.SID) bool { return false }
+
 // Health classifies the partitions of a ring, which may be nil. serves reports whether a store answers as an owner.
-func Health(ring *hashring.Ring, serves func(hashring.SID) bool) protocol.PartitionHealth {
+func Health(ring *hashring.Ring, serves func(hashring.SID) bool, lags Lags) protocol.PartitionHealth {
 	if ring == nil {
 		return protocol.PartitionHealth{}
 	}
 	health := protocol.PartitionHealth{Total: len(ring.Partitions)}
 	for p := range uint32(len(ring.Partitions)) {
-		switch partitionStateOf(ring, p, serves) {
+		switch partitionStateOf(ring, p, serves, lags) {
 		case partitionOK:
 			health.OK++
 		case partitionDegraded:
@@ -38,14 +45,15 @@ func Health(ring *hashring.Ring, serves func(hashring.SID) bool) protocol.Partit
 	return health
 }
 
-func partitionStateOf(ring *hashring.Ring, p uint32, serves func(hashring.SID) bool) partitionState {
+func partitionStateOf(ring *hashring.Ring, p uint32, serves func(hashring.SID) bool, lags Lags) partitionState {
 	owners := len(ring.Partitions[p].Replicas)
 	serving := countWhere(ring.Filled(p, owners), serves)
 	read, write := ring.Quorum(p, owners)
+	memberLags := slices.ContainsFunc(ring.StrongMembers(p), func(sid hashring.SID) bool { return lags(p, sid) })
 	switch {
 	case serving == 0:
 		return partitionLost
-	case serving == owners:
+	case serving == owners && !memberLags:
 		return partitionOK
 	case serving >= max(read, write):
 		return partitionDegraded

@@ -29,7 +29,7 @@ func ringOf(fourth hashring.StoreState, partitions ...hashring.Partition) *hashr
 
 func wantHealth(t *testing.T, ring *hashring.Ring, down []hashring.SID, want protocol.PartitionHealth) {
 	t.Helper()
-	got := Health(ring, func(sid hashring.SID) bool { return !slices.Contains(down, sid) })
+	got := Health(ring, func(sid hashring.SID) bool { return !slices.Contains(down, sid) }, IgnoreLag)
 	if got != want {
 		t.Errorf("with %v down: got %+v, want %+v", down, got, want)
 	}

@@ -36,7 +36,7 @@ func (s *Status) Overview(ctx context.Context, knownLayout string) *protocol.Ove
 
 	perPartition := refreshPerPartition
 	if ring != nil && ring.HasRing() {
-		if tag := layoutTag(ring, survey.Nodes); tag != knownLayout {
+		if tag := layoutTag(ring, survey); tag != knownLayout {
 			overview.Layout = s.layout(tag, ring, survey)
 			perPartition = refreshPerPartitionWithLayout
 		}
@@ -49,13 +49,13 @@ func (s *Status) Overview(ctx context.Context, knownLayout string) *protocol.Ove
 }
 
 // layoutTag identifies what a layout depends on, apart from the estimates of its operations.
-func layoutTag(ring *hashring.Ring, nodes []protocol.NodeStatus) string {
+func layoutTag(ring *hashring.Ring, survey *Survey) string {
 	hash := fnv.New64a()
 	fmt.Fprint(hash, ring.Cluster, ring.Version)
-	for i := range nodes {
-		node := &nodes[i]
+	for i := range survey.Nodes {
+		node := &survey.Nodes[i]
 		drainWaitsForHints := node.State == protocol.NodeDraining && node.Hints > 0
-		fmt.Fprintln(hash, node.State, node.Alive, node.Voter, isInSync(node), drainWaitsForHints)
+		fmt.Fprintln(hash, node.State, node.Alive, node.Voter, isInSync(node), drainWaitsForHints, survey.Lagging[node.SID])
 	}
 	return strconv.FormatUint(hash.Sum64(), 36)
 }
@@ -69,8 +69,9 @@ func (s *Status) layout(tag string, ring *hashring.Ring, survey *Survey) *protoc
 	}
 	stores := stopVerdicts(ring, survey)
 	serves := survey.storesWhere(isServing)
+	lags := survey.lags()
 	for p := range uint32(len(ring.Partitions)) {
-		addHealth(layout, ring, p, serves)
+		addHealth(layout, ring, p, serves, lags)
 		addOwners(stores, ring, p)
 	}
 	for sid, store := range stores {
@@ -101,8 +102,8 @@ func stopVerdicts(ring *hashring.Ring, survey *Survey) map[hashring.SID]*protoco
 }
 
 // addHealth lists partition p in the layout if it is not healthy.
-func addHealth(layout *protocol.Layout, ring *hashring.Ring, p uint32, serves func(hashring.SID) bool) {
-	switch partitionStateOf(ring, p, serves) {
+func addHealth(layout *protocol.Layout, ring *hashring.Ring, p uint32, serves func(hashring.SID) bool, lags Lags) {
+	switch partitionStateOf(ring, p, serves, lags) {
 	case partitionDegraded:
 		layout.Degraded = append(layout.Degraded, p)
 	case partitionBelowQuorum:

@@ -32,7 +32,7 @@ func (s *Status) surveyWithHealth(ctx context.Context) (*Survey, *hashring.Ring)
 	}
 	serves := survey.storesWhere(isServing)
 	name := func(sid hashring.SID) string { return s.self.NodeName(ring, sid) }
-	survey.Partitions = Health(ring, serves)
+	survey.Partitions = Health(ring, serves, survey.lags())
 	survey.Strong = StrongHealthOf(ring, serves, name)
 	survey.PossibleLoss = PossibleLossOf(ring)
 	return survey, ring

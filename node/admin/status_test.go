@@ -54,3 +54,23 @@ func TestQuietPairs(t *testing.T) {
 		}
 	}
 }
+
+func TestALaggingMemberDegradesItsPartition(t *testing.T) {
+	c, a := newCluster(t)
+	c.makeStrong(2)
+	c.makeStrong(5)
+	c.report(func(*protocol.NodeStatus) {})
+	degraded := func() []uint32 { return a.Status.Overview(t.Context(), "").Layout.Degraded }
+
+	c.survey.Lagging = map[string][]uint32{testSID(3).String(): {5}}
+	want := protocol.PartitionHealth{Total: 8, OK: 7, Degraded: 1}
+	if got := a.Status.Cluster(t.Context()).Partitions; got != want || !slices.Equal(degraded(), []uint32{5}) {
+		t.Errorf("n3 lags in partition 5: got %+v and the degraded partitions %v", got, degraded())
+	}
+
+	c.survey.Lagging = nil
+	c.survey.Nodes[2].Silent = true
+	if got := degraded(); !slices.Equal(got, []uint32{2, 5}) {
+		t.Errorf("n3 does not answer: got the degraded partitions %v, want both strong ones", got)
+	}
+}

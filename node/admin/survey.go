@@ -16,6 +16,8 @@ type Survey struct {
 	Activity map[string]*protocol.Activity
 	// Damage describes, by store id, the damaged records that no other owner can repair.
 	Damage map[string]string
+	// Lagging lists, by store id and in order, the strong partitions in which a member may lack committed entries.
+	Lagging map[string][]uint32
 }
 
 // surveyor looks at the cluster's present, and from there at its future.
@@ -65,6 +67,22 @@ func (s *Survey) storesWhere(meets func(*protocol.NodeStatus) bool) func(hashrin
 		}
 	}
 	return func(sid hashring.SID) bool { return found[sid] }
+}
+
+// lags returns what the nodes have said about their strong replicas. One that has not answered may lag anywhere.
+func (s *Survey) lags() Lags {
+	silent := s.storesWhere(func(node *protocol.NodeStatus) bool { return node.Silent })
+	lagging := map[hashring.SID][]uint32{}
+	for text, partitions := range s.Lagging {
+		sid, err := hashring.ParseSID(text)
+		if err == nil {
+			lagging[sid] = partitions
+		}
+	}
+	return func(p uint32, member hashring.SID) bool {
+		_, listed := slices.BinarySearch(lagging[member], p)
+		return listed || silent(member)
+	}
 }
 
 // votersLeft counts the Raft group's voters, and those of them that would answer if the named nodes were stopped.

@@ -41,6 +41,9 @@ func (c *Core) Behind(now time.Duration) (partitions int, known bool) {
 	return partitions, true
 }
 
+// Lagging lists in order the strong partitions among those that Behind counts.
+func (c *Core) Lagging(now time.Duration) []uint32 { return c.strong.Lagging(now) }
+
 // RepairStatus returns the state of the shard's exchanges. It is too slow for the hot path.
 func (c *Core) RepairStatus() step.RepairStatus { return c.converge.RepairStatus() }
 

@@ -36,6 +36,8 @@ type Snapshot struct {
 
 	// Answers reports whether a store is alive and connected. It must not wait for the network.
 	Answers func(hashring.SID) bool
+	// Lags knows only this node's own replicas, for the same reason.
+	Lags admin.Lags
 
 	WallMS    int64 // this machine's clock, in Unix milliseconds
 	ClusterMS int64 // the cluster time at the same moment
@@ -107,7 +109,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	s := c.read()
-	s.partitions = admin.Health(s.Ring, s.Answers)
+	s.partitions = admin.Health(s.Ring, s.Answers, s.Lags)
 	for _, m := range all {
 		ch <- prometheus.MustNewConstMetric(m.desc, m.kind, m.read(s))
 	}

@@ -13,7 +13,11 @@ import (
 // Cluster probes all nodes and describes the cluster as a whole.
 func (c *Collector) Cluster(ctx context.Context) admin.Survey {
 	ring := c.Local.Ring()
-	out := admin.Survey{Activity: map[string]*protocol.Activity{}, Damage: map[string]string{}}
+	out := admin.Survey{
+		Activity: map[string]*protocol.Activity{},
+		Damage:   map[string]string{},
+		Lagging:  map[string][]uint32{},
+	}
 	out.Cluster = c.Local.ClusterID().String()
 	if ring == nil || !ring.HasRing() {
 		out.Waiting = c.Membership.Progress()
@@ -79,6 +83,7 @@ func addReport(out *admin.Survey, node *protocol.NodeStatus, report *Report) {
 		out.Activity[node.SID] = report.Activity
 	}
 	out.Damage[node.SID] = report.Lost
+	out.Lagging[node.SID] = report.Lagging
 	out.Hints.Pending += node.Hints
 	out.Hints.Bytes += node.HintBytes
 	out.Repair.DebtKeys += node.DebtKeys

@@ -31,10 +31,11 @@ type Report struct {
 	Hints     uint64   `json:"hints"`
 	HintBytes uint64   `json:"hint_bytes"`
 	DebtKeys  uint64   `json:"debt_keys"`
-	Behind    int      `json:"behind,omitempty"` // partitions in which it may lack acknowledged writes
-	Dirty     []uint32 `json:"dirty,omitempty"`  // see MarkedPartitions
-	Lost      string   `json:"lost,omitempty"`   // see LostNote
-	Rate      int64    `json:"rate,omitempty"`   // bytes per second that background work may use
+	Behind    int      `json:"behind,omitempty"`  // partitions in which it may lack acknowledged writes
+	Lagging   []uint32 `json:"lagging,omitempty"` // the strong ones among them, in order
+	Dirty     []uint32 `json:"dirty,omitempty"`   // see MarkedPartitions
+	Lost      string   `json:"lost,omitempty"`    // see LostNote
+	Rate      int64    `json:"rate,omitempty"`    // bytes per second that background work may use
 
 	DiskFull   bool   `json:"full,omitempty"` // its disk is below the reserve
 	Disk       int64  `json:"disk,omitempty"` // bytes that the store uses

@@ -144,6 +144,7 @@ func (c *Controller) Take(now time.Duration, r strong.Report) {
 	sr.at = now
 	sr.last = r.Last
 	sr.full = r.LogIntact
+	sr.lagging = r.Kind == strong.Lagging
 	o := request{r.From, r.Prefer, r.Epoch, now}
 	switch r.Kind {
 	case strong.Activate:

@@ -428,3 +428,25 @@ func TestControllerNamesTheOnlyStoreAgain(t *testing.T) {
 	b.say(1, strong.AskOut, "a", "")
 	b.want("restarted", "1:primary a")
 }
+
+// A member that is far behind would keep its partition waiting, or hand it back.
+func TestControllerPassesOverLaggingMembers(t *testing.T) {
+	b := newFixture(t, 1, 3, "abc")
+	b.lead("a")
+	b.say(0, strong.Lagging, "b", "")
+	b.say(0, strong.AskOut, "a", "")
+	b.want("the primary hands over", "0:primary c")
+
+	b.wait(time.Minute)
+	b.dead["c"] = true
+	b.say(0, strong.Lagging, "b", "")
+	b.say(0, strong.AskOut, "a", "")
+	b.want("the primary has restarted, and the third member is dead", "0:primary a")
+
+	b.wait(time.Minute)
+	b.say(0, strong.Lagging, "b", "")
+	b.ctl.Move(b.now, 0, sidOf("b"))
+	b.want("an operator names it", "")
+	b.wait(3 * time.Second)
+	b.want("it has caught up", "0:primary b")
+}

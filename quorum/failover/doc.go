@@ -25,6 +25,8 @@
 //	a store leads several hot partitions                   T1 (hot.go)
 //	the members differ from the replica list               learners, T2, then T3 or T4 (sets.go)
 //
+// A member that is far behind says so (strong.Lagging). It is made the primary only if no other member can be.
+//
 // # Safety
 //
 // The controller affects only liveness: any primary must seal before it leads (S6). It keeps no

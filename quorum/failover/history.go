@@ -40,6 +40,7 @@ type storeReport struct {
 	at       time.Duration
 	last     strong.Position
 	full     bool
+	lagging  bool   // it is far behind a primary that it hears
 	silent   uint64 // the epoch whose primary it reported silent
 	silentAt time.Duration
 }

@@ -80,6 +80,12 @@ func (e *evaluation) lives(h *partitionHistory, s hashring.SID) bool {
 	return heard != nil || e.alive(s)
 }
 
+// lags reports whether a member has recently said that it is far behind.
+func (e *evaluation) lags(h *partitionHistory, s hashring.SID) bool {
+	heard, _ := h.recentReport(e, s)
+	return heard != nil && heard.lagging
+}
+
 func (e *evaluation) callsSilent(h *partitionHistory, s hashring.SID, epoch uint64) bool {
 	for i := range h.reports {
 		if sr := &h.reports[i]; sr.from == s {
@@ -104,16 +110,17 @@ func everySet(cfg *hashring.StrongConfig, is func(hashring.SID) bool) bool {
 
 // candidate holds the criteria by which possible primaries are ranked.
 type candidate struct {
-	sid                       hashring.SID
-	stalled, deposed, leaving int // 0 or 1
-	last                      strong.Position
-	led                       int
+	sid                                hashring.SID
+	stalled, lagging, deposed, leaving int // 0 or 1
+	last                               strong.Position
+	led                                int
 }
 
 // choose returns the best primary among the given stores. In order of priority it prefers a store that has
-// not stalled recently, is not the deposed one, is not draining, reported the most advanced log, and leads
-// the fewest partitions. prefer is assumed to have the best log unless it reported otherwise. A store that
-// may have lost data cannot lead (S6) and is never chosen.
+// not stalled recently, is not far behind, is not the deposed one, is not draining, reported the most advanced
+// log, and leads the fewest partitions. So a primary whose epoch waits for a lagging member stays. prefer is
+// assumed to have the best log unless it reported otherwise. A store that may have lost data cannot lead (S6)
+// and is never chosen.
 func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, prefer hashring.SID) (hashring.SID, bool) {
 	var best candidate
 	found := false
@@ -137,6 +144,7 @@ func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, p
 			stalls = false
 		}
 		n.stalled = bit(stalls)
+		n.lagging = bit(e.lags(h, sid))
 		n.deposed = bit(sid == deposed)
 		n.leaving = bit(state == hashring.StoreDraining)
 		if sid == prefer {
@@ -154,8 +162,15 @@ func (a *candidate) compare(b *candidate) int {
 		return cmp.Or(cmp.Compare(a.stalled, b.stalled), cmp.Compare(a.deposed, b.deposed),
 			cmp.Compare(b.last.Index, a.last.Index), a.sid.Compare(b.sid))
 	}
-	return cmp.Or(cmp.Compare(a.stalled, b.stalled), cmp.Compare(a.deposed, b.deposed), cmp.Compare(a.leaving, b.leaving),
-		b.last.Compare(a.last), cmp.Compare(a.led, b.led), a.sid.Compare(b.sid))
+	return cmp.Or(
+		cmp.Compare(a.stalled, b.stalled),
+		cmp.Compare(a.lagging, b.lagging),
+		cmp.Compare(a.deposed, b.deposed),
+		cmp.Compare(a.leaving, b.leaving),
+		b.last.Compare(a.last),
+		cmp.Compare(a.led, b.led),
+		a.sid.Compare(b.sid),
+	)
 }
 
 func bit(is bool) int {
@@ -215,7 +230,7 @@ func (e *evaluation) operatorMove(h *partitionHistory, p uint32, part *hashring.
 	case o.to == part.Primary || e.now >= o.at+moveFor:
 		h.move = request{}
 		return hashring.SID{}, false
-	case CheckMove(e.st, p, o.to) != nil || !e.alive(o.to) || !part.Strong.Activated:
+	case CheckMove(e.st, p, o.to) != nil || !e.alive(o.to) || e.lags(h, o.to) || !part.Strong.Activated:
 		e.wake(e.now + retryAfter)
 		return hashring.SID{}, false
 	}

@@ -55,15 +55,14 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 		ack.Prev = m.Prev
 		ack.Reject = true
 		ack.Match = r.hint(m.Prev.Index)
+		r.lag.note(r.now.Mono, m.Commit, r.hard.Commit)
 		r.sendAfter(from, ack)
 		return
 	}
 	r.accept(m.Prev, m.Entries)
 	known := m.Prev.Index + uint64(len(m.Entries))
 	r.raiseCommit(min(m.Commit, known))
-	if r.hard.Commit >= m.Commit {
-		r.caughtUpAt = r.now.Mono
-	}
+	r.lag.note(r.now.Mono, m.Commit, r.hard.Commit)
 	if plant.Is(plant.StrongCommitUnmatched) {
 		r.raiseCommit(min(m.Commit, r.log.lastIndex()))
 	}

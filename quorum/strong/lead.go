@@ -86,6 +86,7 @@ func (r *Replica) Configure(cfg Config) {
 	}
 	r.cfg, r.members = cfg, cfg.Members()
 	r.heardAt = r.now.Mono
+	r.lag = lag{currentAt: r.lag.currentAt}
 	r.forfeit = false
 	r.handing = false
 	r.trust.at = 0
@@ -395,7 +396,7 @@ func (r *Replica) propose(kind ProposalKind, prefer hashring.SID) {
 }
 
 // watch reports what the failover controller must act on: a silent primary, an epoch to activate, a
-// primary that cannot lead, a stalled disk, a ready learner.
+// primary that cannot lead, a lagging member, a stalled disk, a ready learner.
 func (r *Replica) watch() {
 	l := r.lead
 	switch {
@@ -405,9 +406,7 @@ func (r *Replica) watch() {
 			r.propose(AskOut, hashring.SID{})
 		}
 	case l == nil:
-		if r.due(r.heardAt, r.opts.Silence) && r.everyInterval(&r.reportedAt, r.opts.Silence/2) {
-			r.propose(Silent, hashring.SID{})
-		}
+		r.watchPrimary()
 	case l.active && !r.cfg.Activated && r.everyInterval(&l.toldAt, r.retry()):
 		r.propose(Activate, hashring.SID{})
 	case r.handing && r.everyInterval(&r.reportedAt, r.opts.Silence/2):
@@ -416,6 +415,17 @@ func (r *Replica) watch() {
 	r.checkIsolation()
 	r.watchDisk()
 	r.watchLearners()
+}
+
+// watchPrimary reports a primary that is silent, or else far ahead.
+func (r *Replica) watchPrimary() {
+	silent := r.due(r.heardAt, r.opts.Silence)
+	switch {
+	case silent && r.everyInterval(&r.reportedAt, r.opts.Silence/2):
+		r.propose(Silent, hashring.SID{})
+	case !silent && r.farBehind() && r.everyInterval(&r.laggingAt, r.opts.Silence/2):
+		r.propose(Lagging, hashring.SID{})
+	}
 }
 
 // watchDisk checks the age of the oldest unsynced batch. Any replica reports a stalled disk, so that it is
@@ -435,7 +445,11 @@ func (r *Replica) watchDisk() {
 // watchLearners reports the learners that are keeping up.
 func (r *Replica) watchLearners() {
 	l := r.lead
-	if l == nil || !l.active || len(r.cfg.Learners) == 0 || !r.due(beat(l.beatAt, r.opts.Heartbeat), 0) {
+	if l == nil || !l.active || len(r.cfg.Learners) == 0 {
+		return
+	}
+	// A learner that keeps up acks an entry a round trip after nearer members may have committed it.
+	if !r.due(beat(l.beatAt, r.now.RoundTrip.Stretch(r.opts.Heartbeat, 3)), 0) {
 		return
 	}
 	l.beatAt = r.now.Mono

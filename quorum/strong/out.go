@@ -91,10 +91,12 @@ const (
 	// Hot: the primary of Epoch serves Rate requests a second for hot keys. Prefer, if set, keeps up with the
 	// log.
 	Hot
+	// Lagging: this member is far behind the primary of Epoch, so it should not lead yet.
+	Lagging
 )
 
 func (k ProposalKind) String() string {
-	return [...]string{"none", "activate", "silent", "ask_out", "learner_ready", "stalled", "spare", "hot", "unknown"}[min(k, 8)]
+	return [...]string{"none", "activate", "silent", "ask_out", "learner_ready", "stalled", "spare", "hot", "lagging", "unknown"}[min(k, 9)]
 }
 
 // Proposal is the replica's part of a Report. It is repeated until the configuration changes.

@@ -39,7 +39,8 @@ type Replica struct {
 	handing    bool     // asking for a successor (handTo, if set) while still leading
 	handTo     hashring.SID
 	heardAt    time.Duration
-	caughtUpAt time.Duration // when this follower last held all that its primary had committed; 0: never
+	lag        lag
+	laggingAt  time.Duration // last Lagging
 	wokeAt     time.Duration // when the last pause ended; 0: there was none
 	reportedAt time.Duration // last Silent or AskOut
 	stalledAt  time.Duration // last Stalled

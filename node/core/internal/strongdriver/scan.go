@@ -1,6 +1,7 @@
 package strongdriver
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
@@ -15,6 +16,11 @@ func (c *Driver) IsBehind(p uint32, now time.Duration) bool {
 		return false
 	}
 	return sp.replica == nil || !sp.replica.Current(now)
+}
+
+// Lagging lists in order the partitions for which IsBehind holds.
+func (c *Driver) Lagging(now time.Duration) []uint32 {
+	return slices.DeleteFunc(kernel.SortedKeys(c.partitions), func(p uint32) bool { return !c.IsBehind(p, now) })
 }
 
 // OnScan replies with one slice of the live keys that this member has applied. Slices come from
