@@ -29,8 +29,8 @@
 //	│ push: objects that B lacks ───────────▶ │ merges, syncs, then answers
 //
 // A leaf that is empty on one side skips compare and look, and is shipped whole after the wait.
-// Refilling an empty replica thus costs little more than the data. Only one request, of at most
-// one slice, is in flight at a time.
+// Only one request, of at most one slice, is in flight at a time. An end that waits for its pacer
+// or its disk says so, and only silence ends an exchange.
 //
 // Each shard has one Schedule, one HintIndex and one Pacer, and a Tree for each (partition, n)
 // of which it is a full owner. It drives them as follows:
@@ -38,7 +38,7 @@
 //   - It passes every staged record to Tree.Put, and every ring, liveness view and mark to the
 //     Schedule. At startup it builds each tree with Next and Absorb; Check verifies it later.
 //   - It takes a pair from Schedule.Next, calls Start, and executes each Do, asking the Pacer
-//     before it loads or sends. The result goes to Schedule.End.
+//     before it loads or merges. The result goes to Schedule.End.
 //   - It checks a peer's open with Schedule.Admit and its other requests with Serves, then passes
 //     them to Serve. MsgEnd goes to Served.
 //   - For each hint it calls Admit, then Kept or Missed. Sweep says which hints to drop. The target

@@ -14,8 +14,9 @@ const (
 	LookKeys     = 128       // keys whose clocks are compared by one request
 	SliceBytes   = 256 << 10 // bytes of objects read or shipped at once; always at least one object
 	MaxPairs     = 4096      // differing keys waiting for their second look; comparing pauses at this limit
-	maxResends   = 2         // of a request that is not answered
+	maxResends   = 2         // of a request that is not answered, not even by MsgWorking
 	answerWithin = 10 * time.Second
+	stayEvery    = answerWithin / 3 // between the MsgStay of an exchange that has nothing else to send
 	// repairWithin is how long a differing key waits before comparing pauses for its repair. An exchange
 	// that ends early forgets the keys that wait.
 	repairWithin = 5 * time.Second
@@ -69,6 +70,7 @@ type Exchange struct {
 	step    uint32
 	waiting *Message // the unanswered request
 	resends int
+	sentAt  Duration // of the last message
 	wake    Duration
 	then    func(now Duration, l *Loaded) Do // continuation for Loaded
 	synced  func(now Duration) Do            // continuation for Applied
@@ -177,12 +179,23 @@ func (x *Exchange) ask(now Duration, m Message) Do {
 
 func (x *Exchange) send(now Duration) Do {
 	x.result.Out += x.waiting.Size()
+	x.sentAt = now
 	x.wake = now + answerWithin
 	if !x.open {
 		x.wake = now + openWithin
 	}
 	m := *x.waiting
 	return Do{Send: &m, Wake: x.wake}
+}
+
+// KeepAlive returns a message that keeps the peer from abandoning the exchange, if one is due, or nil. Call it about once
+// a second.
+func (x *Exchange) KeepAlive(now Duration) *Message {
+	if !x.open || x.waiting != nil || now < x.sentAt+stayEvery {
+		return nil
+	}
+	x.sentAt = now
+	return &Message{Kind: MsgStay, Exchange: x.cfg.Exchange, Epoch: x.cfg.Epoch, Generation: x.cfg.Generation}
 }
 
 // Wake must be called at the time given in the last Do.
@@ -204,7 +217,13 @@ func (x *Exchange) Wake(now Duration) Do {
 // Receive handles a reply from the peer. It ignores unexpected replies.
 func (x *Exchange) Receive(now Duration, m *Message) Do {
 	w := x.waiting
-	if w == nil || m.Exchange != x.cfg.Exchange || m.Step != w.Step || m.Kind != w.Kind+1 {
+	if w == nil || m.Exchange != x.cfg.Exchange || m.Step != w.Step {
+		return Do{Wake: x.wake}
+	}
+	if m.Kind == MsgWorking {
+		x.resends = 0
+	}
+	if m.Kind != w.Kind+1 {
 		return Do{Wake: x.wake}
 	}
 	x.result.In += m.Size()

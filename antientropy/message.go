@@ -23,11 +23,13 @@ const (
 	MsgPush         Kind = 10 // Rows with objects
 	MsgPushReply    Kind = 11 // the rows are merged and synced
 	MsgEnd          Kind = 12 // the exchange is over; has no reply, may be lost
-	KindCount       Kind = 13
+	MsgWorking      Kind = 13 // answers a repeated request that still waits for the pacer or the disk
+	MsgStay         Kind = 14 // the leading end waits for its pacer or disk; has no reply
+	KindCount       Kind = 15
 )
 
 var kindNames = [KindCount]string{"open", "open_reply", "digests", "digests_reply", "compare", "compare_reply",
-	"look", "look_reply", "fetch", "fetch_reply", "push", "push_reply", "end"}
+	"look", "look_reply", "fetch", "fetch_reply", "push", "push_reply", "end", "working", "stay"}
 
 func (k Kind) String() string {
 	if k < KindCount {

@@ -36,7 +36,7 @@ func (v *View) refusal(m *Message) Reason {
 	return ReasonNone
 }
 
-// Serve starts handling any request except MsgEnd. Follow a Do.Load with Loaded and a Do.Apply with
+// Serve starts handling any request except MsgEnd and MsgStay. Follow a Do.Load with Loaded and a Do.Apply with
 // Applied. A Do.Send completes the request.
 func Serve(v View, m *Message) (*Serving, Do) {
 	s := &Serving{req: m}
@@ -81,6 +81,11 @@ func Serve(v View, m *Message) (*Serving, Do) {
 		}
 	}
 	return s, s.refuse(ReasonGarbled)
+}
+
+// Working returns the answer to a repeat of the request, while its reply is not ready.
+func (s *Serving) Working() *Message {
+	return &Message{Kind: MsgWorking, Exchange: s.req.Exchange, Step: s.req.Step, Epoch: s.req.Epoch, Generation: s.req.Generation}
 }
 
 // rising reports whether leaves is non-empty, in range and strictly ascending.

@@ -65,3 +65,19 @@ func (r *Ring) LeavingIn(b *Bucket, p uint32) SID {
 	}
 	return r.Leaving(p, r.N(b, p))
 }
+
+// AwaitsCopy reports whether store sid is yet to be filled with some bucket of partition p (E19).
+func (r *Ring) AwaitsCopy(p uint32, sid SID) bool {
+	role, owns := r.Role(p, sid)
+	if !owns {
+		return false
+	}
+	part := &r.Partitions[p]
+	return role == Building || part.Resize.Stage == ResizeFill && part.ResizeStore() == sid
+}
+
+// AwaitsCopyOf reports whether store sid is yet to be filled with bucket b in partition p.
+func (r *Ring) AwaitsCopyOf(b *Bucket, p uint32, sid SID) bool {
+	role, _ := r.Role(p, sid)
+	return role == Building && r.Owns(p, r.N(b, p), sid) || r.Filling(b, p, sid)
+}

@@ -19,6 +19,8 @@ func (e *engine) load(l *step.Load) step.Loaded {
 		return r.loadRecords(l, q)
 	case step.LiveValuesQuery:
 		return r.loadStrongLive(l, q)
+	case step.RangeQuery:
+		return r.loadRange(l, q)
 	case step.HintsQuery:
 		return r.loadHints(l, q)
 	case step.LeafRowsQuery:
@@ -50,6 +52,29 @@ func (r *rows) loadRecords(l *step.Load, q step.RecordsQuery) step.Loaded {
 	}
 	slices.SortFunc(found, q.Compare)
 	return cutSlice(l, found)
+}
+
+func (r *rows) loadRange(l *step.Load, q step.RangeQuery) step.Loaded {
+	out := step.Loaded{Token: l.Token}
+	size := 0
+	var position []byte
+	for _, k := range r.keys() {
+		position = step.AppendPosition(position[:0], k.bucket, []byte(k.key))
+		if !q.Selects(position) || !slices.Contains(q.Buckets, k.bucket) {
+			continue
+		}
+		if isFull(l, len(out.Rows), size) {
+			out.More = true
+			break
+		}
+		row := step.Row{Bucket: k.bucket, Key: []byte(k.key), Damaged: r.corrupt[k] && !q.KeysOnly}
+		if !q.KeysOnly && !row.Damaged {
+			row.Object = r.records[k]
+		}
+		size += len(row.Key) + row.Object.Size()
+		out.Rows = append(out.Rows, row)
+	}
+	return out
 }
 
 // loadHints reads a slice of hints. A cursor is the bucket id followed by the key.

@@ -131,6 +131,7 @@ func (n *node) start() {
 			Strong:      w.draw.Strong.options(),
 			KeyWrites:   w.draw.KeyWrites,
 			HotRate:     w.draw.HotRate,
+			Bulk:        w.draw.bulkLimits(),
 		}
 		n.shards = append(n.shards, &shard{n: n, idx: i, core: core.New(cfg, n.eng), lines: map[uint32][]antientropy.HintLine{}})
 	}

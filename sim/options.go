@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/bulk"
 )
 
 // Defaults and limits of a run.
@@ -135,7 +137,20 @@ type Draw struct {
 	HotRate    float64        `json:"hot_rate"`       // requests per second that make a key hot
 	Bursts     float64        `json:"bursts"`         // share of operations that a burst follows (bursts.go)
 	Cache      time.Duration  `json:"cache_ns"`       // of the sloppy buckets
+	BatchRows  int            `json:"batch_rows"`     // of a bulk transfer; 0: the default, with which a partition fits into one batch
 	Strong     StrongDraw     `json:"strong"`
+}
+
+// bulkLimits makes the few keys of a run a large partition: it takes many batches and several windows.
+func (d *Draw) bulkLimits() bulk.Limits {
+	if d.BatchRows == 0 {
+		return bulk.Limits{}
+	}
+	limits := bulk.DefaultLimits
+	limits.BatchRows = d.BatchRows
+	limits.BatchBytes = 1 << 10
+	limits.Window = 3
+	return limits
 }
 
 // draw derives the configuration from the seed.
@@ -163,6 +178,7 @@ func draw(o *Options) Draw {
 		HotRate:    []float64{0.05, 0.05, 0.5, 200}[o.Seed%4], // not from r, which would change the runs of recorded seeds
 		Bursts:     []float64{0.015, 0.015, 0.015, 0}[o.Seed%4],
 		Cache:      []time.Duration{20 * time.Millisecond, 0, 3 * time.Second}[o.Seed%3],
+		BatchRows:  []int{2, 1, 2, 5, 3, 8, 0}[o.Seed%7],
 	}
 	if r.IntN(10) == 0 {
 		d.Replicas = min(1+r.IntN(5), o.Nodes)

@@ -33,6 +33,7 @@ var table = []unit{
 	{dir: "internal/assert", level: 0, class: pure},
 	{dir: "internal/atomicfile", level: 0, class: adapter},
 	{dir: "internal/buildinfo", level: 0, class: plain},
+	{dir: "internal/bulk", level: 0, class: pure},
 	{dir: "internal/capacity", level: 0, class: pure},
 	{dir: "internal/distance", level: 0, class: pure},
 	{dir: "internal/httpsent", level: 0, class: adapter},
@@ -71,6 +72,7 @@ var table = []unit{
 	{dir: "node/core/internal/reclaim", level: 7, class: pure},
 	{dir: "node/core/internal/sharing", level: 7, class: pure},
 	{dir: "node/core/internal/strongdriver", level: 7, class: pure},
+	{dir: "node/core/internal/transfer", level: 7, class: pure},
 	{dir: "node/core/internal/watch", level: 7, class: pure},
 	{
 		dir:   "internal/leveldisk",

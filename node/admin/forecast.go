@@ -140,7 +140,7 @@ func (f *forecast) millisecondsFor(bytes int64) *int64 {
 		return nil
 	}
 	replicas := float64(bytes) / float64(max(1, f.replicaBytes))
-	cost := float64(bytes) + replicas*float64(f.replicaRecords)*step.RowCost
+	cost := float64(bytes) + replicas*float64(f.replicaRecords)*step.WriteCost
 	duration := time.Duration(cost / float64(f.rateBytes) * float64(time.Second))
 	return new(duration.Milliseconds())
 }

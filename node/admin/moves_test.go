@@ -140,7 +140,7 @@ func TestEstimatesCountRecords(t *testing.T) {
 	c, a := newCluster(t)
 	c.reportDisks(1<<20, 1<<30, 1<<20) // a second for a node's bytes
 	for i := range 3 {
-		c.survey.Nodes[i].Keys = 8 << 20 / step.RowCost // eight seconds for its records
+		c.survey.Nodes[i].Keys = 8 << 20 / step.WriteCost // eight seconds for its records
 	}
 	c.survey.Nodes[3].DiskBytes = 0
 	doc := must(a.Moves.Plan(t.Context(), &protocol.PlanRequest{Drain: []string{"n1"}}))

@@ -11,6 +11,7 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/reclaim"
 	"github.com/quoratedb/quorate/node/core/internal/sharing"
 	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
+	"github.com/quoratedb/quorate/node/core/internal/transfer"
 	"github.com/quoratedb/quorate/node/core/internal/watch"
 	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/step"
@@ -28,6 +29,7 @@ type Core struct {
 	strong   *strongdriver.Driver
 	converge *converge.Converger
 	purge    *purge.Purger
+	copier   *transfer.Copier
 	listings *listing.Listings
 	sharing  *sharing.Sharer
 	watches  *watch.Watches
@@ -38,7 +40,8 @@ type Core struct {
 func New(cfg step.Config, engine step.Engine) *Core {
 	k, control := kernel.New(cfg, engine)
 	c := &Core{kernel: k, control: control}
-	c.converge = converge.New(k)
+	c.copier = transfer.New(k)
+	c.converge = converge.New(k, c.copier)
 	c.purge = purge.New(k, c.converge)
 	c.converge.AfterEachExchange(c.purge.OnExchangeEnded)
 	c.strong = strongdriver.New(k)
@@ -124,6 +127,7 @@ func (c *Core) onEvent(e step.Event) {
 		c.watches.OnView()
 	case step.Confirmed:
 		c.control.Confirm()
+		c.copier.OnRing()
 		c.converge.OnConfirmed()
 		c.strong.OnRing(nil)
 	case step.DiskEvent:
@@ -151,6 +155,7 @@ func (c *Core) onSynced(seq uint64) {
 func (c *Core) onDown(store hashring.SID) {
 	c.control.MarkGone(store)
 	c.strong.OnDown(store)
+	c.copier.OnDown(store)
 	c.converge.OnDown(store)
 	c.purge.OnDown(store)
 	c.control.TellOpsDown(store)
@@ -165,6 +170,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 	c.eventual.SendAllHeld()
 	c.control.InstallRing(r)
 	c.eventual.ResetPeers()
+	c.copier.OnRing()
 	c.converge.OnRing(old)
 	c.purge.OnRing(old)
 	c.strong.OnRing(old)
@@ -191,6 +197,7 @@ func (c *Core) tick() {
 	c.strong.Shed()
 	c.control.MeasureClients()
 	c.strong.Tick()
+	c.copier.Tick()
 	c.converge.Tick()
 	c.purge.Tick()
 	c.reclaim.Tick()

@@ -134,6 +134,8 @@ func (d *disk) load(l step.Load) step.Loaded {
 		return d.loadLeafRows(l, q)
 	case step.ObjectsQuery:
 		return d.loadObjects(l, q)
+	case step.RangeQuery:
+		return d.loadRange(l, q)
 	case step.PurgeableQuery:
 		return d.purgeable(l, q)
 	case step.ScrubRecordsQuery:
@@ -158,6 +160,23 @@ func (d *disk) loadRecords(l step.Load, q step.RecordsQuery) step.Loaded {
 		rows = append(rows, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 	}
 	slices.SortFunc(rows, q.Compare)
+	return firstSlice(l, rows)
+}
+
+func (d *disk) loadRange(l step.Load, q step.RangeQuery) step.Loaded {
+	var rows []step.Row
+	for k, o := range d.records {
+		selected := slices.Contains(q.Buckets, k.bucket) && q.Selects(step.AppendPosition(nil, k.bucket, []byte(k.key)))
+		if k.partition != l.Partition || !selected {
+			continue
+		}
+		row := step.Row{Bucket: k.bucket, Key: []byte(k.key), Damaged: d.corrupt[k] && !q.KeysOnly}
+		if !q.KeysOnly && !row.Damaged {
+			row.Object = o
+		}
+		rows = append(rows, row)
+	}
+	slices.SortFunc(rows, step.CompareRows)
 	return firstSlice(l, rows)
 }
 

@@ -190,6 +190,8 @@ func (c *Core) dispatch(m step.Message) {
 		c.purge.OnAsk(m)
 	case *step.RoundAnswer:
 		c.purge.OnAnswer(m)
+	case *step.Copy:
+		c.copier.OnMessage(m)
 	default:
 		c.converge.OnMessage(m)
 	}

@@ -84,6 +84,7 @@ func (c *Core) Pending() string {
 		c.sharing.Pending(),
 		c.converge.Pending(),
 		c.purge.Pending(),
+		c.copier.Pending(),
 		c.control.Pending(),
 	)
 	return strings.Join(work, ", ")

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -52,15 +53,17 @@ type world struct {
 	// requests, read repair and hints achieve.
 	converges bool
 
-	strong       strong.Options
-	deafTo       map[*wnode]bool // these hear nothing of the ring
-	purgeEvery   time.Duration
-	scrubEvery   time.Duration
-	repairFloor  int64
-	repairTarget time.Duration
-	onStart      func(n *wnode, confirmed bool)
-	trace        hash.Hash64 // of the scenario, when wanted
-	log          []string    // the scenario so far, when wanted
+	strong        strong.Options
+	deafTo        map[*wnode]bool // these hear nothing of the ring
+	purgeEvery    time.Duration
+	scrubEvery    time.Duration
+	repairFloor   int64
+	repairCeiling int64
+	repairTarget  time.Duration
+	bulk          bulk.Limits
+	onStart       func(n *wnode, confirmed bool)
+	trace         hash.Hash64 // of the scenario, when wanted
+	log           []string    // the scenario so far, when wanted
 }
 
 type fate uint8
@@ -195,17 +198,19 @@ func (w *world) start(n *wnode, confirmed bool) {
 		w.onStart(n, confirmed)
 	}
 	cfg := step.Config{
-		Self:         n.sid,
-		Shards:       1,
-		Rand:         rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())),
-		HLCBound:     n.disk.bound,
-		HintBytes:    n.hintBytes,
-		HintAge:      n.hintAge,
-		PurgeEvery:   w.purgeEvery,
-		ScrubEvery:   w.scrubEvery,
-		RepairFloor:  w.repairFloor,
-		RepairTarget: w.repairTarget,
-		Strong:       w.strong,
+		Self:          n.sid,
+		Shards:        1,
+		Rand:          rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())),
+		HLCBound:      n.disk.bound,
+		HintBytes:     n.hintBytes,
+		HintAge:       n.hintAge,
+		PurgeEvery:    w.purgeEvery,
+		ScrubEvery:    w.scrubEvery,
+		RepairFloor:   w.repairFloor,
+		RepairCeiling: w.repairCeiling,
+		RepairTarget:  w.repairTarget,
+		Bulk:          w.bulk,
+		Strong:        w.strong,
 	}
 	w.setConvergence(n, &cfg)
 	n.core = New(cfg, n.disk)

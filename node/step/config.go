@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/internal/distance"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -41,6 +42,8 @@ type Config struct {
 	// RepairCeiling bound its bytes per second for the whole store. 0: 25 ms, 4 MiB, 128 MiB.
 	RepairTarget               time.Duration
 	RepairFloor, RepairCeiling int64
+	// Bulk limits one transfer of a partition. Zero: bulk.DefaultLimits, with a window that depends on Shards.
+	Bulk bulk.Limits
 	// ScrubEvery is the duration of one full scrub. 0: a day.
 	ScrubEvery time.Duration
 
@@ -60,10 +63,15 @@ type Config struct {
 	WaitCount, WaitBytes int
 }
 
-// RowCost is the pacer's surcharge in bytes for each record read, merged or dropped in the background,
-// since small records cost much more than their size suggests. At half this value, moves at the pacer's
-// floor more than doubled the clients' p99.
-const RowCost = 2 << 10
+// The pacer counts bytes. Small rows cost far more work than their size suggests, so it adds these for each row, at about
+// 64 bytes for a microsecond of processor time.
+const (
+	ScanCost   = 64  // a row that is read in the order in which it is stored
+	LookupCost = 384 // a row that is read by its key
+	WriteCost  = 512 // a record that is written or dropped, with its leaf row and their compactions
+	// RowCost is for a record that is looked up and then replaced or dropped.
+	RowCost = LookupCost + WriteCost
+)
 
 // RetryWindow is how long after it was minted a write with an Idempotency-Key is remembered.
 const RetryWindow = 10 * time.Minute

@@ -117,12 +117,15 @@ type Counters struct {
 	Expiring   uint64 // records with a live value that has an expiry (E8)
 	// Hints holds the partition's lines of the hint index, one per target (E3).
 	Hints []antientropy.HintLine
+	// CopiedTo is the position (AppendPosition) up to which this store has been sent the records, while it is being
+	// filled (E19). Otherwise it is empty.
+	CopiedTo string
 }
 
 // Equal reports whether both hold the same.
 func (c *Counters) Equal(o *Counters) bool {
 	return c.Keys == o.Keys && c.Tombstones == o.Tombstones && c.Bytes == o.Bytes && c.Expiring == o.Expiring &&
-		slices.Equal(c.Hints, o.Hints)
+		slices.Equal(c.Hints, o.Hints) && c.CopiedTo == o.CopiedTo
 }
 
 // Adjust adds a record to the counters, or subtracts it if sign is -1.

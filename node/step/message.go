@@ -68,7 +68,8 @@ const (
 	MsgSliceReply  Kind = 22
 	MsgPoll        Kind = 23
 	MsgPollReply   Kind = 24
-	KindCount      Kind = 25
+	MsgCopy        Kind = 25
+	KindCount      Kind = 26
 )
 
 var kindNames = [KindCount]string{
@@ -96,6 +97,7 @@ var kindNames = [KindCount]string{
 	MsgSliceReply:  "slice_reply",
 	MsgPoll:        "poll",
 	MsgPollReply:   "poll_reply",
+	MsgCopy:        "copy",
 }
 
 func (k Kind) String() string {

@@ -48,6 +48,8 @@ var exchangeFields = [antientropy.KindCount]uint16{
 	antientropy.MsgPush:         exRows,
 	antientropy.MsgPushReply:    exReason,
 	antientropy.MsgEnd:          exReason,
+	antientropy.MsgWorking:      exReason,
+	antientropy.MsgStay:         0,
 }
 
 // Flags of an exchange message.

@@ -105,6 +105,8 @@ func genBody(t *rapid.T, k step.Kind) step.Message {
 	case step.MsgExchange:
 		kind := antientropy.Kind(rapid.IntRange(0, int(antientropy.KindCount)-1).Draw(t, "exchange kind"))
 		return &step.Exchange{N: rapid.Byte().Draw(t, "n"), Body: genExchange(t, kind)}
+	case step.MsgCopy:
+		return &step.Copy{Body: genBulk(t, genCopiedRows)}
 	case step.MsgRoundAsk:
 		return &step.RoundAsk{Round: genRound(t, false)}
 	case step.MsgRoundAnswer:

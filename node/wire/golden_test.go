@@ -223,6 +223,7 @@ func goldenOfEachKind(sid func(byte) hashring.SID) []step.Message {
 			Wait:     timeout,
 		},
 		&step.PollReply{Header: h, Reason: why, Seq: 77, Rows: rows, More: true, Position: position},
+		&step.Copy{Header: h, Body: copyOf("row", "rows").Body},
 	}
 }
 

@@ -74,6 +74,8 @@ func (sp *splitter) appendBody(dst []byte, m step.Message) []byte {
 		return sp.appendRows(dst, m.Rows, false)
 	case *step.Exchange:
 		return sp.appendExchange(dst, m.N, m.Body)
+	case *step.Copy:
+		return sp.appendCopy(dst, m.Body)
 	case *step.RoundAsk:
 		return appendRound(dst, m.Round, false)
 	case *step.RoundAnswer:
@@ -166,6 +168,8 @@ func readBody(d *decoder, kind step.Kind, h step.Header) step.Message {
 		m := &step.Exchange{Header: h}
 		m.N, m.Body = readExchange(d)
 		return m
+	case step.MsgCopy:
+		return &step.Copy{Header: h, Body: readCopy(d)}
 	case step.MsgRoundAsk:
 		return &step.RoundAsk{Header: h, Round: readRound(d, false)}
 	case step.MsgRoundAnswer:

@@ -39,6 +39,8 @@ func bodySize(m step.Message) int {
 		return rowsSize(m.Rows)
 	case *step.Exchange:
 		return int(m.Body.Size())
+	case *step.Copy:
+		return len(m.Body.At) + len(m.Body.Batch.Next) + rowsSize(m.Body.Batch.Rows)
 	case *step.RoundAsk:
 		return roundSize(m.Round)
 	case *step.RoundAnswer:

@@ -394,7 +394,7 @@ func TestFieldsAreKnown(t *testing.T) {
 	for _, m := range goldenOfEachKind(func(byte) hashring.SID { return hashring.SID{} }) {
 		fields += reflect.TypeOf(m).Elem().NumField() - 1 // without the header
 	}
-	if want := 77; fields != want {
+	if want := 78; fields != want {
 		t.Errorf("the messages have %d fields together, the codec was made for %d", fields, want)
 	}
 }

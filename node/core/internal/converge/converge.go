@@ -23,7 +23,7 @@ type Converger struct {
 }
 
 // New returns a Converger that waits for its first ring.
-func New(k *kernel.Kernel) *Converger {
+func New(k *kernel.Kernel, copier Copier) *Converger {
 	c := &Converger{afterExchange: func(uint32) {}}
 	c.repair = &repairer{
 		Kernel:     k,
@@ -43,8 +43,9 @@ func New(k *kernel.Kernel) *Converger {
 		onMissed: c.lag.fallBehind,
 		catchUps: map[pullKey]*catchUp{},
 		owed:     map[uint32]int{},
+		paced:    map[pacedPull]bool{},
 	}
-	c.fill = &filler{Kernel: k, repair: c.repair}
+	c.fill = &filler{Kernel: k, repair: c.repair, copier: copier}
 	c.leave = &leaver{Kernel: k, repair: c.repair}
 	return c
 }

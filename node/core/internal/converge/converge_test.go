@@ -15,7 +15,7 @@ import (
 // newConverger returns the background work of one of the owners a, b and c, whose peers never answer.
 func newConverger(self string) (kerneltest.Rig, *Converger) {
 	k := kerneltest.New(self, kerneltest.State("abc"))
-	c := New(k.Kernel)
+	c := New(k.Kernel, nil) // no store is filled
 	c.OnRing(nil)
 	return k, c
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
@@ -26,7 +27,6 @@ type lead struct {
 	tree     *antientropy.Tree
 	class    antientropy.Class
 	wake     time.Duration // when the pending timer fires
-	sending  bool          // a request waits for the pacer
 	over     bool
 }
 
@@ -46,6 +46,10 @@ func (c *repairer) lead(due antientropy.Due) {
 	tree := c.Partition(due.Partition).TreeOf(due.N)
 	if tree == nil || !tree.Known() {
 		c.ended(due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding, Resume: due.Resume})
+		return
+	}
+	if !due.Thorough && c.leavesToCopy(due.Pair) {
+		c.sched.End(c.Mono(), due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding})
 		return
 	}
 	if c.sched.SkipRoutine(c.Mono(), due.Pair, min(len(c.Ring().Partitions)/idlePartitions, maxIdleTurns)) {
@@ -70,6 +74,31 @@ func (c *repairer) lead(due antientropy.Due) {
 	c.driveLead(l, do)
 }
 
+// leavesToCopy reports whether one store of the pair is being filled with the tree's records. A routine exchange would
+// send them too, at many times the cost of the copy (E19).
+func (c *repairer) leavesToCopy(pair antientropy.Pair) bool {
+	partition := &c.Ring().Partitions[pair.Partition]
+	if resize := partition.Resize; resize.Stage == hashring.ResizeFill {
+		filled := partition.ResizeStore()
+		return pair.N == resize.N+1 && (filled == pair.Peer || filled == c.Self())
+	}
+	return c.Ring().AwaitsCopy(pair.Partition, pair.Peer)
+}
+
+// leadsIn reports whether this shard is leading an exchange of p.
+func (c *repairer) leadsIn(p uint32) bool {
+	return slices.ContainsFunc(c.leads, func(l *lead) bool { return l.pair.Partition == p })
+}
+
+// keepLeadsAlive keeps the peers from abandoning the exchanges that wait here for the pacer or the disk.
+func (c *repairer) keepLeadsAlive() {
+	for _, l := range c.leads {
+		if m := l.exchange.KeepAlive(c.Mono()); m != nil {
+			c.sendExchange(l.pair, m)
+		}
+	}
+}
+
 // driveLead performs the action that an exchange asks for.
 func (c *repairer) driveLead(l *lead, do antientropy.Do) {
 	if l.over {
@@ -89,18 +118,14 @@ func (c *repairer) driveLead(l *lead, do antientropy.Do) {
 		c.exchangeApply(l.pair, l.class, do.Apply, alive, func(why antientropy.Reason) {
 			c.driveLead(l, l.exchange.Applied(c.Mono(), why))
 		})
-	case do.Send != nil && !l.sending:
-		l.sending = true
-		c.Pacer.Pay(l.class, shipCost(do.Send), func() {
-			l.sending = false
-			if !l.over {
-				c.sendExchange(l.pair, do.Send)
-			}
-		})
+	case do.Send != nil:
+		c.Pacer.Charge(l.class, shipCost(do.Send))
+		c.sendExchange(l.pair, do.Send)
 	}
 }
 
-// shipCost returns the pacer cost of sending m. Rows were paid for when they were read.
+// shipCost returns the pacer cost of sending m. Rows were paid for when they were read. A message does not wait
+// for the pacer, since the peer would take that for silence. Its cost delays the next read instead.
 func shipCost(m *antientropy.Message) int64 {
 	if len(m.Rows) > 0 {
 		return 0

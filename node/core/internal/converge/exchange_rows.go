@@ -61,7 +61,7 @@ func (c *repairer) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 	p := c.Partition(pair.Partition)
 	if l.Kind == antientropy.LoadObjects {
 		each := int64(p.Counters().Bytes/max(1, p.Counters().Keys+p.Counters().Tombstones)) + kernel.LeafRowBytes
-		return min(int64(len(l.Keys))*each, int64(l.MaxBytes)) + int64(len(l.Keys))*step.RowCost
+		return min(int64(len(l.Keys))*each, int64(l.MaxBytes)) + int64(len(l.Keys))*step.LookupCost
 	}
 	cost := int64(0)
 	if t := p.TreeOf(pair.N); t != nil {
@@ -97,7 +97,7 @@ func (c *repairer) loadObjects(
 		size := int64(0)
 		for i := range rows {
 			rows[i] = c.newest(pair.Partition, &l.Keys[i], &in.Rows[i], staged[i])
-			size += int64(rows[i].RecordSize()) + step.RowCost
+			size += int64(rows[i].RecordSize()) + step.LookupCost
 		}
 		c.Pacer.Charge(class, size-cost)
 		if alive() {

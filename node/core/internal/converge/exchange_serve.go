@@ -17,7 +17,7 @@ type serving struct {
 	over  bool
 }
 
-// serveRequest handles a request or MsgEnd. It ignores duplicates of a request in progress.
+// serveRequest handles a message from the leading end. It answers the repeat of a request in progress with MsgWorking.
 func (c *repairer) serveRequest(pair antientropy.Pair, m *antientropy.Message, known, intact bool) {
 	if !c.enabled {
 		return
@@ -27,8 +27,14 @@ func (c *repairer) serveRequest(pair antientropy.Pair, m *antientropy.Message, k
 		c.sched.Served(pair)
 		return
 	}
+	if m.Kind == antientropy.MsgStay {
+		c.sched.Serves(c.Mono(), pair)
+		return
+	}
 	for _, v := range c.serving {
 		if v.pair == pair && v.req.Exchange == m.Exchange && v.req.Step == m.Step {
+			c.sched.Serves(c.Mono(), pair)
+			c.sendExchange(pair, v.state.Working())
 			return
 		}
 	}
@@ -112,16 +118,14 @@ func (c *repairer) driveServing(v *serving, do antientropy.Do) {
 	case do.Apply != nil:
 		c.exchangeApply(v.pair, v.class, do.Apply, alive, func(why antientropy.Reason) { c.driveServing(v, v.state.Applied(why)) })
 	case do.Send != nil:
-		c.Pacer.Pay(v.class, shipCost(do.Send), func() { c.sendServed(v, do.Send) })
+		c.Pacer.Charge(v.class, shipCost(do.Send))
+		c.sendServed(v, do.Send)
 	}
 }
 
 // sendServed sends the reply. If the open was refused or found no difference, this also ends the exchange
 // on this side.
 func (c *repairer) sendServed(v *serving, m *antientropy.Message) {
-	if v.over {
-		return
-	}
 	c.Stats().Repair.ReadBytes += v.state.Read
 	v.over = true
 	c.serving = slices.DeleteFunc(c.serving, func(o *serving) bool { return o == v })

@@ -14,18 +14,19 @@ import (
 // A building store is filled by its source (E13): the first live full owner in the shortest owner list
 // that includes the building store. The source
 //
-//  1. completes an exchange with every other live full owner, and at least with a read quorum, so that it
+//  1. copies its records to the new store in bulk, so that the exchanges have little left to do (E19);
+//  2. completes an exchange with every other live full owner, and at least with a read quorum, so that it
 //     holds every write acked before this stage;
-//  2. completes an exchange with the new store, which skips the purge guard (E6b);
-//  3. proposes that the new store is full.
+//  3. completes an exchange with the new store, which skips the purge guard (E6b);
+//  4. proposes that the new store is full.
 //
-// All three steps run in one epoch and session; a change of stage restarts them. Exchanges refuse peers at
-// another epoch, so an owner that took part no longer accepts writes of the previous stage. The new store
-// receives concurrent writes like any owner, or misses them like an owner that is down. Ring.Quorum
-// assumes no more than that.
+// The last three steps run in one epoch and session; a change of stage restarts them, while the copy goes on
+// where it was. Exchanges refuse peers at another epoch, so an owner that took part no longer accepts writes of
+// the previous stage. The new store receives concurrent writes like any owner, or misses them like an owner
+// that is down. Ring.Quorum assumes no more than that.
 //
 // A place that moves between two live stores is filled the same way, twice (2.2), by the store that gives
-// it up. That store skips step 1, because it hands over only its own copy. An absent store whose place was
+// it up. That store skips step 2, because it hands over only its own copy. An absent store whose place was
 // reassigned is compared once with the source, which then has all its data (V13).
 const (
 	MaxFills            = 16                     // concurrent fills per shard; equals the exchanges it may lead
@@ -33,15 +34,24 @@ const (
 	fillRetry           = time.Second            // delay before repeating a proposal that was not applied
 	fillProposalTimeout = 15 * time.Second       // timeout for a proposal's result or the resulting ring
 	FillAgreeTimeout    = 30 * time.Second       // after this, agreement with a read quorum suffices
-	fillTurn            = 5 * time.Minute        // after this, a fill yields to a waiting partition
-	exchangeRetry       = 30 * time.Second       // delay before requesting an unfinished exchange again
-	exchangeRetryMax    = 16 * exchangeRetry
+	fillTurn            = 5 * time.Minute        // after this, a fill that only waits yields to another partition
 )
+
+// Copier sends the records of partitions in bulk.
+type Copier interface {
+	// Copied asks for the copy of p to a store, or goes on with it, and reports whether it is done.
+	Copied(p uint32, to hashring.SID) bool
+	// Copying reports whether records of p are being sent.
+	Copying(p uint32) bool
+	// Cancel forgets the copy of p.
+	Cancel(p uint32)
+}
 
 // filler runs the fills whose source is this store.
 type filler struct {
 	*kernel.Kernel
 	repair *repairer
+	copier Copier
 
 	todo    []uint32 // partitions where this store is full and another needs a fill
 	at      int      // next index in todo
@@ -53,7 +63,8 @@ type filler struct {
 type fill struct {
 	place     hashring.Place
 	kind      hashring.PlaceKind // the change to propose; empty: that the store is full
-	began     time.Duration
+	began     time.Duration      // its turn, and again its exchanges
+	copied    bool
 	peers     []fillPeer // the other full owners
 	agreed    bool
 	pass      wantedExchange // exchange with the new store, once the peers agree
@@ -65,6 +76,8 @@ type fill struct {
 func (r *fill) String() string {
 	waitsFor := "the other owners"
 	switch {
+	case !r.copied:
+		waitsFor = "its copy"
 	case r.token != 0:
 		waitsFor = "the ring"
 	case len(r.pass.tickets) > 0:
@@ -83,8 +96,6 @@ type fillPeer struct {
 type wantedExchange struct {
 	tickets []ticket
 	met     bool
-	retryAt time.Duration // when to request it again
-	backoff time.Duration
 }
 
 // onRing finds the partitions that need a fill under the new ring.
@@ -100,7 +111,9 @@ func (c *filler) onRing() {
 		}
 	}
 	if len(c.todo) == 0 {
-		c.running = nil
+		for _, p := range kernel.SortedKeys(c.running) {
+			c.end(p)
+		}
 		return
 	}
 	if !c.ticking {
@@ -124,9 +137,10 @@ func (c *filler) tick() {
 	for _, p := range kernel.SortedKeys(c.running) {
 		r := c.running[p]
 		othersWait := len(c.todo) > len(c.running)
-		yields := othersWait && r.token == 0 && c.Mono() >= r.began+fillTurn
+		atWork := r.token != 0 || c.copier.Copying(p) || c.repair.leadsIn(p)
+		yields := othersWait && !atWork && c.Mono() >= r.began+fillTurn
 		if yields || !c.Confirmed() || !c.mayFill(r.place) {
-			delete(c.running, p)
+			c.end(p)
 			continue
 		}
 		c.advance(r)
@@ -144,6 +158,11 @@ func (c *filler) tick() {
 			c.startNext(p)
 		}
 	}
+}
+
+func (c *filler) end(p uint32) {
+	c.copier.Cancel(p)
+	delete(c.running, p)
 }
 
 // startNext starts the first fill in p that this store can run now.
@@ -192,6 +211,7 @@ func (c *filler) start(place hashring.Place, kind hashring.PlaceKind) bool {
 		c.running = map[uint32]*fill{}
 	}
 	r := &fill{place: place, kind: kind, began: c.Mono()}
+	r.copied = !c.Ring().AwaitsCopy(place.Partition, place.SID)
 	r.agreed = kind != "" && !r.changesOwnerCount()
 	c.running[place.Partition] = r
 	c.advance(r)
@@ -214,7 +234,7 @@ func (c *filler) leaverRetired(place hashring.Place) bool {
 	return ok && st.State == hashring.StoreRetired && c.Ring().Partitions[place.Partition].Leaving
 }
 
-// advance takes a fill as far through its three steps as the exchanges so far allow.
+// advance takes a fill as far through its steps as the copy and the exchanges so far allow.
 func (c *filler) advance(r *fill) {
 	p := r.place.Partition
 	if r.token != 0 {
@@ -222,6 +242,13 @@ func (c *filler) advance(r *fill) {
 			return
 		}
 		r.token = 0
+	}
+	if !r.copied {
+		r.copied = c.copier.Copied(p, r.place.SID)
+		if !r.copied {
+			return
+		}
+		r.began = c.Mono()
 	}
 	if !r.agreed {
 		r.agreed = c.agreed(r)
@@ -359,24 +386,16 @@ func (c *filler) readQuorums(r *fill, some []hashring.SID) bool {
 	return true
 }
 
-// exchanged reports whether the exchange is complete. It requests it on the first call, and again with backoff.
+// exchanged reports whether the exchange is complete. It requests it on the first call, and again only if that request
+// has become void: a new one would not be met by the exchange that is running, however near its end that is.
 func (c *filler) exchanged(w *wantedExchange, p uint32, peer hashring.SID) bool {
 	if w.met {
 		return true
 	}
-	if c.repair.lapsed(w.tickets) {
-		w.retryAt = c.Mono()
-		w.backoff = 0
-	}
-	if c.Mono() >= w.retryAt {
-		w.backoff = min(max(2*w.backoff, exchangeRetry), exchangeRetryMax)
-		w.retryAt = c.Mono() + w.backoff
+	if len(w.tickets) == 0 || c.repair.lapsed(w.tickets) {
 		w.tickets = c.repair.wantExchange(p, peer)
-		if slices.ContainsFunc(w.tickets, func(t ticket) bool { return t.id == never }) {
-			w.retryAt = c.Mono() + fillRetry // the pair is not scheduled yet
-			w.backoff = 0
-		}
 	}
+	w.tickets = c.repair.wantMissing(w.tickets)
 	w.met = c.repair.exchangesMet(w.tickets)
 	return w.met
 }

@@ -16,11 +16,12 @@ import (
 // Hinted hand-off (E3). The holder notifies a reachable target that it has hints. The target pulls slices
 // at its own pace, merges and syncs them, and only then tells the holder which generations to drop.
 const (
-	MaxPulls    = 4    // concurrent pulls per shard
-	maxNoticed  = 1024 // queued pulls; the holder repeats notices that do not fit
-	pullRows    = 128  // hints per slice
-	pullTimeout = 5 * time.Second
-	PullCost    = 16 << 10 // estimated bytes per slice, corrected when it arrives
+	MaxPulls    = 4               // concurrent pulls per shard
+	maxNoticed  = 1024            // queued pulls; the holder repeats notices that do not fit
+	pullRows    = 128             // hints per slice
+	pullTimeout = 5 * time.Second // after which a pull is repeated, or ends if its holder has sent no notice either
+	pullTurn    = time.Minute     // after which a pull that is never answered yields to a queued one
+	PullCost    = 16 << 10        // estimated bytes per slice, corrected when it arrives
 )
 
 // handoff delivers the hints and marks that this store holds, and fetches those held for it.
@@ -32,6 +33,7 @@ type handoff struct {
 	pulls      int                  // pulls in progress
 	noticed    []pullKey            // queued pulls
 	owed       map[uint32]int       // queued and running pulls, by partition; no entry is 0
+	paced      map[pacedPull]bool   // the pulls of other stores that wait for the pacer here
 	walk       *hintWalk            // the running walk over hints
 	walkAfter  time.Duration        // earliest retry after a failed walk
 	sweepAfter time.Duration        // earliest retry after finding nothing to sweep
@@ -99,10 +101,19 @@ type pullKey struct {
 // pullOp fetches one partition's hints from one holder.
 type pullOp struct {
 	pullKey
-	c     *handoff
-	id    uint64
-	since time.Duration
-	waits bool // for the pacer, or for the disk
+	c       *handoff
+	id      uint64
+	cursor  []byte
+	began   time.Duration // when the slice after cursor was first asked for
+	since   time.Duration // and when last
+	noticed bool          // the holder has sent a notice since
+	waits   bool          // for the pacer, or for the disk
+}
+
+// pacedPull identifies a pull at the holder.
+type pacedPull struct {
+	target hashring.SID
+	id     uint64
 }
 
 func (c *handoff) onHintNotice(m *step.HintNotice) {
@@ -115,6 +126,7 @@ func (c *handoff) onHintNotice(m *step.HintNotice) {
 	}
 	for _, id := range c.Ops.IDs() {
 		if p, ok := c.Ops.Get(id).(*pullOp); ok && p.pullKey == key {
+			p.noticed = true
 			return
 		}
 	}
@@ -149,10 +161,17 @@ func (p *pullOp) pull(cursor []byte) {
 			return
 		}
 		p.waits = false
-		p.since = p.c.Mono()
-		p.c.SetTimer(p.c.Mono()+pullTimeout, p.id, kernel.TimerDeadline)
-		p.c.Send(&step.HintPull{Header: step.Header{To: p.holder, ID: p.id, Partition: p.partition}, Cursor: cursor, Limit: pullRows})
+		p.cursor = cursor
+		p.began = p.c.Mono()
+		p.ask()
 	})
+}
+
+func (p *pullOp) ask() {
+	p.since = p.c.Mono()
+	p.noticed = false
+	p.c.SetTimer(p.c.Mono()+pullTimeout, p.id, kernel.TimerDeadline)
+	p.c.Send(&step.HintPull{Header: step.Header{To: p.holder, ID: p.id, Partition: p.partition}, Cursor: p.cursor, Limit: pullRows})
 }
 
 func (p *pullOp) end() {
@@ -179,7 +198,15 @@ func (c *handoff) onHintPull(m *step.HintPull) {
 	if n := copy(target[:], m.Cursor); n == len(target) {
 		after = m.Cursor[n:]
 	}
-	c.Pacer.Pay(antientropy.ClassHandOff, PullCost, func() { c.sendHints(m, target, after) })
+	pull := pacedPull{m.From, m.ID}
+	if c.paced[pull] {
+		return // a repeat
+	}
+	c.paced[pull] = true
+	c.Pacer.Pay(antientropy.ClassHandOff, PullCost, func() {
+		delete(c.paced, pull)
+		c.sendHints(m, target, after)
+	})
 }
 
 func (c *handoff) sendHints(m *step.HintPull, target hashring.SID, after []byte) {
@@ -353,8 +380,14 @@ func (c *handoff) onHintDone(m *step.HintDone) {
 	}
 }
 
+// OnTimer repeats an unanswered pull while the holder goes on sending notices: it may be waiting for its pacer.
 func (p *pullOp) OnTimer(_ kernel.TimerKind) {
-	if !p.waits && p.c.Mono() >= p.since+pullTimeout {
+	yields := len(p.c.noticed) > 0 && p.c.Mono() >= p.began+pullTurn
+	switch {
+	case p.waits || p.c.Mono() < p.since+pullTimeout:
+	case p.noticed && !yields:
+		p.ask()
+	default:
 		p.end()
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -32,10 +31,8 @@ import (
 // holder cannot tell whether a mark predates all of the fill's exchanges (E13). Once full, the target is
 // notified as usual, and its exchanges find equal trees at the cost of one message each.
 
-const (
-	maxCatchUps  = 4096            // marks that a target handles at a time; holders repeat the rest
-	catchUpRetry = 2 * time.Minute // delay before requesting unfinished exchanges again
-)
+// maxCatchUps limits the marks that a target handles at a time. Holders repeat the rest.
+const maxCatchUps = 4096
 
 // sendMark notifies a mark's target.
 func (c *handoff) sendMark(p uint32, l *antientropy.HintLine) {
@@ -49,7 +46,6 @@ func (c *handoff) sendMark(p uint32, l *antientropy.HintLine) {
 // catchUp tracks the exchanges that this store, as a mark's target, must complete.
 type catchUp struct {
 	gen     uint64
-	began   time.Duration
 	epoch   uint64 // the partition's epoch when they were requested
 	asked   bool
 	tickets []ticket
@@ -72,7 +68,6 @@ func (c *handoff) onMark(m *step.Mark) {
 
 // beginCatchUp requests the exchanges, if they are possible now.
 func (c *handoff) beginCatchUp(key pullKey, o *catchUp) {
-	o.began = c.Mono()
 	o.epoch = c.Ring().Partitions[key.partition].PlanEpoch()
 	o.asked = false
 	o.tickets = nil
@@ -100,10 +95,9 @@ func (c *handoff) checkCatchUps() {
 		switch {
 		case !owns || role != hashring.Filled:
 			delete(c.catchUps, key) // the holder will notify the new owner
-		case !o.asked || o.epoch != c.Ring().Partitions[key.partition].PlanEpoch() ||
-			c.Mono() >= o.began+catchUpRetry || c.repair.lapsed(o.tickets):
+		case !o.asked || o.epoch != c.Ring().Partitions[key.partition].PlanEpoch() || c.repair.lapsed(o.tickets):
 			c.beginCatchUp(key, o)
-		case c.repair.exchangesMet(o.tickets):
+		case c.repair.exchangesMet(c.repair.wantMissing(o.tickets)):
 			delete(c.catchUps, key)
 			c.Send(&step.MarkMet{Header: step.Header{To: key.holder, Partition: key.partition}, Gen: o.gen})
 		}

@@ -115,6 +115,7 @@ func (c *repairer) tick() {
 		return
 	}
 	c.updateReachable()
+	c.keepLeadsAlive()
 	c.scanNext()
 	c.scrubNext()
 	c.repairNext()
@@ -149,6 +150,20 @@ func (c *repairer) wantExchange(p uint32, peer hashring.SID) (tickets []ticket) 
 		tickets = append(tickets, ticket{pair, id})
 	}
 	c.due = c.enabled
+	return tickets
+}
+
+// wantMissing requests the exchanges whose pairs were not scheduled at the last attempt, and keeps the other tickets.
+func (c *repairer) wantMissing(tickets []ticket) []ticket {
+	for i, t := range tickets {
+		if t.id != never {
+			continue
+		}
+		if id, ok := c.sched.Want(c.Mono(), t.pair); ok {
+			tickets[i].id = id
+			c.due = c.enabled
+		}
+	}
 	return tickets
 }
 

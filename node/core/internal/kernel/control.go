@@ -30,6 +30,7 @@ func New(cfg step.Config, engine step.Engine) (*Kernel, Control) {
 	k.Hints = newHints(k)
 	k.Quarantine = Quarantine{k: k, byName: map[RecordName]*Damaged{}}
 	k.Pacer = newPacer(&cfg)
+	k.Transfers = newTransfers(&cfg)
 	k.Turns = Turns{k: k, budget: MaxReading / max(1, cfg.Shards)}
 	k.KeyQueues = KeyQueues{k: k, byHash: map[uint64]keyQueue{}}
 	k.Hot = newHotKeys(&k.cfg)

@@ -20,6 +20,7 @@ type Kernel struct {
 	Hints      Hints
 	Quarantine Quarantine
 	Pacer      Pacer
+	Transfers  Transfers
 	Turns      Turns
 	KeyQueues  KeyQueues
 	Hot        HotKeys

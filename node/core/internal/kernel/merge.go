@@ -24,7 +24,6 @@ func (r *Records) MergeUnguarded(p uint32, b *hashring.Bucket, key []byte, hash 
 }
 
 func (r *Records) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *version.Object, guarded bool) (uint64, quorum.Reason) {
-	k := r.k
 	if why := r.checkMerge(p, b, in); why != quorum.ReasonNone {
 		return 0, why
 	}
@@ -39,6 +38,25 @@ func (r *Records) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, i
 		}
 		in = rest
 	}
+	return max(seq, r.join(p, b, key, hash, local, in)), quorum.ReasonNone
+}
+
+// AddUnguarded is MergeUnguarded for a key that FindAbsent has found absent. It looks nothing up.
+func (r *Records) AddUnguarded(p uint32, b *hashring.Bucket, key []byte, hash uint64, in *version.Object) quorum.Reason {
+	if plant.Is(plant.StreamGuarded) {
+		_, why := r.Merge(p, b, key, hash, in)
+		return why
+	}
+	why := r.checkMerge(p, b, in)
+	if why == quorum.ReasonNone {
+		r.join(p, b, key, hash, nil, in)
+	}
+	return why
+}
+
+// join stages the join of a key's record and an object, and returns the batch's seq, or 0 if that changes nothing.
+func (r *Records) join(p uint32, b *hashring.Bucket, key []byte, hash uint64, local, in *version.Object) uint64 {
+	k := r.k
 	// A value that had expired at the last purge round becomes a tombstone, however late it arrives (E8).
 	merged := antientropy.Expire(version.Join(local, in), k.ring.Purge(p).TimeMS)
 	if plant.Is(plant.MergeReplaces) && in.MaxHLC() > local.MaxHLC() {
@@ -50,9 +68,9 @@ func (r *Records) merge(p uint32, b *hashring.Bucket, key []byte, hash uint64, i
 	}
 	merged = r.ForgetOld(r.Resolve(b, merged))
 	if unchanged(local, merged) {
-		return seq, quorum.ReasonNone
+		return 0
 	}
-	return r.Stage(k.Partition(p), b.ID, key, hash, local, merged), quorum.ReasonNone
+	return r.Stage(k.Partition(p), b.ID, key, hash, local, merged)
 }
 
 // checkMerge returns why this store does not take an object as an owner, or ReasonNone.

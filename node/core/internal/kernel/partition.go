@@ -29,6 +29,8 @@ type Partition struct {
 
 	trees []Tree
 
+	searches []*absence // the running calls of Records.FindAbsent
+
 	purge      *hashring.Purge // the purge state that purgeClock was computed from
 	purgeClock version.Vector
 }
@@ -80,6 +82,7 @@ func (p *Partition) Count(o *version.Object, sign int64) {
 // SetTotals replaces the totals of the records, and reports whether that has changed them. The hints are not affected.
 func (p *Partition) SetTotals(totals step.Counters) (changed bool) {
 	totals.Hints = p.counters.Hints
+	totals.CopiedTo = p.counters.CopiedTo
 	if totals.Equal(&p.counters) {
 		return false
 	}
@@ -87,6 +90,19 @@ func (p *Partition) SetTotals(totals step.Counters) (changed bool) {
 	p.k.openBatch()
 	p.touch()
 	return true
+}
+
+// CopiedTo returns how far the partition has been copied to this store, staged records included (E19).
+func (p *Partition) CopiedTo() string { return p.counters.CopiedTo }
+
+// SetCopiedTo saves that position with this step's batch, and so together with the records before it.
+func (p *Partition) SetCopiedTo(position string) {
+	if position == p.counters.CopiedTo {
+		return
+	}
+	p.counters.CopiedTo = position
+	p.k.openBatch()
+	p.touch()
 }
 
 // touch makes this step's batch save the partition's counters.

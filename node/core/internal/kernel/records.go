@@ -146,6 +146,9 @@ func (r *Records) put(p *Partition, w *step.RecordWrite, mayShare bool) uint64 {
 	w.Busy = mayShare && row.Rewritten()
 	batch.Records = append(batch.Records, *w)
 	p.changes++
+	for _, search := range p.searches {
+		search.strike(w.Bucket, w.Key)
+	}
 	return batch.Seq
 }
 

@@ -84,6 +84,7 @@ func AppendCounters(dst []byte, c *step.Counters) []byte {
 			dst = binary.AppendUvarint(dst, v)
 		}
 	}
+	dst = append(binary.AppendUvarint(dst, uint64(len(c.CopiedTo))), c.CopiedTo...)
 	return EndSeal(dst, from)
 }
 
@@ -108,6 +109,7 @@ func DecodeCounters(b []byte) (step.Counters, error) {
 			c.Hints[i] = d.hintLine()
 		}
 	}
+	c.CopiedTo = d.text()
 	if d.bad || len(d.b) != 0 {
 		return step.Counters{}, fmt.Errorf("%w: counters do not decode", step.ErrCorrupt)
 	}
@@ -182,5 +184,16 @@ func (d *fields) sid() (s hashring.SID) {
 		return s
 	}
 	d.b = d.b[copy(s[:], d.b):]
+	return s
+}
+
+func (d *fields) text() string {
+	n := d.uvarint()
+	if n > uint64(len(d.b)) {
+		d.bad, d.b = true, nil
+		return ""
+	}
+	s := string(d.b[:n])
+	d.b = d.b[n:]
 	return s
 }

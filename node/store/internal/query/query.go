@@ -43,6 +43,8 @@ func (s *Source) Load(l step.Load) step.Loaded {
 		return s.loadRecords(&l, q)
 	case step.LiveValuesQuery:
 		return s.loadStrongLive(&l, q)
+	case step.RangeQuery:
+		return s.loadRange(&l, q)
 	case step.HintsQuery:
 		return s.loadHints(&l, q)
 	case step.LeafRowsQuery:

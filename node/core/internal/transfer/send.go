@@ -1,0 +1,180 @@
+package transfer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/bulk"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/step"
+)
+
+// offerAgainAfter is the pause after a store has refused a copy, which it mostly does because its slots are taken.
+const offerAgainAfter = 200 * time.Millisecond
+
+// outgoing is a copy that a fill has asked for. It may take several streams.
+type outgoing struct {
+	c         *Copier
+	partition uint32
+	to        hashring.SID
+	epoch     uint64
+	sender    *bulk.Sender[[]step.Row] // nil: it waits for a slot, or is done
+	done      bool
+}
+
+// Copied reports whether a store has been sent the records of p that it is to own. The first call asks for the copy, and
+// the caller repeats it until the copy is done or it calls Cancel. A partition has one copy at a time.
+func (c *Copier) Copied(p uint32, to hashring.SID) bool {
+	o := c.outgoingOf(p)
+	if o == nil {
+		o = &outgoing{c: c, partition: p, to: to, epoch: c.Ring().Partitions[p].PlanEpoch(), done: c.fitsOneBatch(p)}
+		c.outgoing = append(c.outgoing, o)
+	}
+	c.startWaiting()
+	return o.done
+}
+
+// fitsOneBatch reports whether p is so small that a stream would only add round trips to the fill's exchange.
+func (c *Copier) fitsOneBatch(p uint32) bool {
+	totals := c.Partition(p).Counters()
+	return totals.Keys+totals.Tombstones <= uint64(c.stream.BatchRows) && totals.Bytes <= uint64(c.stream.BatchBytes)
+}
+
+// Copying reports whether a stream of p is running.
+func (c *Copier) Copying(p uint32) bool {
+	o := c.outgoingOf(p)
+	return o != nil && o.sender != nil
+}
+
+// Cancel forgets the copy of p, if there is one. The receiver keeps its position.
+func (c *Copier) Cancel(p uint32) {
+	if o := c.outgoingOf(p); o != nil {
+		o.stop()
+		c.outgoing = slices.DeleteFunc(c.outgoing, func(other *outgoing) bool { return other == o })
+	}
+}
+
+func (c *Copier) outgoingOf(p uint32) *outgoing {
+	for _, o := range c.outgoing {
+		if o.partition == p {
+			return o
+		}
+	}
+	return nil
+}
+
+// startWaiting gives the free slots to the oldest copies, so that one that was interrupted goes on first.
+func (c *Copier) startWaiting() {
+	for _, o := range c.outgoing {
+		if o.done || o.sender != nil || c.Mono() < c.pausedTo[o.to] {
+			continue
+		}
+		if !c.Transfers.Sending.Take() {
+			return
+		}
+		delete(c.pausedTo, o.to)
+		o.sender = bulk.NewSender(c.stream, c.Ops.NewID(), c.Mono())
+		o.drive()
+	}
+}
+
+func (c *Copier) onAnswer(m *step.Copy) {
+	o := c.outgoingOf(m.Partition)
+	if o == nil || o.sender == nil || o.to != m.From {
+		return
+	}
+	o.sender.Receive(c.Mono(), m.Body)
+	o.drive()
+	c.startWaiting()
+}
+
+// drive sends what is due, and reads the next batch if the window has room.
+func (o *outgoing) drive() {
+	messages, _ := o.sender.Poll(o.c.Mono()) // Tick polls often enough
+	for _, m := range messages {
+		o.c.Stats().Repair.OutBytes += uint64(m.Batch.Bytes)
+		o.c.send(o.to, o.partition, m)
+	}
+	switch {
+	case o.sender.Done():
+		o.done = true
+		o.stop()
+	case o.sender.Err() != nil:
+		o.fail()
+	default:
+		if from, ok := o.sender.NextRead(); ok {
+			o.read(from)
+		}
+	}
+}
+
+// read loads a batch when the pacer allows it. Its size is known only afterwards, and delays the next grant.
+func (o *outgoing) read(from []byte) {
+	c, sender := o.c, o.sender
+	c.Pacer.Pay(antientropy.ClassRefill, step.LookupCost, func() {
+		if o.sender != sender {
+			return
+		}
+		c.Load(step.Load{
+			Partition: o.partition,
+			MaxRows:   c.stream.BatchRows,
+			MaxBytes:  c.stream.BatchBytes,
+			Query:     step.RangeQuery{Buckets: o.buckets(), From: from},
+		}, func(l *step.Loaded) {
+			c.Pacer.Charge(antientropy.ClassRefill, kernel.SizeOf(l.Rows)+int64(len(l.Rows))*step.ScanCost)
+			if o.sender == sender {
+				o.loaded(from, l)
+			}
+		})
+	})
+}
+
+// buckets returns, in ascending order, the eventual buckets that this store holds and the other is being filled with.
+func (o *outgoing) buckets() (ids []hashring.BucketID) {
+	ring := o.c.Ring()
+	for _, b := range ring.Buckets { // order-free: sorted below
+		holds := ring.Owns(o.partition, ring.N(&b, o.partition), o.c.Self())
+		if b.Mode == hashring.Eventual && holds && ring.AwaitsCopyOf(&b, o.partition, o.to) {
+			ids = append(ids, b.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// loaded adds a batch to the stream. Damaged records are left out, and the fill's exchange waits for their repair.
+func (o *outgoing) loaded(from []byte, l *step.Loaded) {
+	if l.Err != nil {
+		o.fail()
+		return
+	}
+	batch := bulk.Batch[[]step.Row]{Next: from, Last: !l.More}
+	if n := len(l.Rows); n > 0 {
+		batch.Next = step.PositionAfter(l.Rows[n-1].Bucket, l.Rows[n-1].Key)
+	}
+	batch.Rows = slices.DeleteFunc(l.Rows, func(r step.Row) bool {
+		if r.Damaged {
+			o.c.Quarantine.Add(o.partition, r.Bucket, r.Key)
+		}
+		return r.Damaged || o.c.Quarantine.Has(o.partition, r.Bucket, r.Key)
+	})
+	batch.Bytes = int(kernel.SizeOf(batch.Rows))
+	o.c.Stats().Repair.ReadBytes += uint64(batch.Bytes)
+	o.sender.Add(o.c.Mono(), batch)
+	o.drive()
+}
+
+// fail ends the stream. The next one goes on where the receiver stands.
+func (o *outgoing) fail() {
+	o.stop()
+	o.c.pausedTo[o.to] = o.c.Mono() + offerAgainAfter
+}
+
+func (o *outgoing) stop() {
+	if o.sender != nil {
+		o.sender = nil
+		o.c.Transfers.Sending.Release()
+	}
+}
