@@ -2,74 +2,119 @@ package load
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
+	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/quoratedb/quorate/internal/workload"
 )
 
-// A bulk load has as many batches in flight as a restore, and of the same size.
 const (
-	batchKeys = 500
-	batches   = 4
+	batchKeys      = 500
+	batchesPerNode = 3 // in flight
+	batchAttempts  = 60
+	batchPause     = time.Second // after a failed attempt
 )
 
-// Bulk fills a bucket with random values by HTTP batches, as fast as the cluster takes them.
+// Bulk writes or deletes every key of a key space by HTTP batches, in scattered order and as fast as the cluster
+// takes them.
 type Bulk struct {
-	Addr       string
+	Addrs      []string // the batches go to these nodes in turn
 	Bucket     string
-	Keys       int // the size of the key space
-	Step       int // every Step-th key is written
-	ValueBytes int
+	Keys       *Keyspace
+	ValueBytes int                       // also selects the keys' names, as in a Phase
+	Value      func(r *rand.Rand) []byte // nil: the key, followed by random bytes
+	TTL        time.Duration             // 0: the values do not expire
+	Delete     bool
 }
 
-// Run writes the keys. It fails if a batch fails more than ten times.
+type batchOperation struct {
+	Op    string `json:"op"`
+	Key   string `json:"key"`
+	Value []byte `json:"value,omitempty"`
+	TTLMS int64  `json:"ttl_ms,omitempty"`
+}
+
+// Run sends all batches. It fails if one keeps failing for about a minute.
 func (b Bulk) Run(ctx context.Context) error {
-	type operation struct {
-		Op    string `json:"op"`
-		Key   string `json:"key"`
-		Value []byte `json:"value"`
-	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(batches)
-	for first := 0; first < b.Keys; first += batchKeys * b.Step {
-		g.Go(func() error {
-			var ops []operation
-			for i := first; i < min(b.Keys, first+batchKeys*b.Step); i += b.Step {
-				ops = append(ops, operation{"put", fmt.Sprintf("key%012d", i), make([]byte, b.ValueBytes)})
-				_, _ = rand.Read(ops[len(ops)-1].Value) // it never fails
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(batchesPerNode * len(b.Addrs))
+	for first := 0; first < b.Keys.n && ctx.Err() == nil; first += batchKeys {
+		addr := b.Addrs[first/batchKeys%len(b.Addrs)]
+		group.Go(func() error {
+			body, err := json.Marshal(map[string]any{"operations": b.operations(first)})
+			if err != nil {
+				return err
 			}
-			body, err := json.Marshal(map[string]any{"operations": ops})
-			return cmp.Or(err, b.post(ctx, body))
+			return b.postUntilDone(ctx, addr, body)
 		})
 	}
-	return g.Wait()
+	return group.Wait()
 }
 
-// post sends a batch until all its operations have succeeded.
-func (b Bulk) post(ctx context.Context, body []byte) error {
-	for attempt := 0; ; attempt++ {
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+b.Addr+"/v1/kv/"+b.Bucket+":batch", bytes.NewReader(body))
-		if err != nil {
-			return err
+func (b Bulk) operations(first int) (operations []batchOperation) {
+	r := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	for i := first; i < min(b.Keys.n, first+batchKeys); i++ {
+		key := b.Keys.Key(b.Keys.scatter(i), b.ValueBytes)
+		if b.Delete {
+			operations = append(operations, batchOperation{Op: "delete", Key: string(key)})
+			continue
 		}
-		res, err := http.DefaultClient.Do(req)
-		if err != nil {
-			return err
+		operations = append(operations, batchOperation{"put", string(key), b.value(key, r), b.TTL.Milliseconds()})
+	}
+	return operations
+}
+
+// value draws every byte anew. Slices of one buffer, as phases use them, would repeat and so compress.
+func (b Bulk) value(key []byte, r *rand.Rand) []byte {
+	if b.Value != nil {
+		return b.Value(r)
+	}
+	value := make([]byte, b.ValueBytes)
+	for i := copy(value, key); i < len(value); i++ {
+		value[i] = byte(r.Uint32())
+	}
+	return value
+}
+
+func (b Bulk) postUntilDone(ctx context.Context, addr string, body []byte) (err error) {
+	for range batchAttempts {
+		err = b.post(ctx, addr, body)
+		if err == nil {
+			return nil
 		}
-		text, err := io.ReadAll(res.Body)
-		if err = errors.Join(err,
-			res.Body.Close()); err != nil || res.StatusCode == http.StatusOK && !bytes.Contains(text, []byte(`"problem"`)) {
+		if err := workload.Sleep(ctx, batchPause); err != nil {
 			return err
-		}
-		if attempt == 10 {
-			return fmt.Errorf("a batch keeps failing: %.300s", text)
 		}
 	}
+	return fmt.Errorf("a batch keeps failing: %w", err)
+}
+
+func (b Bulk) post(ctx context.Context, addr string, body []byte) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/v1/kv/"+b.Bucket+":batch", bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Quorate-Timeout", "30s")
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(res.Body)
+	err = errors.Join(err, res.Body.Close())
+	if err != nil {
+		return err
+	}
+	problem := bytes.Index(text, []byte(`"problem"`))
+	if res.StatusCode != http.StatusOK || problem >= 0 {
+		return fmt.Errorf("%s: %.300s", res.Status, text[max(problem, 0):])
+	}
+	return nil
 }

@@ -14,6 +14,7 @@ type Procs struct {
 	CPU, Sys   float64 // seconds; Sys is the part in the kernel
 	RSS        []int64 // bytes resident, in the order of the pids; 0 when the process is gone
 	WriteBytes int64   // bytes sent to the storage layer
+	ReadBytes  int64   // bytes read from files, cached or not, and from sockets; includes children that have been waited for
 }
 
 // SampleProcs reads /proc for the given processes. Processes that have exited count as zero.
@@ -30,6 +31,7 @@ func SampleProcs(pids []int) (p Procs) {
 		p.RSS = append(p.RSS, rss)
 		if b, err := os.ReadFile(dir + "/io"); err == nil {
 			p.WriteBytes += field(string(b), "write_bytes:")
+			p.ReadBytes += field(string(b), "rchar:")
 		}
 	}
 	return p

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -171,6 +173,20 @@ func (q *Quorate) Env(env ...string) { q.env = env }
 
 // Data returns the data directory of node i.
 func (q *Quorate) Data(i int) string { return filepath.Join(q.dir, "n"+strconv.Itoa(i+1)) }
+
+// DataBytes returns the size of the files in the data directory of node i.
+func (q *Quorate) DataBytes(i int) (sum int64, err error) {
+	err = filepath.Walk(q.Data(i), func(_ string, info fs.FileInfo, err error) error {
+		if errors.Is(err, fs.ErrNotExist) { // the node removed it meanwhile
+			return nil
+		}
+		if err == nil && !info.IsDir() {
+			sum += info.Size()
+		}
+		return err
+	})
+	return sum, err
+}
 
 // Restart starts node i and returns once it is ready.
 func (q *Quorate) Restart(ctx context.Context, i int) error {

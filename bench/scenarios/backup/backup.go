@@ -109,7 +109,8 @@ func (tb *testbed) fill(ctx context.Context) (time.Duration, error) {
 
 // write writes every step-th key through the first node.
 func (tb *testbed) write(ctx context.Context, step int) error {
-	return load.Bulk{Addr: tb.q.Addrs()[0], Bucket: "data", Keys: tb.keys, Step: step, ValueBytes: tb.size}.Run(ctx)
+	keys := load.KeyRange(0, tb.keys/step, step)
+	return load.Bulk{Addrs: tb.q.Addrs()[:1], Bucket: "data", Keys: keys, ValueBytes: tb.size}.Run(ctx)
 }
 
 // outcome is what one run of "quorate backup" has cost.

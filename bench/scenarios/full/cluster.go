@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -86,18 +85,11 @@ func (c *cluster) logf(format string, args ...any) {
 func (c *cluster) dirMiB() (float64, error) {
 	var sum int64
 	for i := range nodes {
-		err := filepath.Walk(c.Data(i), func(_ string, info fs.FileInfo, err error) error {
-			if errors.Is(err, fs.ErrNotExist) { // the node removed it meanwhile
-				return nil
-			}
-			if err == nil && !info.IsDir() {
-				sum += info.Size()
-			}
-			return err
-		})
+		size, err := c.DataBytes(i)
 		if err != nil {
 			return 0, err
 		}
+		sum += size
 	}
 	return float64(sum) / nodes / mib, nil
 }

@@ -1,0 +1,322 @@
+package terabyte
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/quoratedb/quorate/bench/figures"
+	"github.com/quoratedb/quorate/bench/harness"
+	"github.com/quoratedb/quorate/bench/load"
+)
+
+const (
+	changes   = 1000 // keys that each task has to deal with
+	getRounds = 7
+	lastNode  = nodes - 1
+)
+
+// sizes are the clusters that differ only in their number of keys. old has as many as small, and is nil unless a
+// part needs it.
+type sizes struct{ small, large, old *cluster }
+
+type sizePart struct {
+	name     string
+	needsOld bool
+	measure  func(*testbed, context.Context, sizes) error
+}
+
+// sizeParts run in this order. Those that restart nodes come last, since a node's peak memory ends with it.
+var sizeParts = []sizePart{
+	{"get", false, (*testbed).gets},
+	{"purge", false, (*testbed).purges},
+	{"backup", false, (*testbed).backups},
+	{"memory", false, (*testbed).memory},
+	{"restart", false, (*testbed).restarts},
+	{"fill", true, (*testbed).fills},
+	{"scrub", true, (*testbed).scrubs},
+}
+
+func (tb *testbed) compareSizes(ctx context.Context) (err error) {
+	parts := slices.DeleteFunc(slices.Clone(sizeParts), func(p sizePart) bool { return !tb.wants(p.name) })
+	if len(parts) == 0 {
+		return nil
+	}
+	var s sizes
+	s.small, err = tb.startLoaded(ctx, tb.keptShape(tb.small))
+	if err != nil {
+		return err
+	}
+	defer tb.discard(s.small)
+	s.large, err = tb.startLoaded(ctx, tb.keptShape(tb.large))
+	if err != nil {
+		return err
+	}
+	defer tb.discard(s.large)
+
+	for _, p := range parts {
+		if p.needsOld && s.old == nil {
+			s.old, err = tb.startLoaded(ctx, shape{bin: tb.old, nodes: nodes, keys: tb.small, valueBytes: smallValue})
+			if err != nil {
+				return err
+			}
+			defer tb.discard(s.old)
+		}
+		if err := p.measure(tb, ctx, s); err != nil {
+			return fmt.Errorf("%s: %w", p.name, err)
+		}
+	}
+	return nil
+}
+
+func (tb *testbed) keptShape(keys int) shape {
+	s := shape{bin: tb.Bin, nodes: nodes, keys: keys, valueBytes: smallValue}
+	if tb.data != "" {
+		s.dir = filepath.Join(tb.data, fmt.Sprint(keys))
+	}
+	return s
+}
+
+// gets reads from the first node alone. The two clusters take turns, so that both meet the same noise.
+func (tb *testbed) gets(ctx context.Context, s sizes) error {
+	cpu := map[*cluster][]float64{}
+	for round := range getRounds {
+		for _, c := range []*cluster{s.small, s.large} {
+			options := load.Options{Warm: time.Second, Dur: 3 * time.Second, Pids: c.Pids()[:1]}
+			if round == 0 {
+				options.Warm = 10 * time.Second
+				if err := c.cacheFiles(0); err != nil {
+					return err
+				}
+			}
+			result, err := c.phase(ctx, c.Addrs()[:1], c.keyspace(), fmt.Sprintf("get:64:%d:uniform", smallValue), "?r=1", options)
+			if err != nil {
+				return err
+			}
+			cpu[c] = append(cpu[c], result.ServerCPU)
+		}
+	}
+	small, large := figures.Median(cpu[s.small]), figures.Median(cpu[s.large])
+	tb.add(harness.Row{Name: "CPU of a uniform GET on one node, large against small", Value: large / small, Unit: "x", Most: 1.3},
+		"%.1f and %.1f us; medians of %d rounds", large, small, getRounds)
+	return nil
+}
+
+// compareTask runs a task on both clusters, and adds the ratios of their costs.
+func (tb *testbed) compareTask(s sizes, what string, task func(*cluster) (cost, error)) error {
+	small, err := task(s.small)
+	if err != nil {
+		return err
+	}
+	large, err := task(s.large)
+	if err != nil {
+		return err
+	}
+	tb.add(harness.Row{Name: "bytes read " + what + ", large against small", Value: large.read / small.read, Unit: "x", Most: 2},
+		"%.2f and %.2f MB on all nodes", large.read/mb, small.read/mb)
+	tb.add(harness.Row{Name: "CPU " + what + ", large against small", Value: large.cpu / small.cpu, Unit: "x", Most: 2},
+		"%.2f and %.2f s, in %.0f and %.0f s; what idle nodes use is included", large.cpu, small.cpu, large.seconds, small.seconds)
+	return nil
+}
+
+func (tb *testbed) purges(ctx context.Context, s sizes) error {
+	err := tb.compareTask(s, "to purge 1,000 tombstones", func(c *cluster) (cost, error) {
+		bulk := c.bulk(c.spreadKeys(changes))
+		if err := bulk.Run(ctx); err != nil {
+			return cost{}, err
+		}
+		bulk.Delete = true
+		return c.purgeAfter(ctx, bulk)
+	})
+	if err != nil {
+		return err
+	}
+	return tb.compareTask(s, "to free 1,000 expired values", func(c *cluster) (cost, error) {
+		bulk := c.bulk(c.spreadKeys(changes))
+		bulk.TTL = time.Second
+		return c.purgeAfter(ctx, bulk)
+	})
+}
+
+// purgeAfter returns the cost from the end of some writes until every node has dropped their keys.
+func (c *cluster) purgeAfter(ctx context.Context, writes load.Bulk) (cost, error) {
+	before, err := c.total(ctx, "purge_dropped_keys_total")
+	if err != nil {
+		return cost{}, err
+	}
+	if err := c.settle(ctx); err != nil {
+		return cost{}, err
+	}
+	if err := writes.Run(ctx); err != nil {
+		return cost{}, err
+	}
+	return c.costOf(func() error {
+		return until(ctx, "the keys are dropped", func() (bool, error) {
+			dropped, err := c.total(ctx, "purge_dropped_keys_total")
+			return dropped-before >= nodes*changes, err
+		})
+	})
+}
+
+func (tb *testbed) backups(ctx context.Context, s sizes) error {
+	return tb.compareTask(s, "for an incremental backup of 1,000 changes", func(c *cluster) (cost, error) {
+		location := filepath.Join(tb.Dir, "backups")
+		defer os.RemoveAll(location)
+		full, err := c.backUp(ctx, location)
+		if err != nil {
+			return cost{}, err
+		}
+		keys := float64(c.keys)
+		tb.add(harness.Row{Name: fmt.Sprintf("full backup of %d keys", c.keys), Value: 1e6 * full.cpu / keys, Unit: "us a key"},
+			"%.0f s, %.0f bytes read for each key; nodes and command together", full.seconds, full.read/keys)
+		if err := c.bulk(c.spreadKeys(changes)).Run(ctx); err != nil {
+			return cost{}, err
+		}
+		return c.backUp(ctx, location)
+	})
+}
+
+// backUp returns what the nodes and the command use for one backup.
+func (c *cluster) backUp(ctx context.Context, location string) (cost, error) {
+	cmd := exec.CommandContext(ctx, c.bin, "backup", "create", location, "--bucket", bucket, "--addrs", strings.Join(c.Addrs(), ","))
+	readBefore := used(os.Getpid()).read
+	spent, err := c.costOf(func() error {
+		if output, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, output)
+		}
+		return nil
+	})
+	if err != nil {
+		return cost{}, err
+	}
+	command := cost{
+		cpu:  (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(),
+		read: used(os.Getpid()).read - readBefore, // a child's reads count as its parent's
+	}
+	return spent.plus(command), nil
+}
+
+func (tb *testbed) memory(_ context.Context, s sizes) error {
+	peak := int64(0)
+	for _, pid := range s.large.Pids() {
+		peak = max(peak, load.PeakRSS(pid))
+	}
+	share := float64(peak) / float64(tb.memoryMiB*mib)
+	tb.add(harness.Row{Name: "resident memory, against --memory", Value: share, Unit: "x", Most: 1.1},
+		"%d of %d MiB; the peak of any node of the large cluster in the parts above", peak/mib, tb.memoryMiB)
+	return nil
+}
+
+func (tb *testbed) restarts(ctx context.Context, s sizes) error {
+	c := s.large
+	size, err := c.DataBytes(lastNode)
+	if err != nil {
+		return err
+	}
+	killed := time.Now()
+	if err := c.restart(ctx, lastNode); err != nil {
+		return err
+	}
+	if err := c.awaitSync(ctx, lastNode); err != nil {
+		return err
+	}
+	read := used(c.Pids()[lastNode]).read
+	tb.add(harness.Row{Name: "bytes read from a restart until all partitions are compared", Value: 100 * read / float64(size), Unit: "%", Most: 2},
+		"%.1f of %.0f MB in %.0f s, after kill -9", read/mb, float64(size)/mb, time.Since(killed).Seconds())
+	return nil
+}
+
+func (tb *testbed) fills(ctx context.Context, s sizes) error {
+	old, err := s.old.refill(ctx)
+	if err != nil {
+		return err
+	}
+	oldPerKey := old.cpu / float64(s.old.keys)
+	for _, c := range []*cluster{s.small, s.large} {
+		spent, err := c.refill(ctx)
+		if err != nil {
+			return err
+		}
+		keys := float64(c.keys)
+		name := fmt.Sprintf("CPU for each key to fill a new node with %d keys, against the earlier build with %d", c.keys, s.old.keys)
+		tb.add(harness.Row{Name: name, Value: spent.cpu / keys / oldPerKey, Unit: "x", Most: 0.33},
+			"%.1f and %.1f us on all nodes; %.0f s; %.0f bytes read and %.0f written for each key",
+			1e6*spent.cpu/keys, 1e6*oldPerKey, spent.seconds, spent.read/keys, spent.written/keys)
+	}
+	return nil
+}
+
+// refill replaces the last node's disk, and returns the cost up to the end of the compactions that follow.
+func (c *cluster) refill(ctx context.Context) (cost, error) {
+	c.Kill(lastNode)
+	if err := os.RemoveAll(c.Data(lastNode)); err != nil {
+		return cost{}, err
+	}
+	before := used(c.Pids()[:lastNode]...)
+	if err := c.Start(lastNode); err != nil {
+		return cost{}, err
+	}
+	if err := c.awaitSync(ctx, lastNode); err != nil {
+		return cost{}, err
+	}
+	if err := c.awaitFull(ctx); err != nil {
+		return cost{}, err
+	}
+	err := c.settle(ctx)
+	return used(c.Pids()...).minus(before), err
+}
+
+func (tb *testbed) scrubs(ctx context.Context, s sizes) error {
+	old, err := s.old.scrub(ctx)
+	if err != nil {
+		return err
+	}
+	for _, c := range []*cluster{s.small, s.large} {
+		perKey, err := c.scrub(ctx)
+		if err != nil {
+			return err
+		}
+		name := fmt.Sprintf("CPU for each key of a scrub of %d keys, against the earlier build with %d", c.keys, s.old.keys)
+		tb.add(harness.Row{Name: name, Value: perKey.cpu / old.cpu, Unit: "x", Most: 0.33},
+			"%.2f and %.2f us; %.0f and %.0f bytes read", 1e6*perKey.cpu, 1e6*old.cpu, perKey.read, old.read)
+	}
+	return nil
+}
+
+// scrub lets the last node scrub as fast as it can, until it has read every record and leaf row once. It returns the cost
+// for each key.
+func (c *cluster) scrub(ctx context.Context) (cost, error) {
+	const rowsPerKey = 2
+	err := c.restart(ctx, lastNode, "QUORATE_SCRUB_EVERY=1s", "QUORATE_REPAIR_FLOOR=1000000000", "QUORATE_REPAIR_CEILING=1000000000")
+	if err != nil {
+		return cost{}, err
+	}
+	sample := func() (keys float64, spent cost, err error) {
+		metrics, err := c.Metrics(ctx, lastNode)
+		return metrics["scrubbed_rows_total"] / rowsPerKey, used(c.Pids()[lastNode]), err
+	}
+	var first, last float64
+	var before, after cost
+	err = until(ctx, "the scrub begins", func() (_ bool, err error) { // what a start costs is left out
+		first, before, err = sample()
+		return first > 0, err
+	})
+	if err != nil {
+		return cost{}, err
+	}
+	err = until(ctx, "the scrub has read every key", func() (_ bool, err error) {
+		last, after, err = sample()
+		return last-first >= float64(c.keys), err
+	})
+	if err != nil {
+		return cost{}, err
+	}
+	spent := after.minus(before)
+	perKey := cost{cpu: spent.cpu / (last - first), read: spent.read / (last - first)}
+	return perKey, c.restart(ctx, lastNode)
+}

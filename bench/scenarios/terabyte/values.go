@@ -1,0 +1,94 @@
+package terabyte
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/quoratedb/quorate/bench/figures"
+	"github.com/quoratedb/quorate/bench/harness"
+	"github.com/quoratedb/quorate/bench/load"
+)
+
+// The parts with values of 1 KiB, which stay in the value log.
+
+// lookups compares the rate of reads with that of the earlier build. The two clusters take turns.
+func (tb *testbed) lookups(ctx context.Context) error {
+	keys := 2 * tb.largeValues
+	var clusters []*cluster
+	var loads []cost
+	for _, bin := range []string{tb.Bin, tb.old} {
+		c, err := tb.start(ctx, shape{bin: bin, nodes: nodes, keys: keys, valueBytes: largeValue})
+		if err != nil {
+			return err
+		}
+		defer tb.discard(c)
+		spent, err := c.load(ctx, c.bulk(c.keyspace()))
+		if err != nil {
+			return err
+		}
+		clusters = append(clusters, c)
+		loads = append(loads, spent)
+	}
+	rates := make([][]float64, len(clusters))
+	for round := range getRounds {
+		for i, c := range clusters {
+			rate, err := c.readRate(ctx, round == 0)
+			if err != nil {
+				return err
+			}
+			rates[i] = append(rates[i], rate)
+		}
+	}
+	now, old := figures.Median(rates[0]), figures.Median(rates[1])
+	tb.add(harness.Row{Name: "uniform GETs a second, against the earlier build", Value: now / old, Unit: "x", Least: 1.6},
+		"%.0f and %.0f; %d values of 1 KiB; medians of %d rounds", now, old, keys, getRounds)
+	tb.add(harness.Row{Name: "CPU to load random values, against the earlier build", Value: loads[0].cpu / loads[1].cpu, Unit: "x", Most: 1.03},
+		"%.1f and %.1f us for each key on all nodes", 1e6*loads[0].cpu/float64(keys), 1e6*loads[1].cpu/float64(keys))
+	return nil
+}
+
+func (c *cluster) readRate(ctx context.Context, cacheFirst bool) (float64, error) {
+	for i := 0; cacheFirst && i < nodes; i++ {
+		if err := c.cacheFiles(i); err != nil {
+			return 0, err
+		}
+	}
+	spec := fmt.Sprintf("get:64:%d:uniform", largeValue)
+	result, err := c.phase(ctx, c.Addrs(), c.keyspace(), spec, "", load.Options{Warm: time.Second, Dur: 4 * time.Second})
+	return result.Good, err
+}
+
+// compression compares the disk that one node needs for JSON documents with that of the earlier build.
+func (tb *testbed) compression(ctx context.Context) error {
+	now, err := tb.diskForDocuments(ctx, tb.Bin)
+	if err != nil {
+		return err
+	}
+	old, err := tb.diskForDocuments(ctx, tb.old)
+	if err != nil {
+		return err
+	}
+	tb.add(harness.Row{Name: "disk for JSON documents, against the earlier build", Value: now / old, Unit: "x", Most: 0.7},
+		"%.0f and %.0f MB for %d documents of 1 KiB; the history is included", now/mb, old/mb, tb.largeValues)
+	return nil
+}
+
+func (tb *testbed) diskForDocuments(ctx context.Context, bin string) (float64, error) {
+	c, err := tb.start(ctx, shape{bin: bin, nodes: 1, keys: tb.largeValues, valueBytes: largeValue})
+	if err != nil {
+		return 0, err
+	}
+	defer tb.discard(c)
+	empty, err := c.DataBytes(0) // mostly the space that is reserved for a full disk
+	if err != nil {
+		return 0, err
+	}
+	bulk := c.bulk(c.keyspace())
+	bulk.Value = order
+	if _, err := c.load(ctx, bulk); err != nil {
+		return 0, err
+	}
+	full, err := c.DataBytes(0)
+	return float64(full - empty), err
+}
