@@ -42,6 +42,8 @@ type Config struct {
 	MaxWatches      int           `koanf:"max-watches" doc:"Maximum number of open watches; further ones get 503." default:"1024"`
 	HintBytesMax    int64         `koanf:"hint-bytes-max" doc:"Maximum bytes of hints kept for unreachable stores. Above it the oldest hints are dropped, as with hint-age; at one eighth above it new hints are refused." default:"1073741824"`
 	HintAge         time.Duration `koanf:"hint-age" doc:"Drop older hints once the other owners have their data, and compare the partition in full instead; 0s disables it." default:"3h"`
+	History         time.Duration `koanf:"history" doc:"How long the store keeps its history of changes, at least 1s. Within it, replicas catch up, watches resume and incremental backups run at the cost of what has changed." default:"1h"`
+	HistorySize     memory.Size   `koanf:"history-size" doc:"Maximum disk space of the history of changes; auto is a tenth of the disk. It never takes more than half of the space that it could have." default:"auto"`
 	RepairTarget    time.Duration `koanf:"repair-p99-target" doc:"Repair, hand-off and refill slow down while the p99 latency of client requests exceeds this, or is a third higher than without them." default:"25ms"`
 	RepairFloor     int64         `koanf:"repair-floor" doc:"Bytes per second that repair, hand-off and refill may use regardless of client latency. This bounds the time to restore a lost replica." default:"4194304"`
 	RepairCeiling   int64         `koanf:"repair-ceiling" doc:"Maximum bytes per second for repair, hand-off and refill." default:"134217728"`

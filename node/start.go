@@ -67,6 +67,10 @@ func (n *Node) openStore(p *ports) error {
 		CacheBytes:  int(n.budget.RowCache),
 		OtherFiles:  otherFiles,
 		Reserve:     n.cfg.DiskReserve,
+
+		History:       n.cfg.History,
+		HistoryBytes:  int64(n.cfg.HistorySize),
+		HistoryMemory: int(n.budget.History),
 	}
 	files, err := options.FilesLeft()
 	if err != nil {

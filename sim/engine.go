@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/memhistory"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -22,6 +23,7 @@ type engine struct {
 	irreparable bool          // irreparable damage was found: the store will be set aside (D4)
 	since       time.Duration // when it was formatted or rolled back
 	drift       *drift        // its most recent drift
+	history     memhistory.History
 }
 
 // rows holds one partition's data.
@@ -92,8 +94,11 @@ func (e *engine) Hint(p uint32, b hashring.BucketID, key []byte, target hashring
 
 func (e *engine) Counters(p uint32) (step.Counters, error) { return e.parts[p].counters, nil }
 
+func (e *engine) HistoryEnd() step.HistoryPosition { return e.history.End() }
+
 // apply makes one batch durable.
 func (e *engine) apply(b *step.Batch) {
+	e.history.Apply(b)
 	for i := range b.Records {
 		w := &b.Records[i]
 		r := &e.parts[w.Partition]
@@ -140,6 +145,7 @@ func (e *engine) apply(b *step.Batch) {
 // clone returns an image of the store.
 func (e *engine) clone() *engine {
 	out := *e
+	out.history = e.history.Clone()
 	out.starts = slices.Clone(e.starts)
 	out.parts = make([]rows, len(e.parts))
 	for i := range e.parts {

@@ -21,6 +21,10 @@ func (e *engine) load(l *step.Load) step.Loaded {
 		return r.loadStrongLive(l, q)
 	case step.RangeQuery:
 		return r.loadRange(l, q)
+	case step.ChangesQuery:
+		return e.history.Changes(l, q)
+	case step.EntriesQuery:
+		return e.history.Entries(l, q)
 	case step.HintsQuery:
 		return r.loadHints(l, q)
 	case step.LeafRowsQuery:

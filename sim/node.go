@@ -102,6 +102,7 @@ func (n *node) start() {
 		n.nonce = w.ctlRand.Uint64() | 1
 	}
 	n.eng.starts = append(n.eng.starts, n.nonce)
+	n.eng.history.Start(n.nonce)
 	n.seen = map[hashring.SID]introduced{}
 	n.forgetClocks()
 	n.up = true

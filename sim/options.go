@@ -138,6 +138,7 @@ type Draw struct {
 	Bursts     float64        `json:"bursts"`         // share of operations that a burst follows (bursts.go)
 	Cache      time.Duration  `json:"cache_ns"`       // of the sloppy buckets
 	BatchRows  int            `json:"batch_rows"`     // of a bulk transfer; 0: the default, with which a partition fits into one batch
+	History    int            `json:"history"`        // changes that a store keeps for each partition and mode
 	Strong     StrongDraw     `json:"strong"`
 }
 
@@ -179,6 +180,7 @@ func draw(o *Options) Draw {
 		Bursts:     []float64{0.015, 0.015, 0.015, 0}[o.Seed%4],
 		Cache:      []time.Duration{20 * time.Millisecond, 0, 3 * time.Second}[o.Seed%3],
 		BatchRows:  []int{2, 1, 2, 5, 3, 8, 0}[o.Seed%7],
+		History:    []int{4000, 4, 4000, 30, 200}[o.Seed/2%5],
 	}
 	if r.IntN(10) == 0 {
 		d.Replicas = min(1+r.IntN(5), o.Nodes)

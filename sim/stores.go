@@ -19,6 +19,7 @@ func (w *World) newStore(n *node) {
 	binary.BigEndian.PutUint64(n.sid[:], w.coreRand.Uint64()|1)
 	binary.BigEndian.PutUint64(n.sid[8:], uint64(len(w.sids)+1))
 	n.eng = newEngine(w.draw.Partitions)
+	n.eng.history.Limit = w.draw.History
 	n.store = len(w.sids)
 	n.suspect = false
 	n.eng.since, n.rolledBack = w.now, false

@@ -34,6 +34,8 @@ type Budget struct {
 	WriteBuffer int64
 	// StrongLogs holds the applied entries that a lagging member may still ask for.
 	StrongLogs int64
+	// History holds the index of the history of changes. If that is full, the history gets shorter.
+	History int64
 
 	// Clients holds large requests and unsent replies, and Peers the large messages being received.
 	Clients, Peers int64
@@ -57,6 +59,7 @@ func Split(setting Size) Budget {
 		RowCache:    min(total/16, 64<<20),
 		WriteBuffer: min(total/128, 4<<20),
 		StrongLogs:  total / 32,
+		History:     min(total/64, 128<<20),
 		Clients:     min(total*3/16, 512<<20),
 		Peers:       min(total*3/16, 256<<20),
 		Staged:      total / 32,

@@ -12,6 +12,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/memhistory"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -27,6 +28,7 @@ type disk struct {
 	bound    version.HLC
 	corrupt  map[rowKey]bool // rows that cannot be trusted
 	strong   map[uint32]*strongDisk
+	history  memhistory.History
 	// warm, if a test sets it, holds the records that a load has read. cold counts the synchronous reads
 	// of all other records.
 	warm map[rowKey]bool
@@ -89,8 +91,11 @@ func (d *disk) Hint(p uint32, b hashring.BucketID, key []byte, target hashring.S
 
 func (d *disk) Counters(p uint32) (step.Counters, error) { return d.counters[p], nil }
 
+func (d *disk) HistoryEnd() step.HistoryPosition { return d.history.End() }
+
 func (d *disk) apply(batches []*step.Batch) {
 	for _, b := range batches {
+		d.history.Apply(b)
 		for _, r := range b.Records {
 			k := rowKey{partition: r.Partition, bucket: r.Bucket, key: string(r.Key)}
 			delete(d.corrupt, k)
@@ -128,6 +133,10 @@ func (d *disk) load(l step.Load) step.Loaded {
 		return d.loadRecords(l, q)
 	case step.LiveValuesQuery:
 		return d.loadStrongLive(l, q)
+	case step.ChangesQuery:
+		return d.history.Changes(&l, q)
+	case step.EntriesQuery:
+		return d.history.Entries(&l, q)
 	case step.HintsQuery:
 		return d.loadHints(l, q)
 	case step.LeafRowsQuery:

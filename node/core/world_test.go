@@ -22,6 +22,7 @@ import (
 // link, disks on which only synced batches survive a crash, virtual time. All of
 // it comes from one seed, so a run can be played again.
 type world struct {
+	runs  uint64 // starts of all nodes
 	t     testing.TB
 	rng   *rand.Rand
 	now   time.Duration
@@ -213,6 +214,8 @@ func (w *world) start(n *wnode, confirmed bool) {
 		Strong:        w.strong,
 	}
 	w.setConvergence(n, &cfg)
+	w.runs++
+	n.disk.history.Start(w.runs)
 	n.core = New(cfg, n.disk)
 	w.note("%s starts, confirmed %v", n.name, confirmed)
 	events := []step.Event{}

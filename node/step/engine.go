@@ -25,6 +25,8 @@ type Engine interface {
 	Hint(p uint32, b hashring.BucketID, key []byte, target hashring.SID) (*version.Object, uint64, error)
 	// Counters returns a partition's counters, or the zero value if it has none.
 	Counters(p uint32) (Counters, error)
+	// HistoryEnd returns the position after the newest change that a ChangesQuery can read. It does not touch the disk.
+	HistoryEnd() HistoryPosition
 	StrongEngine
 }
 
@@ -56,6 +58,11 @@ type Batch struct {
 	HLCBound version.HLC
 	// Strong holds the effects on strong partitions, in order (D1).
 	Strong []StrongWrite
+	// TimeMS is the step's cluster time, in Unix milliseconds, for the stamps of the history (D14).
+	TimeMS int64
+	// HistoryBreaks has the partitions in whose eventual history no earlier position is valid any more, because changes
+	// are left out of it.
+	HistoryBreaks []uint32
 }
 
 // StrongWrite is one effect on a strong partition.
@@ -66,7 +73,8 @@ type StrongWrite struct {
 
 // Empty reports whether there is nothing to commit.
 func (b *Batch) Empty() bool {
-	return len(b.Records) == 0 && len(b.Hints) == 0 && len(b.Counters) == 0 && len(b.Strong) == 0 && b.HLCBound == 0
+	return len(b.Records) == 0 && len(b.Hints) == 0 && len(b.Counters) == 0 && len(b.Strong) == 0 && b.HLCBound == 0 &&
+		len(b.HistoryBreaks) == 0
 }
 
 // RecordWrite replaces a key's record and its leaf row.
@@ -80,6 +88,8 @@ type RecordWrite struct {
 	// Busy is set if the key's previous record is not durable yet. More may follow, and the engine need only
 	// write the last of those that it syncs together.
 	Busy bool
+	// Quiet leaves the write out of the history. Either no reader can see a difference, or the history gets a break.
+	Quiet bool
 }
 
 // Count adds a record to the counters.

@@ -21,7 +21,7 @@ type Load struct {
 	Query     Query
 }
 
-// Query says what a Load reads. It is a value, not a pointer, of one of the types in this file that end in Query.
+// Query says what a Load reads. It is a value, not a pointer, of one of the types in this package that end in Query.
 type Query interface {
 	isQuery()
 }
@@ -135,6 +135,9 @@ type Loaded struct {
 	Last   antientropy.Pos // the last row examined, whether returned or not: the After of the next slice
 	Scrub  ScrubTotals
 	Strong StrongSlice
+
+	Next    HistoryPosition // of a ChangesQuery: the After of the next slice, and the history's end unless More is set
+	Entries []*strong.Entry // of an EntriesQuery
 }
 
 // ScrubTotals is what one slice of a scrub has read.

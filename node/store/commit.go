@@ -8,7 +8,9 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/history"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -24,6 +26,7 @@ const (
 type commit struct {
 	busy       []*step.RecordWrite // held back, one per key
 	batch      leveldb.Batch
+	note       history.Note // of batch
 	key, value []byte
 	garbage    []garbage // to sweep once the batch is durable
 	logs       bool      // this commit holds logs.turn
@@ -74,7 +77,7 @@ func (s *Store) CommitAll(turn []Staged) (err error) {
 
 // gathered returns the size of the next write in bytes.
 func (s *Store) gathered(c *commit) int {
-	n := len(c.batch.Dump())
+	n := len(c.batch.Dump()) + len(c.note.Bytes())
 	for _, w := range c.busy {
 		n += w.Object.Size()
 	}
@@ -95,6 +98,10 @@ func (s *Store) write(c *commit) error {
 			return err
 		}
 	}
+	if note := c.note.Bytes(); len(note) > 0 {
+		c.batch.Put([]byte(logdb.NoteKey), note)
+		c.note.Reset()
+	}
 	if c.batch.Len() == 0 {
 		s.logs.written(c)
 		s.sweepUp(c.garbage) // there is no write to wait for
@@ -110,6 +117,7 @@ func (s *Store) write(c *commit) error {
 	if err := c.batch.Replay(cacheUpdater{s.rows}); err != nil {
 		return err
 	}
+	s.history.Publish() // only now, or a reader of a change could get the cache's old record
 	c.batch.Reset()
 	s.sweepUp(c.garbage)
 	c.garbage = c.garbage[:0]
@@ -136,12 +144,17 @@ func (s *Store) release(c *commit) {
 		return
 	}
 	c.batch.Reset()
+	c.note.Reset()
 	c.forgetBusy()
 	c.garbage = c.garbage[:0]
 	s.writers.Put(c)
 }
 
 func (c *commit) add(shard int, b *step.Batch) {
+	c.note.SetTime(b.TimeMS)
+	for _, p := range b.HistoryBreaks {
+		c.note.Break(p)
+	}
 	for i := range b.Records {
 		if w := &b.Records[i]; !c.holdBack(w) {
 			c.record(w)
@@ -171,6 +184,9 @@ const maxBusy = 8
 func (c *commit) holdBack(w *step.RecordWrite) bool {
 	for i, old := range c.busy {
 		if old.Leaf == w.Leaf && old.Partition == w.Partition && old.Bucket == w.Bucket && bytes.Equal(old.Key, w.Key) {
+			if w.Quiet && !old.Quiet { // the change must not be lost with the record that w replaces
+				c.note.Change(old.Partition, old.Bucket, old.Key)
+			}
 			c.busy[i] = w
 			return true
 		}
@@ -189,6 +205,9 @@ func (c *commit) forgetBusy() {
 
 // record adds a record and its leaf row to the same batch (D5).
 func (c *commit) record(w *step.RecordWrite) {
+	if !w.Quiet {
+		c.note.Change(w.Partition, w.Bucket, w.Key)
+	}
 	c.key = layout.AppendRecordKey(c.key[:0], w.Partition, w.Bucket, w.Key)
 	if w.Object == nil {
 		c.batch.Delete(c.key)

@@ -97,7 +97,7 @@ func (w *Suspect) database(f func(*Store) error) error {
 	if err == nil {
 		err = f(s)
 	}
-	return errors.Join(err, s.db.Close())
+	return errors.Join(err, s.db.Close(), s.history.close())
 }
 
 // TakenBack reports whether the registration st lets this rolled-back store serve again, which means that

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"flag"
@@ -43,15 +44,19 @@ func (m memDisk) Database(bool) (tree, log leveldisk.Base, err error) {
 	return m.db(), m.fs.Dir(logdb.SegmentsDir), nil
 }
 
+func (m memDisk) History() (leveldisk.Base, error) { return m.fs.Dir(historyName), nil }
+
 func (m memDisk) DropDatabase() error {
+	m.fs.Dir(historyName).Clear()
 	m.db().Clear()
 	m.fs.Dir(logdb.SegmentsDir).Clear()
 	return nil
 }
 
-func (m memDisk) Spare() *leveldisk.Spare    { return nil }
-func (m memDisk) FreeBytes() (uint64, error) { return 1 << 40, nil }
-func (m memDisk) Close() error               { return nil }
+func (m memDisk) Spare() *leveldisk.Spare     { return nil }
+func (m memDisk) FreeBytes() (uint64, error)  { return 1 << 40, nil }
+func (m memDisk) TotalBytes() (uint64, error) { return 1 << 40, nil }
+func (m memDisk) Close() error                { return nil }
 
 const crashShards = 2
 
@@ -157,7 +162,8 @@ type world struct {
 	boot   uint64 // last one seen
 	ring   struct{ acked, sent uint64 }
 	cuts   int
-	skip   crashfs.Sync // left out; rare windows in which it alone would help are aimed at
+	first  step.HistoryPosition // of the first start that was checked
+	skip   crashfs.Sync         // left out; rare windows in which it alone would help are aimed at
 }
 
 func newWorld(seed uint64, skip crashfs.Sync) *world {
@@ -278,8 +284,12 @@ func (w *world) check(s *Store) error {
 	if err := checkLeaves(all); err != nil {
 		return err
 	}
+	w.first = cmp.Or(w.first, s.HistoryEnd())
 	for _, m := range w.shards {
 		if err := m.check(s, all); err != nil {
+			return err
+		}
+		if err := m.checkHistory(s, w.first); err != nil {
 			return err
 		}
 	}

@@ -27,16 +27,20 @@ type Disk interface {
 	SyncDir() error
 	// Database opens the directories of goleveldb and the log, creating them if create is set.
 	Database(create bool) (tree, log leveldisk.Base, err error)
+	// History opens the directory of the history of changes, which is in that of the database. It creates a missing one.
+	History() (leveldisk.Base, error)
 	DropDatabase() error
 	// Spare returns the space reserved for a full disk, or nil.
 	Spare() *Spare
 	FreeBytes() (uint64, error)
+	TotalBytes() (uint64, error)
 	Close() error
 }
 
 const (
 	identityName = "identity"
 	databaseName = "data"
+	historyName  = "history"
 	lockName     = "lock"
 	raftName     = "raft"  // the Raft log's directory
 	spareName    = "spare" // see Spare
@@ -129,6 +133,14 @@ func (d *dirDisk) Database(create bool) (tree, log leveldisk.Base, err error) {
 	return tree, log, nil
 }
 
+func (d *dirDisk) History() (dir leveldisk.Base, err error) {
+	err = d.spare.Try(func() (err error) {
+		dir, err = leveldisk.OpenDir(filepath.Join(d.dir, databaseName, historyName), true)
+		return err
+	})
+	return dir, err
+}
+
 func (d *dirDisk) DropDatabase() error {
 	return errors.Join(os.RemoveAll(filepath.Join(d.dir, databaseName)), d.SyncDir())
 }
@@ -136,6 +148,8 @@ func (d *dirDisk) DropDatabase() error {
 func (d *dirDisk) Spare() *Spare { return d.spare }
 
 func (d *dirDisk) FreeBytes() (uint64, error) { return freeBytes(d.dir) }
+
+func (d *dirDisk) TotalBytes() (uint64, error) { return totalBytes(d.dir) }
 
 // Close unlocks. The lock file stays: removing it would let two processes lock two files.
 func (d *dirDisk) Close() error { return d.lock.Unlock() }

@@ -19,6 +19,12 @@ func freeBytes(dir string) (uint64, error) {
 	return st.Bavail * uint64(st.Bsize), nil
 }
 
+func totalBytes(dir string) (uint64, error) {
+	var st syscall.Statfs_t
+	err := syscall.Statfs(dir, &st)
+	return st.Blocks * uint64(st.Bsize), err
+}
+
 // BlocksRead counts the blocks this process has read from devices rather than the page cache. ok is false
 // if the system does not provide the count.
 func (*Store) BlocksRead() (n int64, ok bool) {

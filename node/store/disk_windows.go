@@ -19,5 +19,15 @@ func freeBytes(dir string) (uint64, error) {
 	return free, err
 }
 
+func totalBytes(dir string) (uint64, error) {
+	p, err := windows.UTF16PtrFromString(dir)
+	if err != nil {
+		return 0, err
+	}
+	var total uint64
+	err = windows.GetDiskFreeSpaceEx(p, nil, &total, nil)
+	return total, err
+}
+
 // BlocksRead is not known on Windows.
 func (*Store) BlocksRead() (n int64, ok bool) { return 0, false }

@@ -98,6 +98,7 @@ func (l *logs) change(c *commit, p uint32, w *strong.Write) error {
 	case strong.PutEntry:
 		return l.put(c, p, lg, w.Entry)
 	case strong.CutTail:
+		c.note.CutTail(p, w.Index)
 		l.cutTail(c, p, lg, w.Index)
 	case strong.CutHead:
 		l.cutHead(c, p, lg, w.Index)
@@ -125,6 +126,7 @@ func (l *logs) put(c *commit, p uint32, lg *partLog, e *strong.Entry) error {
 // store puts an entry into the open pack or into its own row.
 func (l *logs) store(c *commit, p uint32, lg *partLog, e *strong.Entry) location {
 	c.value = wire.AppendStrongEntry(c.value[:0], e)
+	c.note.Entry(p, e.Index, c.value)
 	if e.Size() <= packedMax {
 		return l.add(p, lg, c.value, strong.HeaderOf(e))
 	}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/history"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -95,13 +97,12 @@ func (s *Store) checkOwner(id Identity) error {
 	return nil
 }
 
+// putOwner records a start, which begins a run of the history.
 func (s *Store) putOwner(id Identity) error {
-	return s.put(layout.AppendMetaKey(nil, layout.MetaOwner), layout.AppendOwner(nil, id.SID, id.Boot))
-}
-
-// put writes one row, durably.
-func (s *Store) put(key, row []byte) error {
+	var note history.Note
+	note.Run(drawNonce()) // the start's own nonce may be that of the one before
 	var b leveldb.Batch
-	b.Put(key, row)
+	b.Put(layout.AppendMetaKey(nil, layout.MetaOwner), layout.AppendOwner(nil, id.SID, id.Boot))
+	b.Put([]byte(logdb.NoteKey), note.Bytes())
 	return s.db.Write(&b)
 }

@@ -3,6 +3,7 @@ package store
 import (
 	"cmp"
 	"fmt"
+	"time"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
@@ -28,6 +29,11 @@ type Options struct {
 	CacheBytes int
 	// Reserve is the free disk space below which the node refuses new values (D3).
 	Reserve int64
+	// History is how long the history keeps a change (default an hour), HistoryBytes limits its files (default a tenth
+	// of the disk), and HistoryMemory their index (default 32 MiB).
+	History       time.Duration
+	HistoryBytes  int64
+	HistoryMemory int
 }
 
 const (
@@ -61,6 +67,7 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 		Free:         s.usableBytes,
 		Reserve:      o.Reserve,
 		OnDamage:     s.onDamage,
+		Follower:     s.history,
 	}
 }
 

@@ -9,6 +9,10 @@ type Stats struct {
 	Reclaiming           bool
 	Yielding             bool // see Yield
 
+	HistoryBytes    int64         // of its files (D14)
+	HistoryReach    time.Duration // the age of the oldest
+	HistoryFailures int64         // of writes and reads of those files
+
 	Tables     int
 	TableBytes int64
 	Levels     []int // tables per level
@@ -59,6 +63,10 @@ func (s *Store) Stats() (out Stats) {
 		Written:        d.BytesWritten,
 		ReadBytes:      db.IORead,
 	}
+	history := s.history.Stats()
+	out.HistoryBytes = history.Bytes
+	out.HistoryReach = history.Reach
+	out.HistoryFailures = history.Failures
 	for _, n := range db.LevelTablesCounts {
 		out.Tables += n
 	}

@@ -19,8 +19,9 @@ import (
 // Store is an open data directory. It is safe for concurrent use, except that commits for one shard must
 // not overlap. The caller owns the objects it returns.
 type Store struct {
-	disk Disk
-	db   *logdb.DB
+	disk    Disk
+	db      *logdb.DB
+	history *keptHistory
 
 	identity atomic.Pointer[Identity]
 	writing  chan struct{} // a lock, held while replacing the identity file
@@ -73,8 +74,9 @@ func OpenOn(d Disk, o Options) (*Store, error) {
 		return nil, err
 	}
 	if err := s.boot(id); err != nil {
-		return nil, errors.Join(err, s.db.Close())
+		return nil, errors.Join(err, s.db.Close(), s.history.close())
 	}
+	s.history.keepCutting()
 	return s, nil
 }
 
@@ -104,9 +106,13 @@ func (s *Store) openDatabase(id Identity, o Options) error {
 	}
 	tree, log, err := s.disk.Database(id.formatting)
 	if err == nil {
-		s.db, err = logdb.Open(tree, log, s.databaseOptions(o, id.formatting))
+		s.history, err = openHistory(s.disk, o)
 		if err == nil {
-			return nil
+			s.db, err = logdb.Open(tree, log, s.databaseOptions(o, id.formatting))
+			if err == nil {
+				return nil
+			}
+			err = errors.Join(err, s.history.close())
 		}
 		err = errors.Join(err, tree.Close(), log.Close())
 	}
@@ -154,6 +160,7 @@ func (s *Store) boot(id Identity) error {
 	if err != nil {
 		return s.explain("record this start", err)
 	}
+	s.history.Publish()
 	s.identity.Store(&id)
 	return nil
 }
@@ -228,7 +235,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.sweeper.done.Wait()
-	return errors.Join(s.db.Close(), s.disk.Close())
+	return errors.Join(s.db.Close(), s.history.close(), s.disk.Close())
 }
 
 // gate counts calls in progress so that Close can wait for them: goleveldb must not be closed while an

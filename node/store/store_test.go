@@ -426,3 +426,10 @@ func TestCloseWaits(t *testing.T) {
 		t.Fatal("statistics of a closed store")
 	}
 }
+
+// put writes one row, durably.
+func (s *Store) put(key, row []byte) error {
+	var b leveldb.Batch
+	b.Put(key, row)
+	return s.db.Write(&b)
+}

@@ -129,6 +129,9 @@ func check(l *Loaded) error {
 	if c.ShutdownTimeout < 0 || c.ShutdownTimeout > shutdownMax {
 		fault("shutdown-timeout", fmt.Errorf("%v is outside 0s to %v", c.ShutdownTimeout, shutdownMax))
 	}
+	if c.History < time.Second {
+		fault("history", fmt.Errorf("%v is below 1s", c.History))
+	}
 	if c.HintAge < 0 {
 		fault("hint-age", fmt.Errorf("%v is below 0s", c.HintAge))
 	}

@@ -96,7 +96,7 @@ func (k *Kernel) openBatch() *step.Batch {
 	b := &k.batches
 	if b.open == nil {
 		b.last++
-		b.open = &step.Batch{Seq: b.last}
+		b.open = &step.Batch{Seq: b.last, TimeMS: k.now.Cluster.BestMS()}
 		if b.records > 0 {
 			b.open.Records = make([]step.RecordWrite, 0, min(b.records, overlay.MaxSpare)+1)
 		}

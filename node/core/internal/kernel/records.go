@@ -105,6 +105,8 @@ func (r *Records) Stage(p *Partition, b hashring.BucketID, key []byte, hash uint
 		now = nil
 	}
 	w := step.RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: step.LeafOf(hash), Object: now, Version: now.Hash()}
+	purgesTombstone := now == nil && (old == nil || OnlyTombstones(old))
+	w.Quiet = purgesTombstone
 	seq := r.put(p, &w, k.cfg.Hot == step.HotRelieve)
 	forgotten := plant.Is(plant.TreeForgets) && now != nil && OnlyTombstones(now)
 	if tree := p.treeFor(b); tree != nil && !forgotten {
@@ -138,6 +140,7 @@ func (r *Records) StageRepaired(p *Partition, b hashring.BucketID, key []byte, h
 // put adds w to the batch and the overlay, and returns the batch's seq. With mayShare, the engine may write only the
 // last of a key's records that it syncs together.
 func (r *Records) put(p *Partition, w *step.RecordWrite, mayShare bool) uint64 {
+	w.Quiet = r.leaveOutOfHistory(p.id, w.Bucket) || w.Quiet
 	batch := r.k.openBatch()
 	row := r.staged.Open(r.nameOf(p.id, w.Bucket, w.Key))
 	row.Contents = w.Object

@@ -64,6 +64,7 @@ type emptyDisk struct{ step.StrongEngine }
 func (emptyDisk) Record(uint32, hashring.BucketID, []byte) (*version.Object, error)  { return nil, nil }
 func (emptyDisk) Summary(uint32, hashring.BucketID, []byte) (*version.Object, error) { return nil, nil }
 func (emptyDisk) Counters(uint32) (step.Counters, error)                             { return step.Counters{}, nil }
+func (emptyDisk) HistoryEnd() step.HistoryPosition                                   { return step.HistoryPosition{Run: 1} }
 
 func (emptyDisk) Hint(uint32, hashring.BucketID, []byte, hashring.SID) (*version.Object, uint64, error) {
 	return nil, 0, nil

@@ -34,12 +34,13 @@ func (db *DB) awaitCheckpoint(done <-chan struct{}) error {
 }
 
 // checkpoint copies the frozen buffer to the tree and marks its segment as covered.
-func (db *DB) checkpoint(frozen *buffer, id segmentID, size int64) error {
+func (db *DB) checkpoint(frozen *buffer, id segmentID, size int64, saveFollower func() []byte) error {
 	segments := map[uint64]usage{id.number: {size: size}}
 	rest, err := db.copyToTree(frozen, segments)
 	if err != nil {
 		return err
 	}
+	rest.Put([]byte(keyFollower), saveFollower())
 	defer db.written.Add(1) // no walk has seen this segment, so one is due even if no write follows
 	return db.cover(id, segments, rest)
 }

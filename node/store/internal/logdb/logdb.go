@@ -34,6 +34,8 @@ type Options struct {
 	Reserve int64
 	// OnDamage is called when the reclaimer finds a damaged table, or a read a damaged value. It must not block.
 	OnDamage func(error)
+	// Follower, which may be nil, gets the rows that have NoteKey.
+	Follower Follower
 }
 
 var (
@@ -81,6 +83,9 @@ type DB struct {
 // Open opens the tree and replays the log. It fails like leveldisk.OpenOn, or with *leveldisk.ErrDamaged
 // for the log. On failure the caller must close both directories.
 func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
+	if o.Follower == nil {
+		o.Follower = noFollower{}
+	}
 	db := &DB{
 		o:        o,
 		active:   newBuffer(o.BufferSize),

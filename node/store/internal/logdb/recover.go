@@ -27,6 +27,9 @@ func (db *DB) recover() error {
 	if err != nil {
 		return err
 	}
+	if err := db.resumeFollower(); err != nil {
+		return err
+	}
 	files, err := db.logFiles.List(storage.TypeJournal)
 	if err != nil {
 		return err
@@ -181,9 +184,12 @@ func (r *replay) copyLast(b *leveldb.Batch) error {
 		return err
 	}
 	return r.last.each(func(c change) {
-		if c.kind == rowDelete {
+		switch {
+		case c.isNote():
+			r.db.o.Follower.Note(c.value)
+		case c.kind == rowDelete:
 			b.Delete(c.key)
-		} else {
+		default:
 			b.Put(c.key, c.value)
 		}
 	})

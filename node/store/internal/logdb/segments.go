@@ -41,6 +41,8 @@ func (db *DB) loadState() (covered segmentID, started bool, err error) {
 			db.segments[binary.BigEndian.Uint64(number)] = usage{int64(d.uvarint()), int64(d.uvarint())}
 		case string(it.Key()) == keyCovered:
 			covered, started = segmentID{d.uvarint(), uint32(d.uvarint())}, true
+		case string(it.Key()) == keyFollower:
+			continue
 		case string(it.Key()) == keyStale:
 			db.stale.Store(int64(d.uvarint()))
 		}

@@ -48,6 +48,7 @@ func (db *DB) resume(last segmentID, segments map[uint64]usage, b *leveldb.Batch
 		return err
 	}
 	db.log = logWriter{id: next, file: file, builder: frameBuilder{separable: db.o.Separable}}
+	b.Put([]byte(keyFollower), db.o.Follower.Seal()())
 	if err := db.cover(last, segments, b); err != nil {
 		return err
 	}
@@ -106,6 +107,10 @@ func (db *DB) apply(b *buffer, f frame, verify bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return f.each(func(c change) {
+		if c.isNote() {
+			db.o.Follower.Note(c.value)
+			return
+		}
 		if c.kind != rowInline {
 			db.log.touched.add(c.key)
 		}
@@ -158,11 +163,12 @@ func (db *DB) rotate() error {
 	db.mu.Lock()
 	db.frozen, db.active = full, empty
 	db.mu.Unlock()
+	saveFollower := db.o.Follower.Seal()
 	db.background.Go(func() {
 		defer close(done)
 		err := file.Close()
 		if err == nil {
-			err = db.checkpoint(full, id, size)
+			err = db.checkpoint(full, id, size, saveFollower)
 		}
 		if err != nil {
 			db.fail(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/history"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 	"github.com/quoratedb/quorate/node/wire"
@@ -22,7 +23,8 @@ const DefaultRows = 1000
 
 // Source is the database that queries read, with the row cache in front of it. It is safe for concurrent use.
 type Source struct {
-	DB *logdb.DB
+	DB      *logdb.DB
+	History *history.History
 	// Record reads one record through the cache, or its summary; nil if there is none. With keep, the result stays in
 	// the cache, also an absence.
 	Record func(p uint32, b hashring.BucketID, key []byte, summary, keep bool) (*version.Object, error)
@@ -45,6 +47,10 @@ func (s *Source) Load(l step.Load) step.Loaded {
 		return s.loadStrongLive(&l, q)
 	case step.RangeQuery:
 		return s.loadRange(&l, q)
+	case step.ChangesQuery:
+		return s.History.Changes(&l, q)
+	case step.EntriesQuery:
+		return s.History.Entries(&l, q)
 	case step.HintsQuery:
 		return s.loadHints(&l, q)
 	case step.LeafRowsQuery:

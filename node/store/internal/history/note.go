@@ -1,0 +1,115 @@
+package history
+
+import (
+	"encoding/binary"
+
+	"github.com/quoratedb/quorate/hashring"
+)
+
+// A note is a sequence of events. Each is its kind (1 byte) and the fields named here. Numbers are uvarints, and byte
+// strings begin with their length.
+const (
+	eventRun     byte = iota + 1 // run
+	eventTime                    // Unix milliseconds
+	eventChange                  // partition, bucket, key
+	eventBreak                   // partition
+	eventEntry                   // partition, index, encoded entry
+	eventCutTail                 // partition, index
+)
+
+// Note describes what one write changes. The zero value is empty.
+type Note struct {
+	bytes   []byte
+	timeMS  int64
+	notedMS int64 // the last eventTime
+}
+
+// Bytes returns the encoded note, which is valid until the next change of n.
+func (n *Note) Bytes() []byte { return n.bytes }
+
+// Reset empties the note, and keeps its time.
+func (n *Note) Reset() { *n = Note{bytes: n.bytes[:0], timeMS: n.timeMS} }
+
+// SetTime sets the cluster time of the following changes, in Unix milliseconds.
+func (n *Note) SetTime(ms int64) { n.timeMS = ms }
+
+// Run notes a start of the store. run is random, and not 0.
+func (n *Note) Run(run uint64) { n.begin(eventRun, run) }
+
+// Change notes that the record of an eventual key has changed.
+func (n *Note) Change(p uint32, b hashring.BucketID, key []byte) {
+	n.noteTime()
+	n.begin(eventChange, uint64(p))
+	n.bytes = binary.AppendUvarint(n.bytes, uint64(b))
+	n.bytes = appendBytes(n.bytes, key)
+}
+
+// Break notes that changes of a partition's eventual buckets are left out, so that no earlier position is valid.
+func (n *Note) Break(p uint32) {
+	n.noteTime()
+	n.begin(eventBreak, uint64(p))
+}
+
+// Entry notes an entry of a strong log, as wire.AppendStrongEntry encodes it. It replaces those from its index on.
+func (n *Note) Entry(p uint32, index uint64, encoded []byte) {
+	n.begin(eventEntry, uint64(p))
+	n.bytes = binary.AppendUvarint(n.bytes, index)
+	n.bytes = appendBytes(n.bytes, encoded)
+}
+
+// CutTail notes that a strong log has dropped its entries from an index on.
+func (n *Note) CutTail(p uint32, from uint64) {
+	n.begin(eventCutTail, uint64(p))
+	n.bytes = binary.AppendUvarint(n.bytes, from)
+}
+
+func (n *Note) noteTime() {
+	if n.timeMS != n.notedMS {
+		n.notedMS = n.timeMS
+		n.begin(eventTime, uint64(n.timeMS))
+	}
+}
+
+func (n *Note) begin(kind byte, firstField uint64) {
+	n.bytes = binary.AppendUvarint(append(n.bytes, kind), firstField)
+}
+
+func appendBytes(dst, b []byte) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}
+
+func appendUvarints(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+// decoder reads fields, and remembers whether one was missing.
+type decoder struct {
+	rest []byte
+	bad  bool
+}
+
+func (d *decoder) more() bool { return len(d.rest) > 0 && !d.bad }
+
+func (d *decoder) uvarint() uint64 {
+	v, n := binary.Uvarint(d.rest)
+	if n <= 0 {
+		d.bad = true
+		return 0
+	}
+	d.rest = d.rest[n:]
+	return v
+}
+
+func (d *decoder) bytes() []byte {
+	n := d.uvarint()
+	if n > uint64(len(d.rest)) {
+		d.bad = true
+		return nil
+	}
+	b := d.rest[:n:n]
+	d.rest = d.rest[n:]
+	return b
+}
