@@ -49,6 +49,7 @@ type Result struct {
 	// Complete means that every differing key has been durably joined at both ends. Only a complete
 	// exchange clears a mark or counts in a purge round.
 	Complete bool
+	Compared uint64 // local leaf rows that were compared with the peer's
 	Differed uint64 // differing keys, including those in leaves shipped whole
 	Sent     uint64 // objects
 	Received uint64

@@ -111,6 +111,7 @@ func (x *Exchange) compared(now Duration, asked, m *Message) Do {
 		}
 	}
 	x.scheduleLook(now)
+	x.result.Compared += uint64(n)
 	b.rows, b.after = b.rows[n:], m.Upto
 	switch {
 	case m.Upto.Compare(b.upto) < 0 && x.mayCompare(now):

@@ -65,6 +65,32 @@ type pairState struct {
 	differed  uint64
 	resume    uint16
 	turns     uint32 // routine turns so far
+	postponed bool   // the last exchange did not begin, because one end was busy
+	work      work
+}
+
+// work measures how far a pair's exchanges have come, in keys. Keys that are compared again after a failure do not count.
+type work struct {
+	settled  uint64 // objects shipped by the exchanges that have ended, and keys compared by the complete ones
+	shipped  uint64 // by the running exchange
+	compared uint64 // the most that one exchange has compared since the last complete one
+}
+
+func (w *work) total() uint64 { return w.settled + w.shipped + w.compared }
+
+func (w *work) advance(r *Result) {
+	w.shipped = r.Sent + r.Received
+	w.compared = max(w.compared, r.Compared)
+}
+
+func (w *work) end(r *Result) {
+	w.advance(r)
+	w.settled += w.shipped
+	w.shipped = 0
+	if r.Complete {
+		w.settled += w.compared
+		w.compared = 0
+	}
 }
 
 // Schedule chooses the next pair to compare. It runs continuously, prefers partitions at risk and peers
@@ -297,7 +323,9 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 		return
 	}
 	s.release(p)
+	p.work.end(&r)
 	p.retry = r.Reason != ReasonNone
+	p.postponed = r.Reason == ReasonBusy || r.Reason == ReasonYielded || r.Reason == ReasonRebuilding
 	switch {
 	case r.Reason == ReasonNone:
 		p.since = p.began
@@ -318,7 +346,7 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 			p.returned = false
 			p.met = max(p.met, p.serves)
 		}
-	case r.Reason == ReasonBusy || r.Reason == ReasonYielded || r.Reason == ReasonRebuilding:
+	case p.postponed:
 		// This is not a failure, so do not back off.
 		p.ready = now + againAfter + s.stagger(p)
 		if r.Resume != 0 {
@@ -446,7 +474,9 @@ type PairDebt struct {
 	Running     bool
 	Dirty       bool
 	Unreachable bool
-	Failures    int // consecutive failed exchanges
+	Failures    int    // consecutive failed exchanges
+	Postponed   bool   // one end is busy with another exchange, or is not ready
+	Worked      uint64 // keys compared or shipped; it grows whenever an exchange gets further than the earlier ones
 }
 
 // Pairs returns the debt of every pair, in order.
@@ -462,14 +492,17 @@ func (s *Schedule) Pairs(now Duration) []PairDebt {
 			Dirty:       p.urgent > p.met,
 			Unreachable: s.down[p.Peer],
 			Failures:    p.failures,
+			Postponed:   !p.running && (p.postponed || s.serves(now, p.Partition)),
+			Worked:      p.work.total(),
 		}
 	}
 	return out
 }
 
-// Progress records how many keys a running exchange knows to differ.
-func (s *Schedule) Progress(pair Pair, keys uint64) {
+// Progress records how many keys a running exchange knows to differ, and its result so far.
+func (s *Schedule) Progress(pair Pair, keys uint64, r Result) {
 	if p := s.find(pair); p != nil && p.running {
 		p.differed = keys
+		p.work.advance(&r)
 	}
 }

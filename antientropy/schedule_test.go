@@ -305,7 +305,7 @@ func TestDebt(t *testing.T) {
 		got[1] != (Debt{Partition: 1, Keys: 7, Behind: 30 * time.Second, Never: true, Running: true, Dirty: true}) {
 		t.Errorf("got debts %+v; want p0 20 s behind, and p1 30 s behind with 7 keys, never synced, running and dirty", got)
 	}
-	s.Progress(Pair{1, 3, sid(2)}, 900)
+	s.Progress(Pair{1, 3, sid(2)}, 900, Result{})
 	if got := s.Debts(0); got[1].Keys != 900 {
 		t.Errorf("got debts %+v, want 900 keys in partition 1", got)
 	}
@@ -381,6 +381,26 @@ func TestScheduleSkipsOnlyRoutineTurns(t *testing.T) {
 		s.Reachable(now, pair.Peer, true)
 		if got := skips(4); got != c.skip {
 			t.Errorf("%s: skipped is %t", name, got)
+		}
+	}
+}
+
+// An exchange that keeps failing at the same point makes no progress.
+func TestWorkCountsWhatIsNew(t *testing.T) {
+	var w work
+	for _, c := range []struct {
+		result Result
+		want   uint64
+	}{
+		{Result{Compared: 100, Sent: 3, Reason: ReasonTimeout}, 103},
+		{Result{Compared: 100, Reason: ReasonTimeout}, 103},
+		{Result{Compared: 50, Received: 2, Reason: ReasonTimeout}, 105},
+		{Result{Compared: 120, Complete: true}, 125},
+		{Result{Compared: 10, Complete: true}, 135},
+	} {
+		w.end(&c.result)
+		if got := w.total(); got != c.want {
+			t.Errorf("after %+v: got %d, want %d", c.result, got, c.want)
 		}
 	}
 }

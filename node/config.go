@@ -45,8 +45,8 @@ type Config struct {
 	History         time.Duration `koanf:"history" doc:"How long the store keeps its history of changes, at least 1s. Within it, replicas catch up, watches resume and incremental backups run at the cost of what has changed." default:"1h"`
 	HistorySize     memory.Size   `koanf:"history-size" doc:"Maximum disk space of the history of changes; auto is a tenth of the disk. It never takes more than half of the space that it could have." default:"auto"`
 	RepairTarget    time.Duration `koanf:"repair-p99-target" doc:"Repair, hand-off and refill slow down while the p99 latency of client requests exceeds this, or is a third higher than without them." default:"25ms"`
-	RepairFloor     int64         `koanf:"repair-floor" doc:"Bytes per second that repair, hand-off and refill may use regardless of client latency. This bounds the time to restore a lost replica." default:"4194304"`
-	RepairCeiling   int64         `koanf:"repair-ceiling" doc:"Maximum bytes per second for repair, hand-off and refill." default:"134217728"`
+	RepairFloor     int64         `koanf:"repair-floor" doc:"Bytes per second that repair, hand-off and refill may use regardless of client latency. This bounds the time to restore a lost replica. 0 means 4 MiB for each shard." default:"0"`
+	RepairCeiling   int64         `koanf:"repair-ceiling" doc:"Maximum bytes per second for repair, hand-off and refill. 0 means 64 MiB for each shard, up to 512 MiB." default:"0"`
 	ScrubEvery      time.Duration `koanf:"scrub-every" doc:"Time in which the scrub verifies every record and hash tree once." default:"24h"`
 	StrongLease     time.Duration `koanf:"strong-lease" doc:"Duration of the leases this store grants to primaries of strong partitions, 500ms to 2s; 0s disables leases. A primary with a lease answers consistency=lease reads locally, but failover after its crash takes this much longer. Clock rates must differ by less than a tenth." default:"0s"`
 	HotKeys         string        `koanf:"hot-keys" doc:"relieve detects hot keys and takes load off them, watch only detects them, and off does neither." default:"relieve"`

@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/bulk"
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -208,5 +209,48 @@ func TestASlowExchangeIsNotTimedOut(t *testing.T) {
 		if n := ended[antientropy.ReasonTimeout] + ended[antientropy.ReasonStopped]; n > 0 {
 			t.Errorf("%s has given up %d exchanges", name, n)
 		}
+	}
+}
+
+// A fill is stalled if its copy stands still, and not if it is slow.
+func TestAFillReportsItsProgress(t *testing.T) {
+	base := newMoveWorld(t)
+	base.repairFloor = 256
+	base.repairCeiling = 256
+	w := newCopyWorld(base, "strict", "abc")
+	fillAfter := func(d time.Duration) (report progress.Report) {
+		for end := w.now + d; w.now < end; w.run(10 * time.Second) {
+			report = w.node("a").core.Stats().Tasks[progress.Fill]
+		}
+		return report
+	}
+	w.place(hashring.PlaceCopy, "a", "d")
+	slow := fillAfter(progress.StalledAfter + time.Minute)
+	if slow.Jobs != 1 || slow.Stalled() || slow.Done == 0 || slow.Done+slow.Left != copiedKeys {
+		t.Errorf("got %+v of a slow copy of %d keys", slow, copiedKeys)
+	}
+	w.step(w.node("d"), step.DiskLow)
+	if stuck := fillAfter(progress.StalledAfter + time.Minute); !stuck.Stalled() || stuck.WaitsFor != sidOf("d") {
+		t.Errorf("got %+v of a copy to a full disk", stuck)
+	}
+}
+
+// E3: the holder's pacer takes longer for one slice than the target waits for an answer.
+func TestASlowHandOffIsNotTimedOut(t *testing.T) {
+	w := newFillWorld(t, "abcd", 1, 3)
+	w.fate = cut(drop, "abcd", "abcd", step.MsgExchange)
+	w.view("", "abd")
+	for i := range 300 {
+		w.put("a", "sloppy", fmt.Sprint("key-", i), "v", wOf(3))
+	}
+	w.repairFloor = 4096
+	w.repairCeiling = 4096
+	w.again("d")
+	w.view("", "abcd")
+	for end := w.now + 10*time.Minute; w.keeps("d") != "" && w.now < end; {
+		w.run(10 * time.Second)
+	}
+	if left := len(w.node("d").disk.hints); left > 0 || w.node("c").core.Stats().HintsDelivered < 300 {
+		t.Errorf("%d hints are left after %v", left, w.now)
 	}
 }

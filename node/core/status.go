@@ -23,6 +23,7 @@ func (c *Core) Stats() step.Stats {
 
 // jobs lists the shard's unfinished background work.
 func (c *Core) jobs() (jobs []progress.Job) {
+	jobs = append(jobs, c.converge.Jobs()...)
 	return jobs
 }
 

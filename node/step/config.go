@@ -39,7 +39,7 @@ type Config struct {
 	// RepairOff disables hash trees and exchanges, to measure what they cost.
 	RepairOff bool
 	// RepairTarget is the client p99 latency above which background work slows down. RepairFloor and
-	// RepairCeiling bound its bytes per second for the whole store. 0: 25 ms, 4 MiB, 128 MiB.
+	// RepairCeiling bound its bytes per second for the whole store. 0: 25 ms; 4 MiB and 64 MiB for each shard.
 	RepairTarget               time.Duration
 	RepairFloor, RepairCeiling int64
 	// Bulk limits one transfer of a partition. Zero: bulk.DefaultLimits, with a window that depends on Shards.

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -33,7 +34,7 @@ const (
 	hostMax        = 253
 	bytesUnlimited = int64(1) << 50
 
-	repairFloorMin = int64(1) << 20 // at lower rates, repair requests time out while they are queued
+	repairFloorMin = int64(1) << 20 // a lower rate would take weeks to rebuild a node
 	repairRateMax  = int64(4) << 30
 	scrubMin       = time.Minute
 	scrubMax       = 90 * 24 * time.Hour
@@ -92,8 +93,8 @@ func check(l *Loaded) error {
 		{"max-in-flight", int64(c.MaxInFlight), 1, inFlightMax},
 		{"max-watches", int64(c.MaxWatches), 1, watchesMax},
 		{"hint-bytes-max", c.HintBytesMax, 0, bytesUnlimited},
-		{"repair-floor", c.RepairFloor, repairFloorMin, repairRateMax},
-		{"repair-ceiling", c.RepairCeiling, c.RepairFloor, repairRateMax},
+		{"repair-floor", cmp.Or(c.RepairFloor, repairFloorMin), repairFloorMin, repairRateMax},
+		{"repair-ceiling", cmp.Or(c.RepairCeiling, repairRateMax), max(c.RepairFloor, repairFloorMin), repairRateMax},
 		{"disk-reserve-bytes", c.DiskReserve, 0, bytesUnlimited},
 		{"hot-key-rate", int64(c.HotKeyRate), 1, 1e9},
 	} {

@@ -38,12 +38,13 @@ func New(k *kernel.Kernel, copier Copier) *Converger {
 		disconnected: map[hashring.SID]bool{},
 	}
 	c.handoff = &handoff{
-		Kernel:   k,
-		repair:   c.repair,
-		onMissed: c.lag.fallBehind,
-		catchUps: map[pullKey]*catchUp{},
-		owed:     map[uint32]int{},
-		paced:    map[pacedPull]bool{},
+		Kernel:    k,
+		repair:    c.repair,
+		onMissed:  c.lag.fallBehind,
+		catchUps:  map[pullKey]*catchUp{},
+		owed:      map[uint32]int{},
+		delivered: map[hashring.SID]uint64{},
+		paced:     map[pacedPull]bool{},
 	}
 	c.fill = &filler{Kernel: k, repair: c.repair, copier: copier}
 	c.leave = &leaver{Kernel: k, repair: c.repair}

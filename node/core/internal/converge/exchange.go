@@ -205,7 +205,7 @@ func (c *repairer) onExchange(m *step.Exchange) {
 			c.driveLead(l, l.exchange.Stop(antientropy.ReasonEpoch))
 		default:
 			c.driveLead(l, l.exchange.Receive(c.Mono(), x))
-			c.sched.Progress(pair, l.exchange.Estimate())
+			c.sched.Progress(pair, l.exchange.Estimate(), l.exchange.Result())
 		}
 		return
 	}

@@ -43,6 +43,10 @@ type Copier interface {
 	Copied(p uint32, to hashring.SID) bool
 	// Copying reports whether records of p are being sent.
 	Copying(p uint32) bool
+	// Sent returns how many records of p the other store has synced. It counts on through new stages.
+	Sent(p uint32) uint64
+	// TurnedAway reports whether the copy of p waits because the other store has just refused to begin one.
+	TurnedAway(p uint32, to hashring.SID) bool
 	// Cancel forgets the copy of p.
 	Cancel(p uint32)
 }
@@ -167,55 +171,61 @@ func (c *filler) end(p uint32) {
 
 // startNext starts the first fill in p that this store can run now.
 func (c *filler) startNext(p uint32) {
-	partition := &c.Ring().Partitions[p]
-	place := hashring.Place{Partition: p, Epoch: partition.PlanEpoch(), Session: partition.Session}
-	for _, sid := range partition.Building {
-		place.SID = sid
-		if c.start(place, "") {
-			return
-		}
-	}
-	if m := partition.Moving; m != nil {
-		kind := hashring.PlaceJoint
-		if m.Joint {
-			kind = hashring.PlaceGone
-		}
-		place.SID = m.To
-		if c.start(place, kind) {
-			return
-		}
-	}
-	if partition.Leaving {
-		place.SID = partition.Replicas[len(partition.Replicas)-1]
-		if c.start(place, hashring.PlaceShorter) {
-			return
-		}
-	}
-	place.SID = partition.ResizeStore()
-	if partition.Resize.Compares() && c.start(place, hashring.PlaceResized) {
+	r := c.nextIn(p)
+	if r == nil {
 		return
-	}
-	for _, sid := range partition.Absent {
-		place.SID = sid
-		if !plant.Is(plant.AbsentForgotten) && c.start(place, hashring.PlaceReturned) {
-			return
-		}
-	}
-}
-
-func (c *filler) start(place hashring.Place, kind hashring.PlaceKind) bool {
-	if !c.mayFill(place) {
-		return false
 	}
 	if c.running == nil {
 		c.running = map[uint32]*fill{}
 	}
-	r := &fill{place: place, kind: kind, began: c.Mono()}
-	r.copied = !c.Ring().AwaitsCopy(place.Partition, place.SID)
-	r.agreed = kind != "" && !r.changesOwnerCount()
-	c.running[place.Partition] = r
+	c.running[p] = r
 	c.advance(r)
-	return true
+}
+
+// nextIn returns the first fill in p that this store can run now, or nil.
+func (c *filler) nextIn(p uint32) *fill {
+	partition := &c.Ring().Partitions[p]
+	for _, r := range fillsIn(partition) {
+		r.place = hashring.Place{Partition: p, SID: r.place.SID, Epoch: partition.PlanEpoch(), Session: partition.Session}
+		if !c.mayFill(r.place) {
+			continue
+		}
+		r.began = c.Mono()
+		r.copied = !c.Ring().AwaitsCopy(p, r.place.SID)
+		r.agreed = r.kind != "" && !r.changesOwnerCount()
+		return r
+	}
+	return nil
+}
+
+// fillsIn returns the fills that a partition needs, with only their stores and kinds, the most urgent first.
+func fillsIn(partition *hashring.Partition) (fills []*fill) {
+	add := func(sid hashring.SID, kind hashring.PlaceKind) {
+		fills = append(fills, &fill{place: hashring.Place{SID: sid}, kind: kind})
+	}
+	for _, sid := range partition.Building {
+		add(sid, "")
+	}
+	switch m := partition.Moving; {
+	case m == nil:
+	case m.Joint:
+		add(m.To, hashring.PlaceGone)
+	default:
+		add(m.To, hashring.PlaceJoint)
+	}
+	if partition.Leaving {
+		add(partition.Replicas[len(partition.Replicas)-1], hashring.PlaceShorter)
+	}
+	if partition.Resize.Compares() {
+		add(partition.ResizeStore(), hashring.PlaceResized)
+	}
+	if plant.Is(plant.AbsentForgotten) {
+		return fills
+	}
+	for _, sid := range partition.Absent {
+		add(sid, hashring.PlaceReturned)
+	}
+	return fills
 }
 
 // mayFill reports whether place matches the current ring and this store is its source.

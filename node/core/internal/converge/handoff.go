@@ -30,14 +30,15 @@ type handoff struct {
 	repair   *repairer
 	onMissed func(partition uint32) // called when this store learns of a mark for it
 
-	pulls      int                  // pulls in progress
-	noticed    []pullKey            // queued pulls
-	owed       map[uint32]int       // queued and running pulls, by partition; no entry is 0
-	paced      map[pacedPull]bool   // the pulls of other stores that wait for the pacer here
-	walk       *hintWalk            // the running walk over hints
-	walkAfter  time.Duration        // earliest retry after a failed walk
-	sweepAfter time.Duration        // earliest retry after finding nothing to sweep
-	catchUps   map[pullKey]*catchUp // the marks whose target is this store
+	pulls      int                     // pulls in progress
+	noticed    []pullKey               // queued pulls
+	owed       map[uint32]int          // queued and running pulls, by partition; no entry is 0
+	paced      map[pacedPull]bool      // the pulls of other stores that wait for the pacer here
+	delivered  map[hashring.SID]uint64 // how many hints each store has taken from this one
+	walk       *hintWalk               // the running walk over hints
+	walkAfter  time.Duration           // earliest retry after a failed walk
+	sweepAfter time.Duration           // earliest retry after finding nothing to sweep
+	catchUps   map[pullKey]*catchUp    // the marks whose target is this store
 }
 
 func (c *handoff) offerAll() {
@@ -376,6 +377,7 @@ func (c *handoff) onHintDone(m *step.HintDone) {
 		r := &m.Rows[i]
 		if recipient, ok := c.recipient(p.ID(), r.Target); r.Target == m.From || ok && recipient == m.From {
 			c.Hints.Drop(p, r, false)
+			c.delivered[m.From]++
 		}
 	}
 }

@@ -38,11 +38,14 @@ const (
 	// defaultHotRate is about the rate at which requests for one key begin to overlap.
 	defaultHotRate = 200
 
-	// The default floor fills a store of a few GB within an hour under any load. The default ceiling is below
-	// the capacity of one disk and link.
-	defaultRepairTarget  = 25 * time.Millisecond
-	defaultRepairFloor   = 4 << 20
-	defaultRepairCeiling = 128 << 20
+	defaultRepairTarget = 25 * time.Millisecond
+
+	// The default pace grows with the shards, as a node's data does with its processors. At the floor, background work
+	// takes a sixteenth of each, and eight shards receive 600 million keys of 1 KB in eight hours. At the ceiling it may
+	// take them all, up to about the capacity of one disk.
+	defaultShardFloor   = 4 << 20
+	defaultShardCeiling = 64 << 20
+	mostDefaultCeiling  = 512 << 20
 )
 
 func withDefaults(cfg step.Config) step.Config {
@@ -58,8 +61,9 @@ func withDefaults(cfg step.Config) step.Config {
 	cfg.PurgeEvery = cmp.Or(cfg.PurgeEvery, defaultPurgeEvery)
 	cfg.RetryWindow = cmp.Or(cfg.RetryWindow, step.RetryWindow)
 	cfg.RepairTarget = cmp.Or(cfg.RepairTarget, defaultRepairTarget)
-	cfg.RepairFloor = cmp.Or(cfg.RepairFloor, defaultRepairFloor)
-	cfg.RepairCeiling = cmp.Or(cfg.RepairCeiling, defaultRepairCeiling)
+	shards := int64(max(cfg.Shards, 1))
+	cfg.RepairCeiling = cmp.Or(cfg.RepairCeiling, max(min(shards*defaultShardCeiling, mostDefaultCeiling), cfg.RepairFloor))
+	cfg.RepairFloor = cmp.Or(cfg.RepairFloor, min(shards*defaultShardFloor, cfg.RepairCeiling))
 	cfg.HotRate = cmp.Or(cfg.HotRate, defaultHotRate)
 	cfg.KeyWrites = cmp.Or(cfg.KeyWrites, step.MaxKeyWrites)
 	cfg.StagedBytes = min(cmp.Or(cfg.StagedBytes, MaxOverlay), MaxOverlay)

@@ -56,10 +56,10 @@ func TestPaceDoesNotTakeDistanceForLoad(t *testing.T) {
 		}
 		return g.Rate()
 	}
-	if rate := rateAfterMinute(3 * trip); rate != defaultRepairCeiling {
+	if rate := rateAfterMinute(3 * trip); rate != defaultShardCeiling {
 		t.Errorf("while requests take three round trips, the rate is %d, want the ceiling", rate)
 	}
-	if rate := rateAfterMinute(5 * trip); rate != defaultRepairFloor {
+	if rate := rateAfterMinute(5 * trip); rate != defaultShardFloor {
 		t.Errorf("once they take five, the rate is %d, want the floor", rate)
 	}
 }
@@ -107,5 +107,22 @@ func TestPaceFollowsClients(t *testing.T) {
 	}
 	if took := now - began; took < 7*time.Second || took > 9*time.Second {
 		t.Errorf("8 MiB at 1 MiB a second took %v", took)
+	}
+}
+
+func TestTheDefaultPaceGrowsWithTheShards(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct {
+		given          step.Config
+		floor, ceiling int64
+	}{
+		{step.Config{Shards: 2}, 8 * mib, 128 * mib},
+		{step.Config{Shards: 16}, 64 * mib, 512 * mib},
+		{step.Config{Shards: 8, RepairCeiling: 10 * mib}, 10 * mib, 10 * mib},
+		{step.Config{Shards: 1, RepairFloor: 100 * mib}, 100 * mib, 100 * mib},
+	} {
+		if got := newBare(c.given).Config(); got.RepairFloor != c.floor || got.RepairCeiling != c.ceiling {
+			t.Errorf("%d shards: got %d to %d, want %d to %d", c.given.Shards, got.RepairFloor, got.RepairCeiling, c.floor, c.ceiling)
+		}
 	}
 }

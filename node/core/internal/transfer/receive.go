@@ -27,6 +27,9 @@ type incoming struct {
 func (c *Copier) onOffer(m *step.Copy) {
 	in := c.incomingOf(m)
 	if in == nil && m.Body.Kind == bulk.Open {
+		if c.LowSpace() {
+			return // a refusal would say that the source's turn will come, and its fill would not count as stalled
+		}
 		in = c.admit(m)
 	}
 	if in == nil {
@@ -52,7 +55,7 @@ func (c *Copier) admit(m *step.Copy) *incoming {
 	p := m.Partition
 	role, owns := c.Ring().Role(p, m.From)
 	fromFullOwner := owns && role == hashring.Filled && c.inStage(p, m.Epoch)
-	if !fromFullOwner || !c.Ring().AwaitsCopy(p, c.Self()) || !c.Confirmed() || c.LowSpace() {
+	if !fromFullOwner || !c.Ring().AwaitsCopy(p, c.Self()) || !c.Confirmed() {
 		return nil
 	}
 	c.endIncoming(func(in *incoming) bool { return in.partition == p && in.from == m.From })

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"errors"
 	"slices"
 	"time"
 
@@ -11,8 +12,14 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 )
 
-// offerAgainAfter is the pause after a store has refused a copy, which it mostly does because its slots are taken.
+// offerAgainAfter is the pause after a stream has failed. Mostly the receiver has refused it because its slots are taken.
 const offerAgainAfter = 200 * time.Millisecond
+
+// failure is the early end of a stream.
+type failure struct {
+	at         time.Duration
+	turnedAway bool // the receiver has refused to begin it
+}
 
 // outgoing is a copy that a fill has asked for. It may take several streams.
 type outgoing struct {
@@ -22,6 +29,9 @@ type outgoing struct {
 	epoch     uint64
 	sender    *bulk.Sender[[]step.Row] // nil: it waits for a slot, or is done
 	done      bool
+
+	admitted bool  // the receiver has answered the stream's open
+	unsynced []int // the rows of each batch that the receiver has yet to sync
 }
 
 // Copied reports whether a store has been sent the records of p that it is to own. The first call asks for the copy, and
@@ -48,6 +58,18 @@ func (c *Copier) Copying(p uint32) bool {
 	return o != nil && o.sender != nil
 }
 
+// Sent returns how many records of p the store that is being filled has synced, in all streams from here.
+func (c *Copier) Sent(p uint32) uint64 { return c.sent[p] }
+
+// TurnedAway reports whether the copy of p waits because a store has just refused to begin one.
+func (c *Copier) TurnedAway(p uint32, to hashring.SID) bool {
+	if o := c.outgoingOf(p); o != nil && o.admitted {
+		return false
+	}
+	last := c.failures[to]
+	return last.turnedAway && c.Mono() < last.at+c.stream.Patience
+}
+
 // Cancel forgets the copy of p, if there is one. The receiver keeps its position.
 func (c *Copier) Cancel(p uint32) {
 	if o := c.outgoingOf(p); o != nil {
@@ -68,13 +90,13 @@ func (c *Copier) outgoingOf(p uint32) *outgoing {
 // startWaiting gives the free slots to the oldest copies, so that one that was interrupted goes on first.
 func (c *Copier) startWaiting() {
 	for _, o := range c.outgoing {
-		if o.done || o.sender != nil || c.Mono() < c.pausedTo[o.to] {
+		last, failed := c.failures[o.to]
+		if o.done || o.sender != nil || failed && c.Mono() < last.at+offerAgainAfter {
 			continue
 		}
 		if !c.Transfers.Sending.Take() {
 			return
 		}
-		delete(c.pausedTo, o.to)
 		o.sender = bulk.NewSender(c.stream, c.Ops.NewID(), c.Mono())
 		o.drive()
 	}
@@ -85,7 +107,12 @@ func (c *Copier) onAnswer(m *step.Copy) {
 	if o == nil || o.sender == nil || o.to != m.From {
 		return
 	}
+	stored := o.sender.Stored()
 	o.sender.Receive(c.Mono(), m.Body)
+	for range o.sender.Stored() - stored {
+		c.sent[o.partition] += uint64(o.unsynced[0])
+		o.unsynced = o.unsynced[1:]
+	}
 	o.drive()
 	c.startWaiting()
 }
@@ -105,6 +132,7 @@ func (o *outgoing) drive() {
 		o.fail()
 	default:
 		if from, ok := o.sender.NextRead(); ok {
+			o.admitted = true
 			o.read(from)
 		}
 	}
@@ -162,19 +190,23 @@ func (o *outgoing) loaded(from []byte, l *step.Loaded) {
 	})
 	batch.Bytes = int(kernel.SizeOf(batch.Rows))
 	o.c.Stats().Repair.ReadBytes += uint64(batch.Bytes)
+	o.unsynced = append(o.unsynced, len(batch.Rows))
 	o.sender.Add(o.c.Mono(), batch)
 	o.drive()
 }
 
 // fail ends the stream. The next one goes on where the receiver stands.
 func (o *outgoing) fail() {
+	refused := errors.Is(o.sender.Err(), bulk.ErrRefused)
+	o.c.failures[o.to] = failure{at: o.c.Mono(), turnedAway: refused && !o.admitted}
 	o.stop()
-	o.c.pausedTo[o.to] = o.c.Mono() + offerAgainAfter
 }
 
 func (o *outgoing) stop() {
 	if o.sender != nil {
 		o.sender = nil
+		o.admitted = false
+		o.unsynced = nil
 		o.c.Transfers.Sending.Release()
 	}
 }

@@ -2,8 +2,8 @@ package transfer
 
 import (
 	"fmt"
+	"maps"
 	"slices"
-	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -23,7 +23,8 @@ type Copier struct {
 
 	outgoing []*outgoing // in the order in which they were asked for
 	incoming []*incoming
-	pausedTo map[hashring.SID]time.Duration // after a failure, when the store is next offered a copy
+	failures map[hashring.SID]failure // of the last stream to each store
+	sent     map[uint32]uint64        // by partition, the records that the store being filled has synced
 }
 
 // New returns a Copier without work.
@@ -31,7 +32,8 @@ func New(k *kernel.Kernel) *Copier {
 	return &Copier{
 		Kernel:   k,
 		stream:   bulk.Config[[]step.Row]{Limits: k.Transfers.Limits(), Sum: sumOf},
-		pausedTo: map[hashring.SID]time.Duration{},
+		failures: map[hashring.SID]failure{},
+		sent:     map[uint32]uint64{},
 	}
 }
 
@@ -63,7 +65,14 @@ func (c *Copier) OnRing() {
 		return true
 	})
 	c.endIncoming(func(in *incoming) bool { return !c.inStage(in.partition, in.epoch) })
+	maps.DeleteFunc(c.sent, func(p uint32, _ uint64) bool { return !c.isBeingFilled(p) }) // order-free: each by itself
 	c.forgetPositions()
+}
+
+// isBeingFilled reports whether p has an owner that is not full yet.
+func (c *Copier) isBeingFilled(p uint32) bool {
+	partition := &c.Ring().Partitions[p]
+	return len(partition.Building) > 0 || partition.Moving != nil || partition.Resize.Stage == hashring.ResizeFill
 }
 
 // forgetPositions keeps a later copy from skipping records that the store has dropped meanwhile. It cannot miss its
