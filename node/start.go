@@ -62,16 +62,11 @@ func (n *Node) start(ctx context.Context) error {
 
 // openStore opens the data directory, and gives the client ports the file descriptors that it leaves over.
 func (n *Node) openStore(p *ports) error {
-	options := store.Options{
-		WriteBuffer: int(n.budget.WriteBuffer),
-		CacheBytes:  int(n.budget.RowCache),
-		OtherFiles:  otherFiles,
-		Reserve:     n.cfg.DiskReserve,
-
-		History:       n.cfg.History,
-		HistoryBytes:  int64(n.cfg.HistorySize),
-		HistoryMemory: int(n.budget.History),
-	}
+	options := store.Within(n.budget)
+	options.OtherFiles = otherFiles
+	options.Reserve = n.cfg.DiskReserve
+	options.History = n.cfg.History
+	options.HistoryBytes = int64(n.cfg.HistorySize)
 	files, err := options.FilesLeft()
 	if err != nil {
 		return err

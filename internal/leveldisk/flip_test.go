@@ -50,7 +50,7 @@ func TestEveryBitOfAJournal(t *testing.T) {
 	}
 }
 
-// TestEveryByteOfATable flips a bit in each byte of a small table, including its index, filter and footer.
+// TestEveryByteOfATable flips a bit in each byte of a small table, including its index and footer.
 // Lookups and scans must report damage or return the right data.
 func TestEveryByteOfATable(t *testing.T) {
 	const n, size = 160, 40 // more than one block

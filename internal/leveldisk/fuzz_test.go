@@ -116,8 +116,8 @@ func FuzzManifest(f *testing.F) {
 	f.Add([]byte{tagDelTable, 0, 7, tagCompPtr, 1, 2, 'a', 'b', tagPrevJournal, 0})
 	f.Add([]byte{tagAddTable, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m := &manifest{tables: map[int64]int64{}}
-		if err := m.apply(b); err == nil && (m.journal < 0 || len(m.tables) > len(b)) {
+		m := newManifest()
+		if _, err := m.apply(b); err == nil && (m.journal < 0 || len(m.tables) > len(b)) {
 			t.Fatalf("accepted a manifest with a negative journal number or more tables than bytes: %+v", m)
 		}
 	})

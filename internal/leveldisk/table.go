@@ -8,21 +8,38 @@ import (
 // tableBuffer saves system calls: goleveldb writes a table block by block.
 const tableBuffer = 128 << 10
 
+// Appendix is made from a table as it is written, and follows it in its file. goleveldb takes the size of a table from
+// the manifest, and so never reads what comes after.
+type Appendix interface {
+	// Add receives the table in the pieces that goleveldb writes. It must not keep them.
+	Add(piece []byte)
+	// Finish is called after the last piece, and returns the bytes to append.
+	Finish() []byte
+}
+
 // tableWriter buffers and paces the writes of one table.
 type tableWriter struct {
-	file   *writer
-	buffer *bufio.Writer
-	since  time.Time // of the last pause
+	file     *writer
+	buffer   *bufio.Writer
+	since    time.Time // of the last pause
+	appendix Appendix  // or nil
 }
 
 func newTableWriter(file *writer) *tableWriter {
-	return &tableWriter{file, bufio.NewWriterSize(file, tableBuffer), time.Now()}
+	w := &tableWriter{file: file, buffer: bufio.NewWriterSize(file, tableBuffer), since: time.Now()}
+	if file.s.appendix != nil {
+		w.appendix = file.s.appendix()
+	}
+	return w
 }
 
 func (w *tableWriter) Write(p []byte) (int, error) {
 	if pace := w.file.s.pace; pace != nil && w.pieceEnds(len(p)) {
 		pace(time.Since(w.since))
 		w.since = time.Now()
+	}
+	if w.appendix != nil {
+		w.appendix.Add(p)
 	}
 	return w.buffer.Write(p)
 }
@@ -36,7 +53,13 @@ func (w *tableWriter) pieceEnds(n int) bool {
 	return yielding != nil && yielding() && time.Since(w.since) >= time.Millisecond
 }
 
+// Sync ends the table: goleveldb calls it once.
 func (w *tableWriter) Sync() error {
+	if w.appendix != nil {
+		if _, err := w.buffer.Write(w.appendix.Finish()); err != nil {
+			return err
+		}
+	}
 	if err := w.buffer.Flush(); err != nil {
 		return err
 	}

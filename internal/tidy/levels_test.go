@@ -77,14 +77,15 @@ var table = []unit{
 	{dir: "node/core/internal/watch", level: 7, class: pure},
 	{
 		dir:   "internal/leveldisk",
-		level: 8,
+		level: 7,
 		class: adapter,
 		only: []string{
 			"node/store", "hashring/ringraft", "node/store/internal/logdb", "internal/testing/crashfs",
-			"node/store/internal/history",
+			"node/store/internal/history", "node/store/internal/indexed",
 		},
 	},
 	{dir: "node/core", level: 8, class: pure, only: []string{"node", "sim"}},
+	{dir: "node/store/internal/indexed", level: 8, class: adapter},
 	{dir: "quorum/failover", level: 8, class: pure},
 	{dir: "node/console", level: 9, class: adapter},
 	{dir: "node/render", level: 9, class: pure},

@@ -37,7 +37,7 @@ var plants = []planted{
 		"belongs to node/store and hashring/ringraft"},
 	{"import of the disk library by its owner", "node/store/x.go", `import _ "` + module + `/internal/leveldisk"`, ""},
 	{"the disk library stays below", "internal/leveldisk/x.go", `import _ "` + module + `/node/store" // !`,
-		"level 8 imports node/store of level 15"},
+		"level 7 imports node/store of level 15"},
 	{"packages of one tree", "cmd/quorate/internal/demo/x.go", `import _ "` + module + `/cmd/quorate/internal/bench"`, ""},
 	{"a composition imports a command", "node/x.go", `import _ "` + module + `/cmd/quorate/internal/bench" // !`, "level 19 imports"},
 	{"tests import what they need", "node/core/x_test.go", `import _ "` + module + `/node/wire"`, ""},

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/internal/memory"
+	"github.com/quoratedb/quorate/node/store/internal/indexed"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 )
@@ -19,14 +21,18 @@ type Options struct {
 	TableSize int
 	// LargeValue is the size from which an encoded record stays in the log (default 256).
 	LargeValue int
-	// OpenFiles is how many tables and segments are kept open, half each. The default is an eighth of the
-	// process's limit, between 256 and 4,096.
+	// OpenFiles is how many tables and segments are kept open. The default is an eighth of the process's limit,
+	// between 256 and 32,768.
 	OpenFiles int
 	// OtherFiles is how many more file descriptors the process needs (default 256). Open fails if the
 	// limit is too low.
 	OtherFiles int
 	// CacheBytes is the size of the row cache (default 32 MiB).
 	CacheBytes int
+	// IndexBytes is the memory for the hash indexes of tables (default 64 MiB).
+	IndexBytes int64
+	// OpenTableBytes is the memory for the tables that scans and compactions keep open (default 32 MiB).
+	OpenTableBytes int64
 	// Reserve is the free disk space below which the node refuses new values (D3).
 	Reserve int64
 	// History is how long the history keeps a change (default an hour), HistoryBytes limits its files (default a tenth
@@ -36,11 +42,27 @@ type Options struct {
 	HistoryMemory int
 }
 
+// Within returns the options that keep a store within its shares of a node's memory.
+func Within(b memory.Budget) Options {
+	return Options{
+		WriteBuffer:    int(b.WriteBuffer),
+		CacheBytes:     int(b.RowCache),
+		IndexBytes:     b.Indexes,
+		OpenTableBytes: b.OpenTables,
+		HistoryMemory:  int(b.History),
+	}
+}
+
 const (
 	// defaultLargeValue is discussed in docs/design/2026-12-25-value-log.md.
 	defaultLargeValue = 256
-	// maxOpenFiles bounds memory too: an open table keeps its index and filter.
-	maxOpenFiles = 4096
+	// maxOpenFiles is enough for all tables and segments of a full node.
+	maxOpenFiles = 32 << 10
+
+	defaultIndexBytes     = 64 << 20
+	defaultOpenTableBytes = 32 << 20
+	// blockListBytes is about what goleveldb holds for an open table: a key and an offset for each of its blocks.
+	blockListBytes = 128 << 10
 )
 
 func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
@@ -49,14 +71,20 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 	if o.TableSize > 0 {
 		tree.CompactionTableSize, tree.CompactionTotalSize = o.TableSize, o.TableSize
 	}
-	files := max(1, o.openFiles()/2)
-	tree.OpenFilesCacheCapacity = files
+	files := max(1, o.openFiles()/3) // each for scans, lookups and segments
+	tree.OpenFilesCacheCapacity = min(files, int(cmp.Or(o.OpenTableBytes, defaultOpenTableBytes)/blockListBytes)+1)
 	return logdb.Options{
 		Tree: leveldisk.Options{
 			Format:  format,
 			DB:      tree,
 			Spare:   s.disk.Spare(),
 			OnFatal: func(err error) { s.fail(s.explain("write to disk", err)) },
+		},
+		Indexes: indexed.Options{
+			Memory:    cmp.Or(o.IndexBytes, defaultIndexBytes),
+			OpenFiles: files,
+			Skip:      layout.OnlyScanned(),
+			KindAt:    logdb.PrefixSize - 1,
 		},
 		BufferSize:   4 * tree.WriteBuffer,
 		SegmentSize:  16 * tree.WriteBuffer,

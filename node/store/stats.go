@@ -17,6 +17,9 @@ type Stats struct {
 	TableBytes int64
 	Levels     []int // tables per level
 
+	IndexBytes, LoadedIndexBytes int64 // of the tables' hash indexes, on disk and in memory
+	SlowLookups                  int64 // that an index could not answer
+
 	OpenTables int
 	Iterators  int // open iterators; each pins tables
 
@@ -43,25 +46,28 @@ func (s *Store) Stats() (out Stats) {
 	all := s.db.Stats()
 	db, d := all.Tree, all.Disk
 	out = Stats{
-		LiveBytes:      all.Live,
-		DeadBytes:      all.Dead,
-		ReclaimedBytes: all.Reclaimed,
-		Reclaiming:     all.Reclaiming,
-		Yielding:       all.Yielding,
-		TableBytes:     db.LevelSizes.Sum(),
-		Levels:         db.LevelTablesCounts,
-		OpenTables:     db.OpenedTablesCount,
-		Iterators:      int(db.AliveIterators),
-		Delays:         int(db.WriteDelayCount),
-		DelayTime:      db.WriteDelayDuration,
-		Paused:         db.WritePaused,
-		Flushes:        int(db.MemComp),
-		Compactions:    int(db.Level0Comp + db.NonLevel0Comp),
-		Syncs:          d.Syncs,
-		SyncTime:       d.SyncTime,
-		DirSyncs:       d.DirSyncs,
-		Written:        d.BytesWritten,
-		ReadBytes:      db.IORead,
+		LiveBytes:        all.Live,
+		DeadBytes:        all.Dead,
+		ReclaimedBytes:   all.Reclaimed,
+		Reclaiming:       all.Reclaiming,
+		Yielding:         all.Yielding,
+		TableBytes:       db.LevelSizes.Sum(),
+		Levels:           db.LevelTablesCounts,
+		IndexBytes:       all.Indexes.Bytes,
+		LoadedIndexBytes: all.Indexes.Loaded,
+		SlowLookups:      all.Indexes.Detours,
+		OpenTables:       db.OpenedTablesCount,
+		Iterators:        int(db.AliveIterators),
+		Delays:           int(db.WriteDelayCount),
+		DelayTime:        db.WriteDelayDuration,
+		Paused:           db.WritePaused,
+		Flushes:          int(db.MemComp),
+		Compactions:      int(db.Level0Comp + db.NonLevel0Comp),
+		Syncs:            d.Syncs,
+		SyncTime:         d.SyncTime,
+		DirSyncs:         d.DirSyncs,
+		Written:          d.BytesWritten,
+		ReadBytes:        db.IORead,
 	}
 	history := s.history.Stats()
 	out.HistoryBytes = history.Bytes

@@ -11,6 +11,15 @@ import (
 	"github.com/quoratedb/quorate/node/wire"
 )
 
+// OnlyScanned returns the kinds of rows that are many, and hardly ever looked up by key. They are left out of the
+// tables' indexes, so a lookup of one is ten times as slow.
+func OnlyScanned() []byte {
+	return []byte{
+		byte(KindLeaf),
+		byte(KindExpiry),
+	}
+}
+
 // Separable reports whether rows with this partition and kind hold values of clients.
 // Large ones stay in the log.
 func Separable(head uint64) bool {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/storage"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
@@ -172,8 +173,10 @@ func TestLostFiles(t *testing.T) {
 			must(t, errors.Join(m.write(db, model{key(i): value(i, 500)}), db.Checkpoint(), db.tree.CompactRange(util.Range{})))
 		}
 		// As if the second checkpoint had not finished.
-		must(t, db.tree.Put([]byte(keyCovered), appendUvarints(nil, 1, uint64(db.log.id.salt)), synced))
-		must(t, db.tree.Delete([]byte(keySegment+"\x00\x00\x00\x00\x00\x00\x00\x02"), synced))
+		var b leveldb.Batch
+		b.Put([]byte(keyCovered), appendUvarints(nil, 1, uint64(db.log.id.salt)))
+		b.Delete([]byte(keySegment + "\x00\x00\x00\x00\x00\x00\x00\x02"))
+		must(t, db.tree.Write(&b))
 		must(t, db.Close())
 		c.harm(fs)
 		_, err := open(fs, small())

@@ -1,10 +1,6 @@
 package logdb
 
 import (
-	"errors"
-
-	"github.com/syndtr/goleveldb/leveldb"
-
 	"github.com/quoratedb/quorate/internal/leveldisk"
 )
 
@@ -36,8 +32,8 @@ func (noFollower) Seal() func() []byte { return func() []byte { return nil } }
 func (c *change) isNote() bool { return string(c.key) == NoteKey }
 
 func (db *DB) resumeFollower() error {
-	state, err := db.tree.Get([]byte(keyFollower), nil)
-	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
+	state, err := db.tree.Live().Get([]byte(keyFollower))
+	if err != nil {
 		return err
 	}
 	if err := db.o.Follower.Resume(state); err != nil {

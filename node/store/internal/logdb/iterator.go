@@ -50,7 +50,7 @@ func (s *Snapshot) NewIterator(r *util.Range) *Iterator {
 	if bytes.Compare(bounds.Start, bounds.Limit) >= 0 { // goleveldb does not expect a reversed range
 		return &Iterator{tree: iterator.NewEmptyIterator(nil)}
 	}
-	it := &Iterator{db: s.db, start: bounds.Start, tree: s.tree.NewIterator(&bounds, nil)}
+	it := &Iterator{db: s.db, start: bounds.Start, tree: s.tree.NewIterator(&bounds)}
 	for i, b := range s.buffers {
 		it.buffers[i] = cursor{view: b, start: bounds.Start, limit: bounds.Limit}
 	}

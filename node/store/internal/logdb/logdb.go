@@ -6,15 +6,17 @@ import (
 	"sync/atomic"
 
 	"github.com/syndtr/goleveldb/leveldb"
-	"github.com/syndtr/goleveldb/leveldb/opt"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/node/store/internal/indexed"
 )
 
 // Options configures Open. All fields are required; sizes are in bytes.
 type Options struct {
 	// Tree configures goleveldb. Its OnFatal and Spare also apply to the log.
 	Tree leveldisk.Options
+	// Indexes configures lookups in the tree.
+	Indexes indexed.Options
 	// A segment ends when it has SegmentSize bytes, or its write buffer has BufferSize.
 	// Two buffers are in memory during a checkpoint, and a start replays two segments.
 	SegmentSize, BufferSize int
@@ -45,12 +47,10 @@ var (
 	ErrClosed = errors.New("the database is closed")
 )
 
-var synced = &opt.WriteOptions{Sync: true}
-
 // DB is an open database. It is safe for concurrent use, except for Close.
 type DB struct {
 	o         Options
-	tree      *leveldb.DB
+	tree      *indexed.DB
 	treeFiles *leveldisk.Storage
 	logFiles  *leveldisk.Storage
 	values    valueFiles
@@ -100,7 +100,7 @@ func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 	if err != nil {
 		return nil, err
 	}
-	db.tree, db.treeFiles, err = leveldisk.OpenOn(tree, o.Tree)
+	db.tree, db.treeFiles, err = indexed.Open(tree, o.Tree, o.Indexes)
 	if err != nil {
 		return nil, err
 	}
@@ -162,7 +162,7 @@ func (db *DB) err() error {
 
 // writeTree is a synced write to the tree. Its failure stops the database.
 func (db *DB) writeTree(b *leveldb.Batch) error {
-	err := db.tree.Write(b, synced)
+	err := db.tree.Write(b)
 	if err != nil {
 		db.fail(err)
 	}

@@ -1,10 +1,6 @@
 package logdb
 
-import (
-	"time"
-
-	"github.com/syndtr/goleveldb/leveldb"
-)
+import "time"
 
 // treeRest is the ratio of pause to work in checkpoints and compactions. Replicas fill at the same rate,
 // so without pauses they would all slow down at once.
@@ -32,13 +28,9 @@ func (db *DB) pace(worked time.Duration) {
 
 // level0Room falls from 1, when level 0 is due for compaction, to 0 shortly before writes are slowed down.
 func (db *DB) level0Room() float64 {
-	var s leveldb.DBStats
-	if err := db.tree.Stats(&s); err != nil || len(s.LevelTablesCounts) == 0 {
-		return 1
-	}
 	o := db.o.Tree.DB
 	due, full := o.GetCompactionL0Trigger(), o.GetWriteL0SlowdownTrigger()*5/6
-	return min(1, float64(full-s.LevelTablesCounts[0])/float64(max(1, full-due)))
+	return min(1, float64(full-db.tree.Level0())/float64(max(1, full-due)))
 }
 
 // urgent reports whether a caller is waiting for the tree or writes may soon stall. The reclaimer frees

@@ -2,17 +2,16 @@ package logdb
 
 import (
 	"bytes"
-	"errors"
 	"sync"
 
-	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/quoratedb/quorate/node/store/internal/indexed"
 )
 
 // Snapshot is a consistent view of the database. No segment is removed until it is released.
 type Snapshot struct {
 	db      *DB
 	buffers [2]view // the newer one first
-	tree    leveldb.Reader
+	tree    indexed.View
 	readers *sync.WaitGroup
 }
 
@@ -20,14 +19,14 @@ type Snapshot struct {
 // caller holds mu.
 func (db *DB) current() Snapshot {
 	db.readers.Add(1)
-	return Snapshot{db, [2]view{db.active.view(), db.frozen.view()}, db.tree, db.readers}
+	return Snapshot{db, [2]view{db.active.view(), db.frozen.view()}, db.tree.Live(), db.readers}
 }
 
 // Snapshot takes a snapshot, which the caller must release.
 func (db *DB) Snapshot() (*Snapshot, error) {
 	db.mu.RLock() // no later buffer can be frozen and reach the tree meanwhile
 	defer db.mu.RUnlock()
-	tree, err := db.tree.GetSnapshot()
+	tree, err := db.tree.Snapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -38,9 +37,7 @@ func (db *DB) Snapshot() (*Snapshot, error) {
 
 // Release ends the snapshot.
 func (s *Snapshot) Release() {
-	if tree, ok := s.tree.(*leveldb.Snapshot); ok {
-		tree.Release()
-	}
+	s.tree.Release()
 	s.readers.Done()
 }
 
@@ -82,14 +79,7 @@ func (s *Snapshot) row(key []byte) ([]byte, error) {
 			return row, nil
 		}
 	}
-	row, err := s.tree.Get(bytes.Clone(key), nil) // the copy lets callers keep their key on the stack
-	if errors.Is(err, leveldb.ErrNotFound) {
-		return nil, nil
-	}
-	if row == nil && err == nil {
-		row = []byte{}
-	}
-	return row, err
+	return s.tree.Get(key)
 }
 
 // valueOf copies or reads the value of a row. The row is part of a buffer or of a table's

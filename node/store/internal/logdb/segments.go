@@ -32,7 +32,7 @@ func count(segments map[uint64]usage, key []byte, p pointer) {
 
 // loadState reads the reserved rows. started is false in a new database.
 func (db *DB) loadState() (covered segmentID, started bool, err error) {
-	it := db.tree.NewIterator(&util.Range{Start: []byte(reserved)}, nil)
+	it := db.tree.Live().NewIterator(&util.Range{Start: []byte(reserved)})
 	defer it.Release()
 	for it.Next() {
 		d := decoder{b: it.Value()}

@@ -4,12 +4,14 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/node/store/internal/indexed"
 )
 
 // Stats describe a database. Counts and times are since it was opened.
 type Stats struct {
-	Tree leveldb.DBStats
-	Disk leveldisk.Stats // of tree and log together
+	Tree    leveldb.DBStats
+	Indexes indexed.IndexStats
+	Disk    leveldisk.Stats // of tree and log together
 
 	// Live and Dead add up to the bytes of tables and segments. What was deleted or
 	// overwritten counts as live until the reclaimer's next walk.
@@ -22,6 +24,7 @@ type Stats struct {
 // Stats reads the counters.
 func (db *DB) Stats() (s Stats) {
 	_ = db.tree.Stats(&s.Tree) // zero once it is closed
+	s.Indexes = db.tree.IndexStats()
 	tree, log := db.treeFiles.Stats(), db.logFiles.Stats()
 	s.Disk = leveldisk.Stats{
 		Syncs:        tree.Syncs + log.Syncs,
@@ -35,7 +38,7 @@ func (db *DB) Stats() (s Stats) {
 
 	db.mu.RLock()
 	defer db.mu.RUnlock()
-	covered, tables := total(db.segments), s.Tree.LevelSizes.Sum()
+	covered, tables := total(db.segments), s.Tree.LevelSizes.Sum()+s.Indexes.Bytes
 	s.Dead = covered.size - covered.live + min(db.stale.Load(), tables)
 	s.Live = covered.size + tables + db.active.logged.Load() - s.Dead
 	if db.frozen != nil {

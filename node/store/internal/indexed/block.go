@@ -1,0 +1,112 @@
+package indexed
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/klauspost/compress/s2"
+	"github.com/syndtr/goleveldb/leveldb/util"
+
+	"github.com/quoratedb/quorate/internal/leveldisk"
+)
+
+// LevelDB's table format (doc/table_format.md in its source) is a run of blocks, of which the last two describe the
+// others, and a footer. A block is its content, one byte for its compression, and a checksum. The content is rows, the
+// offsets of some of them, and the number of those. A row is three uvarints (the bytes that its key shares with the
+// one before, the bytes that follow, and those of its value), the rest of the key, and the value.
+const (
+	blockTrailer = 5
+	snappy       = 1 // the other compression is 0: none
+	footerSize   = 48
+	footerMagic  = "\x57\xfb\x80\x8b\x24\x75\x47\xdb"
+	typeDeletion = 0
+)
+
+var errBlock = errors.New("not a valid block")
+
+// row is a key's value, or nil if it was deleted or never written. sequence is 0 if there is no row.
+type row struct {
+	value    []byte
+	sequence uint64
+}
+
+// blockReader visits the rows of one block after another, and reuses its buffers.
+type blockReader struct {
+	content []byte // the decompressed block
+	rest    []byte // the rows after the current one
+	key     []byte // of the current row, with goleveldb's suffix
+	value   []byte
+	err     error
+}
+
+// open verifies a block, and moves to before its first row.
+func (r *blockReader) open(block []byte) {
+	r.rest = nil
+	r.key = r.key[:0]
+	r.err = errBlock
+	end := len(block) - blockTrailer
+	if end < 0 || util.NewCRC(block[:end+1]).Value() != binary.LittleEndian.Uint32(block[end+1:]) {
+		return
+	}
+	content := block[:end]
+	if block[end] == snappy {
+		var err error
+		r.content, err = s2.Decode(r.content[:cap(r.content)], content)
+		if err != nil {
+			return
+		}
+		content = r.content
+	}
+	if block[end] > snappy || len(content) < 4 {
+		return
+	}
+	offsets := int64(binary.LittleEndian.Uint32(content[len(content)-4:]))
+	if rows := int64(len(content)) - 4*offsets - 4; rows >= 0 {
+		r.rest, r.err = content[:rows], nil
+	}
+}
+
+// next moves to the next row. If it returns false, check err.
+func (r *blockReader) next() bool {
+	if len(r.rest) == 0 {
+		return false
+	}
+	shared, own, size := r.length(), r.length(), r.length()
+	if r.err != nil || shared > uint64(len(r.key)) || own+size > uint64(len(r.rest)) || shared+own < leveldisk.KeySuffix {
+		r.rest, r.err = nil, errBlock
+		return false
+	}
+	r.key = append(r.key[:shared], r.rest[:own]...)
+	r.value = r.rest[own:][:size]
+	r.rest = r.rest[own+size:]
+	return true
+}
+
+func (r *blockReader) length() uint64 {
+	v, n := binary.Uvarint(r.rest)
+	if n <= 0 || v>>32 != 0 {
+		r.err = errBlock
+		return 0
+	}
+	r.rest = r.rest[n:]
+	return v
+}
+
+func withoutSuffix(key []byte) []byte { return key[:len(key)-leveldisk.KeySuffix] }
+
+// find returns a copy of the key's first row, which is its newest.
+func (r *blockReader) find(key []byte) (row, error) {
+	for r.next() {
+		if !bytes.Equal(withoutSuffix(r.key), key) {
+			continue
+		}
+		suffix := binary.LittleEndian.Uint64(r.key[len(key):])
+		found := row{sequence: suffix >> 8}
+		if byte(suffix) != typeDeletion {
+			found.value = bytes.Clone(r.value)
+		}
+		return found, nil
+	}
+	return row{}, r.err
+}
