@@ -232,3 +232,20 @@ func TestRoundAlone(t *testing.T) {
 		do = r.Wake(now)
 	}
 }
+
+// A round waits for as long as the hints become fewer.
+func TestARoundOutlastsASlowHandOff(t *testing.T) {
+	r, do := newTestRound(1)
+	for i := range 2 {
+		do = r.Confirmed(0, sid(1+i), Confirmation{Ask: do.Ask, Boot: 1, Epoch: 1}).orElse(do)
+	}
+	now := Duration(0)
+	for hints := uint64(3 * maxGatherings); hints > 0; hints-- {
+		do = r.Reported(now, sid(3), Report{Ask: do.Ask, Boot: 1, Epoch: 1, Hints: hints})
+		if do.Done {
+			t.Fatalf("%v, with %d hints left", r, hints)
+		}
+		now = do.Wake
+		do = r.Wake(now)
+	}
+}

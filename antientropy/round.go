@@ -20,7 +20,8 @@ type Round struct {
 	block    Block
 	wake     Duration
 	asks     int
-	gathers  int
+	gathers  int                     // since a store last reported fewer hints and marks than ever before
+	fewest   map[hashring.SID]uint64 // those numbers
 	question uint32
 }
 
@@ -36,7 +37,7 @@ func (r *Round) token() uint64 { return uint64(r.cfg.Round)<<32 | uint64(r.quest
 
 // NewRound starts a round with the survey. The lead is asked like any other store.
 func NewRound(cfg RoundConfig, now Duration) (*Round, RoundDo) {
-	r := &Round{cfg: cfg}
+	r := &Round{cfg: cfg, fewest: map[hashring.SID]uint64{}}
 	return r, r.confirm(now, Surveying)
 }
 
@@ -138,6 +139,11 @@ func (r *Round) Reported(now Duration, from hashring.SID, rep Report) RoundDo {
 // unclean waits for a store's hints and marks to drain. All stores then report again, since they may have
 // received hints meanwhile.
 func (r *Round) unclean(now Duration, from hashring.SID, rep Report) RoundDo {
+	pending := rep.Hints + rep.Marks
+	if fewest, ok := r.fewest[from]; !ok || pending < fewest {
+		r.fewest[from] = pending
+		r.gathers = 0
+	}
 	r.gathers++
 	if r.gathers > maxGatherings {
 		return r.abort(now, GaveUp, from)

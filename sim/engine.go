@@ -32,6 +32,7 @@ type rows struct {
 	sorted   []recordKey // cached keys of records; nil: out of date
 	leaves   map[recordKey]leafRow
 	hints    map[hintKey]storedHint
+	index    purgeIndex
 	counters step.Counters
 	corrupt  map[recordKey]bool
 	rotted   map[recordKey]bool // records whose leaf rows do not match
@@ -99,9 +100,13 @@ func (e *engine) HistoryEnd() step.HistoryPosition { return e.history.End() }
 // apply makes one batch durable.
 func (e *engine) apply(b *step.Batch) {
 	e.history.Apply(b)
+	for i := range b.Stale {
+		e.parts[b.Stale[i].Partition].index.remove(b.Stale[i].PurgePos)
+	}
 	for i := range b.Records {
 		w := &b.Records[i]
 		r := &e.parts[w.Partition]
+		r.index.apply(w)
 		k := recordKey{w.Bucket, string(w.Key)}
 		if r.corrupt[k] || r.rotted[k] {
 			delete(r.rotted, k)
@@ -154,6 +159,7 @@ func (e *engine) clone() *engine {
 			records:  maps.Clone(r.records),
 			leaves:   maps.Clone(r.leaves),
 			hints:    maps.Clone(r.hints),
+			index:    slices.Clone(r.index),
 			counters: r.counters,
 			strong:   r.strong.clone(),
 		}
@@ -184,6 +190,9 @@ func (e *engine) hintsFor(target hashring.SID) (n int) {
 func (e *engine) recount() error {
 	for p := range e.parts {
 		r := &e.parts[p]
+		if err := r.checkIndex(); err != nil {
+			return fmt.Errorf("partition %d: %w", p, err)
+		}
 		want := step.Counters{}
 		for _, o := range r.records { // order-free: sums
 			want.Bytes += uint64(o.Size())

@@ -31,8 +31,8 @@ func (e *engine) load(l *step.Load) step.Loaded {
 		return r.loadLeafRows(l, q)
 	case step.ObjectsQuery:
 		return r.loadObjects(l, q)
-	case step.PurgeableQuery:
-		return r.loadPurgeable(l, q)
+	case step.PurgeIndexQuery:
+		return r.index.load(l, q)
 	case step.ScrubRecordsQuery:
 		return r.loadScrubRecords(l, q)
 	case step.ScrubLeavesQuery:
@@ -188,37 +188,6 @@ func brief(o *version.Object) *version.Object {
 	return out
 }
 
-// purgeWalk is the number of records that one purge slice scans. It is small so that some are empty.
-const purgeWalk = 16
-
-func (r *rows) loadPurgeable(l *step.Load, q step.PurgeableQuery) step.Loaded {
-	keys := r.keys()
-	at, found := slices.BinarySearchFunc(keys, recordKey{q.After.Bucket, string(q.After.Key)}, recordKey.compare)
-	if found {
-		at++
-	}
-	keys = keys[at:]
-	out := step.Loaded{Token: l.Token}
-	size := 0
-	for i, k := range keys {
-		if i >= purgeWalk || isFull(l, len(out.Rows), size) {
-			out.More = true
-			break
-		}
-		out.Last = antientropy.Pos{Bucket: k.bucket, Key: []byte(k.key)}
-		o := r.records[k]
-		if r.corrupt[k] || !concernsPurge(o, q.AtMS) {
-			continue
-		}
-		size += len(k.key) + o.Size()
-		if q.Brief {
-			o = brief(o)
-		}
-		out.Rows = append(out.Rows, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
-	}
-	return out
-}
-
 // keys returns the sorted keys of the records.
 func (r *rows) keys() []recordKey {
 	if r.sorted == nil {
@@ -229,14 +198,4 @@ func (r *rows) keys() []recordKey {
 		slices.SortFunc(r.sorted, recordKey.compare)
 	}
 	return r.sorted
-}
-
-// concernsPurge reports whether o has only tombstones, or a value expired at atMS (0: ignore expiry).
-func concernsPurge(o *version.Object, atMS int64) bool {
-	for i := range o.Siblings {
-		if s := &o.Siblings[i]; atMS != 0 && !s.Tombstone && s.ExpiryMS != 0 && s.ExpiryMS <= atMS {
-			return true
-		}
-	}
-	return isTombstone(o)
 }

@@ -327,9 +327,6 @@ func TestRepairLoads(t *testing.T) {
 			case step.LeafRowsQuery:
 				q.After = got.Last
 				l.Query = q
-			case step.PurgeableQuery:
-				q.After = got.Last
-				l.Query = q
 			case step.ObjectsQuery:
 				q.Keys = q.Keys[len(got.Rows):]
 				l.Query = q
@@ -352,7 +349,7 @@ func TestRepairLoads(t *testing.T) {
 		t.Errorf("got %d objects, with %+v at index 10; want 50, with that one damaged and empty and the next intact",
 			len(objects), objects[10])
 	}
-	if rows := walk(step.Load{MaxRows: 2, Query: step.PurgeableQuery{}}); len(rows) != 4 {
-		t.Errorf("%d purgeable rows", len(rows))
+	if got := e.load(&step.Load{MaxRows: 9, Query: step.PurgeIndexQuery{}}); len(got.Purge) != 5 || got.More {
+		t.Errorf("got the purge index %+v, want the five tombstones", got)
 	}
 }

@@ -126,6 +126,7 @@ func (n *node) start() {
 			HintBytes:   w.draw.HintBytes / int64(w.draw.Shards),
 			Starts:      n.eng.boots,
 			Nonce:       n.nonce,
+			PurgeRows:   2, // so that a few tombstones take several slices
 			PurgeEvery:  w.draw.PurgeEvery,
 			RetryWindow: retryWindow,
 			ScrubEvery:  w.draw.ScrubEvery,

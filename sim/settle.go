@@ -55,6 +55,9 @@ func (n *node) pendingWork() (out []string) {
 				out = append(out, fmt.Sprintf("%s: a mark in p%d for %s", n.name, p, n.w.name(l.Target)))
 			}
 		}
+		if stale := r.staleEntries(n.ring); stale > 0 {
+			out = append(out, fmt.Sprintf("%s: %d stale entries in the purge index of p%d", n.name, stale, p))
+		}
 		if len(r.rotted) > 0 && converges {
 			out = append(out, fmt.Sprintf("%s: %d mismatched leaf rows in p%d", n.name, len(r.rotted), p))
 		}

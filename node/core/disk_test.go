@@ -2,11 +2,9 @@ package core
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"math"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -19,10 +17,12 @@ import (
 
 // disk is an engine in memory that holds just what was synced.
 type disk struct {
-	largeReads int // of records that have a summary
+	largeReads  int // of records that have a summary
+	entriesRead int // of the purge index
 
 	records  map[rowKey]*version.Object
 	leaves   map[rowKey]leafRow
+	index    map[entryKey]version.Vector
 	hints    map[rowKey]storedHint
 	counters map[uint32]step.Counters
 	bound    version.HLC
@@ -35,6 +35,12 @@ type disk struct {
 	cold int
 }
 
+// entryKey names an entry of the purge index.
+type entryKey struct {
+	rowKey
+	slot step.PurgeSlot
+}
+
 type storedHint struct {
 	object *version.Object
 	gen    uint64
@@ -44,6 +50,7 @@ func newDisk() *disk {
 	return &disk{
 		records:  map[rowKey]*version.Object{},
 		leaves:   map[rowKey]leafRow{},
+		index:    map[entryKey]version.Vector{},
 		hints:    map[rowKey]storedHint{},
 		counters: map[uint32]step.Counters{},
 		corrupt:  map[rowKey]bool{},
@@ -96,8 +103,15 @@ func (d *disk) HistoryEnd() step.HistoryPosition { return d.history.End() }
 func (d *disk) apply(batches []*step.Batch) {
 	for _, b := range batches {
 		d.history.Apply(b)
+		for _, e := range b.Stale {
+			delete(d.index, entryKey{rowKey{partition: e.Partition, bucket: e.Bucket, key: string(e.Key)}, e.Slot()})
+		}
 		for _, r := range b.Records {
 			k := rowKey{partition: r.Partition, bucket: r.Bucket, key: string(r.Key)}
+			delete(d.index, entryKey{k, r.OldSlot})
+			if slot := step.PurgeSlotOf(r.Object); !slot.IsZero() {
+				d.index[entryKey{k, slot}] = r.Object.Context
+			}
 			delete(d.corrupt, k)
 			if r.Object != nil {
 				d.records[k], d.leaves[k] = r.Object, leafRow{r.Leaf, r.LeafVersion()}
@@ -145,8 +159,8 @@ func (d *disk) load(l step.Load) step.Loaded {
 		return d.loadObjects(l, q)
 	case step.RangeQuery:
 		return d.loadRange(l, q)
-	case step.PurgeableQuery:
-		return d.purgeable(l, q)
+	case step.PurgeIndexQuery:
+		return d.loadPurgeIndex(l, q)
 	case step.ScrubRecordsQuery:
 		return d.loadScrubRecords(l, q)
 	case step.ScrubLeavesQuery:
@@ -216,29 +230,18 @@ func firstSlice(l step.Load, rows []step.Row) step.Loaded {
 	return step.Loaded{Token: l.Token, Rows: rows[:n], More: n < len(rows)}
 }
 
-// purgeable walks a few records at a time, as the store does.
-func (d *disk) purgeable(l step.Load, q step.PurgeableQuery) step.Loaded {
-	var all []step.Row
-	for k, o := range d.records {
-		r := step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o}
-		if k.partition == l.Partition &&
-			cmp.Or(cmp.Compare(k.bucket, q.After.Bucket), strings.Compare(k.key, string(q.After.Key))) > 0 && !d.corrupt[k] {
-			all = append(all, r)
+func (d *disk) loadPurgeIndex(l step.Load, q step.PurgeIndexQuery) step.Loaded {
+	var entries []step.PurgeEntry
+	for k, context := range d.index {
+		at := k.slot.Pos(k.bucket, []byte(k.key))
+		if k.partition == l.Partition && q.Selects(at) {
+			entries = append(entries, step.PurgeEntry{PurgePos: at, Context: context})
 		}
 	}
-	slices.SortFunc(all, func(a, b step.Row) int { return cmp.Or(cmp.Compare(a.Bucket, b.Bucket), bytes.Compare(a.Key, b.Key)) })
-	out := step.Loaded{Token: l.Token}
-	for i, r := range all {
-		if i == 3 || len(out.Rows) == l.MaxRows {
-			out.More = true
-			break
-		}
-		out.Last = antientropy.Pos{Bucket: r.Bucket, Key: r.Key}
-		if kernel.OnlyTombstones(r.Object) || antientropy.Expire(r.Object, q.AtMS) != r.Object {
-			out.Rows = append(out.Rows, r)
-		}
-	}
-	return out
+	slices.SortFunc(entries, func(a, b step.PurgeEntry) int { return a.Compare(b.PurgePos) })
+	entries = entries[:min(len(entries), l.MaxRows)]
+	d.entriesRead += len(entries)
+	return step.Loaded{Token: l.Token, Purge: entries, More: len(entries) == l.MaxRows}
 }
 
 // count computes the expected counters.

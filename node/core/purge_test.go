@@ -290,7 +290,7 @@ func TestPurgeWalkAfterARestart(t *testing.T) {
 		}
 		c := w.node("c")
 		if during {
-			w.until("a walk at c", func() bool { return c.core.PurgeStatus().Walks > 0 })
+			w.until("a walk at c", func() bool { return w.rounds == 1 && c.core.PurgeStatus().Walks > 0 })
 			w.run(2 * time.Millisecond)
 		} else {
 			w.decide = func(step.Proposal) verdict { w.at(w.now, func() { w.crash(c, false) }); w.decide = nil; return asItIs }
@@ -504,20 +504,23 @@ func TestPurgeWithANewStore(t *testing.T) {
 // A shard leads a bounded number of rounds at a time, and all partitions have theirs.
 func TestPurgeRoundsAreBounded(t *testing.T) {
 	w := newPurgeWorld(t, "abc", 3*purge.MaxRounds*2)
+	w.ringDelay = func() time.Duration { return 2 * time.Second } // so that the rounds of several waves overlap
 	for i := range 300 {
 		key := string(rune('a'+i%26)) + string(rune('a'+i/26))
 		w.put("a", "sloppy", key, "v")
 		w.del("a", "sloppy", key)
 	}
 	most := 0
-	w.until("all are purged", func() bool {
-		left := uint64(0)
+	for left := uint64(1); left > 0; w.run(100 * time.Millisecond) {
+		if w.now > 2*time.Minute {
+			t.Fatalf("%d tombstones and walks are left", left)
+		}
+		left = 0
 		for _, n := range w.nodes {
 			most = max(most, n.core.Stats().Purge.Running)
 			left += n.core.Stats().Tombstones + uint64(n.core.PurgeStatus().Walks)
 		}
-		return left == 0
-	})
+	}
 	if most != purge.MaxRounds {
 		t.Errorf("%d rounds at a time", most)
 	}

@@ -165,8 +165,8 @@ func fillBringsTombstones(w *fillWorld) {
 	w.purges = true
 	a := w.node("a")
 	w.failsLoad = func(n *wnode, l *step.Load) bool {
-		q, ok := l.Query.(step.PurgeableQuery)
-		return n == a && ok && q.Warm // its walk
+		_, ok := l.Query.(step.PurgeIndexQuery)
+		return n == a && ok && w.ring.Purge(0).Generation > 0 // its walk
 	}
 	w.del("a", "single", "k", having(w.put("a", "single", "k", "v")))
 	w.until("a round is committed", func() bool { return w.ring.Purge(0).Generation > 0 })

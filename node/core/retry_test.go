@@ -97,7 +97,8 @@ func TestARetryAfterADeleteThatNeverMetTheFirstAttempt(t *testing.T) {
 	first := w.put("a", "strict", "k", "old", withKey(1))
 	w.del("c", "strict", "k", having(first), wOf(3))
 	w.fate = nil
-	w.until("c purges the tombstone", func() bool { return w.node("c").core.Stats().Purge.Dropped > 0 })
+	w.del("a", "strict", "other", having(w.put("a", "strict", "other", "v"))) // the lead has a reason for a round
+	w.until("c purges the tombstone", func() bool { return w.has("c", "strict", "k") == "-" })
 	w.until("the owners agree again", func() bool { return w.everywhere("strict", "k") == "xxx" })
 	for _, at := range []string{"a", "c"} {
 		w.put(at, "strict", "k", "old", withKey(1))

@@ -24,6 +24,7 @@ func (c *Core) Stats() step.Stats {
 // jobs lists the shard's unfinished background work.
 func (c *Core) jobs() (jobs []progress.Job) {
 	jobs = append(jobs, c.converge.Jobs()...)
+	jobs = append(jobs, c.purge.Jobs()...)
 	return jobs
 }
 

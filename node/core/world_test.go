@@ -205,6 +205,7 @@ func (w *world) start(n *wnode, confirmed bool) {
 		HLCBound:      n.disk.bound,
 		HintBytes:     n.hintBytes,
 		HintAge:       n.hintAge,
+		PurgeRows:     3,
 		PurgeEvery:    w.purgeEvery,
 		ScrubEvery:    w.scrubEvery,
 		RepairFloor:   w.repairFloor,

@@ -33,6 +33,8 @@ type Config struct {
 	Nonce uint64
 	// PurgeEvery is the minimum time between two purge rounds of a partition. 0: a minute.
 	PurgeEvery time.Duration
+	// PurgeRows is how many keys a purge drops in one step. 0: 128.
+	PurgeRows int
 	// RetryWindow is how long an eventual bucket remembers a write with an Idempotency-Key (E16b). 0: RetryWindow.
 	RetryWindow time.Duration
 

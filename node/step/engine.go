@@ -54,6 +54,8 @@ type Batch struct {
 	Records  []RecordWrite
 	Hints    []HintWrite
 	Counters []CountersWrite
+	// Stale is applied before Records, which may put the same entries back.
+	Stale []StaleEntry
 	// HLCBound, when not zero, is the new durable bound of this shard's clock (E9).
 	HLCBound version.HLC
 	// Strong holds the effects on strong partitions, in order (D1).
@@ -73,11 +75,11 @@ type StrongWrite struct {
 
 // Empty reports whether there is nothing to commit.
 func (b *Batch) Empty() bool {
-	return len(b.Records) == 0 && len(b.Hints) == 0 && len(b.Counters) == 0 && len(b.Strong) == 0 && b.HLCBound == 0 &&
-		len(b.HistoryBreaks) == 0
+	noRecords := len(b.Records) == 0 && len(b.Stale) == 0 && len(b.HistoryBreaks) == 0
+	return noRecords && len(b.Hints) == 0 && len(b.Counters) == 0 && len(b.Strong) == 0 && b.HLCBound == 0
 }
 
-// RecordWrite replaces a key's record and its leaf row.
+// RecordWrite replaces a key's record, its leaf row and its entry in the purge index.
 type RecordWrite struct {
 	Partition uint32
 	Bucket    hashring.BucketID
@@ -85,6 +87,7 @@ type RecordWrite struct {
 	Leaf      uint16
 	Object    *version.Object // nil drops record and leaf row
 	Version   uint64          // Object.Hash() if it is known already; see LeafVersion
+	OldSlot   PurgeSlot       // of the record that is replaced; if that is unknown, its entry stays behind
 	// Busy is set if the key's previous record is not durable yet. More may follow, and the engine need only
 	// write the last of those that it syncs together.
 	Busy bool

@@ -82,16 +82,6 @@ type ObjectsQuery struct {
 	Summaries bool  // with Brief: it will only look up their summaries, so the values need not be read
 }
 
-// PurgeableQuery searches, in (bucket, key) order, for records that hold only tombstones or an expired sibling. It skips
-// damaged records. Rows have Bucket, Key and Object, and Loaded.Last is set. The search is bounded, so a slice may have
-// More set but no rows.
-type PurgeableQuery struct {
-	After antientropy.Pos // exclusive, with Leaf 0; zero: from the start
-	AtMS  int64           // a sibling is expired if it expires at or before this Unix millisecond; 0: none is
-	Brief bool            // leave the values out
-	Warm  bool            // cache the rows: the shard will soon look them up
-}
-
 // ScrubRecordsQuery checks records against their checksums and leaf rows in one snapshot, in (bucket, key) order. Only bad
 // records are returned, as Damaged rows with Bucket and Key. Loaded.Last and Loaded.Scrub are set. MaxBytes bounds what
 // is read, and MaxRows does not apply.
@@ -120,7 +110,6 @@ func (LiveValuesQuery) isQuery()   {}
 func (HintsQuery) isQuery()        {}
 func (LeafRowsQuery) isQuery()     {}
 func (ObjectsQuery) isQuery()      {}
-func (PurgeableQuery) isQuery()    {}
 func (ScrubRecordsQuery) isQuery() {}
 func (ScrubLeavesQuery) isQuery()  {}
 func (StrongPartQuery) isQuery()   {}
@@ -135,6 +124,7 @@ type Loaded struct {
 	Last   antientropy.Pos // the last row examined, whether returned or not: the After of the next slice
 	Scrub  ScrubTotals
 	Strong StrongSlice
+	Purge  []PurgeEntry
 
 	Next    HistoryPosition // of a ChangesQuery: the After of the next slice, and the history's end unless More is set
 	Entries []*strong.Entry // of an EntriesQuery

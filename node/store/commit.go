@@ -155,8 +155,13 @@ func (c *commit) add(shard int, b *step.Batch) {
 	for _, p := range b.HistoryBreaks {
 		c.note.Break(p)
 	}
+	for i := range b.Stale {
+		c.key = layout.AppendPurgeKey(c.key[:0], b.Stale[i].Partition, b.Stale[i].PurgePos)
+		c.batch.Delete(c.key)
+	}
 	for i := range b.Records {
 		if w := &b.Records[i]; !c.holdBack(w) {
+			c.unindex(w)
 			c.record(w)
 		}
 	}
@@ -194,6 +199,7 @@ func (c *commit) holdBack(w *step.RecordWrite) bool {
 	if !w.Busy || len(c.busy) == maxBusy {
 		return false
 	}
+	c.unindex(w) // the records that replace w here will never have had an entry
 	c.busy = append(c.busy, w)
 	return true
 }
@@ -203,7 +209,15 @@ func (c *commit) forgetBusy() {
 	c.busy = c.busy[:0]
 }
 
-// record adds a record and its leaf row to the same batch (D5).
+// unindex removes the entry that the record before w has in the purge index.
+func (c *commit) unindex(w *step.RecordWrite) {
+	if !w.OldSlot.IsZero() {
+		c.key = layout.AppendPurgeKey(c.key[:0], w.Partition, w.OldSlot.Pos(w.Bucket, w.Key))
+		c.batch.Delete(c.key)
+	}
+}
+
+// record adds a record, its leaf row and its entry in the purge index to the same batch (D5, E5b).
 func (c *commit) record(w *step.RecordWrite) {
 	if !w.Quiet {
 		c.note.Change(w.Partition, w.Bucket, w.Key)
@@ -220,6 +234,11 @@ func (c *commit) record(w *step.RecordWrite) {
 	c.key = layout.AppendLeafKey(c.key[:0], w.Partition, w.Leaf, w.Bucket, w.Key)
 	c.value = binary.BigEndian.AppendUint64(c.value[:0], w.LeafVersion())
 	c.batch.Put(c.key, c.value)
+	if slot := step.PurgeSlotOf(w.Object); !slot.IsZero() {
+		c.key = layout.AppendPurgeKey(c.key[:0], w.Partition, slot.Pos(w.Bucket, w.Key))
+		c.value = layout.AppendPurgeRow(c.value[:0], w.Object.Context)
+		c.batch.Put(c.key, c.value)
+	}
 }
 
 func (c *commit) hint(w *step.HintWrite) {

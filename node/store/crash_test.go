@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 
@@ -83,6 +84,7 @@ func (m *shardModel) next() *step.Batch {
 		if m.rng.IntN(6) > 0 {
 			w.Object = m.object(b.Seq)
 		}
+		w.OldSlot = m.slotBefore(b, &w)
 		b.Records = append(b.Records, w)
 	}
 	if m.rng.IntN(3) == 0 {
@@ -105,6 +107,21 @@ func (m *shardModel) next() *step.Batch {
 	return b
 }
 
+// slotBefore returns the slot of the record that w, which is about to enter b, replaces.
+func (m *shardModel) slotBefore(b *step.Batch, w *step.RecordWrite) step.PurgeSlot {
+	for i := len(m.all); i >= 0; i-- {
+		if i < len(m.all) {
+			b = m.all[i]
+		}
+		for _, old := range slices.Backward(b.Records) {
+			if old.Partition == w.Partition && old.Bucket == w.Bucket && string(old.Key) == string(w.Key) {
+				return step.PurgeSlotOf(old.Object)
+			}
+		}
+	}
+	return step.PurgeSlot{}
+}
+
 func (m *shardModel) object(seq uint64) *version.Object {
 	size := m.rng.IntN(300)
 	if m.rng.IntN(40) == 0 {
@@ -121,10 +138,16 @@ func (m *shardModel) object(seq uint64) *version.Object {
 // rows is what the database must hold of the shard after its first k batches.
 func (m *shardModel) rows(k int) map[string]string {
 	out := map[string]string{}
+	entries := map[string]string{} // the keys in the purge index, by those of their records
 	for _, b := range m.all[:k] {
 		for _, w := range b.Records {
 			rec := string(layout.AppendRecordKey(nil, w.Partition, w.Bucket, w.Key))
 			leaf := string(layout.AppendLeafKey(nil, w.Partition, w.Leaf, w.Bucket, w.Key))
+			delete(out, entries[rec])
+			if slot := step.PurgeSlotOf(w.Object); !slot.IsZero() {
+				entries[rec] = string(layout.AppendPurgeKey(nil, w.Partition, slot.Pos(w.Bucket, w.Key)))
+				out[entries[rec]] = string(layout.AppendPurgeRow(nil, w.Object.Context))
+			}
 			if w.Object == nil {
 				delete(out, rec)
 				delete(out, leaf)

@@ -2,7 +2,6 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -154,79 +153,5 @@ func TestLoadObjectsWarms(t *testing.T) {
 		if got, err := s.Record(7, 1, key); err != nil || (got == nil) != (o == nil) {
 			t.Errorf("%v, %v after %v was written", got, err, o)
 		}
-	}
-}
-
-// A purge walk looks up every row that its scan returns, and a lookup in the tree costs as much as scanning thirty.
-func TestLoadPurgeableWarms(t *testing.T) {
-	s := fresh(t)
-	deleted, expired := object(1, ""), object(2, string(make([]byte, 1000)))
-	deleted.Siblings[0] = version.Sibling{Dot: deleted.Siblings[0].Dot, Tombstone: true}
-	expired.Siblings[0].ExpiryMS = 1
-	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(7, 1, "deleted", deleted),
-		record(7, 1, "expired", expired), record(7, 1, "live", object(3, "v"))}})
-	s.rows = newRowCache(cacheBytes)
-	for _, warm := range []bool{false, true} {
-		s.Load(step.Load{Partition: 7, Query: step.PurgeableQuery{AtMS: 1, Brief: true, Warm: warm}})
-		for key, want := range map[string]bool{"deleted": warm, "expired": warm, "live": false} {
-			if s.RecordCached(7, 1, []byte(key), true) != want {
-				t.Errorf("with Warm %v, %s is cached: %v", warm, key, !want)
-			}
-		}
-	}
-	if o, err := s.Record(7, 1, []byte("expired")); err != nil || len(o.Siblings[0].Value) != 1000 {
-		t.Errorf("the summary was taken for the record: %v, %v", o, err)
-	}
-}
-
-func TestLoadPurgeable(t *testing.T) {
-	s := fresh(t)
-	batch := &step.Batch{}
-	var want []string
-	for i := range 10_000 {
-		o := object(uint64(i+1), "value")
-		key := fmt.Sprintf("%05d", i)
-		switch {
-		case i%1000 == 7:
-			o.Siblings[0] = version.Sibling{Dot: o.Siblings[0].Dot, Tombstone: true}
-			want = append(want, key)
-		case i%1000 == 8:
-			o.Siblings[0].ExpiryMS = 500
-			want = append(want, key)
-		case i%1000 == 9:
-			o.Siblings[0].ExpiryMS = 501
-		}
-		batch.Records = append(batch.Records, record(7, hashring.BucketID(1+i/5000), key, o))
-	}
-	batch.Records = append(batch.Records, record(6, 1, "other", object(1, "x")), record(8, 1, "other", object(1, "x")))
-	commitAll(t, s, 0, batch)
-	for _, rows := range []int{1, 3, 100} {
-		q := step.PurgeableQuery{AtMS: 500}
-		var got []string
-		slices := 0
-		for {
-			out := s.Load(step.Load{Partition: 7, MaxRows: rows, Query: q})
-			if out.Err != nil || len(out.Rows) > rows {
-				t.Fatalf("got page %+v, want no error and at most %d rows", out, rows)
-			}
-			slices++
-			for _, r := range out.Rows {
-				got = append(got, string(r.Key))
-			}
-			if !out.More {
-				break
-			}
-			if out.Last.Compare(q.After) <= 0 {
-				t.Fatalf("stands still at %v", out.Last)
-			}
-			q.After = out.Last
-		}
-		if cmp.Compare(fmt.Sprint(got), fmt.Sprint(want)) != 0 || slices < 3 {
-			t.Errorf("%d slices of %d rows: %v, want %v", slices, rows, got, want)
-		}
-	}
-	l := step.Load{Partition: 7, Query: step.PurgeableQuery{}}
-	if out := s.Load(l); len(out.Rows) != 5 || !out.More {
-		t.Errorf("without a time: %d rows, more %v", len(out.Rows), out.More)
 	}
 }

@@ -99,33 +99,6 @@ func (c *rowCache) fill(key, row []byte, epoch uint64) {
 	}
 }
 
-// cacheEpochs holds the epochs of all keys.
-type cacheEpochs [cacheStripes][stripeEpochs]uint64
-
-// epochs is for a scan, which does not know its keys in advance. Call it before the scan takes its snapshot.
-func (c *rowCache) epochs() *cacheEpochs {
-	all := new(cacheEpochs)
-	for i := range c.stripes {
-		s := &c.stripes[i]
-		s.mu.Lock()
-		all[i] = s.epochs
-		s.mu.Unlock()
-	}
-	return all
-}
-
-// fillScanned is fill for a row of that scan.
-func (c *rowCache) fillScanned(key, row []byte, before *cacheEpochs) {
-	_, h := c.find(key)
-	c.fill(key, row, before[h%cacheStripes][h>>56])
-}
-
-// scanFiller returns fillScanned for a scan that is about to take its snapshot.
-func (c *rowCache) scanFiller() func(key, row []byte) {
-	before := c.epochs()
-	return func(key, row []byte) { c.fillScanned(key, row, before) }
-}
-
 // set must be called for every written row once it is durable.
 func (c *rowCache) set(key, row []byte) {
 	s, h := c.find(key)

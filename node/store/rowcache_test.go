@@ -94,12 +94,6 @@ func TestRowCacheLateFill(t *testing.T) {
 	if row, _, ok := c.get(key); ok {
 		t.Fatalf("%q came back", row)
 	}
-	before := c.epochs()
-	c.drop(key)
-	c.fillScanned(key, []byte("new"), before)
-	if row, _, ok := c.get(key); ok {
-		t.Fatalf("%q came back from a scan", row)
-	}
 }
 
 // TestRecordThroughTheCache: what Record answers is the last commit's, cached or not.

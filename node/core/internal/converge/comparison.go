@@ -11,10 +11,10 @@ import (
 func (c *Converger) Compare(p uint32, peer hashring.SID) (complete func() bool) {
 	tickets := c.repair.wantExchange(p, peer)
 	return func() bool {
-		unscheduled := slices.ContainsFunc(tickets, func(t ticket) bool { return t.id == never })
-		if unscheduled || c.repair.lapsed(tickets) {
+		if c.repair.lapsed(tickets) {
 			tickets = c.repair.wantExchange(p, peer)
 		}
+		tickets = c.repair.wantMissing(tickets)
 		return c.repair.exchangesMet(tickets)
 	}
 }
@@ -26,3 +26,6 @@ func (c *Converger) Comparing(p uint32) bool {
 
 // AfterEachExchange has ended called whenever an exchange that this shard leads has ended.
 func (c *Converger) AfterEachExchange(ended func(p uint32)) { c.afterExchange = ended }
+
+// isPurging reports whether a routine exchange of p would mostly find the tombstones that the owners are dropping now.
+func (c *repairer) isPurging(p uint32) bool { return c.Mono() < c.Partition(p).PurgingUntil }

@@ -52,6 +52,10 @@ func (c *repairer) lead(due antientropy.Due) {
 		c.sched.End(c.Mono(), due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding})
 		return
 	}
+	if !due.Thorough && c.isPurging(due.Partition) {
+		c.sched.End(c.Mono(), due.Pair, antientropy.Result{Reason: antientropy.ReasonBusy, Resume: due.Resume})
+		return
+	}
 	if c.sched.SkipRoutine(c.Mono(), due.Pair, min(len(c.Ring().Partitions)/idlePartitions, maxIdleTurns)) {
 		return
 	}

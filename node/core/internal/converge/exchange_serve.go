@@ -49,6 +49,8 @@ func (c *repairer) serveRequest(pair antientropy.Pair, m *antientropy.Message, k
 	case !known:
 		view.Refuse = antientropy.ReasonEpoch
 	case view.Refuse != antientropy.ReasonNone:
+	case m.Kind == antientropy.MsgOpen && !m.Thorough && c.isPurging(pair.Partition):
+		view.Refuse = antientropy.ReasonBusy
 	case m.Kind == antientropy.MsgOpen:
 		view.Refuse = c.admitExchange(pair)
 	case !c.sched.Serves(c.Mono(), pair):

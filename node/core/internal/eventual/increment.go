@@ -50,7 +50,7 @@ func (c *Requests) forged(state, local *version.Counter) bool {
 		local = new(version.Counter)
 	}
 	return len(state.Shares) > max(2*MaxShares, len(local.Shares)) ||
-		state.Claims[0].UpToMS > max(c.Now().Cluster.LatestMS+kernel.CounterKeptFor.Milliseconds(), local.Claims[0].UpToMS)
+		state.Claims[0].UpToMS > max(c.Now().Cluster.LatestMS+step.CounterKeptFor.Milliseconds(), local.Claims[0].UpToMS)
 }
 
 // mintCounter is mintWrite for a write of the key's counter.

@@ -1,18 +1,13 @@
 package kernel
 
 import (
-	"time"
-
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/version"
 )
-
-// CounterKeptFor is how long a deleted counter outlasts its claims. Request ids that are older than
-// that are not counted once a purge round has passed.
-const CounterKeptFor = time.Minute
 
 // PurgeClock returns a partition's purge clock, or nil before its first purge round. The conversion is
 // cached by pointer, since ring states share their unchanged parts.
@@ -93,5 +88,5 @@ func (r *Records) Purgeable(p uint32, o *version.Object) bool {
 
 // ClaimsPurgedMS returns the timestamp up to which a partition's claims may have been purged.
 func (r *Records) ClaimsPurgedMS(p uint32) int64 {
-	return r.k.ring.Purge(p).TimeMS - CounterKeptFor.Milliseconds()
+	return r.k.ring.Purge(p).TimeMS - step.CounterKeptFor.Milliseconds()
 }

@@ -32,6 +32,7 @@ const (
 
 	defaultScrubEvery = 24 * time.Hour
 	defaultPurgeEvery = time.Minute
+	defaultPurgeRows  = 128
 	defaultWaitCount  = 1 << 10
 	defaultWaitBytes  = 64 << 20
 
@@ -59,6 +60,7 @@ func withDefaults(cfg step.Config) step.Config {
 	cfg.HintAge = cmp.Or(cfg.HintAge, defaultHintAge)
 	cfg.ScrubEvery = cmp.Or(cfg.ScrubEvery, defaultScrubEvery)
 	cfg.PurgeEvery = cmp.Or(cfg.PurgeEvery, defaultPurgeEvery)
+	cfg.PurgeRows = cmp.Or(cfg.PurgeRows, defaultPurgeRows)
 	cfg.RetryWindow = cmp.Or(cfg.RetryWindow, step.RetryWindow)
 	cfg.RepairTarget = cmp.Or(cfg.RepairTarget, defaultRepairTarget)
 	shards := int64(max(cfg.Shards, 1))

@@ -14,6 +14,11 @@ import (
 type Partition struct {
 	// Leftovers says whether it may hold records or hints of deleted buckets.
 	Leftovers Leftovers
+	// PurgeHeads says where the lanes of its purge index begin.
+	PurgeHeads PurgeHeads
+	// PurgingUntil is in the future while this store applies a purge round. The owners' trees then differ in every leaf
+	// that has a tombstone, so routine exchanges wait. It is a time so that a long walk cannot stop them.
+	PurgingUntil time.Duration
 
 	k  *Kernel
 	id uint32

@@ -107,6 +107,7 @@ func (r *Records) Stage(p *Partition, b hashring.BucketID, key []byte, hash uint
 	w := step.RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: step.LeafOf(hash), Object: now, Version: now.Hash()}
 	purgesTombstone := now == nil && (old == nil || OnlyTombstones(old))
 	w.Quiet = purgesTombstone
+	w.OldSlot = step.PurgeSlotOf(old)
 	seq := r.put(p, &w, k.cfg.Hot == step.HotRelieve)
 	forgotten := plant.Is(plant.TreeForgets) && now != nil && OnlyTombstones(now)
 	if tree := p.treeFor(b); tree != nil && !forgotten {
@@ -137,6 +138,12 @@ func (r *Records) StageRepaired(p *Partition, b hashring.BucketID, key []byte, h
 	p.touch()
 }
 
+// StageStale removes an entry of the purge index that its record, if there is one, does not have any more.
+func (r *Records) StageStale(p *Partition, at step.PurgePos) {
+	batch := r.k.openBatch()
+	batch.Stale = append(batch.Stale, step.StaleEntry{Partition: p.id, PurgePos: at})
+}
+
 // put adds w to the batch and the overlay, and returns the batch's seq. With mayShare, the engine may write only the
 // last of a key's records that it syncs together.
 func (r *Records) put(p *Partition, w *step.RecordWrite, mayShare bool) uint64 {
@@ -148,6 +155,9 @@ func (r *Records) put(p *Partition, w *step.RecordWrite, mayShare bool) uint64 {
 	r.k.batches.count(w.Object.Size() + len(w.Key))
 	w.Busy = mayShare && row.Rewritten()
 	batch.Records = append(batch.Records, *w)
+	if slot := step.PurgeSlotOf(w.Object); !slot.IsZero() {
+		p.PurgeHeads.Note(slot.Pos(w.Bucket, w.Key))
+	}
 	p.changes++
 	for _, search := range p.searches {
 		search.strike(w.Bucket, w.Key)

@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 const (
@@ -15,7 +16,7 @@ const (
 	waves           = 8               // per PurgeEvery; rounds that start together can share one ring command
 	maxIdleBackoff  = 4               // maximum doublings of the delay after rounds that purged nothing
 	maxAbortBackoff = 4               // the same after failed rounds
-	purgeRows       = 256             // rows per slice
+	surveySlices    = 8               // a survey looks up no record, so it reads so many slices of a walk at once
 	passTimeout     = 2 * time.Minute // delay before requesting an unfinished exchange again
 )
 
@@ -37,6 +38,7 @@ type Purger struct {
 	rounds     map[uint32]*roundRun // the rounds that this shard leads, by partition
 	lastRound  uint32               // counter for round ids
 	wave       time.Duration        // earliest start of the next wave
+	turn       int                  // which of the shard's partitions was last considered for a walk
 	walks      int                  // walks in progress
 	surveys    int
 }
@@ -54,17 +56,21 @@ func New(k *kernel.Kernel, repair Repairer) *Purger {
 // partition is the purge state of one partition.
 type partition struct {
 	*kernel.Partition
-	due     time.Duration // earliest start of the next round
-	idle    int           // consecutive rounds and expiry checks that found nothing
-	aborts  int           // consecutive failed rounds
-	expired bool          // an expiry check found an expired value
-	block   antientropy.Block
-	last    time.Duration // time of the last commit led here; 0: none
+	due    time.Duration // earliest start of the next round
+	idle   int           // consecutive rounds that purged nothing
+	aborts int           // consecutive failed rounds
+	block  antientropy.Block
+	last   time.Duration  // time of the last commit led here; 0: none
+	first  *step.PurgePos // what the last probe found to drop; nil: nothing
+	done   uint64         // keys dropped or converted
 
-	survey *survey
-	walk   *walk
-	walked uint64        // the last generation whose walk is complete
-	retry  time.Duration // earliest retry of a failed walk
+	lanesKnown bool // the heads also cover the entries from before the start
+	stale      bool // a walk should look for stale entries
+	probing    bool
+	survey     *survey
+	walk       *walk
+	walked     uint64        // the last generation whose walk is complete
+	retry      time.Duration // earliest retry of a failed walk
 }
 
 // mayHavePurgeable reports whether the partition has tombstones, or values that will become ones.
@@ -87,54 +93,66 @@ func (c *Purger) enabled() bool {
 
 // Tick advances the running rounds, and starts the walks and rounds that are due.
 func (c *Purger) Tick() {
-	if !c.enabled() {
+	if !c.enabled() || !c.Ring().HasRing() {
 		return
 	}
 	for _, id := range kernel.SortedKeys(c.rounds) {
 		c.roundTick(c.rounds[id])
 	}
-	c.beginWalks(nil)
-	if c.Mono() < c.wave {
-		return
-	}
-	c.wave = c.Mono() + c.Config().PurgeEvery/waves
-	if c.Confirmed() {
+	if c.Mono() >= c.wave && c.Confirmed() {
+		c.wave = c.Mono() + c.Config().PurgeEvery/waves
 		c.beginWave()
 	}
+	c.beginWalks()
 }
 
-// leads reports whether this store leads p's rounds, which the first full owner does.
-func (c *Purger) leads(p uint32) bool {
+// leadOf returns the store that leads p's rounds, which is its first full owner, or zero.
+func (c *Purger) leadOf(p uint32) hashring.SID {
 	full := c.Ring().Filled(p, len(c.Ring().Partitions[p].Replicas))
-	return len(full) > 0 && full[0] == c.Self()
+	if len(full) == 0 {
+		return hashring.SID{}
+	}
+	return full[0]
 }
 
-// beginWave starts rounds where there is something to purge, most overdue first.
+func (c *Purger) leads(p uint32) bool { return c.leadOf(p) == c.Self() }
+
+// beginWave probes the partitions that this store leads, those whose round is most overdue first.
 func (c *Purger) beginWave() {
-	var due []*partition
+	var led []*partition
 	for _, loaded := range c.Partitions() {
-		id := loaded.ID()
-		p := c.partitionOf(id)
+		p := c.partitionOf(loaded.ID())
+		busy := c.rounds[p.ID()] != nil || p.walk != nil || p.probing
+		if busy {
+			continue
+		}
+		p.stale = c.mayHaveStale(p)
 		switch {
-		case c.rounds[id] != nil || p.walk != nil || !c.leads(id) || c.needsWalk(p): // busy, or not led here
-		case !p.mayHavePurgeable():
+		case !c.leads(p.ID()) || !p.mayHavePurgeable():
 			p.block = antientropy.Block{}
-			p.expired = false
-		case p.due > c.Mono(): // not yet
-		case p.Counters().Tombstones > 0 || p.expired:
-			due = append(due, p)
-		default:
-			c.checkExpired(p)
+			p.first = nil
+		case !c.needsWalk(p):
+			led = append(led, p)
 		}
 	}
-	slices.SortStableFunc(due, func(a, b *partition) int { return cmp.Compare(a.due, b.due) })
+	slices.SortStableFunc(led, func(a, b *partition) int { return cmp.Compare(a.due, b.due) })
+	for _, p := range led {
+		c.beginProbe(p)
+	}
+}
+
+// tryRound starts a round in a partition that has something to purge, or records what prevents that.
+func (c *Purger) tryRound(p *partition) {
+	if !c.leads(p.ID()) || c.needsWalk(p) {
+		return // the ring has changed during the probe
+	}
 	stores := c.inService()
-	for _, p := range due {
-		if why, store := c.blocker(p.ID(), stores); why != antientropy.NotBlocked {
-			p.blocked(c.Mono(), antientropy.Block{Why: why, Store: store})
-		} else if len(c.rounds) < MaxRounds {
-			c.beginRound(p, stores)
-		}
+	why, store := c.blocker(p.ID(), stores)
+	switch {
+	case why != antientropy.NotBlocked:
+		p.blocked(c.Mono(), antientropy.Block{Why: why, Store: store})
+	case len(c.rounds) < MaxRounds:
+		c.beginRound(p, stores)
 	}
 }
 
@@ -193,23 +211,6 @@ func (c *Purger) scheduleNext(p *partition, something bool) {
 	p.due = c.Mono() + c.Config().PurgeEvery<<p.idle
 }
 
-// checkExpired checks whether a partition without tombstones has expired values.
-func (c *Purger) checkExpired(p *partition) {
-	if c.surveys >= maxSurveys {
-		return
-	}
-	c.beginSurvey(p, &survey{
-		c: c,
-		end: func(s *survey) {
-			p.expired = s.rows > 0
-			if !p.expired {
-				c.scheduleNext(p, false)
-			}
-		},
-		most: 1,
-	})
-}
-
 // OnRing ends the rounds that the new ring commits or invalidates, and starts the resulting walks.
 func (c *Purger) OnRing(old *hashring.Ring) {
 	if !c.enabled() || !c.Ring().HasRing() {
@@ -219,8 +220,8 @@ func (c *Purger) OnRing(old *hashring.Ring) {
 	for _, id := range kernel.SortedKeys(c.rounds) {
 		c.roundRing(c.rounds[id], stores)
 	}
-	c.rewalk(old)
-	c.beginWalks(old)
+	c.noteCommits(old)
+	c.beginWalks()
 }
 
 // OnView tells the running rounds which stores are unreachable.

@@ -203,7 +203,6 @@ func (c *Purger) endRound(r *roundRun) {
 		c.Stats().Purge.Committed++
 		p.last = c.Mono()
 		p.aborts = 0
-		p.expired = false
 		p.block = antientropy.Block{}
 		p.due = c.Mono() + c.Config().PurgeEvery<<p.idle // the walk reschedules it
 		return

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -53,6 +55,35 @@ func (c *Purger) CurrentStats() step.PurgeStats {
 		}
 	}
 	return s
+}
+
+// Jobs lists the partitions that have something to drop now, with the store that each waits for.
+func (c *Purger) Jobs() (jobs []progress.Job) {
+	if !c.enabled() {
+		return nil
+	}
+	for _, id := range kernel.SortedKeys(c.partitions) {
+		p := c.partitions[id]
+		job := progress.Job{Task: progress.Purge, Partition: int(id), Done: p.done, Left: p.Counters().Tombstones}
+		lead := c.leadOf(id)
+		switch {
+		case !p.mayHavePurgeable():
+			continue
+		case c.needsWalk(p):
+			job.Queued = p.walk == nil && p.retry <= c.Mono()
+		case c.rounds[id] != nil:
+			job.WaitsFor = c.rounds[id].Blocked().Store
+		case p.first != nil:
+			job.WaitsFor = p.block.Store
+			job.Queued = p.block.Why == antientropy.NotBlocked && p.due <= c.Mono()
+		case job.Left > 0 && c.isFullOwner(p) && !c.Peers.Reachable(lead): // it cannot say so itself
+			job.WaitsFor = lead
+		default:
+			continue
+		}
+		jobs = append(jobs, job)
+	}
+	return jobs
 }
 
 // Pending describes the unfinished work that no status shows, for debugging a cluster that should be idle.

@@ -14,38 +14,27 @@ import (
 )
 
 const (
-	maxWalks   = 2                // concurrent walks per shard
-	settleRows = 32               // rows per batch
-	WalkRetry  = 30 * time.Second // retry delay after a failed read
+	maxWalks  = 2                // concurrent walks per shard
+	WalkRetry = 30 * time.Second // retry delay after a failed read
 )
 
 // walk applies a committed round at a full owner. Values that had expired at the round's time T
 // become tombstones with the same dot, identically on all owners (E8). Records with only tombstones
 // covered by the purge clock are dropped (E5). The guard handles copies that arrive later (E6).
 //
-// The walk starts once everything staged before the commit is durable, and acts on each key's newest
-// object. Later merges already use the new clock and the new T.
+// The index only names the candidates. The walk acts on each key's newest object, and removes an entry that has
+// outlived its record. Later merges already use the new clock and the new T.
 type walk struct {
-	c          *Purger
-	id         uint64
-	partition  *partition
-	generation uint64
-	after      antientropy.Pos
-	more       bool
-	rows       []step.Row // the unprocessed rest of the slice
-	settled    uint64     // keys dropped or converted
-	// kept is set if a key stays only for retries (E16b). Rounds then keep their pace, for the sake of other keys.
-	kept bool
+	scan
+	generation uint64 // the round that it applies; 0: none, it only removes stale entries
+	settled    uint64 // keys dropped or converted
 }
 
 // needsWalk reports whether this store is a full owner with purgeable records, and a round has been
 // committed since its last walk. After a restart, any committed round counts.
 func (c *Purger) needsWalk(p *partition) bool {
 	at := c.Ring().Purge(p.ID()).Generation
-	if at <= p.walked {
-		return false
-	}
-	if role, ok := c.Ring().Role(p.ID(), c.Self()); !ok || role != hashring.Filled {
+	if at <= p.walked || !c.isFullOwner(p) {
 		return false
 	}
 	if !p.mayHavePurgeable() {
@@ -55,95 +44,96 @@ func (c *Purger) needsWalk(p *partition) bool {
 	return true
 }
 
-// rewalk schedules another walk of partitions where this store was being filled with a bucket. The fill
-// may have brought tombstones that the other owners have since dropped.
-func (c *Purger) rewalk(old *hashring.Ring) {
-	if old == nil || old.Resizing == 0 {
-		return
-	}
-	bucket, _ := old.BucketByID(old.Resizing)
-	for id := uint32(c.Config().Shard); int(id) < len(old.Partitions); id += uint32(c.Config().Shards) {
-		if !old.Filling(bucket, id, c.Self()) || c.Ring().Kept(id, old) {
-			continue
-		}
-		p := c.partitionOf(id)
-		p.walked = 0
-		if p.walk != nil {
-			p.walk.generation = 0 // the running walk may have passed them
-		}
-	}
+func (c *Purger) isFullOwner(p *partition) bool {
+	role, ok := c.Ring().Role(p.ID(), c.Self())
+	return ok && role == hashring.Filled
 }
 
-// beginWalks starts the walks that are due in partitions changed since old, or in all if old is nil.
-func (c *Purger) beginWalks(old *hashring.Ring) {
-	for at := c.Config().Shard; at < len(c.Ring().Partitions) && c.walks < maxWalks; at += c.Config().Shards {
+// allStale reports whether no entry of a lane has a record that matters. The records of deleted buckets and of
+// partitions that this store has left are dropped without being read, so their entries stay behind.
+func (c *Purger) allStale(p *partition, lane step.PurgeLane) bool {
+	return !p.mayHavePurgeable() || c.Ring().Deleted(lane.Bucket)
+}
+
+// mayHaveStale reports whether a walk should look for stale entries.
+func (c *Purger) mayHaveStale(p *partition) bool {
+	stale := func(lane step.PurgeLane) bool { return c.allStale(p, lane) }
+	return !p.lanesKnown || slices.ContainsFunc(p.PurgeHeads.Lanes(), stale)
+}
+
+// noteCommits finds the partitions in which the new ring calls for a walk. old is the ring before it, or nil.
+func (c *Purger) noteCommits(old *hashring.Ring) {
+	for at := c.Config().Shard; at < len(c.Ring().Partitions); at += c.Config().Shards {
 		id := uint32(at)
 		if c.Ring().Kept(id, old) {
 			continue
 		}
-		if p := c.partitionOf(id); p.walk == nil && p.retry <= c.Mono() && c.needsWalk(p) {
-			w := &walk{c: c, partition: p, generation: c.Ring().Purge(id).Generation}
-			w.id = c.Ops.Add(w)
-			p.walk = w
-			c.walks++
-			c.WhenAllDurable(func() { w.read() })
+		p := c.partitionOf(id)
+		if c.wasFilling(id, old) {
+			// The fill may have brought tombstones that the other owners have since dropped.
+			p.walked = 0
+			if p.walk != nil {
+				p.walk.generation = 0 // the running walk may have passed them
+			}
+		}
+		committed := old != nil && c.Ring().Purge(id).Generation > old.Purge(id).Generation
+		if committed && c.needsWalk(p) {
+			p.PurgingUntil = c.Mono() + c.Config().PurgeEvery/2
 		}
 	}
 }
 
-func (w *walk) read() {
-	l := step.Load{
-		Partition: w.partition.ID(),
-		MaxRows:   purgeRows,
-		MaxBytes:  step.LoadSliceBytes,
-		Query:     step.PurgeableQuery{After: w.after, AtMS: w.expiredBy(), Brief: true, Warm: true},
+// wasFilling reports whether this store was being filled with a bucket of the partition under the old ring.
+func (c *Purger) wasFilling(id uint32, old *hashring.Ring) bool {
+	if old == nil || old.Resizing == 0 {
+		return false
 	}
-	w.c.loadSlice(l, func(l *step.Loaded) { w.loaded(l) })
+	bucket, _ := old.BucketByID(old.Resizing)
+	return old.Filling(bucket, id, c.Self())
 }
 
-func (w *walk) loaded(l *step.Loaded) {
-	if l.Err != nil {
-		w.partition.retry = w.c.Mono() + WalkRetry
-		w.end()
-		return
+// beginWalks starts the walks that are due. The partitions take turns.
+func (c *Purger) beginWalks() {
+	shard, shards := c.Config().Shard, c.Config().Shards
+	count := (len(c.Ring().Partitions) - shard + shards - 1) / shards
+	for range count {
+		if c.walks == maxWalks {
+			return
+		}
+		c.turn = (c.turn + 1) % count
+		p := c.partitionOf(uint32(shard + c.turn*shards))
+		idle := p.walk == nil && !p.probing && p.retry <= c.Mono()
+		if idle && (c.needsWalk(p) || p.stale) {
+			c.beginWalk(p)
+		}
 	}
-	w.kept = w.kept || slices.ContainsFunc(l.Rows, w.keptForRetries)
-	w.rows = slices.DeleteFunc(l.Rows, w.stays)
-	w.after = l.Last
-	w.more = l.More
-	w.next()
 }
 
-// stays reports whether a row is a tombstone that this round cannot drop. During a mass delete most are.
-func (w *walk) stays(r step.Row) bool {
-	uncovered := kernel.OnlyTombstones(r.Object) && !antientropy.Purgeable(r.Object, w.c.Records.PurgeClock(w.partition.ID()))
-	return uncovered && !plant.Is(plant.PurgeUnproven) || w.keptForRetries(r)
-}
-
-// keptForRetries reports whether a row is a tombstone whose retry window has not ended (E16b).
-func (w *walk) keptForRetries(r step.Row) bool {
-	return kernel.OnlyTombstones(r.Object) && w.c.Records.AwaitsRetries(w.partition.ID(), r.Object)
-}
-
-// next processes only a few rows, because each may need a lookup and all owners walk at the same time.
-func (w *walk) next() {
-	rows := w.rows[:min(len(w.rows), settleRows)]
-	w.rows = w.rows[len(rows):]
-	w.c.Pacer.Pay(antientropy.ClassPurge, int64(len(rows))*step.RowCost, func() {
-		w.c.Records.WarmSummaries(w.partition.ID(), rows, func() { w.settle(rows) })
-	})
-}
-
-func (w *walk) settle(rows []step.Row) {
-	if role, ok := w.c.Ring().Role(w.partition.ID(), w.c.Self()); !ok || role != hashring.Filled {
-		w.end() // no longer a full owner
-		return
+func (c *Purger) beginWalk(p *partition) {
+	w := &walk{}
+	w.scan = scan{c: c, partition: p, visitor: w, rows: c.Config().PurgeRows, raises: true}
+	if c.needsWalk(p) {
+		w.generation = c.Ring().Purge(p.ID()).Generation
 	}
-	var seq uint64
-	for i := range rows {
-		seq = max(seq, w.key(&rows[i]))
+	p.walk = w
+	p.stale = false
+	c.walks++
+	w.begin()
+}
+
+// limit returns how far the newest commit reaches in a lane.
+func (w *walk) limit(lane step.PurgeLane) uint64 {
+	switch {
+	case w.c.allStale(w.partition, lane):
+		return step.LastRank
+	case w.generation == 0:
+		return 0
+	case lane.Timed():
+		return uint64(max(w.expiredBy(), 0))
+	case plant.Is(plant.PurgeUnproven):
+		return step.LastRank
 	}
-	w.c.AwaitSync(seq, w.id)
+	return w.c.Records.PurgeClock(w.partition.ID()).Get(lane.Actor)
 }
 
 // expiredBy returns T, which is the same at all owners (E8).
@@ -154,61 +144,90 @@ func (w *walk) expiredBy() int64 {
 	return w.c.Ring().Purge(w.partition.ID()).TimeMS
 }
 
-// key drops or converts one key and returns the batch, or 0 if nothing changed.
-func (w *walk) key(r *step.Row) uint64 {
-	bucket, ok := w.c.Ring().BucketByID(r.Bucket)
-	if !ok || !w.c.Ring().Owns(w.partition.ID(), w.c.Ring().N(bucket, w.partition.ID()), w.c.Self()) {
-		return 0
+// visit looks up the entries' records in the background, settles them in one batch, and goes on once that is durable.
+func (w *walk) visit(entries []step.PurgeEntry, next func()) {
+	if len(entries) == 0 {
+		next()
+		return
 	}
-	old, _, err := w.c.Records.SummaryIf(w.partition.ID(), r.Bucket, r.Key, func(o *version.Object) bool {
-		return !o.IsLive(w.expiredBy())
+	var keys []step.Row
+	for i := range entries {
+		if e := &entries[i]; !w.c.Ring().Deleted(e.Bucket) {
+			keys = append(keys, step.Row{Bucket: e.Bucket, Key: e.Key})
+		}
+	}
+	w.c.Pacer.Pay(antientropy.ClassPurge, int64(len(entries))*step.RowCost, func() {
+		w.c.Records.WarmSummaries(w.partition.ID(), keys, func() {
+			for i := range entries {
+				if !w.settle(&entries[i]) {
+					w.stays(&entries[i])
+				}
+			}
+			w.c.WhenAllDurable(next)
+		})
 	})
-	if err != nil || old == nil {
-		return 0 // quarantined (D4), or gone since it was read
+}
+
+// settle drops or converts the record of an entry, and reports whether the entry is gone.
+func (w *walk) settle(e *step.PurgeEntry) (gone bool) {
+	c, id := w.c, w.partition.ID()
+	if c.Ring().Deleted(e.Bucket) {
+		c.Records.StageStale(w.partition.Partition, e.PurgePos)
+		return true
+	}
+	isStale := func(o *version.Object) bool { return step.PurgeSlotOf(o) != e.Slot() }
+	old, _, err := c.Records.SummaryIf(id, e.Bucket, e.Key, func(o *version.Object) bool {
+		return isStale(o) || !o.IsLive(w.expiredBy())
+	})
+	if err != nil {
+		return false // quarantined (D4)
 	}
 	now := antientropy.Expire(old, w.expiredBy())
-	if plant.Is(plant.PurgeStale) {
-		now = r.Object
+	if plant.Is(plant.PurgeStale) && old != nil && !e.Timed() {
+		now = &version.Object{Context: e.Context}
+	} else if isStale(old) {
+		c.Records.StageStale(w.partition.Partition, e.PurgePos)
+		return true
+	}
+
+	if !c.isFullOwner(w.partition) {
+		w.generation = 0
+		return false
+	}
+	bucket, known := c.Ring().BucketByID(e.Bucket)
+	if !known || !c.Ring().Owns(id, c.Ring().N(bucket, id), c.Self()) {
+		return false
 	}
 	switch {
-	case w.c.Records.Purgeable(w.partition.ID(), now), plant.Is(plant.PurgeUnproven) && kernel.OnlyTombstones(now):
+	case c.Records.Purgeable(id, now), plant.Is(plant.PurgeUnproven) && kernel.OnlyTombstones(now):
 		now = nil
-		w.c.Stats().Purge.Dropped++
+		c.Stats().Purge.Dropped++
 	case now == old, plant.Is(plant.PurgeStale):
-		return 0
+		return false
 	default:
-		w.c.Stats().Purge.Converted++
+		c.Stats().Purge.Converted++
 	}
 	w.settled++
-	return w.c.Records.Stage(w.partition.Partition, r.Bucket, r.Key, protocol.Hash(bucket.Name, r.Key), old, now)
+	w.partition.done++
+	c.Records.Stage(w.partition.Partition, e.Bucket, e.Key, protocol.Hash(bucket.Name, e.Key), old, now)
+	return true // a converted record has a new entry, which the heads have noted
 }
 
-// OnDurable continues with the next rows or slice, or ends the walk.
-func (w *walk) OnDurable() {
-	if len(w.rows) > 0 {
-		w.next()
-		return
+func (w *walk) finish(err error) {
+	c, p := w.c, w.partition
+	p.walk = nil
+	c.walks--
+	switch {
+	case err != nil:
+		p.retry = c.Mono() + WalkRetry
+	case w.generation != 0:
+		p.walked = w.generation
+		if p.last != 0 { // this store has led a round
+			c.scheduleNext(p, w.settled > 0)
+		}
 	}
-	if w.more {
-		w.read()
-		return
+	if !c.needsWalk(p) {
+		p.PurgingUntil = 0
 	}
-	w.partition.walked = w.generation
-	if w.c.leads(w.partition.ID()) {
-		w.c.scheduleNext(w.partition, w.settled > 0 || w.kept)
-	}
-	w.end()
-	w.c.beginWalks(nil)
+	c.beginWalks()
 }
-
-func (w *walk) end() {
-	w.c.Ops.Remove(w.id)
-	w.partition.walk = nil
-	w.c.walks--
-}
-
-func (w *walk) OnMessage(step.Message)   {}
-func (w *walk) OnTimer(kernel.TimerKind) {}
-func (w *walk) OnDown(hashring.SID)      {}
-
-func (w *walk) Activity() string { return "purge walks" }

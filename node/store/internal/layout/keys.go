@@ -7,7 +7,9 @@ import (
 	"math"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // Kind is the type of a row. The values are stored on disk.
@@ -18,7 +20,7 @@ const (
 	KindLeaf     Kind = 2  // leaf, bucket, key -> version hash (D5)
 	KindHint     Kind = 3  // target, bucket, key -> generation, object (E3)
 	KindCounters Kind = 4  // -> counters
-	_            Kind = 5  // tombstone index (E5)
+	KindPurge    Kind = 5  // bucket, slot, key -> context; the purge index (E5b)
 	KindEntry    Kind = 6  // index -> strong log entry outside a pack
 	KindHard     Kind = 7  // -> a strong partition's hard state
 	_            Kind = 8  // move checkpoint
@@ -126,8 +128,9 @@ type Key struct {
 	Leaf      uint16       // KindLeaf
 	Target    hashring.SID // KindHint
 	Bucket    hashring.BucketID
-	Key       []byte // aliases the decoded bytes
-	Meta      []byte // KindMeta
+	Slot      step.PurgeSlot // KindPurge
+	Key       []byte         // aliases the decoded bytes
+	Meta      []byte         // KindMeta
 
 	Index      uint64           // KindEntry; the number of a KindPack
 	Generation uint64           // KindValue, KindDone, KindExpiry
@@ -192,6 +195,15 @@ func DecodeKey(b []byte) (k Key, err error) {
 		k.Generation = binary.BigEndian.Uint64(rest)
 		k.ExpiryMS = int64(binary.BigEndian.Uint64(rest[8:]))
 		rest = rest[16:]
+	case KindPurge:
+		if len(rest) < 8+8+8 {
+			return Key{}, ErrKey
+		}
+		k.Bucket = hashring.BucketID(binary.BigEndian.Uint64(rest))
+		k.Slot.Actor = version.Actor(binary.BigEndian.Uint64(rest[8:]))
+		k.Slot.Rank = binary.BigEndian.Uint64(rest[16:])
+		k.Key = rest[24:]
+		return k, nil
 	case KindRecord:
 	default:
 		return Key{}, ErrKey

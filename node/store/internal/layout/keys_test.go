@@ -29,6 +29,8 @@ func TestGoldenKeys(t *testing.T) {
 		{"hint", AppendHintKey(nil, 7, sid, 9, []byte("k")),
 			"00000007" + "03" + "aa0000000000000000000000000000bb" + "0000000000000009" + "6b"},
 		{"counters", AppendCountersKey(nil, 7), "00000007" + "04"},
+		{"purge index", AppendPurgeKey(nil, 7, step.PurgeSlot{Actor: 3, Rank: 258}.Pos(9, []byte("k"))),
+			"00000007" + "05" + "0000000000000009" + "0000000000000003" + "0000000000000102" + "6b"},
 		{"log entry", AppendEntryKey(nil, 7, 300), "00000007" + "06" + "000000000000012c"},
 		{"hard row", AppendHardKey(nil, 7), "00000007" + "07"},
 		{"value", AppendValueKey(nil, 7, 3, 9, []byte("k")), "00000007" + "0a" + "0000000000000003" + "0000000000000009" + "6b"},
@@ -114,6 +116,8 @@ func (k Key) encode() []byte {
 		return AppendValueKey(nil, k.Partition, k.Generation, k.Bucket, k.Key)
 	case KindDone:
 		return AppendDoneKey(nil, k.Partition, k.Generation, k.ID)
+	case KindPurge:
+		return AppendPurgeKey(nil, k.Partition, k.Slot.Pos(k.Bucket, k.Key))
 	case KindPack:
 		return AppendPackKey(nil, k.Index)
 	case KindExpiry:

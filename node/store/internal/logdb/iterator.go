@@ -162,12 +162,6 @@ func (it *Iterator) Brief() ([]byte, error) {
 	return it.db.values.read(p)
 }
 
-// InLog reports whether the current value is in the log rather than beside its key.
-func (it *Iterator) InLog() bool {
-	_, _, ok := it.db.pointerIn(it.key, it.row)
-	return ok
-}
-
 // Error returns the error that ended the iteration, or nil.
 func (it *Iterator) Error() error { return it.tree.Error() }
 

@@ -28,8 +28,6 @@ type Source struct {
 	// Record reads one record through the cache, or its summary; nil if there is none. With keep, the result stays in
 	// the cache, also an absence.
 	Record func(p uint32, b hashring.BucketID, key []byte, summary, keep bool) (*version.Object, error)
-	// Warm is called before a scan takes its snapshot, and returns the function that caches a row of that scan.
-	Warm func() (fill func(key, row []byte))
 }
 
 // Load reads one slice, as store.Store.Load describes.
@@ -57,8 +55,8 @@ func (s *Source) Load(l step.Load) step.Loaded {
 		return s.loadLeafRows(&l, q)
 	case step.ObjectsQuery:
 		return s.loadObjects(&l, q)
-	case step.PurgeableQuery:
-		return s.loadPurgeable(&l, q)
+	case step.PurgeIndexQuery:
+		return s.loadPurgeIndex(&l, q)
 	case step.ScrubRecordsQuery:
 		return s.loadScrubRecords(&l, q)
 	case step.ScrubLeavesQuery:

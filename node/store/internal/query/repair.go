@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
 
 	"github.com/syndtr/goleveldb/leveldb/util"
 
@@ -13,21 +12,13 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Loads for repair: leaf rows, objects by key, and candidates for purging.
+// Loads for repair: leaf rows, and objects by key.
 
-const (
-	// purgeWalkRows and purgeWalkBytes limit the rows that one PurgeableQuery scans, matching or not, to a
-	// few milliseconds of work.
-	purgeWalkRows  = 4096
-	purgeWalkBytes = 1 << 20
-	// leapRows is how many unwanted rows are skipped before seeking to the next leaf. A seek costs about
-	// as much.
-	leapRows = 16
-)
+// leapRows is how many unwanted rows are skipped before seeking to the next leaf. A seek costs about as much.
+const leapRows = 16
 
 // loadLeafRows walks the leaf rows of Leaves, or of all leaves, in one pass.
 func (s *Source) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
@@ -137,54 +128,6 @@ func trimmed(o *version.Object, brief bool) *version.Object {
 	return trim(o, brief)
 }
 
-// loadPurgeable scans the partition for records that hold only tombstones or expire by AtMS. It skips a
-// corrupt record, which stays until it is repaired. A damaged table ends the slice.
-func (s *Source) loadPurgeable(l *step.Load, q step.PurgeableQuery) step.Loaded {
-	out := step.Loaded{Token: l.Token}
-	r := recordRange(l.Partition, q.After)
-	var fill func(key, row []byte)
-	if q.Warm {
-		fill = s.Warm()
-	}
-	it := s.DB.NewIterator(&r)
-	defer it.Release()
-	walked := 0
-	read := 0
-	size := 0
-	for it.Next() {
-		searchedEnough := walked >= purgeWalkRows || read >= purgeWalkBytes
-		foundEnough := len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes
-		if searchedEnough || foundEnough {
-			out.More = true
-			return out
-		}
-		k, err := layout.DecodeKey(it.Key())
-		if err != nil {
-			out.Err = fmt.Errorf("%w: %w", step.ErrCorrupt, err)
-			return out
-		}
-		brief, _ := layout.RowAt(it, true) // an unreadable row fails to decode below
-		walked, read = walked+1, read+len(it.Key())+len(brief)
-		key := bytes.Clone(k.Key)
-		out.Last = antientropy.Pos{Bucket: k.Bucket, Key: key}
-		o, err := wire.DecodeSummary(brief)
-		if err != nil || !concernsPurge(o, q.AtMS) {
-			continue
-		}
-		o, err = layout.DecodeAt(it, q.Brief, wire.DecodeSummary)
-		if err != nil {
-			continue
-		}
-		if q.Warm && (!it.InLog() || wire.IsSummary(brief)) { // an untagged summary would be mistaken for a record
-			fill(it.Key(), brief)
-		}
-		size += len(key) + o.Size()
-		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Object: trim(o, q.Brief)})
-	}
-	out.Err = layout.ReadError(it.Error())
-	return out
-}
-
 // recordRange returns a partition's records after a position.
 func recordRange(p uint32, after antientropy.Pos) util.Range {
 	head := layout.AppendHead(nil, p, layout.KindRecord)
@@ -193,19 +136,4 @@ func recordRange(p uint32, after antientropy.Pos) util.Range {
 		r.Start = append(layout.AppendRecordKey(nil, p, after.Bucket, after.Key), 0)
 	}
 	return r
-}
-
-func concernsPurge(o *version.Object, atMS int64) bool {
-	if atMS == 0 {
-		atMS = math.MinInt64 // nothing had expired then
-	}
-	live := false
-	for i := range o.Siblings {
-		x := &o.Siblings[i]
-		if !x.Tombstone && x.ExpiryMS != 0 && x.ExpiryMS <= atMS {
-			return true
-		}
-		live = live || !x.Tombstone
-	}
-	return !live
 }
