@@ -13,7 +13,7 @@ import (
 func TestDamagedValueIsLogged(t *testing.T) {
 	inBubble(t, 1, func(b *bubble) {
 		b.startAll()
-		n, value := b.nodes[0], strings.Repeat("large", 10_000) // too large for the row cache
+		n, value := b.nodes[0], strings.Repeat(noise(1), 16) // too large for the row cache, and not compressed
 		n.put("secret", value, "")
 		path := filepath.Join(n.dir, "data", "segments", "000001.log")
 		segment, err := os.ReadFile(path)

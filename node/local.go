@@ -57,6 +57,9 @@ func (l local) unfinishedTasks() []protocol.TaskStatus {
 	return status.Tasks(&reports, func(sid hashring.SID) string { return self.NodeName(ring, sid) })
 }
 
+// journalBytes is about how much of a small store may be in goleveldb's journal, which the store does not count.
+const journalBytes = 4 << 20
+
 func (l local) Report(ctx context.Context) status.Report {
 	n := l.n
 	shards := l.ShardStats()
@@ -77,7 +80,7 @@ func (l local) Report(ctx context.Context) status.Report {
 		Lost:       status.LostNote(shards, n.ring.Load()),
 		Rate:       total.Repair.Rate,
 		DiskFull:   n.space.low.Load(),
-		Disk:       max(disk.LiveBytes, int64(total.Bytes)) + disk.DeadBytes,
+		Disk:       max(disk.LiveBytes, min(int64(total.Bytes), journalBytes)) + disk.DeadBytes,
 		Dead:       disk.DeadBytes,
 		Reclaiming: disk.Reclaiming,
 		Tasks:      l.unfinishedTasks(),

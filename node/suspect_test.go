@@ -138,12 +138,15 @@ func (w *whole) flip(pattern, what string) {
 	must(w.t, os.WriteFile(name, in, 0o600))
 }
 
-// secret returns an incompressible text of 6 KiB.
-func secret(i int) string {
+// secret returns a text of 6 KiB that goleveldb cannot compress.
+func secret(i int) string { return hex.EncodeToString([]byte(noise(i))) }
+
+// noise returns 3 KiB that the log cannot compress either.
+func noise(i int) string {
 	var b []byte
 	for part := range 48 {
 		sum := sha512.Sum512(fmt.Append(nil, i, part))
-		b = hex.AppendEncode(b, sum[:])
+		b = append(b, sum[:]...)
 	}
 	return string(b)
 }
@@ -277,7 +280,7 @@ func TestStoresThatMustNotServe(t *testing.T) {
 // A damaged value in the log costs that record, which the other owners repair; the store stays (D8).
 func TestDamagedValueInTheLog(t *testing.T) {
 	nodes := wholeCluster(t, 3)
-	c, value := nodes[2], secret(1)
+	c, value := nodes[2], noise(1)
 	until(t, "a write", func() error { return wantStatus(t, c.node, http.MethodPut, "/keys/k?w=3", []byte(value), 204) })
 	old := c.node.self
 	c.stop()

@@ -231,7 +231,7 @@ func freezeLeaders(t *testing.T) *monitor {
 func damageAllCopies(t *testing.T) *monitor {
 	nodes := startCluster(t, 1)
 	m := monitorNodes(t, nodes)
-	key, value := "http://"+nodes[0].api+"/keys/k", strings.Repeat("large", 10_000) // too large for the row cache
+	key, value := "http://"+nodes[0].api+"/keys/k", noise(50_000) // too large for the row cache
 	must(t, http.MethodPut, key, value, http.StatusNoContent)
 	path := filepath.Join(nodes[0].dir, "data", "segments", "000001.log")
 	segment, err := os.ReadFile(path)

@@ -70,7 +70,7 @@ func TestE2EFullDisk(t *testing.T) {
 	n.start()
 	n.ready()
 	spare(reserve / 2)
-	value := strings.Repeat("v", 100_000)
+	value := noise(100_000)
 	for i := range 100 {
 		must(t, http.MethodPut, url(i), value, 204)
 	}

@@ -84,6 +84,7 @@ var table = []unit{
 			"node/store/internal/history", "node/store/internal/indexed",
 		},
 	},
+	{dir: "node/store/internal/compression", level: 8, class: adapter},
 	{dir: "node/core", level: 8, class: pure, only: []string{"node", "sim"}},
 	{dir: "node/store/internal/indexed", level: 8, class: adapter},
 	{dir: "quorum/failover", level: 8, class: pure},

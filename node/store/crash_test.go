@@ -207,6 +207,12 @@ func (w *world) life() error {
 	case w.skip == crashfs.DirAfterMeta && mode < 3: // behind the removal of the old manifest
 		w.fs.CutAfter(crashfs.OpRemove, 1+w.rng.IntN(3))
 		w.fs.CutAt(2000)
+	case w.skip == crashfs.SyncTemp && w.cuts%2 == 0: // in a write, which may tear goleveldb's journal
+		w.fs.CutAfter(crashfs.OpWrite, 50+w.rng.IntN(100))
+		w.fs.CutAt(2000)
+	case w.skip == crashfs.SyncTemp: // behind the renaming of that journal's intact part
+		w.fs.CutAfter(crashfs.OpRename, 1)
+		w.fs.CutAt(2000)
 	case mode < 2: // during open and recovery
 		w.fs.CutAt(1 + w.rng.IntN(40))
 	case mode == 2: // right behind an operation of one kind

@@ -4,14 +4,28 @@ import "github.com/quoratedb/quorate/node/progress"
 
 // Jobs lists the store's unfinished background work. It is cheap enough to call once a second.
 func (s *Store) Jobs() (jobs []progress.Job) {
-	stats := s.Stats()
-	if stats.Reclaiming {
+	if !s.inUse.enter() {
+		return nil
+	}
+	defer s.inUse.leave()
+	stats := s.db.Stats()
+	if stats.Moving {
 		jobs = append(jobs, progress.Job{
 			Task:      progress.Reclaim,
 			Partition: progress.WholeStore,
-			Done:      uint64(stats.ReclaimedBytes),
-			Left:      uint64(stats.DeadBytes),
+			Done:      uint64(stats.Reclaimed),
+			Left:      uint64(stats.Dead),
 		})
+	}
+	if stats.Compacting {
+		jobs = append(jobs, progress.Job{
+			Task:      progress.Compaction,
+			Partition: progress.WholeStore,
+			Done:      uint64(stats.Tree.LevelWrite.Sum()),
+		})
+	}
+	if deleted, running := s.sweeper.progress(); running {
+		jobs = append(jobs, progress.Job{Task: progress.Drop, Partition: progress.WholeStore, Done: deleted})
 	}
 	return jobs
 }

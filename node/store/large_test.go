@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"errors"
+	"math/rand/v2"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,7 +23,9 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	fs := crashfs.New(1)
 	s := openMem(t, fs, Options{})
 	defer shut(t, s)
-	value := strings.Repeat("large", 10_000) // too large for the row cache
+	noise := make([]byte, 50_000) // too large for the row cache, and not compressed
+	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
+	value := string(noise)
 	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, value)), record(1, 2, "b", object(2, value))}})
 	log := fs.Dir(logdb.SegmentsDir)
 	segment, _ := log.ReadFile("000001.log")

@@ -91,6 +91,7 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 		OpenSegments: files,
 		LargeValue:   cmp.Or(o.LargeValue, defaultLargeValue),
 		Separable:    layout.Separable,
+		Compressible: layout.Compressible,
 		Summarize:    layout.Summarize,
 		Free:         s.usableBytes,
 		Reserve:      o.Reserve,

@@ -4,7 +4,7 @@ import "time"
 
 // Stats holds the store's metrics. Counts and times are totals since Open.
 type Stats struct {
-	LiveBytes, DeadBytes int64 // of tables and log, as last counted (D9)
+	LiveBytes, DeadBytes int64 // of tables and log, as of the last checkpoint (D9)
 	ReclaimedBytes       int64
 	Reclaiming           bool
 	Yielding             bool // see Yield
@@ -49,7 +49,7 @@ func (s *Store) Stats() (out Stats) {
 		LiveBytes:        all.Live,
 		DeadBytes:        all.Dead,
 		ReclaimedBytes:   all.Reclaimed,
-		Reclaiming:       all.Reclaiming,
+		Reclaiming:       all.Moving || all.Compacting,
 		Yielding:         all.Yielding,
 		TableBytes:       db.LevelSizes.Sum(),
 		Levels:           db.LevelTablesCounts,

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
@@ -56,6 +57,7 @@ type sweeper struct {
 	// after their deletion markers.
 	swept   map[garbageKey][]byte
 	running bool
+	deleted uint64 // rows
 	done    sync.WaitGroup
 }
 
@@ -93,8 +95,14 @@ func (s *Store) sweep() {
 	var batch leveldb.Batch
 	for {
 		r, ok := s.sweeper.next()
+		began := time.Now()
 		if !ok || !s.sweepSlice(&batch, r) {
 			return
+		}
+		// A generation has millions of rows, and nobody waits for them. Completion records expire as fast as
+		// clients write, so their sweeps take no pause.
+		if r.kind != layout.KindDone && batch.Len() > 0 {
+			s.db.Rest(time.Since(began))
 		}
 	}
 }
@@ -110,10 +118,18 @@ func (w *sweeper) next() (garbage, bool) {
 	return garbage{}, false
 }
 
-// moved records that r is deleted up to at, or entirely if at is nil.
-func (w *sweeper) moved(r *garbage, at []byte) {
+// progress returns how many rows were deleted, and whether garbage is left.
+func (w *sweeper) progress() (deleted uint64, running bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	return w.deleted, w.running
+}
+
+// moved records that so many rows of r were deleted: those up to at, or all if at is nil.
+func (w *sweeper) moved(r *garbage, rows int, at []byte) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.deleted += uint64(rows)
 	now := w.waiting[r.garbageKey]
 	switch {
 	case at != nil:
@@ -151,7 +167,7 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r garbage) bool {
 	}
 	if err := it.Error(); err != nil {
 		s.checkDamage(err) // leave unreadable rows; a damaged store gets replaced (D4)
-		s.sweeper.moved(&r, nil)
+		s.sweeper.moved(&r, 0, nil)
 		return true
 	}
 	if batch.Len() > 0 {
@@ -160,6 +176,6 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r garbage) bool {
 			return false
 		}
 	}
-	s.sweeper.moved(&r, at)
+	s.sweeper.moved(&r, batch.Len(), at)
 	return true
 }

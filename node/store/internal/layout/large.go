@@ -30,6 +30,16 @@ func Separable(head uint64) bool {
 	return false
 }
 
+// Compressible reports whether the large values of such rows are compressed. The strong logs' entries are not: they
+// are soon deleted.
+func Compressible(head uint64) bool {
+	switch Kind(head) {
+	case KindRecord, KindHint, KindValue:
+		return true
+	}
+	return false
+}
+
 // Summarize appends a large record without its values. The tree keeps that next to the
 // pointer, so that overwrites, listings of keys and purge rounds do not read the log.
 func Summarize(dst, key, row []byte) []byte {

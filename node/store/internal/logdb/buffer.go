@@ -18,6 +18,7 @@ type buffer struct {
 	limit  int          // bytes at which it is full
 	logged atomic.Int64 // bytes of its segment
 	seed   maphash.Seed
+	serial uint64 // one more than its predecessor's
 
 	mu      sync.RWMutex
 	entries entries
@@ -27,6 +28,11 @@ type buffer struct {
 	keys    int
 	groups  map[uint64]*group
 	ordered []*group // by prefix
+
+	// What the separable keys held before this buffer, for the ledger: the values in the log that are known to be
+	// replaced, and the keys about which nothing is known.
+	replaced []placement
+	unknown  []ref
 }
 
 // slot is free if its hash is 0.
@@ -69,12 +75,19 @@ func (e entries) add(link ref, b []byte) entries {
 }
 
 func newBuffer(limit int) *buffer {
-	return &buffer{limit: limit, seed: maphash.MakeSeed(), slots: make([]slot, minSlots), groups: map[uint64]*group{}}
+	return &buffer{
+		limit:  limit,
+		seed:   maphash.MakeSeed(),
+		serial: 1,
+		slots:  make([]slot, minSlots),
+		groups: map[uint64]*group{},
+	}
 }
 
 // successor returns an empty buffer with enough capacity for b's contents.
 func (b *buffer) successor() *buffer {
 	next := newBuffer(b.limit)
+	next.serial = b.serial + 1
 	next.entries = make(entries, 0, min(len(b.entries), b.limit)+b.limit/16)
 	next.slots = make([]slot, max(minSlots, 1<<bits.Len(uint(2*b.keys))))
 	return next
@@ -103,8 +116,9 @@ func (b *buffer) grow() {
 	}
 }
 
-// put adds a row, or with nil a deletion. The caller holds mu.
-func (b *buffer) put(key, row []byte) {
+// put adds a row, or with nil a deletion. It returns the key's entry if the key is new, and otherwise none.
+// The caller holds mu.
+func (b *buffer) put(key, row []byte) (added ref) {
 	if 2*b.keys >= len(b.slots) {
 		b.grow()
 	}
@@ -112,8 +126,10 @@ func (b *buffer) put(key, row []byte) {
 	if need := 2*entryHeader + len(key) + len(row); need > cap(e)-len(e) {
 		e = slices.Grow(e, max(need, min(3*len(e), b.limit+b.limit/16-len(e)))) // few, large steps
 	}
+	added = none
 	s := b.find(hash, key)
 	if s.hash == 0 {
+		added = ref(len(e))
 		*s, b.keys = slot{hash, ref(len(e))}, b.keys+1
 		e = e.add(none, key)
 		g := b.groupOf(key)
@@ -121,6 +137,7 @@ func (b *buffer) put(key, row []byte) {
 	}
 	b.entries = e.add(e.link(s.key), row)
 	binary.LittleEndian.PutUint32(b.entries[s.key:], uint32(len(e)))
+	return added
 }
 
 // view is a snapshot of a buffer. The zero view is empty.

@@ -6,8 +6,13 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// checkpointBatch bounds one write of a checkpoint to the tree: about a millisecond of work.
-const checkpointBatch = 128 << 10
+const (
+	// checkpointBatch bounds one write of a checkpoint to the tree: about a millisecond of work.
+	checkpointBatch = 128 << 10
+	// checkpointAfter is how long rows wait in a buffer that does not fill. Only their checkpoint counts what they
+	// have made dead.
+	checkpointAfter = 30 * time.Second
+)
 
 // Checkpoint ends the current segment and returns once the tree has all its rows.
 func (db *DB) Checkpoint() error {
@@ -24,6 +29,21 @@ func (db *DB) Checkpoint() error {
 	return db.awaitCheckpoint(done)
 }
 
+// checkpointIfOld begins a checkpoint if one is due by time, and if the disk has room for it.
+func (db *DB) checkpointIfOld() error {
+	free := db.o.Free()
+	db.writing.Lock()
+	defer db.writing.Unlock()
+	db.mu.RLock()
+	running := db.frozen != nil
+	db.mu.RUnlock()
+	due := db.log.size > 0 && time.Since(db.log.firstWrite) >= checkpointAfter
+	if running || !due || 4*int64(db.active.view().end) > free || db.err() != nil {
+		return nil
+	}
+	return db.rotate()
+}
+
 func (db *DB) awaitCheckpoint(done <-chan struct{}) error {
 	if done != nil {
 		db.waiters.Add(1)
@@ -33,32 +53,44 @@ func (db *DB) awaitCheckpoint(done <-chan struct{}) error {
 	return db.err()
 }
 
-// checkpoint copies the frozen buffer to the tree and marks its segment as covered.
+// checkpoint counts what the frozen buffer changes, copies it to the tree, and marks its segment as covered.
 func (db *DB) checkpoint(frozen *buffer, id segmentID, size int64, saveFollower func() []byte) error {
-	segments := map[uint64]usage{id.number: {size: size}}
-	rest, err := db.copyToTree(frozen, segments)
+	if err := db.count(frozen, id.number, size); err != nil {
+		return err
+	}
+	rest, err := db.copyToTree(frozen)
 	if err != nil {
 		return err
 	}
-	rest.Put([]byte(keyFollower), saveFollower())
-	defer db.written.Add(1) // no walk has seen this segment, so one is due even if no write follows
-	return db.cover(id, segments, rest)
+	if err := db.cover(id, rest, saveFollower); err != nil {
+		return err
+	}
+	db.removeUnused(id.number)
+	return nil
 }
 
-// copyToTree writes the newest row of each key in key order, and counts the live bytes of
-// segments. It returns the last batch unwritten.
-func (db *DB) copyToTree(from *buffer, segments map[uint64]usage) (*leveldb.Batch, error) {
+// count records the births and deaths of a segment's buffer. It comes before the rows, which erase what they replace.
+// The segment's own usage is part of the same write, and so tells a start not to count it again.
+func (db *DB) count(rows *buffer, number uint64, size int64) error {
+	set := db.ledger.entriesOf(rows)
+	if set.empty() {
+		return nil
+	}
+	set.of(number).end = size
+	db.reclaimer.dying.add(set.madeDead(number))
+	return db.ledger.record(checkpointID(number), set, new(leveldb.Batch), db.writeTree)
+}
+
+// copyToTree writes the newest row of each key in key order. It returns the last batch unwritten.
+func (db *DB) copyToTree(from *buffer) (*leveldb.Batch, error) {
+	deleted := map[uint64]int64{} // bytes, by prefix
 	b, began := new(leveldb.Batch), time.Now()
 	c := cursor{view: from.view(), limit: []byte(reserved)}
 	for c.seek(nil); c.key != nil; c.next() {
 		row := c.row()
+		addRow(b, c.key, row)
 		if row == nil {
-			b.Delete(c.key)
-		} else {
-			b.Put(c.key, row)
-		}
-		if p, _, ok := db.pointerIn(c.key, row); ok {
-			count(segments, c.key, p)
+			deleted[prefixOf(c.key)] += deletedSize(c.key)
 		}
 		if len(b.Dump()) < min(checkpointBatch, db.o.BufferSize/4) {
 			continue
@@ -73,5 +105,17 @@ func (db *DB) copyToTree(from *buffer, segments map[uint64]usage) (*leveldb.Batc
 		b.Reset()
 		began = time.Now()
 	}
+	for prefix, n := range deleted {
+		db.compactor.add(prefix, n)
+	}
 	return b, nil
+}
+
+// addRow adds a row of a buffer to a batch.
+func addRow(b *leveldb.Batch, key, row []byte) {
+	if row == nil {
+		b.Delete(key)
+	} else {
+		b.Put(key, row)
+	}
 }

@@ -1,20 +1,44 @@
 package logdb
 
 import (
+	"bytes"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
 )
 
-// goleveldb compacts only when levels grow, so after many deletions and few other writes it
-// would keep the deleted rows for ever.
+const (
+	// compactBytes is the size up to which neighbouring groups are compacted together.
+	compactBytes = 32 << 20
+	// A pass also rewrites goleveldb's upper levels, which have about upperBytes. So the next one waits idlePerByte for
+	// each of those: 2 s for each MiB.
+	upperBytes  = 128 << 20
+	idlePerByte = 2 * time.Microsecond
+	// idleFactor is the ratio of pause to work for a pass that finds nothing to compact.
+	idleFactor = 100
+)
 
-// compactBytes is about how much of the tree one call of goleveldb compacts. Close waits for it.
-const compactBytes = 32 << 20
+// compactor removes deleted rows from the tree. goleveldb compacts only when levels grow, so after many deletions and
+// few other writes it would keep them for ever. Deletions are counted for each group of keys, and a group is compacted
+// once they are a quarter of it. So the work follows what was deleted, not the size of the tree.
+type compactor struct {
+	db       *DB
+	busy     atomic.Bool
+	total    atomic.Int64    // of stale
+	requests chan util.Range // see CompactSoon
 
-// idlePerByte is the pause between compactions per byte of the tree: about 2 s per MiB.
-const idlePerByte = 2 * time.Microsecond
+	mu      sync.Mutex
+	stale   map[uint64]int64 // estimated bytes of deleted rows, by prefix
+	changed map[uint64]bool  // prefixes whose count is not durable yet
+
+	passing sync.Mutex // one pass at a time; guards nextAt
+	nextAt  time.Time
+}
 
 // deletedSize estimates what a deletion leaves in the tree: its marker and the old row.
 func deletedSize(key []byte) int64 { return int64(2*len(key) + 64) }
@@ -25,57 +49,141 @@ func (db *DB) treeSize() int64 {
 	return s.LevelSizes.Sum()
 }
 
-func (db *DB) treeIsStale() bool {
-	return db.stale.Load() >= max(min(db.treeSize(), db.o.Free())/4, int64(db.o.BufferSize/16))
+// add changes the counts in memory. The next write makes them durable.
+func (c *compactor) add(prefix uint64, n int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stale[prefix] += n
+	c.changed[prefix] = true
+	c.total.Add(n)
 }
 
-// compactIfStale is called with reclaimer.mu held.
-func (db *DB) compactIfStale() error {
-	r, free := &db.reclaimer, db.o.Free()
-	early := time.Now().Before(r.compactAt) && db.stale.Load() < free/4
-	if !db.treeIsStale() || early || free < min(db.treeSize()+2*int64(db.o.BufferSize), 3*compactBytes) {
+// write writes b to the tree together with the counts that have changed.
+func (c *compactor) write(b *leveldb.Batch) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, prefix := range slices.Sorted(maps.Keys(c.changed)) {
+		if n := c.stale[prefix]; n > 0 {
+			b.Put(numberedKey(keyStale, prefix), appendUvarints(nil, uint64(n)))
+		} else {
+			b.Delete(numberedKey(keyStale, prefix))
+			delete(c.stale, prefix)
+		}
+	}
+	clear(c.changed)
+	return c.db.writeTree(b)
+}
+
+func (c *compactor) counts() map[uint64]int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.stale)
+}
+
+// CompactSoon asks for the deleted rows in [start, limit) to be removed by the next pass, because they slow down
+// iterators. It does not block, and does nothing while another request waits.
+func (db *DB) CompactSoon(start, limit []byte) {
+	select {
+	case db.compactor.requests <- util.Range{Start: bytes.Clone(start), Limit: bytes.Clone(limit)}:
+	default:
+	}
+}
+
+// compactDue makes a pass, unless it is too early or there is no room for one.
+func (c *compactor) compactDue() error {
+	c.passing.Lock()
+	defer c.passing.Unlock()
+	db, began := c.db, time.Now()
+	if c.total.Load() < c.minGain() && len(c.requests) == 0 {
 		return nil
 	}
-	r.busy.Store(true)
-	before := db.treeSize()
-	err := db.Compact()
-	r.compactAt = time.Now().Add(time.Duration(before) * idlePerByte)
-	r.reclaimed.Add(max(0, before-db.treeSize()))
+	free, size := db.o.Free(), db.treeSize()
+	early := began.Before(c.nextAt) && c.total.Load() < free/4
+	if early || free < min(size+2*int64(db.o.BufferSize), 3*compactBytes) {
+		return nil
+	}
+	defer c.busy.Store(false)
+	err := c.pass(min(size, free, int64(db.o.Tree.DB.GetCompactionTableSize(1))))
+	pause := idleFactor * time.Since(began)
+	if c.busy.Load() {
+		pause = time.Duration(min(size, upperBytes)) * idlePerByte
+	}
+	c.nextAt = time.Now().Add(pause)
 	return err
 }
 
-// Compact checkpoints, and rewrites the tree without its deleted and overwritten rows.
-func (db *DB) Compact() error {
-	stale := db.stale.Load()
-	if err := db.Checkpoint(); err != nil {
-		return err
-	}
-	for from, end := uint64(0), prefixOf([]byte(reserved)); from < end; {
-		to, err := db.compactEnd(from, end)
-		if err == nil {
-			err = db.tree.CompactRange(prefixRange(from, to))
+// minGain is the least that a compaction must promise, in bytes.
+func (c *compactor) minGain() int64 { return int64(c.db.o.BufferSize / 16) }
+
+// pass compacts the pieces that are due. A piece counts as at least minSize, since goleveldb rewrites whole tables.
+func (c *compactor) pass(minSize int64) error {
+	select {
+	case r := <-c.requests:
+		if err := c.compact(r, nil); err != nil {
+			return err
 		}
+	default:
+	}
+	counts := c.counts()
+	for prefixes := slices.Sorted(maps.Keys(counts)); len(prefixes) > 0; {
+		n, size, err := c.piece(prefixes)
 		if err != nil {
 			return err
 		}
-		from = to
+		gain, gains := int64(0), map[uint64]int64{}
+		for _, prefix := range prefixes[:n] {
+			gain += counts[prefix]
+			gains[prefix] = counts[prefix]
+		}
+		if gain >= max(size/4, minSize/4, c.minGain()) {
+			if err := c.compact(prefixRange(prefixes[0], prefixes[n-1]+1), gains); err != nil {
+				return err
+			}
+		}
+		prefixes = prefixes[n:]
 	}
-	db.stale.Add(-stale)
-	return db.saveUsage(nil, new(leveldb.Batch))
+	return nil
 }
 
-// compactEnd halves a range of prefixes until it has at most compactBytes, or is one group.
-func (db *DB) compactEnd(from, to uint64) (uint64, error) {
-	for ; to-from > 1; to = from + (to-from)/2 {
-		sizes, err := db.tree.SizeOf([]util.Range{prefixRange(from, to)})
+// piece returns how many of the first prefixes span at most compactBytes, and that size. It takes at least one.
+func (c *compactor) piece(prefixes []uint64) (n int, size int64, err error) {
+	for ; n < len(prefixes) && size < compactBytes; n++ {
+		sizes, err := c.db.tree.SizeOf([]util.Range{prefixRange(prefixes[0], prefixes[n]+1)})
 		if err != nil {
-			return 0, err
+			return 0, 0, err
 		}
-		if sizes.Sum() <= compactBytes {
+		if n > 0 && sizes.Sum() > compactBytes {
 			break
 		}
+		size = sizes.Sum()
 	}
-	return to, db.err()
+	return n, size, c.db.err()
+}
+
+// compact rewrites a range of the tree, and takes the gains off the counts.
+func (c *compactor) compact(r util.Range, gains map[uint64]int64) error {
+	c.busy.Store(true)
+	before := c.db.treeSize()
+	if err := c.db.tree.CompactRange(r); err != nil {
+		return err
+	}
+	c.db.reclaimer.reclaimed.Add(max(0, before-c.db.treeSize()))
+	for prefix, n := range gains {
+		c.add(prefix, -n)
+	}
+	return c.write(new(leveldb.Batch))
+}
+
+// Compact checkpoints, and rewrites the whole tree without its deleted and overwritten rows.
+func (db *DB) Compact() error {
+	if err := db.Checkpoint(); err != nil {
+		return err
+	}
+	c := &db.compactor
+	c.passing.Lock()
+	defer c.passing.Unlock()
+	defer c.busy.Store(false)
+	return c.compact(util.Range{Limit: []byte(reserved)}, c.counts())
 }
 
 func prefixRange(from, to uint64) util.Range {

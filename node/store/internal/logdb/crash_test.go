@@ -30,13 +30,14 @@ func survive(t *testing.T, fs *crashfs.FS, seed uint64, cuts int) error {
 			return err
 		}
 		defer db.Close()
-		db.reclaimer.compactAt = never // a failing compaction upsets the race detector; node/store tests it
+		db.compactor.nextAt = never // a failing compaction upsets the race detector; node/store tests it
 		if sent.check(db) != nil {
 			if err := acked.check(db); err != nil {
 				return err
 			}
 			sent = acked
 		}
+		err = audit(db)
 		for err == nil {
 			acked = maps.Clone(sent)
 			if err = sent.write(db, randomBatch(rng)); err == nil && rng.IntN(10) == 0 {
@@ -172,7 +173,7 @@ func TestLostFiles(t *testing.T) {
 		for i := range 2 {
 			must(t, errors.Join(m.write(db, model{key(i): value(i, 500)}), db.Checkpoint(), db.tree.CompactRange(util.Range{})))
 		}
-		// As if the second checkpoint had not finished.
+		// As if the second checkpoint had not begun.
 		var b leveldb.Batch
 		b.Put([]byte(keyCovered), appendUvarints(nil, 1, uint64(db.log.id.salt)))
 		b.Delete([]byte(keySegment + "\x00\x00\x00\x00\x00\x00\x00\x02"))

@@ -34,16 +34,40 @@ func (f flakyFile) ReadAt(b []byte, offset int64) (int, error) {
 	return f.Reader.ReadAt(b, offset)
 }
 
-// Whichever read of a start or a walk fails, no segment is removed and no key left out of the filter.
+// countingDir adds up the bytes that are read.
+type countingDir struct {
+	leveldisk.Base
+	read *atomic.Int64
+}
+
+type countingFile struct {
+	storage.Reader
+	read *atomic.Int64
+}
+
+func (d countingDir) Open(fd storage.FileDesc) (storage.Reader, error) {
+	r, err := d.Base.Open(fd)
+	return countingFile{r, d.read}, err
+}
+
+func (f countingFile) ReadAt(b []byte, offset int64) (int, error) {
+	f.read.Add(int64(len(b)))
+	return f.Reader.ReadAt(b, offset)
+}
+
+// Whichever read of a start or of reclaiming fails, no value is lost and none comes back.
 func TestEveryReadMayFail(t *testing.T) {
 	fs := crashfs.New(1)
 	m := model{}
 	o := small()
 	o.Tree.DB.BlockSize = 128
+	o.Tree.DB.WriteBuffer = 16 << 10
 	db := started(t, fs, o)
-	fill(t, db, m, 10, value(1, 1000))
-	fill(t, db, m, 20, "small")
-	must(t, errors.Join(db.Compact(), m.write(db, model{key(1): value(2, 200)}), db.Close()))
+	fill(t, db, m, 30, value(1, 1000))
+	fill(t, db, m, 60, "small")
+	must(t, db.Compact())
+	fill(t, db, m, 90, gone) // a start looks these up
+	must(t, errors.Join(m.write(db, model{key(1): value(2, 200)}), db.Close()))
 	for n, failed := int64(1), true; failed; n++ {
 		disk, countdown := fs.Reboot(), new(atomic.Int64)
 		countdown.Store(n)
@@ -53,7 +77,8 @@ func TestEveryReadMayFail(t *testing.T) {
 		} else if err != nil {
 			db = started(t, disk.Reboot(), o)
 		}
-		_ = db.Reclaim() // may fail
+		db.compactor.nextAt = never // goleveldb would stop after a failed compaction
+		_ = db.Reclaim()            // may fail
 		failed = countdown.Swap(0) <= 0
 		if err := errors.Join(m.check(db), db.Close()); err != nil {
 			t.Fatalf("after read %d has failed: %v", n, err)
@@ -70,7 +95,7 @@ func TestUnreadableSegmentIsSkipped(t *testing.T) {
 		}
 		fs.Dir("log").Truncate(firstSegment, 1000) // after its live value
 		must(t, db.Reclaim())
-		if left := db.usage(); left[1].live == 0 || left[2].live > 0 {
+		if left := usages(db); left[1].live == 0 || left[2].live > 0 {
 			t.Errorf("only the first segment should be left: %v", left)
 		}
 	})

@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+
+	"github.com/quoratedb/quorate/node/store/internal/compression"
 )
 
 // A segment is a sequence of frames, one for each write. Numbers are big-endian.
@@ -12,9 +14,10 @@ import (
 //	        salted CRC-32C of these; 4 bytes each
 //	values  those of separable keys, in the order of their rows
 //	rows    kind (1 byte), key size (uvarint), key, value size (uvarint), then
-//	        for rowInline the value, for rowApart its CRC-32C
+//	        for rowInline the value, for rowApart its CRC-32C, for rowMoved a pointer
 //
 // Values have their own checksums, so a damaged one does not affect the rest of the frame.
+// They may be compressed; sizes and checksums are those of the stored bytes.
 // A frame without rows ends the segment.
 const headerSize = 20
 
@@ -22,6 +25,7 @@ const (
 	rowDelete byte = iota
 	rowInline
 	rowApart
+	rowMoved // the mover has copied the value to a segment of its own
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -44,14 +48,31 @@ func (id segmentID) frameSize(b []byte, offset int64) int64 {
 	if len(b) < headerSize || int64(binary.BigEndian.Uint32(b)) != offset || binary.BigEndian.Uint32(b[16:]) != id.sum(b) {
 		return 0
 	}
-	return headerSize + int64(binary.BigEndian.Uint32(b[4:])) + int64(binary.BigEndian.Uint32(b[8:]))
+	h := decodeHeader(b)
+	return headerSize + h.valuesSize + h.rowsSize
+}
+
+// header is the decoded header of a frame.
+type header struct {
+	offset, valuesSize, rowsSize int64
+	rowsSum                      uint32
+}
+
+func decodeHeader(b []byte) header {
+	return header{
+		offset:     int64(binary.BigEndian.Uint32(b)),
+		valuesSize: int64(binary.BigEndian.Uint32(b[4:])),
+		rowsSize:   int64(binary.BigEndian.Uint32(b[8:])),
+		rowsSum:    binary.BigEndian.Uint32(b[12:]),
+	}
 }
 
 // frameBuilder encodes the leveldb.Batch that is replayed into it.
 type frameBuilder struct {
 	separable  func(prefix uint64) bool
-	head, rows []byte // head is header and values
-	ambiguous  bool   // a value could be mistaken for a pointer
+	compressed []compression.Value // of the batch's values that are still to come
+	head, rows []byte              // head is header and values
+	ambiguous  bool                // a value could be mistaken for a pointer, or for a compressed one
 }
 
 // keepBytes is the largest buffer kept for the next frame.
@@ -63,6 +84,7 @@ func (f *frameBuilder) reset() {
 	}
 	f.head = append(f.head[:0], make([]byte, headerSize)...)
 	f.rows = f.rows[:0]
+	f.compressed = nil
 	f.ambiguous = false
 }
 
@@ -78,10 +100,23 @@ func (f *frameBuilder) Put(key, value []byte) {
 		f.rows = append(f.rows, value...)
 		return
 	}
-	f.beginRow(rowApart, key, len(value))
-	f.rows = binary.BigEndian.AppendUint32(f.rows, checksum(value))
-	f.head = append(f.head, value...)
 	f.ambiguous = f.ambiguous || isPointer(value)
+	if len(f.compressed) > 0 && len(value) > 0 && &value[0] == &f.compressed[0].Plain[0] {
+		value = f.compressed[0].Compressed
+		f.compressed = f.compressed[1:]
+	}
+	f.putApart(key, value, checksum(value))
+}
+
+func (f *frameBuilder) putApart(key, stored []byte, sum uint32) {
+	f.beginRow(rowApart, key, len(stored))
+	f.rows = binary.BigEndian.AppendUint32(f.rows, sum)
+	f.head = append(f.head, stored...)
+}
+
+func (f *frameBuilder) putMoved(key, row []byte) {
+	f.beginRow(rowMoved, key, len(row))
+	f.rows = append(f.rows, row...)
 }
 
 // Delete adds a deletion.
@@ -104,11 +139,9 @@ type frame struct {
 	bytes   []byte
 }
 
-func (f frame) valuesEnd() uint64 { return headerSize + uint64(binary.BigEndian.Uint32(f.bytes[4:])) }
+func (f frame) rows() []byte { return f.bytes[headerSize+decodeHeader(f.bytes).valuesSize:] }
 
-func (f frame) rowsIntact() bool {
-	return checksum(f.bytes[f.valuesEnd():]) == binary.BigEndian.Uint32(f.bytes[12:])
-}
+func (f frame) rowsIntact() bool { return checksum(f.rows()) == decodeHeader(f.bytes).rowsSum }
 
 // change is one row of a frame.
 type change struct {
@@ -123,20 +156,33 @@ var errFrame = errors.New("cannot decode the rows of a frame")
 
 // each visits the rows in order.
 func (f frame) each(visit func(change)) error {
-	values, rows := decoder{b: f.bytes[headerSize:f.valuesEnd()]}, decoder{b: f.bytes[f.valuesEnd():]}
-	offset := uint64(binary.BigEndian.Uint32(f.bytes)) + headerSize
+	h := decodeHeader(f.bytes)
+	return h.eachRow(f.segment, f.rows(), func(c change) {
+		if c.kind == rowApart {
+			c.value = f.bytes[c.at.offset-uint64(h.offset):][:c.at.size:c.at.size]
+		}
+		visit(c)
+	})
+}
+
+// eachRow visits the rows of a frame in order, without the values that lie apart.
+func (h header) eachRow(segment uint64, encoded []byte, visit func(change)) error {
+	rows := decoder{b: encoded}
+	offset := uint64(h.offset) + headerSize
+	end := offset + uint64(h.valuesSize)
 	for len(rows.b) > 0 {
 		c := change{kind: rows.take(1)[0]}
 		c.key = rows.take(rows.uvarint())
-		if size := rows.uvarint(); c.kind == rowApart {
-			c.value, c.at = values.take(size), pointer{f.segment, offset, size, rows.uint32()}
-			offset += size
+		size := rows.uvarint()
+		if c.kind == rowApart {
+			c.at = pointer{segment, offset, size, rows.uint32()}
 		} else {
 			c.value = rows.take(size)
 		}
-		if rows.bad || values.bad || c.kind > rowApart {
+		if rows.bad || c.at.size > end-offset || c.kind > rowMoved {
 			return errFrame
 		}
+		offset += c.at.size
 		visit(c)
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/store/internal/indexed"
@@ -27,6 +28,9 @@ type Options struct {
 	// Separable reports whether the values of keys with this prefix (PrefixSize bytes,
 	// big-endian) may stay in the log. Such values must not begin with the byte 0xff.
 	Separable func(prefix uint64) bool
+	// Compressible reports whether the large values of separable keys with this prefix live long enough to be
+	// worth compressing.
+	Compressible func(prefix uint64) bool
 	// Summarize appends what Brief returns in place of a large value, or nothing.
 	Summarize func(dst, key, value []byte) []byte
 	// Free returns the disk space that is left.
@@ -34,7 +38,7 @@ type Options struct {
 	// Reserve is the free space below which the caller refuses new values. Reclaiming may
 	// borrow from it, and works to keep more than that free.
 	Reserve int64
-	// OnDamage is called when the reclaimer finds a damaged table, or a read a damaged value. It must not block.
+	// OnDamage is called when background work finds a damaged table, or a read a damaged value. It must not block.
 	OnDamage func(error)
 	// Follower, which may be nil, gets the rows that have NoteKey.
 	Follower Follower
@@ -54,25 +58,25 @@ type DB struct {
 	treeFiles *leveldisk.Storage
 	logFiles  *leveldisk.Storage
 	values    valueFiles
+	salt      uint32 // of all segments
 
-	writing sync.Mutex
-	log     logWriter // guarded by writing
+	writing      sync.Mutex
+	log          logWriter         // guarded by writing
+	publications chan *publication // from the mover to the next commit
 
-	mu       sync.RWMutex
-	active   *buffer          // replaced only with writing held too
-	frozen   *buffer          // being checkpointed, or nil
-	readers  *sync.WaitGroup  // reads that began since segments were last removed
-	segments map[uint64]usage // the covered (checkpointed) segments, by number
+	mu      sync.RWMutex
+	active  *buffer         // replaced only with writing held too
+	frozen  *buffer         // being checkpointed, or nil
+	readers *sync.WaitGroup // reads that began since a segment was last removed
 
-	filter      atomic.Pointer[filter] // nil until the first walk has ended
-	written     atomic.Int64           // bytes that Write has appended since the last walk began
-	inserted    atomic.Int64           // how many of those bytes are values of new keys
-	replaced    atomic.Int64           // separable keys that were probably overwritten or deleted since then
-	stale       atomic.Int64           // estimated bytes of deleted rows in the tree
-	recovered   atomic.Bool            // the log has been replayed, and takes writes
-	waiters     atomic.Int32           // goroutines that wait for a checkpoint
-	clientsSlow atomic.Bool            // see Yield
-	reclaimer   reclaimer
+	recovered   atomic.Bool  // the log has been replayed, and takes writes
+	waiters     atomic.Int32 // goroutines that wait for a checkpoint
+	clientsSlow atomic.Bool  // see Yield
+
+	recent    recentRows
+	ledger    ledger
+	reclaimer reclaimer
+	compactor compactor
 
 	background sync.WaitGroup
 	stopOnce   sync.Once
@@ -87,11 +91,20 @@ func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 		o.Follower = noFollower{}
 	}
 	db := &DB{
-		o:        o,
-		active:   newBuffer(o.BufferSize),
-		readers:  new(sync.WaitGroup),
-		segments: map[uint64]usage{},
-		stopped:  make(chan struct{}),
+		o:            o,
+		active:       newBuffer(o.BufferSize),
+		readers:      new(sync.WaitGroup),
+		publications: make(chan *publication),
+		recent:       newRecentRows(o.BufferSize),
+		stopped:      make(chan struct{}),
+	}
+	db.ledger = ledger{db: db, segments: map[uint64]usage{}}
+	db.reclaimer = reclaimer{db: db, mover: mover{db: db, next: firstCopy}, failed: map[uint64]attempt{}}
+	db.compactor = compactor{
+		db:       db,
+		requests: make(chan util.Range, 1),
+		stale:    map[uint64]int64{},
+		changed:  map[uint64]bool{},
 	}
 	o.Tree.OnFatal = db.fail
 	o.Tree.Pace = db.pace
@@ -132,7 +145,7 @@ func (db *DB) shutDown() (err error) {
 	if db.log.file != nil {
 		err = db.log.file.Close()
 	}
-	return errors.Join(err, db.tree.Close())
+	return errors.Join(err, db.reclaimer.mover.closeSegment(), db.tree.Close())
 }
 
 // fail refuses all further writes (D2).
@@ -148,6 +161,13 @@ func (db *DB) stop(err error) (first bool) {
 		close(db.stopped)
 	})
 	return first
+}
+
+// reportDamage passes on an error of background work if it means that a file is damaged.
+func (db *DB) reportDamage(err error) {
+	if d, is := leveldisk.AsDamaged(err); is {
+		db.o.OnDamage(d)
+	}
 }
 
 // err returns the error that stopped the database, or nil.

@@ -26,15 +26,16 @@ func TestMain(m *testing.M) {
 
 const summarySize = 4
 
-// small makes checkpoints frequent. Keys whose prefix ends in 'v' are separable.
+// small makes checkpoints frequent. Keys whose prefix ends in 'v' are separable, and with 'zv' compressible.
 func small() Options {
 	tree := leveldisk.Defaults()
 	tree.WriteBuffer = 256 << 10
 	return Options{Tree: leveldisk.Options{DB: tree, OnFatal: func(error) {}},
 		SegmentSize: 8 << 10, BufferSize: 4 << 10, OpenSegments: 2, LargeValue: 100,
-		Separable: func(prefix uint64) bool { return byte(prefix) == 'v' },
-		Summarize: func(dst, _, value []byte) []byte { return append(dst, value[:summarySize]...) },
-		Free:      func() int64 { return 1 << 40 }, OnDamage: func(error) {}}
+		Separable:    func(prefix uint64) bool { return byte(prefix) == 'v' },
+		Compressible: func(prefix uint64) bool { return byte(prefix>>8) == 'z' },
+		Summarize:    func(dst, _, value []byte) []byte { return append(dst, value[:summarySize]...) },
+		Free:         func() int64 { return 1 << 40 }, OnDamage: func(error) {}}
 }
 
 type failer interface {
@@ -84,7 +85,7 @@ func (m model) write(db *DB, batch model) error {
 }
 
 func randomKey(rng *rand.Rand) string {
-	return fmt.Sprintf("%04d%c%d", rng.IntN(3), "avv"[rng.IntN(3)], rng.IntN(1+rng.IntN(40)))
+	return fmt.Sprintf("000%c%c%d", "01z"[rng.IntN(3)], "avv"[rng.IntN(3)], rng.IntN(1+rng.IntN(40)))
 }
 
 func randomBatch(rng *rand.Rand) model {
@@ -186,6 +187,7 @@ func TestBehavesLikeAMap(t *testing.T) {
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"write":   write,
+			"reclaim": func(t *rapid.T) { must(t, errors.Join(db.Reclaim(), audit(db))) },
 			"compact": func(t *rapid.T) { must(t, db.Compact()) },
 			"restart": func(t *rapid.T) {
 				must(t, db.Close())
@@ -277,6 +279,7 @@ func FuzzFrame(f *testing.F) {
 	b.Put([]byte(key(1)), []byte("apart"))
 	b.Put([]byte("0000a"), []byte("inline"))
 	b.Delete([]byte(key(2)))
+	b.putMoved([]byte(key(3)), pointer{firstCopy, headerSize, 1, 0}.appendTo(nil))
 	f.Add(bytes.Clone(b.head[headerSize:]), bytes.Clone(b.rows))
 	f.Fuzz(func(t *testing.T, values, rows []byte) {
 		b.reset()

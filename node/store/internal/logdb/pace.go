@@ -6,6 +6,13 @@ import "time"
 // so without pauses they would all slow down at once.
 const treeRest = 4
 
+const (
+	// reclaimRest is the ratio of pause to work in moving values and deleting garbage.
+	reclaimRest = 7
+	// sliceWork is the most that one of their slices counts as work. Beyond that it has waited for a processor or the disk.
+	sliceWork = 2 * time.Millisecond
+)
+
 // yieldFactor is how many times longer the pauses are while space is reclaimed and clients are slow. It is
 // fixed, so that space comes back in a bounded time however slow they are.
 const yieldFactor = 3
@@ -14,7 +21,20 @@ const yieldFactor = 3
 // compactions that it causes take longer pauses.
 func (db *DB) Yield(slow bool) { db.clientsSlow.Store(slow) }
 
-func (db *DB) yielding() bool { return db.clientsSlow.Load() && db.reclaimer.busy.Load() }
+func (db *DB) yielding() bool { return db.clientsSlow.Load() && db.reclaiming() }
+
+func (db *DB) reclaiming() bool { return db.reclaimer.busy.Load() || db.compactor.busy.Load() }
+
+// Rest pauses a caller that deletes garbage in slices, the last of which took this long.
+func (db *DB) Rest(took time.Duration) { db.rest(db.pauseAfter(took), false, 0) }
+
+func (db *DB) pauseAfter(took time.Duration) time.Duration {
+	pause := reclaimRest * min(took, sliceWork)
+	if db.clientsSlow.Load() {
+		pause *= yieldFactor
+	}
+	return pause
+}
 
 // pace is called between the slices of a checkpoint or a compaction.
 func (db *DB) pace(worked time.Duration) {
@@ -33,14 +53,9 @@ func (db *DB) level0Room() float64 {
 	return min(1, float64(full-db.tree.Level0())/float64(max(1, full-due)))
 }
 
-// urgent reports whether a caller is waiting for the tree or writes may soon stall. The reclaimer frees
-// no segment while it compacts, so compaction must finish before the disk fills.
+// urgent reports whether a caller is waiting for the tree or writes may soon stall.
 func (db *DB) urgent() bool {
 	if !db.recovered.Load() || db.waiters.Load() > 0 {
-		return true
-	}
-	diskFills := db.reclaimer.busy.Load() && db.written.Load() > db.available()/4
-	if diskFills {
 		return true
 	}
 	db.mu.RLock()

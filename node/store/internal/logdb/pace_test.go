@@ -1,9 +1,6 @@
 package logdb
 
 import (
-	"bufio"
-	"errors"
-	"io"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -29,17 +26,12 @@ func TestReclaimingYieldsToSlowClients(t *testing.T) {
 			db.Yield(c.slow)
 			db.reclaimer.busy.Store(c.reclaiming)
 			tree := timed(func() { db.pace(time.Millisecond) })
-			log := timed(func() { db.restReclaiming(time.Millisecond) })
+			log := timed(func() { db.reclaimer.rest(time.Millisecond, 0) })
 			longest := timed(func() { db.pace(time.Hour) })
 			if tree != c.tree*treeRest*time.Millisecond || log != c.log*reclaimRest*time.Millisecond || longest != c.tree*maxRest {
 				t.Errorf("%+v: compaction rested %v, reclaiming %v, and at most %v", c, tree, log, longest)
 			}
 		}
-		db.written.Store(1 << 39) // the disk would fill
-		if d := timed(func() { db.pace(time.Millisecond); db.restReclaiming(time.Millisecond) }); d > 0 {
-			t.Errorf("rested %v although it is behind", d)
-		}
-		db.written.Store(0)
 	})
 }
 
@@ -86,34 +78,23 @@ func TestYieldingCompactionPausesEveryMillisecond(t *testing.T) {
 	})
 }
 
-// slowReader takes its time for each read, as a busy disk does.
-type slowReader struct {
-	io.Reader
-	each, total time.Duration
-}
-
-func (r *slowReader) Read(p []byte) (int, error) {
-	<-time.After(r.each)
-	r.total += r.each
-	return r.Reader.Read(p)
-}
-
 func TestMovesDoNotPauseForTheTimeTheyWaited(t *testing.T) {
-	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		must(t, errors.Join(m.write(db, model{key(1): value(1, sliceBytes)}), db.Checkpoint()))
-		db.written.Store(0)
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
+		if rested := timed(func() { db.reclaimer.rest(time.Second, 0) }); rested != reclaimRest*sliceWork {
+			t.Errorf("rested %v after a slice that took a second, want %v", rested, reclaimRest*sliceWork)
+		}
+	})
+}
+
+// However slow the clients are, a slice and its pause free more than they make dead meanwhile.
+func TestMovesStayAheadOfClients(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
+		const perSecond, freed = 10e6, 100_000
 		db.Yield(true)
-		mover := db.newMover()
-		defer mover.close()
-		must(t, db.withSegment(1, func(file io.ReaderAt, size int64) (err error) {
-			disk := &slowReader{Reader: io.NewSectionReader(file, 0, size), each: 20 * time.Millisecond}
-			took := timed(func() {
-				_, err = mover.copyFrom(bufio.NewReader(disk), segmentID{1, db.log.id.salt}, []uint32{headerSize})
-			})
-			if rested := took - disk.total; mover.moved == 0 || rested != yieldFactor*reclaimRest*moveWork {
-				t.Errorf("moved %d bytes and rested %v", mover.moved, rested)
-			}
-			return err
-		}))
+		db.reclaimer.dying.add(int64(perSecond * deathWindow.Seconds()))
+		took := time.Millisecond + timed(func() { db.reclaimer.rest(time.Millisecond, freed) })
+		if rate := freed / took.Seconds(); rate < 1.2*perSecond || rate > 1.3*perSecond {
+			t.Errorf("it frees %.0f bytes a second, want a quarter more than %.0f", rate, perSecond)
+		}
 	})
 }

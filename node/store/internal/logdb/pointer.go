@@ -11,6 +11,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/storage"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/node/store/internal/compression"
 )
 
 // pointer is the location and checksum of a value in the log. It is encoded as pointerTag, three uvarints,
@@ -20,7 +21,8 @@ type pointer struct {
 	sum                   uint32
 }
 
-const pointerTag = 0xff
+// pointerTag begins no plain value. In the log, where no pointers are, the same byte marks a compressed one.
+const pointerTag = compression.Tag
 
 func isPointer(row []byte) bool { return len(row) > 0 && row[0] == pointerTag }
 
@@ -38,6 +40,12 @@ func appendUvarints(dst []byte, numbers ...uint64) []byte {
 // footprint estimates the space of the value and its row in a segment. It includes the key, or a segment
 // of long keys would look half dead however often it was rewritten.
 func (p pointer) footprint(key []byte) int64 { return int64(p.size) + int64(len(key)) + 8 }
+
+func (p pointer) end() uint64 { return p.offset + p.size }
+
+func (p pointer) placement(key []byte) placement {
+	return placement{p.segment, uint32(p.offset), uint32(p.footprint(key))}
+}
 
 // pointerIn decodes a row; ok is false if the row is the value itself. A row that does not
 // decode points to segment 0, which never exists.
@@ -66,6 +74,7 @@ func segmentName(number uint64) string { return SegmentsDir + "/" + segmentFile(
 type valueFiles struct {
 	dir      leveldisk.Base
 	open     *cache.Cache
+	codec    *compression.Codec // set by recover
 	onDamage func(error)
 }
 
@@ -75,7 +84,7 @@ type openSegment struct{ storage.Reader }
 func (s openSegment) Release() { _ = s.Close() } // it was only read
 
 func newValueFiles(dir leveldisk.Base, o Options) valueFiles {
-	return valueFiles{dir, cache.NewCache(cache.NewLRU(o.OpenSegments)), o.OnDamage}
+	return valueFiles{dir: dir, open: cache.NewCache(cache.NewLRU(o.OpenSegments)), onDamage: o.OnDamage}
 }
 
 func (v valueFiles) read(p pointer) (value []byte, err error) {
@@ -95,7 +104,11 @@ func (v valueFiles) read(p pointer) (value []byte, err error) {
 	}
 	switch {
 	case n == len(value) && checksum(value) == p.sum:
-		return value, nil
+		value, err = v.codec.Expand(value)
+		if err == nil {
+			return value, nil
+		}
+		err = fmt.Errorf("%w: %w", ErrDamagedValue, err)
 	case err == nil, errors.Is(err, io.EOF), errors.Is(err, fs.ErrNotExist):
 		err = ErrDamagedValue
 	}

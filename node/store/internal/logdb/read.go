@@ -48,9 +48,6 @@ func (db *DB) Get(key []byte) ([]byte, error) { return db.Brief(key, nil) }
 // Brief is like Get, but returns the value's summary without reading the log if it has one and accept
 // returns true for it. A nil accept rejects all summaries.
 func (db *DB) Brief(key []byte, accept func(summary []byte) bool) ([]byte, error) {
-	if db.o.Separable(prefixOf(key)) && db.filter.Load().excludes(key) {
-		return nil, nil
-	}
 	db.mu.RLock()
 	s := db.current()
 	db.mu.RUnlock()
@@ -66,7 +63,11 @@ func (s *Snapshot) get(key []byte, accept func(summary []byte) bool) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	if _, summary, _ := s.db.pointerIn(key, row); accept != nil && len(summary) > 0 && accept(summary) {
+	p, summary, _ := s.db.pointerIn(key, row)
+	if s.db.o.Separable(prefixOf(key)) {
+		s.db.recent.note(s.buffers[0].buffer, key, p.placement(key))
+	}
+	if accept != nil && len(summary) > 0 && accept(summary) {
 		return bytes.Clone(summary), nil
 	}
 	return s.db.valueOf(key, row)

@@ -1,199 +1,213 @@
 package logdb
 
 import (
-	"cmp"
-	"maps"
-	"slices"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/quoratedb/quorate/internal/leveldisk"
 )
 
 const (
-	// reclaimEvery is how often the reclaimer checks whether a pass is due.
+	// reclaimEvery is how often the reclaimer looks for a victim.
 	reclaimEvery = time.Second
-	// A pass waits at least minIdle, and idlePerKey for each key, which is about 15 times as long as
-	// walking over it takes. It waits calmFactor times as long while fewer than calmShare of the keys were replaced.
-	minIdle    = 10 * time.Second
-	idlePerKey = 30 * time.Microsecond
-	calmFactor = 10
-	calmShare  = 1.0 / 16
-	// reclaimRest is the ratio of pause to work in a pass, unless it falls behind.
-	reclaimRest = 7
-	// maxMoves is about how many offsets of live values one walk collects: 16 MiB.
-	maxMoves = 4 << 20
+	// retryAfter is the pause before a segment that could not be emptied is read again.
+	retryAfter = 10 * time.Minute
+
+	// sparseShare is the live share up to which a segment is emptied. It is a little above a half, so that deleting
+	// every other key frees all segments. tightShare applies while less space is available than is dead.
+	sparseShare = 9.0 / 16
+	tightShare  = 7.0 / 8
+	// A segment is small below 1/smallPart of the full size. More than maxSmall of them are merged, so that slow
+	// writers and restarts do not fill the directory with files.
+	smallPart = 8
+	maxSmall  = 16
+
+	// The reclaimer frees at least lead times what clients made dead in the last deathWindow.
+	lead        = 1.25
+	deathWindow = 30 * time.Second
 )
 
-// reclaimer frees the space of dead rows (D9).
+// reclaimer frees the space of dead values (D9).
 type reclaimer struct {
+	db        *DB
 	busy      atomic.Bool
-	reclaimed atomic.Int64
+	reclaimed atomic.Int64 // bytes, the compactor's included
+	dying     meter        // bytes that clients make dead
 
-	mu        sync.Mutex // one pass at a time; guards the rest
-	keys      int64      // separable keys at the last walk
-	live      int64      // live bytes in the log at the last walk
-	inTree    int64      // bytes of large values in the tree at the last walk
-	ended     time.Time
-	migrated  bool      // the tree has no large values
-	done      bool      // nothing is left to do until the next write
-	compactAt time.Time // earliest time of the next compaction
+	mu     sync.Mutex // one pass at a time; guards the rest
+	mover  mover
+	failed map[uint64]attempt // by segment
 }
 
-func (db *DB) reclaimLoop() {
-	tick := time.NewTicker(reclaimEvery)
+// attempt is the start of the emptying of a segment. Another is worth it after retryAfter, or once more has died.
+type attempt struct {
+	at   time.Time
+	live int64
+}
+
+// every calls work at intervals until the database stops.
+func (db *DB) every(interval time.Duration, work func() error) {
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	for opened := time.Now(); ; {
+	for {
 		select {
 		case <-tick.C:
+			db.reportDamage(work()) // a failed write has stopped the database; a failed read is tried again
 		case <-db.stopped:
 			return
 		}
-		if time.Since(opened) < minIdle || !db.reclaimDue() {
-			continue
-		}
-		// A failed write has stopped the database; a failed read is tried again.
-		if d, is := leveldisk.AsDamaged(db.Reclaim()); is {
-			db.o.OnDamage(d)
-		}
 	}
 }
 
-func (db *DB) reclaimDue() bool {
-	r := &db.reclaimer
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	written, idle := db.written.Load(), time.Since(r.ended)
-	wait := time.Duration(r.keys) * idlePerKey
-	switch {
-	case idle >= minIdle && db.filter.Load().full():
-		return true
-	case written == 0 && r.done:
-		return false
-	case idle >= max(minIdle, calmFactor*wait):
-		return true
-	case idle >= max(minIdle, wait) && db.worthAPass():
-		return true
-	case idle >= max(minIdle, wait/8) && db.available() < r.live/16:
-		return true // on a nearly full disk, deletes must free space soon
-	}
-	return db.behind()
-}
-
-// worthAPass reports whether a pass is likely to free space. The caller holds reclaimer.mu.
-func (db *DB) worthAPass() bool {
-	return !db.reclaimer.done || db.replacedShare() >= calmShare || db.treeIsStale()
-}
-
-// replacedShare estimates the share of the keys that were overwritten or deleted since the last walk began.
-// The caller holds reclaimer.mu.
-func (db *DB) replacedShare() float64 {
-	return float64(db.replaced.Load()) / float64(max(1, db.reclaimer.keys))
-}
-
-// behind reports whether so much garbage may have accumulated since the last walk began that the next walk
-// is due and a running one must not pause. Inserts create no garbage, but may soon be deleted.
-func (db *DB) behind() bool {
-	written := db.written.Load()
-	if written < int64(db.o.SegmentSize) {
-		return false
-	}
-	size := db.reclaimer.live + db.treeSize()
-	return written-db.inserted.Load() >= size/4 || written >= min(size, db.available()/4)
-}
-
-// available returns the free space available to new values.
-func (db *DB) available() int64 { return max(0, db.o.Free()-db.o.Reserve) }
-
-// Reclaim counts live bytes, empties and removes sparse segments, and compacts the tree if
-// much of it is deleted. The database calls it by itself when it is due.
+// Reclaim counts the dead values, empties the sparse segments, and compacts the parts of the tree that are much
+// deleted. The database does all this by itself.
 func (db *DB) Reclaim() error {
-	r := &db.reclaimer
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	defer func() {
-		r.ended = time.Now()
-		r.busy.Store(false)
-	}()
-	r.done = false
-	if err := db.coverIfShort(); err != nil {
+	if err := db.Checkpoint(); err != nil {
 		return err
 	}
-	for first := true; ; first = false {
-		// The counts are old. Guessing which segments have become sparse usually saves a second walk.
-		candidates := db.victims(2 * db.replacedShare())
-		db.written.Store(0)
-		db.inserted.Store(0)
-		db.replaced.Store(0)
-		progress, err := db.walk(candidates)
-		if err != nil {
-			return err
-		}
-		victims := db.victims(0)
-		if first && len(victims) > 0 {
-			continue // segments free more space than the tree, and sooner
-		}
-		if err := db.compactIfStale(); err != nil {
-			return err
-		}
-		if finished := len(victims) == 0 && r.migrated; finished || !progress {
-			r.done = finished && !db.treeIsStale()
-			return nil
-		}
+	if err := db.reclaimer.emptySparse(); err != nil {
+		return err
 	}
+	return db.compactor.compactDue()
 }
 
-// restReclaiming pauses after a slice of work.
-func (db *DB) restReclaiming(worked time.Duration) {
-	if !db.behind() {
-		db.rest(reclaimRest*worked, db.clientsSlow.Load(), 1)
+// emptySparse empties segments until none is worth it.
+func (r *reclaimer) emptySparse() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer r.busy.Store(false)
+	for r.db.err() == nil {
+		number, found := r.choose()
+		if !found {
+			break
+		}
+		r.busy.Store(true)
+		r.db.reportDamage(r.empty(number)) // one bad segment must not keep the others
 	}
+	return r.db.err()
 }
 
-// coverIfShort ends the current segment early when its space matters: only covered segments
-// can be reclaimed.
-func (db *DB) coverIfShort() error {
-	db.mu.RLock()
-	size, rows := db.active.logged.Load(), int64(db.active.view().end)
-	db.mu.RUnlock()
-	if free := db.o.Free(); size > free/16 && 4*rows < free {
-		return db.Checkpoint()
+// empty moves the live values of a segment, and removes it if none is left.
+func (r *reclaimer) empty(number uint64) error {
+	u, _ := r.db.ledger.usageOf(number)
+	r.failed[number] = attempt{time.Now(), u.live}
+	if number == r.mover.out.id.number {
+		if err := r.mover.closeSegment(); err != nil {
+			return err
+		}
 	}
+	v, err := r.db.ledger.openVictim(number)
+	if err != nil {
+		return err
+	}
+	copied, emptied, err := r.mover.evacuate(v)
+	if err != nil || !emptied {
+		return err
+	}
+	if err := r.db.ledger.remove(number); err != nil {
+		return err
+	}
+	delete(r.failed, number)
+	r.reclaimed.Add(max(0, u.size-copied))
 	return nil
 }
 
-// victims is chooseVictims for the covered segments. The caller holds reclaimer.mu.
-func (db *DB) victims(margin float64) []uint64 {
-	valueSize := max(int64(db.o.LargeValue), db.reclaimer.live/max(1, db.reclaimer.keys))
-	return chooseVictims(db.usage(), db.available(), maxMoves*valueSize, margin)
-}
-
-// chooseVictims picks the segments to empty, emptiest first, with at most budget live bytes. It includes those
-// whose live share is at most margin too high.
-func chooseVictims(segments map[uint64]usage, available, budget int64, margin float64) (victims []uint64) {
-	threshold := 1.0 / 2 // copy at most one byte for each byte freed
-	if all := total(segments); available < all.size-all.live {
-		threshold = 7.0 / 8
+// choose returns the segment to empty next. It reads one small struct for each segment.
+func (r *reclaimer) choose() (number uint64, found bool) {
+	free, now := r.db.o.Free(), time.Now()
+	c := choice{maxShare: sparseShare, smallSize: int64(r.db.o.SegmentSize / smallPart)}
+	if r.tight() {
+		c.maxShare = tightShare
 	}
-	share := func(n uint64) float64 { return float64(segments[n].live) / float64(segments[n].size) }
-	for _, n := range slices.SortedFunc(maps.Keys(segments), func(a, b uint64) int { return cmp.Compare(share(a), share(b)) }) {
-		if live := segments[n].live; share(n) <= threshold+margin && live <= budget {
-			victims, budget = append(victims, n), budget-live
+	l := &r.db.ledger
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for n, u := range l.segments {
+		settled := u.settledBy <= l.covered && (n >= firstCopy || n <= l.covered)
+		last, failed := r.failed[n]
+		resting := failed && u.live >= last.live && now.Sub(last.at) < retryAfter
+		if settled && !resting && u.live <= free/2 {
+			c.consider(n, u, n == r.mover.out.id.number)
 		}
 	}
-	return victims
+	return c.best()
 }
 
-func (db *DB) usage() map[uint64]usage {
-	db.mu.RLock()
-	defer db.mu.RUnlock()
-	return maps.Clone(db.segments)
+// tight reports whether less space is available to new values than is dead.
+func (r *reclaimer) tight() bool {
+	return r.db.o.Free()-r.db.o.Reserve < r.db.ledger.totals().dead()
 }
 
-func total(segments map[uint64]usage) (all usage) {
-	for _, u := range segments {
-		all.size, all.live = all.size+u.size, all.live+u.live
+// choice finds the sparsest segment, or else the oldest of too many small ones.
+type choice struct {
+	maxShare  float64
+	smallSize int64
+
+	sparsest    uint64 // 0 if none is sparse
+	small       int
+	oldestSmall uint64
+}
+
+// consider takes a candidate. One that is growing is not too small.
+func (c *choice) consider(number uint64, u usage, growing bool) {
+	share := float64(u.live) / float64(max(1, u.size))
+	if share <= c.maxShare {
+		c.sparsest = number
+		c.maxShare = share
 	}
-	return all
+	if u.size >= c.smallSize || growing {
+		return
+	}
+	if c.small == 0 || number < c.oldestSmall {
+		c.oldestSmall = number
+	}
+	c.small++
+}
+
+func (c *choice) best() (number uint64, found bool) {
+	if c.sparsest != 0 {
+		return c.sparsest, true
+	}
+	return c.oldestSmall, c.small > maxSmall
+}
+
+// rest pauses after a slice that took this long and passed so many dead bytes. It pauses less if it would
+// otherwise fall behind the clients.
+func (r *reclaimer) rest(took time.Duration, freed int64) {
+	if r.tight() {
+		return
+	}
+	pause := r.db.pauseAfter(took)
+	if rate := lead * r.dying.perSecond(); rate > 0 {
+		affordable := float64(freed)/rate - took.Seconds()
+		pause = time.Duration(min(pause.Seconds(), affordable) * float64(time.Second))
+	}
+	if pause > 0 {
+		r.db.rest(pause, false, 0)
+	}
+}
+
+// meter is a rate that forgets with a time constant of deathWindow.
+type meter struct {
+	mu  sync.Mutex
+	sum float64
+	at  time.Time // of sum
+}
+
+func (m *meter) add(n int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	m.sum = m.sumAt(now) + float64(n)
+	m.at = now
+}
+
+func (m *meter) perSecond() float64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.sumAt(time.Now()) / deathWindow.Seconds()
+}
+
+func (m *meter) sumAt(now time.Time) float64 {
+	return m.sum * math.Exp(-now.Sub(m.at).Seconds()/deathWindow.Seconds())
 }

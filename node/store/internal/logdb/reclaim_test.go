@@ -2,23 +2,21 @@ package logdb
 
 import (
 	"errors"
+	"fmt"
 	"maps"
-	"slices"
+	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/syndtr/goleveldb/leveldb"
-
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 )
 
 var never = time.Now().AddDate(100, 0, 0)
 
-// betweenTicks is a wait after which a test does not run at the same instant as the reclaimer.
-// Otherwise the scheduler would decide how many of its writes a walk sees.
+// betweenTicks is a wait after which all is counted, and a test does not run at the same instant as the reclaimer.
 const betweenTicks = time.Minute + reclaimEvery/2
 
 func logBytes(fs *crashfs.FS) (n int64) {
@@ -49,17 +47,6 @@ func fill(t *testing.T, db *DB, m model, step int, v string) {
 	}
 }
 
-// fillTree puts 400 keys into the tree, as recovery does with the last frame of the log.
-func fillTree(t *testing.T, db *DB, m model, v string) {
-	t.Helper()
-	for i := range 400 {
-		var b leveldb.Batch
-		b.Put([]byte(key(i)), []byte(v))
-		must(t, db.writeTree(&b))
-		m[key(i)] = v
-	}
-}
-
 // D9, without any further write or call.
 func TestSpaceIsGivenBack(t *testing.T) {
 	for name, v := range map[string]string{"deleted": gone, "overwritten": "small"} {
@@ -70,15 +57,15 @@ func TestSpaceIsGivenBack(t *testing.T) {
 				time.Sleep(betweenTicks)
 				before := logBytes(fs)
 				fill(t, db, m, 2, v)
-				time.Sleep(minIdle + 2*reclaimEvery)
+				time.Sleep(checkpointAfter + 3*reclaimEvery)
 				s := db.Stats()
 				if after := logBytes(fs); after > before*55/100 || s.Reclaimed < before*4/10 || s.Dead > before/20 ||
-					s.Live < 200_000 || s.Reclaiming {
+					s.Live < 200_000 || s.Moving {
 					t.Errorf("%d bytes of %d are left: %+v", after, before, s)
 				}
 				operations := fs.Total()
 				time.Sleep(time.Hour)
-				if fs.Total() != operations || db.reclaimDue() {
+				if fs.Total() != operations {
 					t.Error("an idle database keeps working")
 				}
 			})
@@ -118,41 +105,118 @@ func TestDeletedRowsLeaveTheTree(t *testing.T) {
 	})
 }
 
-func TestLargeValuesLeaveTheTree(t *testing.T) {
-	for _, free := range []int64{1 << 40, 50_000} {
-		fs, o := crashfs.New(1), small()
-		o.Free = func() int64 { return free }
-		bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
-			fillTree(t, db, m, value(1, 1000))
-			must(t, db.Compact())
-			before := db.treeSize()
-			time.Sleep(time.Minute)
-			log, tree := logBytes(fs), db.treeSize()
-			if roomy := free > 1<<30; roomy && (log < 400_000 || tree > before/2) || !roomy && log > 0 {
-				t.Errorf("with %d bytes free the log has %d, the tree %d of %d", free, log, tree, before)
+// The work follows the deletions: groups that have none are not read.
+func TestCompactionLeavesOtherGroupsAlone(t *testing.T) {
+	o := small()
+	o.BufferSize = 64 << 10
+	o.Tree.DB.CompactionTableSize = 4 << 10
+	o.Tree.DB.CompactionTotalSize = 100 // so that the upper levels are small
+	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
+		rng := rand.New(rand.NewPCG(1, 1))
+		for group := range 20 {
+			rows := model{}
+			for i := range 200 {
+				rows[fmt.Sprintf("%04da%d", group, i)] = noise(rng, 90)
+			}
+			must(t, m.write(db, rows))
+		}
+		must(t, db.Compact())
+		time.Sleep(time.Minute)
+		size, before := db.treeSize(), db.Stats().Tree.LevelRead.Sum()
+		for i := range 200 {
+			must(t, m.write(db, model{fmt.Sprintf("0007a%d", i): gone}))
+		}
+		time.Sleep(time.Minute)
+		read := db.Stats().Tree.LevelRead.Sum() - before
+		if db.treeSize() > size*96/100 || read > size/4 {
+			t.Errorf("the tree went from %d to %d bytes by reading %d", size, db.treeSize(), read)
+		}
+	})
+}
+
+func TestCompactSoon(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		fill(t, db, m, 1, value(1, 90))
+		must(t, db.Compact())
+		must(t, errors.Join(m.write(db, model{key(0): gone}), db.Reclaim()))
+		before := db.Stats().Tree.LevelRead.Sum()
+		db.CompactSoon([]byte(key(0)), []byte(key(3)))
+		time.Sleep(time.Minute)
+		if db.Stats().Tree.LevelRead.Sum() == before {
+			t.Error("nothing was compacted")
+		}
+	})
+}
+
+// A write between finding a value live and moving it must win, wherever the write is by then.
+func TestMoveLosesToAWrite(t *testing.T) {
+	for _, checkpoint := range []bool{false, true} {
+		bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+			must(t, errors.Join(m.write(db, model{key(1): value(1, 200), key(2): value(2, 200), key(3): value(3, 200)}), db.Checkpoint()))
+			v, err := db.ledger.openVictim(1)
+			must(t, errors.Join(err, m.write(db, model{key(1): gone, key(2): value(4, 200)})))
+			if checkpoint {
+				must(t, db.Checkpoint())
+			}
+			_, emptied, err := db.reclaimer.mover.evacuate(v)
+			must(t, errors.Join(err, db.Checkpoint(), audit(db)))
+			moved, err := db.ledger.liveOffsets(firstCopy)
+			if !emptied || len(moved) != 1 {
+				t.Errorf("%d values were moved, want 1; emptied: %v, %v", len(moved), emptied, err)
 			}
 		})
 	}
 }
 
-// A write between finding a value live and moving it must win.
-func TestMoveLosesToAWrite(t *testing.T) {
-	for _, checkpoint := range []bool{false, true} {
-		bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-			must(t, errors.Join(m.write(db, model{key(1): value(1, 200), key(2): value(2, 200), key(3): value(3, 200)}), db.Checkpoint()))
-			w := walker{mover: db.newMover(), offsets: map[uint64][]uint32{1: nil}}
-			defer w.close()
-			err := w.visitAll()
-			must(t, errors.Join(err, m.write(db, model{key(1): gone, key(2): value(4, 200)})))
-			if checkpoint {
-				must(t, db.Checkpoint())
-			}
-			must(t, w.evacuate(segmentID{1, db.log.id.salt}, w.offsets[1]))
-			if w.batch.Len() != 1 {
-				t.Errorf("%d values were moved", w.batch.Len())
-			}
-		})
+// The pointers travel in a client's frame, before its own rows.
+func TestMovesJoinACommit(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		must(t, errors.Join(m.write(db, model{key(1): value(1, 200), key(2): value(2, 200), "0000a": value(3, 2000)}), db.Checkpoint()))
+		done := make(chan error)
+		go func() { done <- db.reclaimer.emptySparse() }()
+		synctest.Wait() // it has copied, and waits for a commit
+		before := db.logFiles.Stats()
+		must(t, errors.Join(m.write(db, model{key(2): "newer"}), <-done))
+		after := db.logFiles.Stats()
+		if _, left := usages(db)[1]; left || after.Syncs != before.Syncs+1 || after.BytesWritten > before.BytesWritten+200 {
+			t.Errorf("the log went from %+v to %+v, want one small frame more; the victim is left: %v", before, after, left)
+		}
+	})
+}
+
+// Reclaiming reads the keys of its victims and their live values. It looks no key up.
+func TestReclaimingReadsLittle(t *testing.T) {
+	fs, o := crashfs.New(1), small()
+	o.SegmentSize, o.BufferSize = 64<<10, 64<<10
+	o.Tree.Format = true
+	var read atomic.Int64
+	db, err := Open(countingDir{fs.Dir("tree"), &read}, countingDir{fs.Dir("log"), &read}, o)
+	must(t, err)
+	defer db.Close()
+	m := model{}
+	db.reclaimer.mu.Lock()
+	fill(t, db, m, 1, value(1, 1000))
+	fill(t, db, m, 2, gone)
+	must(t, db.Compact())
+	read.Store(0)
+	db.reclaimer.mu.Unlock()
+	must(t, errors.Join(db.reclaimer.emptySparse(), db.Checkpoint()))
+	if freed := db.Stats().Reclaimed; freed < 180_000 || read.Load() > freed*3/2 {
+		t.Errorf("it read %d bytes to free %d", read.Load(), freed)
 	}
+	must(t, errors.Join(m.check(db), audit(db)))
+}
+
+func TestSmallSegmentsAreMerged(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		for i := range 3 * maxSmall {
+			must(t, m.write(db, model{key(i): value(i, 500)}))
+			time.Sleep(betweenTicks)
+		}
+		if n := len(usages(db)); n > maxSmall+3 {
+			t.Errorf("%d segments are left", n)
+		}
+	})
 }
 
 func TestSegmentsOutliveTheirReaders(t *testing.T) {
@@ -196,55 +260,26 @@ func TestLongKeysAreNotDeadBytes(t *testing.T) {
 			must(t, m.write(db, model{key(i) + strings.Repeat("k", 500): value(i, 100)}))
 		}
 		must(t, db.Checkpoint())
-		if victims := chooseVictims(db.usage(), 0, maxBatch, 0); len(victims) > 0 {
-			t.Errorf("%v of %v would be rewritten", victims, db.usage())
-		}
-	})
-}
-
-func TestChooseVictims(t *testing.T) {
-	segments := map[uint64]usage{1: {100, 50}, 2: {100, 10}, 3: {100, 80}, 4: {100, 95}}
-	for _, c := range []struct {
-		free, budget int64
-		margin       float64
-		want         []uint64
-	}{{1000, 500, 0, []uint64{2, 1}}, {1000, 55, 0, []uint64{2}}, {1000, 5, 0, nil}, {100, 500, 0, []uint64{2, 1, 3}},
-		{1000, 500, 0.4, []uint64{2, 1, 3}}, {1000, 100, 1, []uint64{2, 1}}} {
-		if got := chooseVictims(segments, c.free, c.budget, c.margin); !slices.Equal(got, c.want) {
-			t.Errorf("case %+v: got victims %v, want %v", c, got, c.want)
-		}
-	}
-}
-
-// The filter grows with the database and never excludes a key that exists, also not one
-// that is written while a walk fills it.
-func TestFilter(t *testing.T) {
-	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		const keys = 3000
-		for i := range keys {
-			must(t, m.write(db, model{key(i): "v"}))
-			time.Sleep(20 * time.Millisecond)
-		}
-		time.Sleep(time.Minute)
-		excluded := 0
-		for i := range 1000 {
-			if db.filter.Load().excludes([]byte(key(keys + i))) {
-				excluded++
+		for number, u := range usages(db) {
+			if float64(u.live) <= tightShare*float64(u.size) {
+				t.Errorf("segment %d would be rewritten: %+v", number, u)
 			}
 		}
-		must(t, m.check(db))
-		if excluded < 930 {
-			t.Errorf("%d of 1000 absent keys are excluded", excluded)
-		}
-		db.filter.Store(nil)
-		db.reclaimer.mu.Lock()
-		defer db.reclaimer.mu.Unlock()
-		next := db.beginFilter()
-		must(t, m.write(db, model{key(keys): "v"}))
-		if next.excludes([]byte(key(keys))) {
-			t.Error("a key written during the walk is excluded")
-		}
 	})
+}
+
+func TestChoice(t *testing.T) {
+	segments := map[uint64]usage{1: {size: 100, live: 55}, 2: {size: 100, live: 60}, 3: {size: 100, live: 95}}
+	for _, want := range []uint64{1, 2, 0} {
+		c := choice{maxShare: tightShare}
+		for number, u := range segments {
+			c.consider(number, u, false)
+		}
+		if got, found := c.best(); got != want || found != (want != 0) {
+			t.Errorf("got segment %d of %v, want %d", got, segments, want)
+		}
+		delete(segments, want)
+	}
 }
 
 // Clients are refused long before the disk is full, so that is when space is short.
@@ -262,38 +297,7 @@ func TestReclaimingBelowTheReserve(t *testing.T) {
 	}
 }
 
-// Values that the tree has compressed grow when they move to the log.
-func TestMovingOutOfTheTreeLeavesTheReserve(t *testing.T) {
-	fs, o := crashfs.New(1), small()
-	o.Reserve = 1 << 30
-	o.Free = func() int64 { return o.Reserve + 200_000 - logBytes(fs) }
-	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
-		fillTree(t, db, m, value(1, 1000))
-		time.Sleep(time.Minute)
-	})
-	if available := o.Free() - o.Reserve; available <= 0 {
-		t.Errorf("%d bytes are free beyond the reserve", available)
-	}
-}
-
-// On a nearly full disk, large values stay in the tree.
-func TestDeadLargeValuesLeaveTheTree(t *testing.T) {
-	o := small()
-	o.Reserve = o.Free()
-	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
-		fillTree(t, db, m, value(1, 5000))
-		must(t, db.Compact())
-		before := db.treeSize()
-		time.Sleep(betweenTicks)
-		fill(t, db, m, 1, "tombstone")
-		time.Sleep(time.Minute)
-		if after := db.treeSize(); after > before/4 {
-			t.Errorf("%d bytes of %d are left", after, before)
-		}
-	})
-}
-
-// Overwrites must not pile up until a walk is due by time.
+// Overwrites must not pile up.
 func TestReclaimingKeepsUp(t *testing.T) {
 	fs := crashfs.New(1)
 	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
@@ -308,7 +312,7 @@ func TestReclaimingKeepsUp(t *testing.T) {
 	})
 }
 
-func TestNewestSegmentIsReclaimedWhenSpaceIsShort(t *testing.T) {
+func TestNewestSegmentIsReclaimed(t *testing.T) {
 	fs, o := crashfs.New(1), small()
 	o.Free = func() int64 { return 20_000 }
 	bubble(t, fs, o, func(t *testing.T, db *DB, m model) {
@@ -316,22 +320,6 @@ func TestNewestSegmentIsReclaimedWhenSpaceIsShort(t *testing.T) {
 		time.Sleep(time.Minute)
 		if logBytes(fs) > 0 {
 			t.Errorf("%d bytes are left", logBytes(fs))
-		}
-	})
-}
-
-// Compacting the tree covers the newest segment after the walk. No write may ever follow.
-func TestSegmentCoveredAfterTheLastWalk(t *testing.T) {
-	fs := crashfs.New(1)
-	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-		must(t, errors.Join(m.write(db, model{key(0): value(0, 200), key(1): value(1, 5000)})))
-		for i := 1; i < 10; i++ { // enough for a compaction
-			must(t, m.write(db, model{key(i): gone}))
-		}
-		time.Sleep(betweenTicks)
-		if logBytes(fs) > 1000 || db.reclaimDue() {
-			t.Errorf("%d bytes are left, %d of them known to be dead; another pass is due: %v",
-				logBytes(fs), db.Stats().Dead, db.reclaimDue())
 		}
 	})
 }
@@ -350,14 +338,18 @@ func TestStartRemovesUnusedSegments(t *testing.T) {
 	}
 }
 
-// The keys of a damaged frame cannot be trusted, so its values stay where they are.
+// The keys of a damaged frame cannot be trusted, so its values stay where they are. Those of later frames move.
 func TestDamagedFrameIsNotMoved(t *testing.T) {
 	for _, offset := range []int{5, headerSize + 200 + 4} { // in the header, in the first key
 		fs := crashfs.New(1)
 		bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
-			must(t, errors.Join(m.write(db, model{key(0): value(1, 200), "0001a": value(3, 2000)}), db.Checkpoint()))
+			must(t, m.write(db, model{key(0): value(1, 200), "0001a": value(3, 2000)}))
+			must(t, errors.Join(m.write(db, model{key(1): value(2, 200)}), db.Checkpoint()))
 			fs.Dir("log").Flip(firstSegment, offset, 0)
 			time.Sleep(time.Minute)
+			if left, err := db.ledger.liveOffsets(1); len(left) != 1 {
+				t.Errorf("flip at offset %d: the values at %v are left, want only the first: %v", offset, left, err)
+			}
 		})
 	}
 }
@@ -384,58 +376,6 @@ func TestRemovedSegmentsAreClosed(t *testing.T) {
 		synctest.Wait()
 		if before != 1 || db.values.open.Size() != 0 {
 			t.Errorf("%d segments are open, and %d were before", db.values.open.Size(), before)
-		}
-	})
-}
-
-// A walk over millions of keys takes seconds of CPU, and finds little after few writes.
-func TestFewReplacedKeysWaitLongerForAWalk(t *testing.T) {
-	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		fill(t, db, m, 1, value(1, 1000))
-		time.Sleep(betweenTicks)
-		must(t, m.write(db, model{key(0): value(2, 1000)}))
-		const keys = 2_000_000
-		for _, c := range []struct {
-			idle     time.Duration
-			replaced int64
-			want     bool
-		}{
-			{59 * time.Second, keys, false},
-			{time.Minute, keys / 16, true},
-			{9 * time.Minute, keys / 17, false},
-			{10 * time.Minute, 0, true},
-		} {
-			db.reclaimer.mu.Lock()
-			db.reclaimer.keys, db.reclaimer.ended = keys, time.Now().Add(-c.idle)
-			db.reclaimer.mu.Unlock()
-			db.replaced.Store(c.replaced)
-			if db.reclaimDue() != c.want {
-				t.Errorf("case %+v: got reclaimDue = %v, want %v", c, !c.want, c.want)
-			}
-		}
-	})
-}
-
-func TestOneWalkCountsAndMoves(t *testing.T) {
-	var visits atomic.Int64
-	o, last := small(), prefixOf([]byte("9999z"))
-	separable := o.Separable
-	o.Separable = func(prefix uint64) bool {
-		if prefix == last {
-			visits.Add(1)
-		}
-		return separable(prefix)
-	}
-	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
-		fill(t, db, m, 1, value(1, 1000))
-		must(t, errors.Join(m.write(db, model{"9999z": "end"}), db.Checkpoint()))
-		visits.Store(0)
-		must(t, db.Reclaim())
-		oneWalk := visits.Swap(0)
-		fill(t, db, m, 2, "small")
-		must(t, db.Reclaim())
-		if s := db.Stats(); visits.Load() != oneWalk || s.Reclaimed < 150_000 {
-			t.Errorf("%d visits, %d in one walk: %+v", visits.Load(), oneWalk, s)
 		}
 	})
 }

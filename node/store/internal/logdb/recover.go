@@ -14,6 +14,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/storage"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/node/store/internal/compression"
 )
 
 func damaged(segment uint64, offset int64, format string, args ...any) error {
@@ -23,7 +24,11 @@ func damaged(segment uint64, offset int64, format string, args ...any) error {
 // recover checkpoints the segments that the tree does not cover, and begins a new one.
 // It writes nothing before it has read them all.
 func (db *DB) recover() error {
-	covered, started, err := db.loadState()
+	s, err := db.loadState()
+	if err != nil {
+		return err
+	}
+	db.values.codec, err = compression.New(s.dictionaries)
 	if err != nil {
 		return err
 	}
@@ -34,36 +39,36 @@ func (db *DB) recover() error {
 	if err != nil {
 		return err
 	}
-	if !started {
+	if !s.started {
 		return db.startLog(files)
 	}
-	if err := db.checkCovered(); err != nil {
+	if err := db.checkCounted(); err != nil {
 		return err
 	}
-	r := replay{db: db, rows: newBuffer(2 * db.o.BufferSize), segments: map[uint64]usage{}}
-	newest := segmentID{covered.number + 1, covered.salt}
+	newest := segmentID{s.covered.number + 1, s.covered.salt}
 	for _, fd := range files {
-		number := uint64(fd.Num)
-		if _, inUse := db.segments[number]; !inUse {
-			r.segments[number] = usage{} // removed unless a replayed row points into it
+		if number := uint64(fd.Num); number < firstCopy {
+			newest.number = max(newest.number, number)
+		} else {
+			db.reclaimer.mover.next = max(db.reclaimer.mover.next, number+1)
 		}
-		newest.number = max(newest.number, number)
 	}
-	for number := covered.number + 1; number <= newest.number; number++ {
+	r := replay{db: db}
+	for number := s.covered.number + 1; number <= newest.number; number++ {
 		if err := db.withSegment(number, func(file io.ReaderAt, size int64) error {
-			return r.segment(segmentID{number, covered.salt}, file, size)
+			return r.segment(segmentID{number, newest.salt}, file, size)
 		}); err != nil {
 			return err
 		}
 	}
-	b, err := db.copyToTree(r.rows, r.segments)
-	if err != nil {
+	if err := r.checkpoint(newest); err != nil {
 		return err
 	}
-	if err := r.copyLast(b); err != nil {
-		return err
+	for _, fd := range files {
+		db.removeUnused(uint64(fd.Num))
 	}
-	return db.resume(newest, r.segments, b)
+	db.start()
+	return nil
 }
 
 // startLog begins the log of a new database. It allows only the empty segment that an interrupted attempt leaves.
@@ -80,12 +85,20 @@ func (db *DB) startLog(files []storage.FileDesc) error {
 	}
 	var salt [4]byte
 	_, _ = rand.Read(salt[:]) // never fails
-	return db.resume(segmentID{salt: binary.BigEndian.Uint32(salt[:])}, nil, new(leveldb.Batch))
+	zero := segmentID{salt: binary.BigEndian.Uint32(salt[:])}
+	if err := db.beginAfter(zero); err != nil {
+		return err
+	}
+	if err := db.cover(zero, new(leveldb.Batch), db.o.Follower.Seal()); err != nil {
+		return err
+	}
+	db.start()
+	return nil
 }
 
-// checkCovered finds covered segments that are missing or too short.
-func (db *DB) checkCovered() error {
-	for number, u := range db.segments {
+// checkCounted finds segments of the ledger that are missing or too short.
+func (db *DB) checkCounted() error {
+	for number, u := range db.ledger.segments {
 		if err := db.withSegment(number, func(_ io.ReaderAt, size int64) error {
 			if size < u.size {
 				return damaged(number, size, "the segment has %d bytes, expected %d", size, u.size)
@@ -112,17 +125,26 @@ func (db *DB) withSegment(number uint64, use func(file io.ReaderAt, size int64) 
 	return errors.Join(err, file.Close())
 }
 
-// replay reads segments into a buffer. It stays one frame behind, because only the header
+// replay reads segments into buffers. It stays one frame behind, because only the header
 // of the next frame proves that a frame was synced.
 type replay struct {
 	db       *DB
-	rows     *buffer
-	segments map[uint64]usage // their sizes end with the last frame known to be synced
-	last     frame            // read and not applied; without bytes if there is none
-	cutOff   error            // an earlier segment has no end frame: damage if a frame follows
+	segments []*replayed
+	last     frame     // read and not applied; without bytes if there is none
+	lastIn   *replayed // its segment
+	cutOff   error     // an earlier segment has no end frame: damage if a frame follows
+}
+
+// replayed is a segment up to the last frame that is known to be synced.
+type replayed struct {
+	number uint64
+	rows   *buffer
+	size   int64
 }
 
 func (r *replay) segment(id segmentID, file io.ReaderAt, size int64) error {
+	s := &replayed{number: id.number, rows: newBuffer(r.db.o.BufferSize)}
+	r.segments = append(r.segments, s)
 	in := bufio.NewReaderSize(io.NewSectionReader(file, 0, size), int(min(size+headerSize, 1<<20)))
 	offset, ended := int64(0), false
 	for !ended {
@@ -141,10 +163,14 @@ func (r *replay) segment(id segmentID, file io.ReaderAt, size int64) error {
 			break
 		}
 		r.last = frame{id.number, slices.Grow(r.last.bytes, int(n))[:n]}
+		r.lastIn = s
 		if _, err := io.ReadFull(in, r.last.bytes); err != nil {
 			return err
 		}
 		offset, ended = offset+n, n == headerSize
+	}
+	if err := r.applyCounted(s, offset); err != nil {
+		return err
 	}
 	if !ended && r.cutOff == nil {
 		r.cutOff = damaged(id.number, offset, "the segment is cut off, and a later one was written")
@@ -158,39 +184,110 @@ func (r *replay) segment(id segmentID, file io.ReaderAt, size int64) error {
 	return err
 }
 
-// applyLast applies the pending frame once a later frame proves that it was synced.
+// applyLast applies the pending frame once it is known to be synced.
 func (r *replay) applyLast() error {
-	f := r.last
+	f, s := r.last, r.lastIn
 	if r.cutOff != nil || len(f.bytes) == 0 {
 		return r.cutOff
 	}
-	offset := r.segments[f.segment].size
-	if !f.rowsIntact() || r.db.apply(r.rows, f, true) != nil {
-		return damaged(f.segment, offset, "the keys of a frame are damaged, and a later frame follows")
+	if !f.rowsIntact() || r.db.apply(s.rows, f, nil, true) != nil {
+		return damaged(f.segment, s.size, "the keys of a frame are damaged, and a later frame follows")
 	}
-	r.segments[f.segment] = usage{size: offset + int64(len(f.bytes))}
+	s.size += int64(len(f.bytes))
 	r.last.bytes = f.bytes[:0]
 	return nil
 }
 
-// copyLast adds the last frame to b unless it is torn. It may exist in the page cache alone,
-// so the tree gets its values rather than pointers to them.
-func (r *replay) copyLast(b *leveldb.Batch) error {
-	if len(r.last.bytes) == 0 || !r.last.rowsIntact() {
+// applyCounted makes sure that a segment which the ledger has counted is replayed exactly as far as it was counted.
+// The frame that proved the last of those to be synced may be gone since. end is where its complete frames end.
+func (r *replay) applyCounted(s *replayed, end int64) error {
+	u, counted := r.db.ledger.usageOf(s.number)
+	if !counted || s.size == u.size {
 		return nil
+	}
+	if end != u.size {
+		return damaged(s.number, end, "the frames end here, and %d bytes were counted", u.size)
+	}
+	return r.applyLast()
+}
+
+// checkpoint copies the segments to the tree one by one, as their own checkpoints would have, and begins the next.
+// The last frame and its entries in the ledger are part of the write that covers them all.
+func (r *replay) checkpoint(newest segmentID) error {
+	db := r.db
+	for i, s := range r.segments {
+		// A segment without births or deaths leaves no mark. If a later one has, the tree may hold that one's
+		// pointers already, and counting now would take them for replaced.
+		counted := slices.ContainsFunc(r.segments[i:], r.counted)
+		if err := r.checkpointSegment(s, counted); err != nil {
+			return err
+		}
+	}
+	rows, err := r.lastRows()
+	if err != nil {
+		return err
+	}
+	b := new(leveldb.Batch)
+	c := cursor{view: rows.view(), limit: []byte(reserved)}
+	for c.seek(nil); c.key != nil; c.next() {
+		addRow(b, c.key, c.row())
+	}
+	if err := db.beginAfter(newest); err != nil {
+		return err
+	}
+	return db.ledger.record(lastFrameID(newest.number), db.ledger.entriesOf(rows), b, func(b *leveldb.Batch) error {
+		return db.cover(newest, b, db.o.Follower.Seal())
+	})
+}
+
+func (r *replay) counted(s *replayed) bool {
+	_, exists := r.db.ledger.usageOf(s.number)
+	return exists
+}
+
+func (r *replay) checkpointSegment(s *replayed, counted bool) error {
+	if !counted {
+		if err := r.db.count(s.rows, s.number, s.size); err != nil {
+			return err
+		}
+	}
+	rest, err := r.db.copyToTree(s.rows)
+	if err != nil {
+		return err
+	}
+	return r.db.writeTree(rest)
+}
+
+// lastRows returns the rows of the last frame, or none if it is torn. It may exist in the page cache alone, so the rows
+// hold its values rather than pointers to them. They stay in the tree until their keys are written again.
+func (r *replay) lastRows() (*buffer, error) {
+	rows := newBuffer(r.db.o.BufferSize)
+	if len(r.last.bytes) == 0 || !r.last.rowsIntact() {
+		return rows, nil
 	}
 	intact := true
 	if err := r.last.each(func(c change) { intact = intact && c.intact() }); err != nil || !intact {
-		return err
+		return rows, err
 	}
-	return r.last.each(func(c change) {
-		switch {
-		case c.isNote():
+	var expandErr error
+	err := r.last.each(func(c change) {
+		if c.isNote() {
 			r.db.o.Follower.Note(c.value)
-		case c.kind == rowDelete:
-			b.Delete(c.key)
-		default:
-			b.Put(c.key, c.value)
+			return
 		}
+		row := c.value
+		switch c.kind {
+		case rowDelete:
+			row = nil
+		case rowApart:
+			var err error
+			row, err = r.db.values.codec.Expand(row)
+			expandErr = errors.Join(expandErr, err)
+		}
+		r.db.put(rows, c.key, row)
 	})
+	if expandErr != nil {
+		return nil, damaged(r.last.segment, r.lastIn.size, "a value cannot be expanded: %v", expandErr)
+	}
+	return rows, err
 }

@@ -11,101 +11,99 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk"
 )
 
-// The tree describes the log in rows of uvarints, whose keys sort after all others.
+// The tree describes the log in rows whose keys sort after all others. Numbers in keys have 8 bytes, and those in
+// rows are uvarints.
 const (
-	reserved   = "\xff\xff\xff\xff\xff"
-	keyCovered = reserved + "c" // the last covered segment, the salt
-	keyStale   = reserved + "d" // DB.stale
-	keySegment = reserved + "s" // followed by the number (8 bytes): size, live
+	reserved      = "\xff\xff\xff\xff\xff"
+	keyCovered    = reserved + "c" // the last covered segment, the salt
+	keyStale      = reserved + "d" // followed by a prefix: the bytes of its deleted rows
+	keyDictionary = reserved + "i" // followed by its number: a dictionary of package compression
+	keyMisses     = reserved + "m" // ledger.misses
+	keySegment    = reserved + "s" // followed by its number: size, live
+	keyEntry      = reserved + "z" // followed by a segment's number and an entryID: born, died. A start does not read these.
 )
 
-// usage is the size of a covered segment and an upper bound of its live bytes, exact at the last count.
-type usage struct{ size, live int64 }
+// firstCopy is the number of the mover's first segment. Those of the log stay below, and are consecutive.
+const firstCopy = 1_000_000_000
 
-// count adds a live value to its segment, if that is one of those being counted.
-func count(segments map[uint64]usage, key []byte, p pointer) {
-	if u, ok := segments[p.segment]; ok {
-		u.live = min(u.live+p.footprint(key), u.size)
-		segments[p.segment] = u
-	}
+var errState = &leveldisk.ErrDamaged{File: "database", Reason: "cannot decode the state of the log"}
+
+func numberedKey(prefix string, number uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte(prefix), number)
 }
 
-// loadState reads the reserved rows. started is false in a new database.
-func (db *DB) loadState() (covered segmentID, started bool, err error) {
-	it := db.tree.Live().NewIterator(&util.Range{Start: []byte(reserved)})
+// state is what a start learns from the reserved rows, apart from the ledger and the deleted rows.
+type state struct {
+	started      bool // false in a new database
+	covered      segmentID
+	dictionaries [][]byte
+}
+
+// loadState reads the reserved rows.
+func (db *DB) loadState() (s state, err error) {
+	it := db.tree.Live().NewIterator(&util.Range{Start: []byte(reserved), Limit: []byte(keyEntry)})
 	defer it.Release()
 	for it.Next() {
+		name, number := it.Key(), uint64(0)
+		if cut := len(name) - 8; cut == len(keySegment) {
+			name, number = name[:cut], binary.BigEndian.Uint64(name[cut:])
+		}
 		d := decoder{b: it.Value()}
-		switch number, isSegment := bytes.CutPrefix(it.Key(), []byte(keySegment)); {
-		case isSegment && len(number) == 8:
-			db.segments[binary.BigEndian.Uint64(number)] = usage{int64(d.uvarint()), int64(d.uvarint())}
-		case string(it.Key()) == keyCovered:
-			covered, started = segmentID{d.uvarint(), uint32(d.uvarint())}, true
-		case string(it.Key()) == keyFollower:
+		switch string(name) {
+		case keyCovered:
+			s.covered = segmentID{d.uvarint(), uint32(d.uvarint())}
+			s.started = true
+		case keyFollower:
 			continue
-		case string(it.Key()) == keyStale:
-			db.stale.Store(int64(d.uvarint()))
+		case keyStale:
+			db.compactor.add(number, int64(d.uvarint()))
+		case keyDictionary:
+			s.dictionaries = append(s.dictionaries, bytes.Clone(d.take(uint64(len(d.b)))))
+			d.bad = number != uint64(len(s.dictionaries))
+		case keyMisses:
+			db.ledger.misses = d.uvarint()
+		case keySegment:
+			db.ledger.set(number, usage{size: int64(d.uvarint()), live: int64(d.uvarint())})
 		}
 		if d.bad || len(d.b) > 0 {
-			return covered, false, &leveldisk.ErrDamaged{File: "database", Reason: "cannot decode the state of the log"}
+			return s, errState
 		}
 	}
-	return covered, started, it.Error()
+	return s, it.Error()
 }
 
 // cover completes a checkpoint: together with b, it records that segments up to id need no replay.
-func (db *DB) cover(id segmentID, segments map[uint64]usage, b *leveldb.Batch) error {
+func (db *DB) cover(id segmentID, b *leveldb.Batch, saveFollower func() []byte) error {
+	b.Put([]byte(keyFollower), saveFollower())
 	b.Put([]byte(keyCovered), appendUvarints(nil, id.number, uint64(id.salt)))
-	if err := db.saveUsage(segments, b); err != nil {
+	if err := db.compactor.write(b); err != nil {
 		return err
 	}
+	db.ledger.setCovered(id.number)
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.frozen = nil
 	return nil
 }
 
-// saveUsage records the usage of segments together with b, and removes those without live values.
-func (db *DB) saveUsage(segments map[uint64]usage, b *leveldb.Batch) error {
-	b.Put([]byte(keyStale), appendUvarints(nil, uint64(db.stale.Load())))
-	for number, u := range segments {
-		if key := binary.BigEndian.AppendUint64([]byte(keySegment), number); u.live > 0 {
-			b.Put(key, appendUvarints(nil, uint64(u.size), uint64(u.live)))
-		} else {
-			b.Delete(key)
-		}
+// removeUnused removes a covered segment unless the ledger has it.
+func (db *DB) removeUnused(number uint64) {
+	if _, used := db.ledger.usageOf(number); !used {
+		db.removeLater(number)
 	}
-	if err := db.writeTree(b); err != nil {
-		return err
-	}
-	db.mu.Lock()
-	defer db.mu.Unlock()
-	var dead []uint64
-	for number, u := range segments {
-		db.segments[number] = u
-		if u.live == 0 {
-			delete(db.segments, number)
-			dead = append(dead, number)
-		}
-	}
-	db.removeLater(dead)
-	return nil
 }
 
-// removeLater removes segments once all reads in progress have ended. The caller holds mu.
-func (db *DB) removeLater(dead []uint64) {
-	if len(dead) == 0 {
-		return
-	}
+// removeLater removes a segment's file once all reads in progress have ended.
+func (db *DB) removeLater(number uint64) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
 	earlier, later := db.readers, new(sync.WaitGroup)
 	db.readers = later
 	later.Add(1) // the next removal must wait for the earlier readers too
 	db.background.Go(func() {
 		defer later.Done()
 		earlier.Wait()
-		for _, number := range dead {
-			db.values.evict(number)
-			_ = db.logFiles.Remove(segmentFile(number)) // otherwise the next start removes it
-		}
+		db.values.evict(number)
+		_ = db.logFiles.Remove(segmentFile(number)) // otherwise the next start removes it
 	})
 }

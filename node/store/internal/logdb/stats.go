@@ -14,9 +14,10 @@ type Stats struct {
 	Disk    leveldisk.Stats // of tree and log together
 
 	// Live and Dead add up to the bytes of tables and segments. What was deleted or
-	// overwritten counts as live until the reclaimer's next walk.
+	// overwritten counts as live until its checkpoint.
 	Live, Dead int64
-	Reclaiming bool  // values are being moved, or the tree compacted
+	Moving     bool  // segments are being emptied
+	Compacting bool  // deleted rows are being removed from the tree
 	Yielding   bool  // as last set by Yield
 	Reclaimed  int64 // bytes
 }
@@ -32,15 +33,18 @@ func (db *DB) Stats() (s Stats) {
 		BytesWritten: tree.BytesWritten + log.BytesWritten,
 		SyncTime:     tree.SyncTime + log.SyncTime,
 	}
-	s.Reclaiming = db.reclaimer.busy.Load()
+	s.Moving = db.reclaimer.busy.Load()
+	s.Compacting = db.compactor.busy.Load()
 	s.Yielding = db.clientsSlow.Load()
 	s.Reclaimed = db.reclaimer.reclaimed.Load()
 
+	segments, tables := db.ledger.totals(), s.Tree.LevelSizes.Sum()+s.Indexes.Bytes
+	s.Dead = segments.dead() + min(db.compactor.total.Load(), tables)
+	s.Live = segments.size + segments.uncounted + tables - s.Dead
+
 	db.mu.RLock()
 	defer db.mu.RUnlock()
-	covered, tables := total(db.segments), s.Tree.LevelSizes.Sum()+s.Indexes.Bytes
-	s.Dead = covered.size - covered.live + min(db.stale.Load(), tables)
-	s.Live = covered.size + tables + db.active.logged.Load() - s.Dead
+	s.Live += db.active.logged.Load()
 	if db.frozen != nil {
 		s.Live += db.frozen.logged.Load()
 	}

@@ -3,23 +3,25 @@ package logdb
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/storage"
+
+	"github.com/quoratedb/quorate/node/store/internal/compression"
 )
 
 // maxBatch keeps offsets in segments and buffers within 32 bits.
 const maxBatch = 1 << 30
 
-// logWriter appends to the newest segment.
+// logWriter appends to a segment.
 type logWriter struct {
 	id           segmentID
 	file         storage.Writer // nil until recovery is over
 	size         int64
 	builder      frameBuilder
 	row          []byte        // scratch space for pointers
-	nextFilter   *filter       // the newest filter, which a walk may still be filling
-	touched      *filter       // of the mover, or nil
+	firstWrite   time.Time     // into this segment
 	checkpointed chan struct{} // closed, or nil, once the previous segment is covered
 }
 
@@ -40,60 +42,87 @@ func (w *logWriter) end() error {
 	return err
 }
 
-// resume begins the segment after last, marks all before it as covered, and starts reclaiming.
-func (db *DB) resume(last segmentID, segments map[uint64]usage, b *leveldb.Batch) error {
+// beginAfter begins the segment after last. It must exist before last is covered.
+func (db *DB) beginAfter(last segmentID) error {
+	db.salt = last.salt
 	next := segmentID{last.number + 1, last.salt}
 	file, err := db.logFiles.Create(segmentFile(next.number))
 	if err != nil {
 		return err
 	}
 	db.log = logWriter{id: next, file: file, builder: frameBuilder{separable: db.o.Separable}}
-	b.Put([]byte(keyFollower), db.o.Follower.Seal()())
-	if err := db.cover(last, segments, b); err != nil {
-		return err
-	}
-	db.recovered.Store(true)
-	db.background.Go(db.reclaimLoop)
 	return nil
+}
+
+// start begins the background work.
+func (db *DB) start() {
+	db.recovered.Store(true)
+	db.background.Go(func() { db.every(reclaimEvery, db.checkpointIfOld) })
+	db.background.Go(func() { db.every(reclaimEvery, db.reclaimer.emptySparse) })
+	db.background.Go(func() { db.every(reclaimEvery, db.compactor.compactDue) })
+	db.background.Go(db.trainLoop)
 }
 
 // Write applies the batch atomically; it is durable when Write returns. Keys have at least
 // PrefixSize bytes, not all of them 0xff. After a failure of the disk all writes fail.
 func (db *DB) Write(b *leveldb.Batch) error {
-	db.writing.Lock()
-	defer db.writing.Unlock()
-	err := db.append(b)
-	db.written.Add(int64(len(b.Dump())))
-	return err
-}
-
-// append writes a frame and makes it readable. The caller holds writing.
-func (db *DB) append(b *leveldb.Batch) error {
-	if err := db.err(); err != nil || b.Len() == 0 {
-		return err
+	if b.Len() == 0 {
+		return db.err()
 	}
 	if len(b.Dump()) > maxBatch {
 		return fmt.Errorf("a batch of %d bytes exceeds the limit of %d", len(b.Dump()), maxBatch)
 	}
-	if db.fill(db.active) >= 1 {
-		if err := db.rotate(); err != nil {
-			return err
-		}
+	compressed := db.compress(b)
+	db.writing.Lock()
+	defer db.writing.Unlock()
+	if err := db.prepare(); err != nil {
+		return err
 	}
+	select {
+	case p := <-db.publications:
+		err := db.append(b, compressed, p)
+		p.done <- err
+		return err
+	default:
+		return db.append(b, compressed, nil)
+	}
+}
+
+// prepare makes room for a frame. The caller holds writing.
+func (db *DB) prepare() error {
+	if err := db.err(); err != nil || db.fill(db.active) < 1 {
+		return err
+	}
+	return db.rotate()
+}
+
+// append writes a frame and makes it readable. The moves of p, if any, come first, so that the batch overrides them.
+// The caller holds writing.
+func (db *DB) append(b *leveldb.Batch, compressed []compression.Value, p *publication) error {
 	w := &db.log
 	w.builder.reset()
+	if p != nil {
+		db.addMoves(p)
+	}
+	w.builder.compressed = compressed
 	if err := b.Replay(&w.builder); err != nil {
 		return err
 	}
 	if w.builder.ambiguous {
 		return errors.New("a separable value begins with the byte 0xff")
 	}
+	if len(w.builder.rows) == 0 {
+		return nil // an empty frame would end the segment
+	}
+	if w.size == 0 {
+		w.firstWrite = time.Now()
+	}
 	f, err := w.commit()
 	if err != nil {
 		return err
 	}
 	db.active.logged.Store(w.size)
-	return db.apply(db.active, f, false)
+	return db.apply(db.active, f, compressed, false)
 }
 
 // fill returns how full a buffer or its segment is, from 0 to about 1.
@@ -101,9 +130,9 @@ func (db *DB) fill(b *buffer) float64 {
 	return max(float64(b.view().end)/float64(db.o.BufferSize), float64(b.logged.Load())/float64(db.o.SegmentSize))
 }
 
-// apply puts the rows of a durable frame into a buffer. With verify, a damaged value of any
-// size becomes a pointer, so that reading it fails.
-func (db *DB) apply(b *buffer, f frame, verify bool) error {
+// apply puts the rows of a durable frame into a buffer. compressed saves it from expanding the frame's values, and may
+// be nil. With verify, a damaged value of any size becomes a pointer, so that reading it fails.
+func (db *DB) apply(b *buffer, f frame, compressed []compression.Value, verify bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return f.each(func(c change) {
@@ -111,30 +140,45 @@ func (db *DB) apply(b *buffer, f frame, verify bool) error {
 			db.o.Follower.Note(c.value)
 			return
 		}
-		if c.kind != rowInline {
-			db.log.touched.add(c.key)
-		}
-		if c.kind == rowApart && db.filter.Load().add(c.key) {
-			db.inserted.Add(int64(len(c.value)))
-		} else if db.o.Separable(prefixOf(c.key)) {
-			db.replaced.Add(1)
-		}
-		if c.kind == rowApart {
-			db.log.nextFilter.add(c.key)
-		}
+		row := c.value
 		switch {
 		case c.kind == rowDelete:
-			b.put(c.key, nil)
-			db.stale.Add(deletedSize(c.key))
+			row = nil
+		case c.kind != rowApart:
 		case verify && !c.intact():
-			b.put(c.key, c.at.appendTo(nil))
-		case c.kind == rowApart && len(c.value) >= db.o.LargeValue:
-			db.log.row = db.o.Summarize(c.at.appendTo(db.log.row[:0]), c.key, c.value)
-			b.put(c.key, db.log.row)
-		default:
-			b.put(c.key, c.value)
+			row = c.at.appendTo(nil)
+		case compression.IsCompressed(c.value) && len(compressed) > 0:
+			row = db.pointerRow(c, compressed[0].Plain)
+			compressed = compressed[1:]
+		case compression.IsCompressed(c.value) || len(c.value) >= db.o.LargeValue:
+			plain, _ := db.values.codec.Expand(c.value) // a read reports the error
+			row = db.pointerRow(c, plain)
 		}
+		db.put(b, c.key, row)
 	})
+}
+
+// pointerRow returns the pointer to a change's value with the summary of plain. It is valid until the next call.
+func (db *DB) pointerRow(c change, plain []byte) []byte {
+	db.log.row = c.at.appendTo(db.log.row[:0])
+	if len(plain) > 0 {
+		db.log.row = db.o.Summarize(db.log.row, c.key, plain)
+	}
+	return db.log.row
+}
+
+// put adds a row to a buffer, and notes for the ledger what it replaces. The caller holds the buffer's lock.
+func (db *DB) put(b *buffer, key, row []byte) {
+	added := b.put(key, row)
+	if added == none || !db.o.Separable(prefixOf(key)) {
+		return
+	}
+	at, known := db.recent.recall(b, key)
+	if !known {
+		b.unknown = append(b.unknown, added)
+	} else if at.segment != 0 {
+		b.replaced = append(b.replaced, at)
+	}
 }
 
 // rotate begins the next segment, and the checkpoint of this one. The caller holds writing.
