@@ -198,6 +198,16 @@ func newWorld(seed uint64, skip crashfs.Sync) *world {
 	return w
 }
 
+func (w *world) tearsJournal() bool { return w.skip == crashfs.SyncTemp && w.cuts%2 == 0 }
+
+// tearJournal cuts the power in a write to goleveldb's journal, after a checkpoint that has removed its segment.
+func (w *world) tearJournal(s *Store) {
+	_ = errors.Join(s.putOwner(s.Identity()), s.db.Checkpoint(), s.putOwner(s.Identity()))
+	w.fs.CutAfter(crashfs.OpWrite, 2) // the first ends the segment
+	_ = s.db.Checkpoint()
+	w.fs.PowerCut()
+}
+
 // life opens the store, verifies it with check, writes, and loses power.
 func (w *world) life() error {
 	switch mode := w.rng.IntN(5); {
@@ -207,10 +217,8 @@ func (w *world) life() error {
 	case w.skip == crashfs.DirAfterMeta && mode < 3: // behind the removal of the old manifest
 		w.fs.CutAfter(crashfs.OpRemove, 1+w.rng.IntN(3))
 		w.fs.CutAt(2000)
-	case w.skip == crashfs.SyncTemp && w.cuts%2 == 0: // in a write, which may tear goleveldb's journal
-		w.fs.CutAfter(crashfs.OpWrite, 50+w.rng.IntN(100))
-		w.fs.CutAt(2000)
-	case w.skip == crashfs.SyncTemp: // behind the renaming of that journal's intact part
+	case w.tearsJournal():
+	case w.skip == crashfs.SyncTemp: // behind the renaming of the torn journal's intact part
 		w.fs.CutAfter(crashfs.OpRename, 1)
 		w.fs.CutAt(2000)
 	case mode < 2: // during open and recovery
@@ -227,7 +235,9 @@ func (w *world) life() error {
 	if err == nil {
 		s.logs.slack = 2000 // packs are moved all the time
 		err = w.check(s)
-		if err == nil {
+		if err == nil && w.tearsJournal() {
+			w.tearJournal(s)
+		} else if err == nil {
 			w.work(s)
 		}
 		_ = s.Close() // without power it cannot end well
