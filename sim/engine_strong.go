@@ -126,13 +126,13 @@ func (r *strongRows) clone() *strongRows {
 var errDamaged = errors.New("the row fails its checksum")
 
 // StrongSaved and the other Strong methods implement step.StrongEngine. StrongSaved runs at startup and
-// drops all generations but the current one.
+// drops the generations that are not in use.
 func (e *engine) StrongSaved(p uint32) (strong.Saved, error) {
 	r := e.parts[p].strong
 	if r == nil {
 		return strong.Saved{}, nil
 	}
-	maps.DeleteFunc(r.gens, func(g uint64, _ *strongState) bool { return g != r.hard.Generation }) // order-free: entries are independent
+	maps.DeleteFunc(r.gens, func(g uint64, _ *strongState) bool { return !r.hard.Keeps(g) }) // order-free: entries are independent
 	if r.torn || e.logsDamaged() {
 		return strong.Saved{}, errDamaged
 	}

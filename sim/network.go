@@ -93,6 +93,7 @@ func (w *World) send(n *node, m step.Message) {
 	if to == nil {
 		return
 	}
+	w.strong.sent(n, m)
 	if w.onSend != nil {
 		switch w.onSend(n, to, m) {
 		case drop:

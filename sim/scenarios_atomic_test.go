@@ -72,7 +72,7 @@ var atomicScenarios = []scenario{
 		},
 	},
 	{name: "batches reach a store by a snapshot", about: "its values and their sum are right, although transfers go on meanwhile",
-		draw: func(d *Draw) { strongly(d); d.Strong.LogEntries, d.Strong.SliceRows = 12, 1 }, steps: func(s *script) {
+		draw: func(d *Draw) { bySnapshots(d); d.Strong.LogEntries, d.BatchRows = 12, 1 }, steps: func(s *script) {
 			s.served()
 			late := s.follow()[0]
 			s.cutOff(late)

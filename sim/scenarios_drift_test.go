@@ -25,7 +25,7 @@ var driftScenarios = []scenario{
 			s.run(3 * time.Second)
 			s.putBack(bad, old)
 			s.strongEdited(func(_, b *node, m *strong.Message) *strong.Message { // block the repair
-				if b == bad && (m.Kind == strong.MsgSnapReply || m.Kind == strong.MsgSnapOffer) {
+				if b == bad && m.Kind == strong.MsgSnapshot {
 					return nil
 				}
 				return m
@@ -49,8 +49,8 @@ var driftScenarios = []scenario{
 	},
 	{
 		name:  "a snapshot of diverged values",
-		about: "a primary verifies its sum before completing a snapshot, since two wrong copies would outvote the third (D5)",
-		draw:  func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
+		about: "a snapshot must match its source's sum, since two wrong copies would outvote the third (D5)",
+		draw:  bySnapshots,
 		bugs:  []plant.Bug{plant.StrongSnapshotUnproven},
 		steps: func(s *script) {
 			right, bad, lag := s.wrongWhileOneLags()
@@ -63,7 +63,7 @@ var driftScenarios = []scenario{
 	{
 		name:  "a primary that was wrong leads again",
 		about: "it remembers the mismatch and does not serve as the source for others (D5)",
-		draw:  func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
+		draw:  bySnapshots,
 		bugs:  []plant.Bug{plant.StrongStrayForgotten},
 		steps: func(s *script) {
 			right, bad, lag := s.wrongWhileOneLags()

@@ -90,7 +90,8 @@ func (s *script) until(within time.Duration, done func() bool) bool {
 // scripted lists all scripted scenarios.
 var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, purgeScenarios, strongScenarios,
 	strongMoves, strongClients, strongSmall, strongLeases, strongExpiries, delayedClocks, strongReads, hotPrimaries,
-	strongLogs, driftScenarios, overloadScenarios, lossScenarios, rollbackScenarios, counterScenarios, atomicScenarios,
+	strongLogs, catchUpScenarios, driftScenarios, overloadScenarios,
+	lossScenarios, rollbackScenarios, counterScenarios, atomicScenarios,
 	moveScenarios, hotReads, distanceScenarios, watchScenarios)
 
 var repairScenarios = []scenario{

@@ -111,7 +111,7 @@ var strongMoves = []scenario{
 	{
 		name:  "F24 a request id after a move",
 		about: "stores that joined later recognize the retry",
-		draw:  func(d *Draw) { strongly(d); d.Strong.LogEntries = 8 },
+		draw:  bySnapshots,
 		bugs:  []plant.Bug{plant.StrongNoCompletion, plant.StrongNoDedupe, plant.StrongSnapshotForgets},
 		steps: func(s *script) {
 			s.activateOnly()
@@ -147,9 +147,8 @@ var strongMoves = []scenario{
 		s.shows(s.away(), "v1")
 	}},
 	{name: "F38 a crash inside a snapshot", about: "the old state remains until the new one is complete", draw: func(d *Draw) {
-		strongly(d)
-		d.Strong.LogEntries = 8
-		d.Strong.SliceRows = 1
+		bySnapshots(d)
+		d.BatchRows = 1
 	}, steps: func(s *script) {
 		s.activateOnly()
 		lag := s.follow()[1]
@@ -158,7 +157,7 @@ var strongMoves = []scenario{
 		}
 		slices := 0
 		s.w.onSend = func(_, b *node, m step.Message) verdict {
-			if b == lag && holdsKind(m, []strong.MessageKind{strong.MsgSnapReply}) {
+			if b == lag && holdsKind(m, []strong.MessageKind{strong.MsgSnapshot}) {
 				slices++
 			}
 			return deliver

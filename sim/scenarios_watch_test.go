@@ -258,38 +258,41 @@ var watchScenarios = []scenario{
 			s.sees(x, "v3", 0)
 		},
 	},
-	{name: "W19 a watcher is away during a failover", about: "all members have retained the log", draw: strongly, steps: func(s *script) {
-		old, x := s.lead(), s.watching(s.away(), strongBucket)
-		s.made(old, "v1")
-		s.sees(x, "v1", 0)
-		x.leave()
-		s.del(old, strongBucket)
-		s.floods(old, strongBucket, strong.RetainEntries-10)
-		s.down(old)
-		s.failsOver(old, 20*time.Second)
-		s.run(40 * time.Second)
-		s.resumes(x, s.away())
-		s.sees(x, "", 0)
-	}},
 	{
-		name:  "W19 a watcher falls behind the log",
-		about: "it is reset; a watched log is cut too, and soon if it is idle",
-		draw:  strongly,
+		name:  "W19 a watcher is away during a failover",
+		about: "it resumes from the new primary's history, although all members have restarted and cut their logs",
+		draw:  func(d *Draw) { strongly(d); d.Strong.LogEntries, d.History = 8, 4000 },
 		steps: func(s *script) {
-			x := s.watching(s.away(), strongBucket)
-			s.made(s.lead(), "v1")
+			old, x := s.lead(), s.watching(s.away(), strongBucket)
+			s.made(old, "v1")
 			s.sees(x, "v1", 0)
 			x.leave()
-			s.del(s.lead(), strongBucket)
-			s.floods(s.lead(), strongBucket, strong.RetainEntries+600)
-			s.resumes(x, s.away())
-			s.sees(x, "", 1)
-			s.run(2*strong.RetainFor + 30*time.Second)
-			if h := s.primaryLog(); h.Applied-h.Base.Index >= 256 {
-				s.fail("the log still has the entries from %d to %d", h.Base.Index, h.Applied)
+			s.del(old, strongBucket)
+			s.floods(old, strongBucket, 100)
+			for _, n := range s.follow() {
+				n.kill(true)
+				n.start()
 			}
+			s.run(5 * time.Second)
+			s.down(old)
+			s.failsOver(old, 20*time.Second)
+			if h := s.primaryLog(); h.Base.Index < 50 {
+				s.fail("the log still begins after %d", h.Base.Index)
+			}
+			s.resumes(x, s.away())
+			s.sees(x, "", 0)
 		},
 	},
+	{name: "W19 a watcher falls behind the history", about: "it is reset", draw: bySnapshots, steps: func(s *script) {
+		x := s.watching(s.away(), strongBucket)
+		s.made(s.lead(), "v1")
+		s.sees(x, "v1", 0)
+		x.leave()
+		s.del(s.lead(), strongBucket)
+		s.floods(s.lead(), strongBucket, 100)
+		s.resumes(x, s.away())
+		s.sees(x, "", 1)
+	}},
 	{
 		name:  "W19 writes during the initial scan",
 		about: "the log reports them, in order",

@@ -14,6 +14,13 @@ import (
 // strongly gives a script's world a strong bucket.
 func strongly(d *Draw) { d.Strong.On = true }
 
+// bySnapshots also makes log and history so short that a store which is away soon needs a snapshot.
+func bySnapshots(d *Draw) {
+	strongly(d)
+	d.Strong.LogEntries = 8
+	d.History = 4
+}
+
 // lead returns the partition's primary according to the ring.
 func (s *script) lead() *node { return s.w.bySID[s.w.auth.state.Partitions[0].Primary] }
 

@@ -205,7 +205,7 @@ func (t *strongTruth) staged(n *node, p uint32, list []step.StrongWrite) {
 			}
 			if w.Hard.Diverged && !v.hard.Diverged {
 				t.driftDetected(n, p)
-				if t.w.probe.n[pValueRot]+t.w.probe.n[pStrongDamage]+t.w.probe.n[pDrifted] == 0 {
+				if !t.damageInjected() {
 					t.wrong(p, "D5", "%s reports diverged values, but no damage was injected", n.name)
 				}
 			}
@@ -229,6 +229,19 @@ func (t *strongTruth) staged(n *node, p uint32, list []step.StrongWrite) {
 		if w := &list[i].Write; w.Kind == strong.CutHead {
 			maps.DeleteFunc(v.entries, func(i uint64, _ *strong.Entry) bool { return i <= w.Index }) // order-free: entries are independent
 			t.w.probe.hit(pLogCut)
+		}
+	}
+}
+
+func (t *strongTruth) damageInjected() bool {
+	return t.w.probe.n[pValueRot]+t.w.probe.n[pStrongDamage]+t.w.probe.n[pDrifted] > 0
+}
+
+// sent checks a store's messages. A snapshot with a wrong sum is merely sent again, which would hide a bug in the copying.
+func (t *strongTruth) sent(n *node, m step.Message) {
+	for _, sm := range step.StrongOf(m) {
+		if sm.Kind == strong.MsgSnapshotAck && sm.Differs && !t.damageInjected() {
+			t.wrong(m.Head().Partition, "D5", "%s has received a snapshot with a wrong sum, but no damage was injected", n.name)
 		}
 	}
 }

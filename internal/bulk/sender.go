@@ -86,6 +86,9 @@ func (s *Sender[T]) Receive(now time.Duration, m *Message[T]) {
 }
 
 func (s *Sender[T]) onAck(now time.Duration, m *Message[T]) {
+	if m.Seq < s.received {
+		return // it is late, or a late Open has reached a receiver that has forgotten the stream, and will never get further
+	}
 	s.heardAt = now
 	if !s.opened {
 		s.opened = true

@@ -67,7 +67,7 @@ func (d *strongDisk) apply(w *strong.Write) {
 
 func (d *disk) StrongSaved(p uint32) (strong.Saved, error) {
 	s := d.strongPart(p)
-	maps.DeleteFunc(s.gens, func(g uint64, _ *generation) bool { return g != s.hard.Generation })
+	maps.DeleteFunc(s.gens, func(g uint64, _ *generation) bool { return !s.hard.Keeps(g) })
 	out := strong.Saved{Hard: s.hard}
 	for i := s.hard.Base.Index + 1; s.entries[i] != nil; i++ {
 		e := s.entries[i]

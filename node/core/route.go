@@ -218,10 +218,9 @@ func (c *Core) servePolls() bool {
 	}
 	reads := eventual.ChangeReads{}
 	for _, q := range due {
-		switch {
-		case c.kernel.Ring().IsStrong(q.Bucket):
+		if c.kernel.Ring().IsStrong(q.Bucket) {
 			c.strong.ServePoll(q)
-		case q.Kind != step.PollRetain:
+		} else {
 			c.sources.ServePoll(q, reads)
 		}
 	}

@@ -25,6 +25,7 @@ func (c *Core) Stats() step.Stats {
 func (c *Core) jobs() (jobs []progress.Job) {
 	jobs = append(jobs, c.converge.Jobs()...)
 	jobs = append(jobs, c.purge.Jobs()...)
+	jobs = append(jobs, c.strong.Jobs()...)
 	return jobs
 }
 

@@ -7,39 +7,49 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// A store that was away for longer than the log goes back takes a snapshot, in slices.
-func TestStrongSnapshot(t *testing.T) {
-	w := newStrongWorld(t, "abc", 1)
-	w.world.strong = strong.Options{LogEntries: 32, CutEntries: 8, SliceRows: 7}
-	for _, n := range w.nodes {
-		w.crash(n, true)
-		w.start(n, true)
+// A store that was away for longer than the log goes back catches up from the history, and beyond that takes a snapshot.
+func TestStrongCatchUp(t *testing.T) {
+	for history, wantSnapshot := range map[int]bool{1000: false, 40: true} {
+		w := newStrongWorld(t, "abc", 1)
+		w.world.strong = strong.Options{LogEntries: 32, CutEntries: 8, InFlight: 7}
+		w.bulk = bulk.DefaultLimits
+		w.bulk.BatchRows = 7
+		for _, n := range w.nodes {
+			w.crash(n, true)
+			n.disk.history.Limit = history
+			w.start(n, true)
+		}
+		w.run(5 * time.Second)
+		w.active()
+		c := w.node("c")
+		w.crash(c, false)
+		for i := range 120 {
+			w.expect("put",
+				strongShow(w.put("a", "s", fmt.Sprint("k", i%60), fmt.Sprint("v", i), w.key(byte(i)), in(10*time.Second))), "applied")
+		}
+		w.expect("deleted", strongShow(w.del("b", "s", "k7")), "applied")
+		generation := c.disk.strongPart(0).hard.Generation
+		lagged := false
+		w.onStep = func(n *wnode, r *step.Ready) {
+			lagged = lagged || n == c && slices.ContainsFunc(r.Reports, func(r strong.Report) bool { return r.Kind == strong.Lagging })
+		}
+		w.start(c, true)
+		w.run(10 * time.Second)
+		if got := c.disk.strongPart(0).hard.Generation != generation; got != wantSnapshot || !lagged {
+			t.Errorf("with a history of %d entries: got snapshot %v, want %v; c has reported its lag: %v", history, got, wantSnapshot, lagged)
+		}
+		w.expect("there", strongShow(w.get("c", "s", "k5", at(protocol.LevelStale))), "v65")
+		w.expect("not there", strongShow(w.get("c", "s", "k7", at(protocol.LevelStale))), "key_not_found")
+		w.checkStrong()
+		w.atRest()
 	}
-	w.run(5 * time.Second)
-	w.active()
-	w.crash(w.node("c"), false)
-	for i := range 120 {
-		w.expect("put",
-			strongShow(w.put("a", "s", fmt.Sprint("k", i%60), fmt.Sprint("v", i), w.key(byte(i)), in(10*time.Second))), "applied")
-	}
-	w.expect("deleted", strongShow(w.del("b", "s", "k7")), "applied")
-	loads := 0
-	w.onStep = func(_ *wnode, r *step.Ready) { loads += len(r.Loads) }
-	w.start(w.node("c"), true)
-	w.run(10 * time.Second)
-	if loads < 60/7 {
-		t.Errorf("%d slices were read", loads)
-	}
-	w.expect("there", strongShow(w.get("c", "s", "k5", at(protocol.LevelStale))), "v65")
-	w.expect("not there", strongShow(w.get("c", "s", "k7", at(protocol.LevelStale))), "key_not_found")
-	w.checkStrong()
-	w.atRest()
 }
 
 // A learner gets everything, counts for nothing, and becomes a member by the two steps

@@ -130,7 +130,7 @@ var (
 		"Log entries that a follower has not acknowledged to the primaries of this node.",
 		[]string{"node"}, nil)
 	lagSnapshots = prometheus.NewDesc("quorate_strong_follower_snapshots",
-		"Partitions led by this node in which a follower is too far behind to catch up from the log.",
+		"Partitions led by this node in which a follower is too far behind to catch up from the history, or has wrong values.",
 		[]string{"node"}, nil)
 )
 

@@ -73,10 +73,9 @@ const (
 type PollKind uint8
 
 const (
-	PollNow    PollKind = iota // the changes after Position, even if there are none
-	PollWait                   // the same, once there are any or Timeout has passed
-	PollScan                   // the next slice of Position.Scan
-	PollRetain                 // from a primary to its members: the log is watched. It is not answered
+	PollNow  PollKind = iota // the changes after Position, even if there are none
+	PollWait                 // the same, once there are any or Timeout has passed
+	PollScan                 // the next slice of Position.Scan
 
 	// Between the owners of a watched eventual partition . The answers repeat ID and Gen.
 	PollPing

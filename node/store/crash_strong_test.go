@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/quoratedb/quorate/node/step"
@@ -79,8 +80,10 @@ func (m *shardModel) nextStrong(b *step.Batch) {
 		h.Commit = h.Applied
 		m.applyTo(sp, h.Generation, h.Applied, stage)
 	}
+	h.Install = nil
 	if sp.install != 0 {
 		m.applyTo(sp, sp.install, b.Seq, stage)
+		h.Install = &strong.Install{Generation: sp.install, Position: fmt.Append(nil, b.Seq)}
 	}
 	stage(strong.Write{Kind: strong.PutHard, Hard: h})
 	for i := range b.Strong {
@@ -124,6 +127,11 @@ func (sp *strongModel) apply(w *strong.Write) {
 		sp.log = slices.DeleteFunc(sp.log, func(e *strong.Entry) bool { return e.Index <= w.Index })
 	case strong.PutHard:
 		sp.hard = w.Hard
+		if in := w.Hard.Install; in != nil { // a snapshot goes on after a start
+			sp.install = in.Generation
+		} else {
+			sp.install = 0
+		}
 	case strong.PutCompletion:
 		sp.stamp = max(sp.stamp, w.Row.Done.ID.StampMS)
 	case strong.Expire:
@@ -185,7 +193,7 @@ func (m *shardModel) checkStrong(s *Store, k int) error {
 		for _, e := range want.log {
 			headers = append(headers, strong.HeaderOf(e))
 		}
-		if saved.Hard != want.hard || !slices.Equal(saved.Log, headers) {
+		if !reflect.DeepEqual(saved.Hard, want.hard) || !slices.Equal(saved.Log, headers) {
 			return wrong("strong partition %d after batch %d: %+v with %d entries, want %+v with %d",
 				p, k, saved.Hard, len(saved.Log), want.hard, len(headers))
 		}
@@ -210,7 +218,7 @@ func (m *shardModel) dropGarbage(rows map[string]string) {
 			continue
 		}
 		sp := m.strongPart(k.Partition)
-		if k.Generation != sp.hard.Generation || k.Kind == layout.KindDone && k.ID.StampMS < sp.expired[k.Generation] {
+		if !sp.hard.Keeps(k.Generation) || k.Kind == layout.KindDone && k.ID.StampMS < sp.expired[k.Generation] {
 			delete(rows, key)
 		}
 	}
@@ -228,8 +236,8 @@ func (w *world) checkSwept(s *Store) error {
 		if err != nil || k.Kind != layout.KindValue && k.Kind != layout.KindDone {
 			continue
 		}
-		if g := w.shards[k.Partition/2].strongPart(k.Partition).hard.Generation; k.Generation != g {
-			return wrong("a row of generation %d of strong partition %d is left, generation %d counts", k.Generation, k.Partition, g)
+		if hard := w.shards[k.Partition/2].strongPart(k.Partition).hard; !hard.Keeps(k.Generation) {
+			return wrong("a row of generation %d of strong partition %d is left, generation %d counts", k.Generation, k.Partition, hard.Generation)
 		}
 	}
 	return nil

@@ -107,7 +107,7 @@ func (s *Store) strongSaved(p uint32) (out strong.Saved, err error) {
 			return out, err
 		}
 		for _, g := range all {
-			if g != out.Hard.Generation {
+			if !out.Hard.Keeps(g) {
 				left = append(left, generation(p, k, g))
 			}
 		}

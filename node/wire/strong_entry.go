@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -284,13 +285,15 @@ const (
 	hardDiverged byte = 1 << iota
 	hardLease         // an upper bound on granted leases follows, in nanoseconds
 	hardExpires
-	hardKeys // the number of live keys follows
+	hardKeys    // the number of live keys follows
+	hardInstall // the state of a snapshot in progress follows
 )
 
 // AppendHard appends the stored form of a partition's hard row.
 func AppendHard(dst []byte, h *strong.Hard) []byte {
 	from := len(dst)
 	flags := bitIf(h.Diverged, hardDiverged) | bitIf(h.Lease != 0, hardLease) | bitIf(h.Expires, hardExpires) | bitIf(h.Keys != 0, hardKeys)
+	flags |= bitIf(h.Install != nil, hardInstall)
 	dst = append(dst, StrongFormat, flags)
 	for _, v := range [...]uint64{h.Promised, h.Base.Epoch, h.Base.Index, h.Commit, h.Applied, h.Generation} {
 		dst = binary.AppendUvarint(dst, v)
@@ -302,7 +305,30 @@ func AppendHard(dst []byte, h *strong.Hard) []byte {
 	if h.Keys != 0 {
 		dst = binary.AppendUvarint(dst, h.Keys)
 	}
+	if h.Install != nil {
+		dst = appendInstall(dst, h.Install)
+	}
 	return sealRow(dst, from)
+}
+
+func appendInstall(dst []byte, in *strong.Install) []byte {
+	dst = binary.AppendUvarint(dst, in.Generation)
+	dst = appendBytes(dst, in.Position)
+	dst = binary.AppendUvarint(dst, in.Rows)
+	dst = binary.AppendVarint(dst, in.LogTimeMS)
+	dst = binary.BigEndian.AppendUint64(dst, in.Sum)
+	return binary.AppendUvarint(dst, in.Keys)
+}
+
+func readInstall(d *decoder) *strong.Install {
+	return &strong.Install{
+		Generation: d.uvarint(),
+		Position:   bytes.Clone(d.bytes(MaxCursor)),
+		Rows:       d.uvarint(),
+		LogTimeMS:  d.varint(),
+		Sum:        d.u64(),
+		Keys:       d.uvarint(),
+	}
 }
 
 // DecodeHard decodes a stored hard row.
@@ -312,7 +338,7 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 	if err != nil {
 		return strong.Hard{}, err
 	}
-	f := d.flags(hardDiverged | hardLease | hardExpires | hardKeys)
+	f := d.flags(hardDiverged | hardLease | hardExpires | hardKeys | hardInstall)
 	h := strong.Hard{
 		Diverged:   f&hardDiverged != 0,
 		Expires:    f&hardExpires != 0,
@@ -329,6 +355,9 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 	}
 	if f&hardKeys != 0 {
 		h.Keys = d.nonZero(d.uvarint())
+	}
+	if f&hardInstall != 0 {
+		h.Install = readInstall(&d)
 	}
 	return h, d.closeRow(what, len(b))
 }

@@ -2,8 +2,10 @@ package wire
 
 import (
 	"bytes"
+	"crypto/md5"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"reflect"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -130,10 +133,11 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 		m.Prev = low
 	case strong.MsgPullReply:
 		m.Prev, m.Entries, m.Last, m.Gone = low, genEntries(t, low.Index), genPosition(t), yes("gone")
+		m.Commit, m.History, m.LogIntact = n.Draw(t, "commit"), yes("history"), yes("fit")
 	case strong.MsgAppend:
 		m.Prev, m.Entries, m.Commit, m.Safe, m.Round = low, genEntries(t,
 			low.Index), n.Draw(t, "commit"), n.Draw(t, "safe"), n.Draw(t, "round")
-		m.Differs = yes("differs")
+		m.Differs, m.History = yes("differs"), yes("history")
 		m.SumAt = n.Draw(t, "sum at")
 		if m.SumAt != 0 {
 			m.Sum = n.Draw(t, "sum")
@@ -153,6 +157,7 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 		m.Round = n.Draw(t, "round")
 		m.LogIntact = yes("full")
 		m.Reject, m.Differs = yes("reject"), yes("differs")
+		m.Commit, m.Scrubbing = n.Draw(t, "commit"), yes("scrubbing")
 		if m.Reject {
 			m.Prev = low
 		} else {
@@ -182,19 +187,28 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 		if yes("value there") {
 			m.Value = genStrongValue(t)
 		}
-	case strong.MsgSnapOffer:
-		m.Prev, m.Round, m.Commit = low, n.Draw(t, "round"), n.Draw(t, "commit")
-	case strong.MsgSnapAsk, strong.MsgSnapReply:
-		m.Part, m.Prev, m.After = strong.Part(rapid.IntRange(0, 2).Draw(t, "part")), low, bytesOf(t, "after", 0, 40)
-		m.Match = rapid.Uint64Max(math.MaxUint64-10).Draw(t, "match")
-	}
-	if k == strong.MsgSnapReply {
-		m.Rows, m.Entries, m.Next, m.More = genStrongRows(t), genEntries(t, m.Match), bytesOf(t, "next", 0, 40), yes("more")
-		m.Commit = n.Draw(t, "commit")
-		m.LogTimeMS = rapid.Int64().Draw(t, "log time")
-		m.Gone = yes("gone")
+	case strong.MsgSnapshot:
+		m.Prev, m.Copy = low, genSnapshot(t, low.Index)
+	case strong.MsgSnapshotAck:
+		m.Copy = &bulk.Message[strong.Slice]{Kind: bulk.Ack, Stream: n.Draw(t, "stream"), Seq: n.Draw(t, "seq")}
+		m.Differs = yes("differs")
 	}
 	return m
+}
+
+// genSnapshot draws a batch of rows, or of the entries after an index.
+func genSnapshot(t *rapid.T, after uint64) *bulk.Message[strong.Slice] {
+	slice := strong.Slice{
+		Entries:   genEntries(t, after),
+		LogTimeMS: rapid.Int64().Draw(t, "log time"),
+		Sum:       rapid.Uint64().Draw(t, "sum"),
+		First:     rapid.Bool().Draw(t, "first"),
+		Urgent:    rapid.Bool().Draw(t, "urgent"),
+	}
+	if len(slice.Entries) == 0 {
+		slice.Rows = genStrongRows(t)
+	}
+	return &bulk.Message[strong.Slice]{Kind: bulk.Data, Batch: bulk.Batch[strong.Slice]{Rows: slice, Next: bytesOf(t, "next", 1, 40)}}
 }
 
 // genStrongRequest adds the fields of strong buckets.
@@ -264,6 +278,41 @@ func TestStrongRoundTrip(t *testing.T) {
 	}
 }
 
+// A store that catches up is sent little more than the keys and values that it has missed.
+func TestEntriesTravelCompactly(t *testing.T) {
+	const count, keyBytes, valueBytes = 1000, 20, 100
+	for name, c := range map[string]struct {
+		keyOf  func(i int) []byte
+		hasIDs bool
+		most   float64
+	}{
+		"numbered keys":                {func(i int) []byte { return fmt.Appendf(nil, "key-%016d", i*7919%1_000_000) }, false, 1.1},
+		"random keys with request ids": {func(i int) []byte { return fmt.Appendf(nil, "%x", md5.Sum(fmt.Append(nil, i)))[:keyBytes] }, true, 1.45},
+	} {
+		m := &strong.Message{Kind: strong.MsgAppend, Epoch: 9, History: true}
+		for i := range count {
+			version := strong.Version{Incarnation: 1 << 60, Epoch: 9, Index: uint64(i + 1)}
+			value := &strong.Value{Version: version, Data: make([]byte, valueBytes), ContentType: "application/json", Sum: 1}
+			e := &strong.Entry{Epoch: 9, Index: version.Index, Kind: strong.Effect, Bucket: 1 << 50, Key: c.keyOf(i), Value: value, Old: 1}
+			e.TimeMS = 1_800_000_000_000 + int64(i)
+			if c.hasIDs {
+				e.Done = &strong.Completion{ID: strong.RequestID{StampMS: e.TimeMS - 3}, Version: version}
+			}
+			m.Entries = append(m.Entries, e)
+		}
+		want := &step.StrongParcel{Messages: []*strong.Message{m}}
+		b := AppendMessage(nil, want)
+		if got, err := DecodeMessage(b); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: the entries do not survive a round trip: %v", name, err)
+		}
+		ratio := float64(len(b)) / (count * (keyBytes + valueBytes))
+		t.Logf("%s: %.2f", name, ratio)
+		if ratio > c.most {
+			t.Errorf("%s: got %.2f bytes for each byte of keys and values, want at most %.2f", name, ratio, c.most)
+		}
+	}
+}
+
 // Stored strong rows survive a round trip, and every flipped bit is detected.
 func TestStrongRowsRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -299,6 +348,9 @@ func TestStrongRowsRoundTrip(t *testing.T) {
 			Lease:      genLasting(t, "lease"),
 			Expires:    rapid.Bool().Draw(t, "expires"),
 		}
+		if rapid.Bool().Draw(t, "installs") {
+			h.Install = &strong.Install{Generation: 10, Position: bytesOf(t, "position", 1, 60), Rows: 5, LogTimeMS: 6, Sum: 7, Keys: 4}
+		}
 		row(AppendStrongEntry(nil, e), e, func(b []byte) (any, error) { return DecodeStrongEntry(b) })
 		row(AppendStrongValue(nil, v), v, func(b []byte) (any, error) { return DecodeStrongValue(b) })
 		row(AppendCompletion(nil, c), c, func(b []byte) (any, error) { return DecodeCompletion(b) })
@@ -318,9 +370,9 @@ func TestStrongRefused(t *testing.T) {
 	}
 	last := appended(entry(func(*strong.Entry) {}))
 	last.Prev.Index = math.MaxUint64
+	longCursor := &bulk.Message[strong.Slice]{Kind: bulk.Ack, At: make([]byte, MaxCursor+1)}
 	for name, m := range map[string]*strong.Message{
 		"no key in a peek":       {Kind: strong.MsgPeek},
-		"unknown part":           {Kind: strong.MsgSnapAsk, Part: 3},
 		"epochs fall":            appended(entry(func(e *strong.Entry) { e.Epoch = 9 }), entry(func(e *strong.Entry) { e.Epoch = 8 })),
 		"entry without kind":     appended(entry(func(e *strong.Entry) { e.Kind = 0 })),
 		"refusal without answer": appended(&strong.Entry{Epoch: 8, Index: 8, Kind: strong.Refusal}),
@@ -330,7 +382,7 @@ func TestStrongRefused(t *testing.T) {
 		"value too large":        appended(entry(func(e *strong.Entry) { e.Value.Data = make([]byte, protocol.MaxValue+1) })),
 		"negative stamp":         appended(entry(func(e *strong.Entry) { e.Done.ID.StampMS = -1 })),
 		"unknown code":           appended(entry(func(e *strong.Entry) { e.Done.Code = strong.CodeCount })),
-		"cursor too long":        {Kind: strong.MsgSnapAsk, After: make([]byte, MaxCursor+1)},
+		"cursor too long":        {Kind: strong.MsgSnapshotAck, Copy: longCursor},
 		"behind the last index":  last,
 	} {
 		b := AppendMessage(nil, &step.StrongParcel{Messages: []*strong.Message{m}})
@@ -346,7 +398,7 @@ func TestStrongRefused(t *testing.T) {
 		"unknown kind":  {1, byte(strong.MessageKindCount), 1},
 		"unknown flag":  {1, byte(strong.MsgConfirmAck), 1, smOpen, 1},
 		"asked at zero": {1, byte(strong.MsgAppend), 1, smHasAsked, 0, 0, 0, 0, 0, 0, 0},
-		"lent for ever": {1, byte(strong.MsgAppendAck), 1, smHasAsked, 0, 0, 0, 0, 0, 1, 255, 255, 255, 255,
+		"lent for ever": {1, byte(strong.MsgAppendAck), 1, smHasAsked, 0, 0, 0, 0, 0, 0, 1, 255, 255, 255, 255,
 			255, 255, 255, 255, 255, 1},
 		"tombstone with a type": {1, byte(strong.MsgPeekReply), 1, smHasValue, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1,
 			1, 1, valTombstone | valCounter},
@@ -365,13 +417,15 @@ func TestFieldsAreKnown(t *testing.T) {
 		of     any
 		fields int
 	}{
-		{strong.Message{}, 33},
+		{strong.Message{}, 30},
+		{strong.Slice{}, 6},
+		{strong.Install{}, 6},
 		{strong.Entry{}, 11},
 		{strong.Change{}, 4},
 		{strong.Value{}, 8},
 		{strong.Completion{}, 5},
 		{strong.Row{}, 4},
-		{strong.Hard{}, 11},
+		{strong.Hard{}, 12},
 		{strong.Condition{}, 4},
 		{step.ScanRequest{}, 5},
 		{step.Slice{}, 8},
@@ -400,7 +454,7 @@ func TestFieldsAreKnown(t *testing.T) {
 }
 
 // A full Append plus the largest value fits into a message. Size, which selects the connection, is close
-// to the encoded size.
+// to the encoded size, although it does not know what neighbouring entries share.
 func TestStrongMessageSize(t *testing.T) {
 	small, large := appendOf(1000, 150), appendOf(1, protocol.MaxValue)
 	large.Entries[0].Key = make([]byte, protocol.MaxKey)
@@ -411,7 +465,7 @@ func TestStrongMessageSize(t *testing.T) {
 	}
 	for _, x := range m.Messages {
 		got := len(unsplit.appendStrongMessage(nil, x))
-		if size := x.Size(); size < got || size > got*3/2 {
+		if size := x.Size(); size < got || size > got*2 {
 			t.Errorf("%v of %d entries: %d bytes, its size says %d", x.Kind, len(x.Entries), got, size)
 		}
 	}
@@ -493,6 +547,13 @@ func goldenStrong() (all []*strong.Message) {
 	refused := goldenCompletion(strong.Version{Incarnation: 1, Epoch: 2, Index: 3})
 	refused.Code = strong.PreconditionFailed
 	gone := &strong.Value{Version: strong.Version{Incarnation: 2, Epoch: 8, Index: 301}, Tombstone: true}
+	counter := &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: 2, Index: 3}, Counter: true, Data: []byte("42")}
+	slice := strong.Slice{
+		Rows:      []strong.Row{{Bucket: 12, Key: []byte("key"), Value: counter}, {Done: refused}},
+		LogTimeMS: 1_700_000_000_005,
+		First:     true,
+	}
+	snapshot := &bulk.Message[strong.Slice]{Kind: bulk.Data, Stream: 7, Seq: 1, Batch: bulk.Batch[strong.Slice]{Rows: slice, Next: []byte("next")}}
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {
 		all = append(all, &strong.Message{
 			Kind:      k,
@@ -516,35 +577,25 @@ func goldenStrong() (all []*strong.Message) {
 					TimeMS: 1_700_000_000_003,
 					Done:   refused,
 				}, {Epoch: 9, Index: 303, Kind: strong.Barrier, TimeMS: 1_700_000_000_004}},
-			Commit:   298,
-			Safe:     200,
-			Round:    5,
-			Match:    299,
-			Applied:  290,
-			Promised: 9,
-			ID:       0x0100000000000007,
-			Bucket:   12,
-			Key:      []byte("key"),
-			Value:    gone,
-			Part:     strong.PartCompletions,
-			After:    []byte("after"),
-			Next:     []byte("next"),
-			Rows: []strong.Row{
-				{
-					Bucket: 12,
-					Key:    []byte("key"),
-					Value:  &strong.Value{Version: strong.Version{Incarnation: 1, Epoch: 2, Index: 3}, Counter: true, Data: []byte("42")},
-				},
-				{Done: refused},
-			},
-			LogTimeMS: 1_700_000_000_005,
+			Commit:    298,
+			Safe:      200,
+			Round:     5,
+			Match:     299,
+			Applied:   290,
+			Promised:  9,
+			ID:        0x0100000000000007,
+			Bucket:    12,
+			Key:       []byte("key"),
+			Value:     gone,
+			Copy:      snapshot,
 			SumAt:     290,
 			Sum:       0xbeef,
 			Differs:   true,
 			LogIntact: true,
 			Reject:    true,
 			Open:      true,
-			More:      true,
+			History:   true,
+			Scrubbing: true,
 			Gone:      true,
 		})
 	}

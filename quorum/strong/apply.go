@@ -91,7 +91,7 @@ func (r *Replica) expire() {
 const cutBytes = 256 << 10
 
 // compact cuts the entries that every replica has applied off the front of the log. If the log is over its
-// limits it cuts further, and a lagging replica will need a snapshot. Tombstones are dropped with their
+// limits it cuts further, and a lagging replica will need the history. Tombstones are dropped with their
 // entries: the log orders all writes, so no replica can miss a delete (3.5).
 func (r *Replica) compact() {
 	o := &r.opts
@@ -99,13 +99,11 @@ func (r *Replica) compact() {
 	last := r.log.lastIndex()
 	if synced := min(r.durable, r.hard.Applied); r.log.kept > o.CacheBytes {
 		r.log.shed(func(i uint64) bool { return i <= synced })
-	} else if r.log.kept > cutBytes && r.watched() { // what only watchers need stays on disk
-		r.log.shed(func(i uint64) bool { return i <= min(synced, r.safe) })
 	}
 	if r.lead != nil && r.lead.phase == leading {
 		r.safe = max(r.safe, r.lead.leastApplied(r))
 	}
-	to, n := min(r.safe, r.unwatched()), int(last-base)
+	to, n := min(r.safe, r.snapshotsPassed()), int(last-base)
 	over := n > pinFactor*o.LogEntries || r.log.bytes > pinFactor*o.LogBytes
 	if r.now.Mono < r.keepUntil { // a backup is reading the partition
 		if !over {
@@ -113,21 +111,16 @@ func (r *Replica) compact() {
 		}
 		to = base
 	}
-	logIntact := n > o.LogEntries || r.log.bytes > o.LogBytes
-	if logIntact {
+	tooLong := n > o.LogEntries || r.log.bytes > o.LogBytes
+	if tooLong {
 		half := base + uint64(n+1)/2
-		if over {
-			to = max(to, half)
-		} else {
-			to = max(to, min(half, r.pinned()))
-		}
-		to = min(to, r.hard.Applied)
+		to = min(max(to, half), r.hard.Applied)
 	}
 	asked, large := base < r.cutSoon && r.cutSoon <= to, base < to && to <= r.safe && r.log.bytes >= cutBytes
 	if !asked && !large && to < base+uint64(o.CutEntries) {
 		return
 	}
-	if r.postponed && !logIntact {
+	if r.postponed && !tooLong {
 		r.wake(r.now.Mono + o.Heartbeat) // a primary without other members has no heartbeats
 		return
 	}
@@ -147,15 +140,20 @@ func (l *lead) leastApplied(r *Replica) uint64 {
 	return least
 }
 
-// pinned returns how far the log can be cut without breaking a snapshot in progress.
-func (r *Replica) pinned() uint64 {
+// snapshotsPassed returns the applied index up to which no snapshot in progress needs the log: neither one that is being
+// sent, nor one that must catch up with this store's own log (finishInstall).
+func (r *Replica) snapshotsPassed() uint64 {
 	to := r.hard.Applied
+	if in := r.hard.Install; in != nil && r.hard.Diverged {
+		copied, _ := decodeBookmark(in.Position)
+		to = min(to, copied.at.Index)
+	}
 	if r.lead == nil {
 		return to
 	}
 	for _, p := range r.lead.peers {
-		if p.pin > 0 && r.now.Mono < p.pinAt+pinFor {
-			to = min(to, p.pin)
+		if p.snapshot != nil && p.snapshot.hasSlot {
+			to = min(to, p.snapshot.from.at.Index)
 		}
 	}
 	return to

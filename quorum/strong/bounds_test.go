@@ -311,7 +311,7 @@ func TestDeletedLeavesNothing(t *testing.T) {
 		links: map[string]string{},
 		now:   time.Second,
 		wall:  1_000_000,
-		opts:  Options{Heartbeat: time.Second, LogEntries: 8, CutEntries: 2, SliceRows: 2},
+		opts:  Options{Heartbeat: time.Second, LogEntries: 8, CutEntries: 2, Bulk: smallBatches},
 		quiet: true,
 	}
 	st.stores([]string{"a", "b", "c"})
@@ -328,24 +328,21 @@ func TestDeletedLeavesNothing(t *testing.T) {
 	for i := range 6 {
 		write(OpDelete, fmt.Sprint("k", i))
 	}
+	a, c := st.at("a"), st.at("c")
+	a.stingy = true
 	delete(st.links, "a>c")
-	taken := func() int {
-		if in := st.at("c").r.install; in != nil && in.part == PartValues {
-			return len(st.at("c").disk.gen(in.generation).values)
-		}
-		return 0
+	st.pass([]string{"400ms"})
+	for range 3 { // the first batch needs no grant
+		a.grant()
+		st.settle()
 	}
-	for range 4 { // of six slices
-		st.links["a>c:snap_reply"] = "1"
-		st.pass([]string{"400ms"})
-	}
-	if n := taken(); n != 4 {
+	if n := len(c.disk.gen(c.r.hard.Install.Generation).values); n != 4 {
 		t.Fatalf("%d values have been taken", n)
 	}
 	for i := range 4 { // k6 and k7 have been read, k8 and k9 not yet
 		write(OpDelete, fmt.Sprint("k", 6+i))
 	}
-	clear(st.links)
+	a.stingy = false
 	for i := range 12 {
 		st.pass([]string{"1s"})
 		write(OpPut, fmt.Sprint("new v", i))

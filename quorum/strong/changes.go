@@ -12,6 +12,9 @@ import (
 // Applied returns the index of the newest applied entry.
 func (r *Replica) Applied() uint64 { return r.hard.Applied }
 
+// Base returns the index up to which the log has been cut. Older entries are in the history, if anywhere.
+func (r *Replica) Base() uint64 { return r.log.base.Index }
+
 // EpochAt returns the epoch of the entry at index. It is 0 if the log has been cut beyond that entry, or ends
 // before it.
 func (r *Replica) EpochAt(index uint64) uint64 { return r.log.epochAt(index) }
@@ -29,16 +32,6 @@ func (r *Replica) AppliedAfter(index uint64) (entries []*Entry, ok bool) {
 	return entries, len(entries) > 0 || index == r.hard.Applied
 }
 
-// Watchers read the log too, and may be away for a while (N2).
-
-const (
-	// RetainEntries is how many applied entries a watched log keeps, unless they are older than RetainFor or the log
-	// exceeds its limits.
-	RetainEntries = 1024
-	// RetainFor is the age up to which it keeps them. They are gone at twice that age.
-	RetainFor = time.Minute
-)
-
 // HeardMajority reports whether this store leads, and has heard from a majority of every set at since or later, by
 // Now.Mono.
 func (r *Replica) HeardMajority(since time.Duration) bool { return r.Leads() && r.hears(since) }
@@ -47,37 +40,4 @@ func (r *Replica) HeardMajority(since time.Duration) bool { return r.Leads() && 
 func (r *Replica) IsCurrent(b hashring.BucketID, key []byte, v Version) bool {
 	value, err := r.store.Value(r.hard.Generation, b, key)
 	return err == nil && value.Live() && value.Version == v && !r.overdue(value)
-}
-
-// retention holds back the cutting of a watched log.
-type retention struct {
-	until  time.Duration // the log is watched until then
-	aged   uint64        // applied at least RetainFor ago
-	next   uint64        // the next value of aged
-	nextAt time.Duration
-}
-
-// RetainLog treats the log as watched for the next two minutes.
-func (r *Replica) RetainLog() {
-	if !r.watched() {
-		r.retain = retention{next: r.hard.Applied, nextAt: r.now.Mono + RetainFor}
-	}
-	r.retain.until = r.now.Mono + 2*RetainFor
-}
-
-func (r *Replica) watched() bool { return r.now.Mono < r.retain.until }
-
-// unwatched returns the index up to which watchers do not need the log. It advances by many entries at a time.
-func (r *Replica) unwatched() uint64 {
-	k, applied := &r.retain, r.hard.Applied
-	if !r.watched() {
-		return applied
-	}
-	if r.now.Mono >= k.nextAt {
-		k.aged = k.next
-		k.next = applied
-		k.nextAt = r.now.Mono + RetainFor
-	}
-	old := applied - min(applied, RetainEntries)
-	return min(applied, max(k.aged, old-old%uint64(r.opts.CutEntries)))
 }

@@ -1,6 +1,10 @@
 package strong
 
-import "github.com/quoratedb/quorate/internal/plant"
+import (
+	"slices"
+
+	"github.com/quoratedb/quorate/internal/plant"
+)
 
 // When a scrub finds that the values do not match their sum, it corrects the sum (diverge.go), although
 // the values may be what is wrong. The store then looks consistent, but if it leads again it must not
@@ -15,9 +19,12 @@ func (t *trust) noteCorrection(off uint64) {
 }
 
 // correctionPending reports whether snapshots must wait for the followers to confirm a correction. The
-// wait is bounded because they may be dead.
+// wait is bounded because they may be dead, unless one is heard to be scrubbing.
 func (r *Replica) correctionPending() bool {
-	return r.trust.correction != 0 && r.now.Mono < r.lead.began+2*r.opts.Doubt
+	l := r.lead
+	scrubs := func(p *peer) bool { return p.scrubbing && l.heardSince(p.sid, r.now.Mono-r.opts.Silence) }
+	inDoubt := r.now.Mono < max(l.began, l.disputedAt)+2*r.opts.Doubt
+	return r.trust.correction != 0 && (inDoubt || slices.ContainsFunc(l.peers, scrubs))
 }
 
 // checkCorrection checks an unconfirmed correction against a follower's offset.
@@ -28,9 +35,9 @@ func (r *Replica) checkCorrection(p *peer) {
 	case r.cfg.majority(r.offBy(0)):
 		t.correction = 0 // the sum was wrong, not the values
 	case p.off != -t.correction:
-	case l.disputedAt == 0:
+	case l.disputedAt == 0, p.scrubbing: // however long that takes
 		l.disputedAt = max(r.now.Mono, 1)
-	case r.now.Mono >= l.disputedAt+r.opts.Doubt: // the follower has had time to scrub
+	case r.now.Mono >= l.disputedAt+r.opts.Doubt: // its scrub has changed nothing
 		t.broken = true
 	}
 }

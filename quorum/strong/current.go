@@ -31,7 +31,7 @@ func (g *lag) note(now time.Duration, announced, own uint64) {
 
 // farBehind reports whether this follower would keep the partition waiting if it were made the primary.
 func (r *Replica) farBehind() bool {
-	return r.install != nil || r.lag.announced > r.log.lastIndex()+uint64(r.opts.LogEntries/2)
+	return r.awaitsSnapshot() || r.lag.announced > r.log.lastIndex()+uint64(r.opts.LogEntries/2)
 }
 
 // Trusted reports whether the local values may serve reads, however old they are.
@@ -46,7 +46,7 @@ func (r *Replica) Current(now time.Duration) bool {
 	justWoke := r.wokeAt != 0 && r.wokeAt >= since-r.opts.Silence/2
 	applying := r.hard.Commit-r.hard.Applied > uint64(r.opts.Apply)
 	switch {
-	case !r.trusted(), r.install != nil, justWoke, applying:
+	case !r.trusted(), r.hard.Install != nil, justWoke, applying:
 		return false
 	case r.lead != nil:
 		return r.lead.active && r.hears(since)

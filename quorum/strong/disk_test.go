@@ -14,6 +14,8 @@ type disk struct {
 	hard    Hard
 	entries map[uint64]*Entry
 	gens    map[uint64]*state
+	history map[uint64]*Entry // the log, and up to keep entries that were cut from it
+	keep    uint64
 }
 
 type state struct {
@@ -22,7 +24,7 @@ type state struct {
 }
 
 func newDisk() *disk {
-	return &disk{entries: map[uint64]*Entry{}, gens: map[uint64]*state{}}
+	return &disk{entries: map[uint64]*Entry{}, gens: map[uint64]*state{}, history: map[uint64]*Entry{}}
 }
 
 func (d *disk) gen(g uint64) *state {
@@ -38,10 +40,13 @@ func (d *disk) apply(w Write) {
 		d.hard = w.Hard
 	case PutEntry:
 		d.entries[w.Entry.Index] = w.Entry
+		d.history[w.Entry.Index] = w.Entry
 	case CutTail:
 		maps.DeleteFunc(d.entries, func(i uint64, _ *Entry) bool { return i >= w.Index })
+		maps.DeleteFunc(d.history, func(i uint64, _ *Entry) bool { return i >= w.Index })
 	case CutHead:
 		maps.DeleteFunc(d.entries, func(i uint64, _ *Entry) bool { return i <= w.Index })
+		maps.DeleteFunc(d.history, func(i uint64, _ *Entry) bool { return i+d.keep <= w.Index })
 	case PutValue:
 		d.gen(w.Generation).values[testKey(w.Row.Bucket, w.Row.Key)] = w.Row
 	case DropValue:
@@ -56,7 +61,7 @@ func (d *disk) apply(w Write) {
 }
 
 func (d *disk) clone() *disk {
-	out := &disk{hard: d.hard, entries: maps.Clone(d.entries), gens: map[uint64]*state{}}
+	out := &disk{hard: d.hard, entries: maps.Clone(d.entries), gens: map[uint64]*state{}, history: maps.Clone(d.history), keep: d.keep}
 	for g, s := range d.gens {
 		out.gens[g] = &state{maps.Clone(s.values), maps.Clone(s.done)}
 	}
@@ -65,12 +70,25 @@ func (d *disk) clone() *disk {
 
 // saved is what a start reads. Generations that do not count are dropped.
 func (d *disk) saved() Saved {
-	maps.DeleteFunc(d.gens, func(g uint64, _ *state) bool { return g != d.hard.Generation })
+	maps.DeleteFunc(d.gens, func(g uint64, _ *state) bool { return !d.hard.Keeps(g) })
 	out := Saved{Hard: d.hard}
 	for i := d.hard.Base.Index + 1; d.entries[i] != nil; i++ {
 		out.Log = append(out.Log, header(d.entries[i]))
 	}
 	return out
+}
+
+// answer reads what a Load asks for, and returns the input that delivers it.
+func (d *disk) answer(l Load) func(*Replica) {
+	if l.Part != PartLog {
+		rows, next, more := d.load(l)
+		return func(r *Replica) { r.Loaded(l.Token, rows, next, more, nil) }
+	}
+	var entries []*Entry
+	for i := l.Index + 1; i <= l.Upto && d.history[i] != nil && len(entries) < l.Rows && sizeOf(entries) < l.Bytes; i++ {
+		entries = append(entries, d.history[i])
+	}
+	return func(r *Replica) { r.LoadedEntries(l.Token, entries) }
 }
 
 // load reads a slice in key order.
@@ -119,7 +137,18 @@ type view struct {
 	staged []Write
 	held   []Write // lazy, and not in a batch yet
 	cut    func()  // before the log's front goes
+	slots  [2]int  // taken, by Direction
+	busy   bool    // other partitions have all slots
 }
+
+func (v *view) Take(d Direction) bool {
+	if !v.busy {
+		v.slots[d]++
+	}
+	return !v.busy
+}
+
+func (v *view) Release(d Direction) { v.slots[d]-- }
 
 func (v *view) Stage(w Write) {
 	if w.Kind == CutHead {

@@ -35,7 +35,7 @@ type trust struct {
 	correction uint64 // see correction.go
 	pulled     uint64 // epoch of the last rebuild
 	pulledAt   time.Duration
-	askedAt    time.Duration // when the last pull began
+	askedAt    time.Duration // when it last asked for a snapshot
 	conflicts  uint64
 	rebuilds   uint64
 }
@@ -123,6 +123,7 @@ func (r *Replica) correctSum(off uint64) {
 // reportOffset adds the result of the last comparison to an ack.
 func (r *Replica) reportOffset(ack *Message) {
 	ack.Differs = r.differing()
+	ack.Scrubbing = r.scrub.hurry
 	if t := &r.trust; !r.hard.Diverged && t.epoch == ack.Epoch {
 		ack.SumAt, ack.Sum = t.checked, t.off
 	}
@@ -151,18 +152,6 @@ func (r *Replica) diverge() {
 	t.broken = false
 	t.sumChanged = false
 	t.err = nil
-	needsCopy := r.hard.Diverged && r.install == nil && !r.suspect
-	if !needsCopy {
-		return
-	}
-	follows := r.cfg.Primary != r.self && r.cfg.Holds(r.self) && r.hard.Promised == r.cfg.Epoch
-	if !follows {
-		return
-	}
-	if t.askedAt == 0 || r.due(t.askedAt, r.retry()) {
-		t.askedAt = r.now.Mono
-		r.install = &install{epoch: r.cfg.Epoch, source: r.cfg.Primary, generation: r.newID(), askNow: true}
-	}
 }
 
 // keepOnlyCopy clears Diverged on a partition's last store, as after a forced recovery (T5). With no
@@ -176,10 +165,10 @@ func (r *Replica) keepOnlyCopy() {
 }
 
 // valuesRebuilt records that a snapshot has made the values equal to the primary's.
-func (r *Replica) valuesRebuilt(in *install) {
+func (r *Replica) valuesRebuilt(epoch uint64) {
 	t := &r.trust
 	if r.hard.Diverged {
-		t.pulled, t.pulledAt = in.epoch, r.now.Mono
+		t.pulled, t.pulledAt = epoch, r.now.Mono
 		t.rebuilds++
 	}
 	r.hard.Diverged = false
@@ -201,7 +190,9 @@ func (r *Replica) compareFollower(p *peer, m *Message) {
 	p.differs = m.Differs
 	p.compared = m.SumAt > 0
 	p.off = m.Sum
-	if p.differs && !r.scrub.hurry {
+	p.scrubbing = m.Scrubbing
+	// A follower that is not compared knows that it is wrong, and may say so for as long as its snapshot takes.
+	if p.differs && p.compared && !r.scrub.hurry {
 		r.doubtOwnValues()
 	}
 	r.checkCorrection(p)

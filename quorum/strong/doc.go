@@ -40,7 +40,8 @@
 //	                        │         └ Hard.Commit
 //	                        └ Hard.Applied: values of Hard.Generation
 //
-// A store that is too far behind for the log pulls a snapshot (snapshot.go). A restarted primary
+// A store that is too far behind for the log catches up from the history on disk (catchup.go), and
+// beyond that from a snapshot (snapshot.go, install.go). Both are paced (pace.go). A restarted primary
 // never resumes its epoch; it asks for a new one (AskOut). For leases, see lease.go,
 // and for values that expire, expiry.go.
 //

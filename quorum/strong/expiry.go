@@ -105,7 +105,7 @@ type sweep struct {
 func (r *Replica) Expiring() bool { return r.lead != nil && r.hard.Applied < r.lead.sweep.appended }
 
 const (
-	// sweepRows bounds the keys that one slice expires. Clients of all partitions queue behind their entries.
+	// sweepRows bounds the keys that one slice expires in one room. Clients of all partitions queue behind their entries.
 	sweepRows = 64
 	// sweepBytes bounds the values that one slice expires, because each is read first.
 	sweepBytes = 1 << 20
@@ -146,9 +146,15 @@ func (r *Replica) sweepNext() {
 		Part:       PartExpiries,
 		Generation: r.hard.Generation,
 		After:      binary.BigEndian.AppendUint64(nil, uint64(s.fromMS)),
-		Rows:       min(sweepRows, r.opts.SliceRows),
+		Rows:       r.sweepRows(),
 		Bytes:      r.opts.SliceBytes,
 	})
+}
+
+// sweepRows returns the size of a slice. Each waits for its commit, so it grows with the round trip.
+func (r *Replica) sweepRows() int {
+	near := min(sweepRows, r.opts.SliceRows)
+	return r.now.RoundTrip.Widen(near, farFlightFactor*near)
 }
 
 // swept handles a loaded slice.

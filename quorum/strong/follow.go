@@ -29,13 +29,27 @@ func (r *Replica) onPull(from hashring.SID, m *Message) {
 		}
 		return
 	}
-	out := &Message{Kind: MsgPullReply, Epoch: m.Epoch, Prev: Position{r.log.epochAt(m.Prev.Index), m.Prev.Index}, Last: r.log.last()}
-	if m.Prev.Index < r.log.base.Index {
-		out.Gone = true
-	} else {
-		out.Entries = r.slice(m.Prev.Index+1, r.log.lastIndex())
+	after := m.Prev.Index
+	if after >= r.log.base.Index {
+		out := r.pullReply(after)
+		out.Entries = r.slice(after+1, r.log.lastIndex())
+		r.sendAfter(from, out)
+		return
 	}
-	r.sendAfter(from, out)
+	if r.pulled.token == 0 { // otherwise the primary asks again
+		r.pulled = pulled{historyLoad: r.loadHistory(after), by: from, epoch: m.Epoch}
+	}
+}
+
+func (r *Replica) pullReply(after uint64) *Message {
+	return &Message{
+		Kind:      MsgPullReply,
+		Epoch:     r.hard.Promised,
+		Prev:      Position{r.log.epochAt(after), after},
+		Last:      r.log.last(),
+		Commit:    r.hard.Commit,
+		LogIntact: r.fit(),
+	}
 }
 
 // onAppend adds the primary's entries to the log and acks them once they are durable (3.3).
@@ -43,23 +57,23 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	if !r.admits(from, m) {
 		return
 	}
-	if base := r.log.base; m.Prev.Index == base.Index && m.Prev.Epoch != base.Epoch {
+	if base := r.log.base; m.Prev.Index == base.Index && m.Prev.Epoch != base.Epoch && !m.History {
 		assert.Fail("S4", "%d is of epoch %d at %s, and %v is committed", base.Index, m.Prev.Epoch, from.Short(), base)
 	}
 	r.takeSum(m)
 	ack := &Message{Kind: MsgAppendAck, Epoch: m.Epoch, LogIntact: !r.suspect, Round: m.Round}
 	r.reportOffset(ack)
 	r.grantLease(m, ack)
-	if at := r.log.epochAt(m.Prev.Index); m.Prev.Index > r.log.base.Index && at != m.Prev.Epoch &&
-		!(plant.Is(plant.StrongNoPrevCheck) && at != 0) {
-		ack.Prev = m.Prev
-		ack.Reject = true
-		ack.Match = r.hint(m.Prev.Index)
-		r.lag.note(r.now.Mono, m.Commit, r.hard.Commit)
+	if !r.continuesLog(m) {
+		r.reject(m, ack)
 		r.sendAfter(from, ack)
 		return
 	}
+	before := r.log.last()
 	r.accept(m.Prev, m.Entries)
+	if r.log.last() != before && r.awaitsSnapshot() && !r.hard.Diverged {
+		r.dropInstall() // this primary can do without a snapshot
+	}
 	known := m.Prev.Index + uint64(len(m.Entries))
 	r.raiseCommit(min(m.Commit, known))
 	r.lag.note(r.now.Mono, m.Commit, r.hard.Commit)
@@ -72,6 +86,28 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	ack.WallMS = r.now.WallMS
 	ack.Idle = m.Idle && !ack.Differs
 	r.sendAfter(from, ack)
+}
+
+// continuesLog reports whether this log is known to equal the sender's up to m.Prev.
+func (r *Replica) continuesLog(m *Message) bool {
+	if m.History {
+		return m.Prev.Index <= r.hard.Commit
+	}
+	at := r.log.epochAt(m.Prev.Index)
+	return m.Prev.Index <= r.log.base.Index || at == m.Prev.Epoch || plant.Is(plant.StrongNoPrevCheck) && at != 0
+}
+
+// reject makes ack tell the primary where to continue.
+func (r *Replica) reject(m, ack *Message) {
+	if last := r.log.last(); last.Epoch == m.Prev.Epoch && last.Index < m.Prev.Index {
+		// One primary has written both entries, so this log is a prefix of the sender's (S4).
+		r.raiseCommit(min(m.Commit, last.Index))
+	}
+	r.lag.note(r.now.Mono, m.Commit, r.hard.Commit)
+	ack.Prev = m.Prev
+	ack.Reject = true
+	ack.Match = r.hint(m.Prev.Index)
+	ack.Commit = r.hard.Commit
 }
 
 // hint returns the index at which the primary should retry a rejected Append. It is never below the commit

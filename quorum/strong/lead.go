@@ -41,6 +41,7 @@ type lead struct {
 	doubtAt    time.Duration
 	doubtScrub uint64
 	disputedAt time.Duration // when a follower's offset first contradicted trust.correction
+	proof      uint64        // no snapshot begins until scrub.rounds reaches this
 	peers      []*peer
 	// For the isolation check: when leading began, when the check last ran, and which stores were heard.
 	began, checkedAt time.Duration
@@ -120,18 +121,16 @@ func (r *Replica) leave() {
 		r.promise(r.cfg.Epoch)
 	}
 	ringIsStale := r.hard.Promised > r.cfg.Epoch && !plant.Is(plant.StrongLeavesStale)
-	if !r.cfg.Activated || r.log.lastIndex() == 0 || ringIsStale {
+	if !r.cfg.Activated || ringIsStale {
 		return
 	}
 	r.dropInstall()
-	r.write(Write{Kind: CutTail, Index: 0})
+	if r.log.lastIndex() == 0 {
+		return
+	}
+	r.dropLog(Position{})
 	r.write(Write{Kind: DropGeneration, Generation: r.hard.Generation})
 	r.hard = Hard{Promised: r.hard.Promised, Generation: r.newID(), Lease: r.hard.Lease}
-	r.hardDirty, r.logSeq = true, r.seq
-	r.log, r.durable = newLog(Position{}), 0
-	for i := range r.unsynced {
-		r.unsynced[i].last = 0
-	}
 }
 
 // beginEpoch starts sealing (3.2). This store promises first, unless it must wait for a lease to expire.
@@ -264,27 +263,32 @@ func (r *Replica) onPullReply(from hashring.SID, m *Message) {
 	if l == nil || m.Epoch != l.epoch || l.phase != pulling || from != l.best.from || m.Prev.Index != l.after {
 		return
 	}
-	if m.Gone {
-		// The other store has already cut the entries that this one lacks, so it should lead instead.
-		r.propose(AskOut, from)
-		r.stepDown()
-		r.forfeit = true
-		return
-	}
-	if at := r.log.epochAt(l.after); at != m.Prev.Epoch && l.after > r.hard.Commit {
+	if !r.continuesPull(m) && l.after > r.hard.Commit {
 		// committed entries always match
 		l.after = r.hard.Commit
 		l.tries = 0
 		l.pullNow = true
 		return
 	}
-	assert.That(r.log.epochAt(l.after) == m.Prev.Epoch, "S4", "commit %d is of epoch %d here, %d at %s",
+	if m.Gone {
+		// Not even the other store's history has the entries that this one lacks, so it should lead instead.
+		r.propose(AskOut, from)
+		r.stepDown()
+		r.forfeit = true
+		return
+	}
+	assert.That(r.continuesPull(m), "S4", "commit %d is of epoch %d here, %d at %s",
 		l.after, r.log.epochAt(l.after), m.Prev.Epoch, from.Short())
 	if len(m.Entries) == 0 {
 		return // it cannot read them; retry up to pullTries times
 	}
 	r.accept(m.Prev, m.Entries)
 	l.after += uint64(len(m.Entries))
+	r.raiseCommit(min(m.Commit, l.after)) // applied entries can leave memory
+	farToGo := l.best.last.Index > l.after+uint64(r.opts.LogEntries)
+	if farToGo && m.LogIntact && r.everyInterval(&r.reportedAt, r.opts.Silence/2) {
+		r.propose(AskOut, from) // it could serve sooner
+	}
 	l.tries, l.pullNow = 0, true
 	if l.after >= l.best.last.Index {
 		assert.That(r.log.last() == l.best.last, "S6", "pulled to %v, not %v", r.log.last(), l.best.last)
@@ -292,10 +296,19 @@ func (r *Replica) onPullReply(from hashring.SID, m *Message) {
 	}
 }
 
+// continuesPull reports whether this log is known to equal the best one up to m.Prev.
+func (r *Replica) continuesPull(m *Message) bool {
+	if m.History {
+		return m.Prev.Index <= r.hard.Commit
+	}
+	return r.log.epochAt(m.Prev.Index) == m.Prev.Epoch
+}
+
 // takeLead appends the barrier. From here on this store evaluates operations.
 func (r *Replica) takeLead() {
 	l := r.lead
 	r.assertSealed()
+	r.dropInstall()
 	l.phase = leading
 	l.toldAt = r.now.Mono - r.retry()
 	l.beatAt = r.now.Mono
@@ -339,6 +352,7 @@ func (r *Replica) sequence(e *Entry) {
 		e.Done.Version = e.Value.Version
 	}
 	r.append(e)
+	r.earn(e)
 }
 
 // advance raises the commit index to the last entry that a majority of every set has synced, provided that

@@ -1,6 +1,10 @@
 package strong
 
-import "time"
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/internal/bulk"
+)
 
 // Options holds a replica's timeouts and limits. The zero value is right for production.
 type Options struct {
@@ -10,7 +14,7 @@ type Options struct {
 	Disk      time.Duration // 0: 3 s (Tdisk). A primary resigns if a sync takes longer
 	// CommitDelay is how long a new commit index waits to be piggybacked on an Append. 0: 25 ms.
 	CommitDelay time.Duration
-	Doubt       time.Duration // 0: 30 s. Time allowed for a scrub to show which of two differing stores is wrong
+	Doubt       time.Duration // 0: 30 s. Time allowed, besides their scrubs, to show which of two differing stores is wrong
 	Window      time.Duration // 0: 10 min. How long a request id is remembered
 	Sweep       time.Duration // 0: 500 ms. The least time between two searches for overdue keys, unless they pile up
 	// Lease is the duration of the leases that this store grants and asks for, from LeaseLeast to
@@ -22,7 +26,7 @@ type Options struct {
 	CutEntries   int // 0: 256. Minimum entries to cut at once from a log below cutBytes
 	CacheBytes   int // 0: 4 MiB. Entries kept in memory although they are applied and synced
 	AppendBytes  int // 0: 256 KiB of entries in a message; always at least one entry
-	InFlight     int // 0: 1,024 unacked entries per follower
+	InFlight     int // 0: 1,024 unacked entries per follower in one room; also the entries per Load of the history
 	FlightBytes  int // 0: 4 MiB of unacked entries per follower
 	Pending      int // 0: 4,096 waiting writes and reads; more are refused
 	PendingBytes int // 0: 32 MiB of unapplied entries; more are refused
@@ -31,8 +35,10 @@ type Options struct {
 	AloneBytes  int
 	KeyInFlight int // 0: 1,024 waiting writes per key; more are refused (429)
 	Apply       int // 0: 1,024 entries applied in one step
-	SliceRows   int // 0: 256 rows per snapshot slice
-	SliceBytes  int // 0: 256 KiB per snapshot slice
+	SliceRows   int // 0: 256 rows per slice of a scrub
+	SliceBytes  int // 0: 256 KiB per such slice
+
+	Bulk bulk.Limits // of snapshots; zero: bulk.DefaultLimits
 }
 
 // calmBeat returns the heartbeat interval for an up-to-date follower, which misses four heartbeats before
@@ -78,6 +84,9 @@ func (o Options) withDefaults() Options {
 	or(&o.Apply, 1024)
 	or(&o.SliceRows, 256)
 	or(&o.SliceBytes, 256<<10)
+	if o.Bulk == (bulk.Limits{}) {
+		o.Bulk = bulk.DefaultLimits
+	}
 	return o
 }
 
@@ -85,12 +94,10 @@ const (
 	// stampAhead is how far a request id's stamp may be ahead of the known clocks. Ids from the far future
 	// would never expire.
 	stampAhead = time.Hour
-	// pinFor is how long a snapshot's receiver holds back compaction after its last request.
+	// pinFor is how long a backup holds back compaction after its last request.
 	pinFor = 10 * time.Second
-	// A log over pinFactor times its limits is cut even if a snapshot must then start over.
+	// A log over pinFactor times its limits is cut even if a backup must then start over.
 	pinFactor = 4
-	// servingMax bounds the snapshot slices being read at once. Each receiver needs one.
-	servingMax = 8
 	// A learner is ready after caughtUpRuns consecutive heartbeats at which it had everything that was
 	// committed at the previous one (3.5).
 	caughtUpRuns = 2

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/bulk"
 )
 
 // MessageKind is the type of a message between two replicas of a partition.
@@ -14,15 +15,16 @@ type MessageKind uint8
 // The comments list the fields that each kind uses. Every request also carries the sender's Epoch, which
 // the reply echoes.
 const (
-	MsgSeal      MessageKind = 1 // primary: promise my epoch
-	MsgSealAck   MessageKind = 2 // LogIntact, Last, Commit
-	MsgNak       MessageKind = 3 // Promised: above Epoch, so the requester's epoch is over
-	MsgPull      MessageKind = 4 // new primary: send the entries after Prev.Index
-	MsgPullReply MessageKind = 5 // Prev: as in my log; Entries; Last; Gone: already cut
-	// Prev, Entries, Commit, Safe, Round, Asked; SumAt, Sum: my sum at an index; Differs: your values are wrong
+	MsgSeal    MessageKind = 1 // primary: promise my epoch
+	MsgSealAck MessageKind = 2 // LogIntact, Last, Commit
+	MsgNak     MessageKind = 3 // Promised: above Epoch, so the requester's epoch is over
+	MsgPull    MessageKind = 4 // new primary: send the entries after Prev.Index
+	// Prev: as in my log; Entries; History; Last; Commit; LogIntact: I could lead; Gone: not even in my history
+	MsgPullReply MessageKind = 5
+	// Prev, Entries, History, Commit, Safe, Round, Asked; SumAt, Sum: my sum at an index; Differs: your values are wrong
 	MsgAppend MessageKind = 6
-	// Match, Applied, LogIntact, Round, WallMS, Differs, Asked, Lease; SumAt, Sum: my offset. With Reject: the request's
-	// Prev, Match: retry after it, no WallMS
+	// Match, Applied, LogIntact, Round, WallMS, Differs, Scrubbing, Asked, Lease; SumAt, Sum: my offset. With Reject: the
+	// request's Prev, Match: retry after it, Commit, no WallMS
 	MsgAppendAck      MessageKind = 7
 	MsgConfirm        MessageKind = 8  // Round
 	MsgConfirmAck     MessageKind = 9  // Round, LogIntact
@@ -30,18 +32,16 @@ const (
 	MsgReadIndexReply MessageKind = 11 // ID, Match: the confirmed index; Reject: I am not the primary
 	MsgPeek           MessageKind = 12 // quorum read: ID, Bucket, Key
 	MsgPeekReply      MessageKind = 13 // ID, LogIntact, Promised, Last, Commit, Value: the key's newest, Open: not known to be committed
-	MsgSnapOffer      MessageKind = 14 // Prev: the base of my log, which yours does not reach; Round, Commit
-	// Part, Prev: start of the snapshot (zero: start one), After, Match: for PartLog, send the entries after it
-	MsgSnapAsk MessageKind = 15
-	// Part, Prev, After, Match echoed; Rows or Entries; Next, More; Commit: my applied index; LogTimeMS; Gone: start over
-	MsgSnapReply     MessageKind = 16
-	MsgRelease       MessageKind = 17 // primary: the lease of my epoch is over
-	MessageKindCount MessageKind = 18
+	MsgSnapAsk        MessageKind = 14 // my values are wrong: send a snapshot
+	MsgSnapshot       MessageKind = 15 // primary: Copy; Prev: the base of my log
+	MsgSnapshotAck    MessageKind = 16 // Copy; Differs: it does not match its sum
+	MsgRelease        MessageKind = 17 // primary: the lease of my epoch is over
+	MessageKindCount  MessageKind = 18
 )
 
 var messageNames = [MessageKindCount]string{"", "seal", "seal_ack", "nak", "pull", "pull_reply", "append",
 	"append_ack", "confirm", "confirm_ack",
-	"read_index", "read_index_reply", "peek", "peek_reply", "snap_offer", "snap_ask", "snap_reply", "release"}
+	"read_index", "read_index_reply", "peek", "peek_reply", "snap_ask", "snapshot", "snapshot_ack", "release"}
 
 func (k MessageKind) String() string {
 	if k < MessageKindCount {
@@ -53,11 +53,11 @@ func (k MessageKind) String() string {
 // Part identifies a section of a snapshot.
 type Part uint8
 
-// The parts, in the order in which they are pulled.
+// The parts, in the order in which they are sent.
 const (
 	PartValues      Part = iota // values by bucket and key
 	PartCompletions             // completion records
-	PartLog                     // entries applied while the first two were read
+	PartLog                     // applied entries
 	// PartExpiries is in no snapshot. It is the keys that have an expiry, ordered by it. Their values need
 	// only ExpiryMS, and a cursor begins with that, big-endian.
 	PartExpiries
@@ -69,6 +69,15 @@ type Row struct {
 	Key    []byte
 	Value  *Value
 	Done   *Completion
+}
+
+// size returns the approximate encoded size in bytes.
+func (r *Row) size() int {
+	const versionAndLengths = 24
+	if r.Done != nil {
+		return 2 * versionAndLengths
+	}
+	return versionAndLengths + len(r.Key) + len(r.Value.Data) + len(r.Value.ContentType)
 }
 
 // Message is one flat struct for all kinds. The MessageKind constants list the fields of each.
@@ -88,11 +97,7 @@ type Message struct {
 	Bucket    hashring.BucketID
 	Key       []byte
 	Value     *Value
-	Part      Part
-	After     []byte // the storage's opaque cursor
-	Next      []byte
-	Rows      []Row
-	LogTimeMS int64
+	Copy      *bulk.Message[Slice]
 	WallMS    int64 // the sender's clock; 0: not given
 	SumAt     uint64
 	Sum       uint64
@@ -102,7 +107,8 @@ type Message struct {
 	LogIntact bool          // the sender has lost no data, so it counts
 	Reject    bool
 	Open      bool
-	More      bool
+	Scrubbing bool // the sender is scrubbing to find out why its sum differs
+	History   bool // Prev has no epoch: the entries fit a log that is committed up to Prev.Index
 	Gone      bool
 	// Idle marks an idle heartbeat or its ack. No request waits for it, so the driver may batch it with
 	// those of other partitions, and then sets Partition.
@@ -112,13 +118,9 @@ type Message struct {
 
 // Size returns the approximate encoded size in bytes.
 func (m *Message) Size() int {
-	n := 64 + len(m.Key) + len(m.After) + len(m.Next) + m.Value.Size()
-	for _, e := range m.Entries {
-		n += e.Size()
-	}
-	for i := range m.Rows {
-		r := &m.Rows[i]
-		n += 64 + len(r.Key) + r.Value.Size()
+	n := 64 + len(m.Key) + m.Value.Size() + sizeOf(m.Entries)
+	if c := m.Copy; c != nil {
+		n += 64 + len(c.At) + len(c.Batch.Next) + c.Batch.Rows.Size()
 	}
 	return n
 }
@@ -134,7 +136,7 @@ func (m *Message) String() string {
 	k := m.Kind
 	alwaysHasPrev := k == MsgAppend || k == MsgPull || k == MsgPullReply
 	rejects := k == MsgAppendAck && m.Reject
-	field(alwaysHasPrev || rejects || m.Prev != Position{}, "prev", m.Prev)
+	field(alwaysHasPrev || rejects, "prev", m.Prev)
 	field(k == MsgSealAck || k == MsgPullReply || k == MsgPeekReply, "last", m.Last)
 	for i, e := range m.Entries {
 		if i == 3 && len(m.Entries) > 4 {
@@ -143,7 +145,7 @@ func (m *Message) String() string {
 		}
 		fmt.Fprintf(&b, " [%v]", e)
 	}
-	field(k == MsgAppend || k == MsgPeekReply || k == MsgSnapReply || k == MsgSnapOffer, "commit", m.Commit)
+	field(k == MsgAppend || k == MsgPeekReply, "commit", m.Commit)
 	field(m.Safe > 0, "safe", m.Safe)
 	field(k == MsgAppendAck || k == MsgReadIndexReply || m.Match > 0, "match", m.Match)
 	field(m.Round > 0, "round", m.Round)
@@ -153,14 +155,18 @@ func (m *Message) String() string {
 	if k == MsgPeekReply {
 		field(true, "value", drawValue(m.Value))
 	}
-	field(len(m.Rows) > 0, "rows", len(m.Rows))
+	if c := m.Copy; c != nil {
+		fmt.Fprintf(&b, " %v", c)
+		field(len(c.Batch.Rows.Rows) > 0, "rows", len(c.Batch.Rows.Rows))
+		field(len(c.Batch.Rows.Entries) > 0, "entries", len(c.Batch.Rows.Entries))
+	}
 	for _, f := range []struct {
 		set  bool
 		name string
 	}{
 		{m.Reject, "reject"},
 		{m.Open, "open"},
-		{m.More, "more"},
+		{m.History, "history"},
 		{m.Gone, "gone"},
 		{m.Differs, "differs"},
 		{m.Kind == MsgSealAck && !m.LogIntact, "not full"},

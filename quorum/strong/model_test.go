@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/bulk"
 )
 
 var (
@@ -48,6 +49,7 @@ func TestModel(t *testing.T) {
 	for _, must := range []string{"T1", "T2", "T3", "T4", "activate", "learners", "snapshot", "crash", "pause", "cut",
 		"suspect", "island", "betray", "burst", "deaf", "rot", "rot with its sum", "rebuilt", "pull", "op ok",
 		"op unknown", "op mismatch", "suspend", "hand-over", "read by a lease",
+		"append from the history", "pull from the history", "entries in a snapshot", "resumed snapshot",
 		"read 0 quorum=false", "read 1 quorum=false", "read 2 quorum=true", "read stale"} {
 		if total[must] == 0 && *modelSeeds >= 40 {
 			t.Errorf("no %s in %d seeds", must, *modelSeeds)
@@ -89,6 +91,7 @@ func newWorld(seed uint64) *world {
 		KeyInFlight:  4,
 		Apply:        5,
 		SliceRows:    2,
+		Bulk:         bulk.Limits{Window: 3, BatchRows: 2, BatchBytes: 300, Patience: 100 * ms, Silence: time.Second},
 	}
 	if w.chance(0.3) { // slowly, entry by entry
 		w.opts.AppendBytes, w.opts.InFlight = 1, 1
@@ -174,6 +177,8 @@ func drawFaults(w *world) faults {
 	}
 	f.eager = pick(0.7, 0.2)
 	f.stores = min(f.v+1+w.rng.IntN(3), 7)
+	f.pace = every(0.7, 5*ms)
+	f.history = []uint64{0, 0, 30, 10_000}[w.rng.IntN(4)]
 	return f
 }
 
@@ -229,6 +234,9 @@ func (w *world) alive() error {
 		}
 		if n.r.hard.Applied != p.r.hard.Applied || n.r.hard.Commit != n.r.log.lastIndex() {
 			return violation{"liveness", fmt.Sprintf("%s has applied %d of %d", n.name(), n.r.hard.Applied, p.r.hard.Applied)}
+		}
+		if n.view.slots != [2]int{} || n.r.hard.Install != nil {
+			return violation{"liveness", fmt.Sprintf("%s has not ended a snapshot, and holds the slots %v", n.name(), n.view.slots)}
 		}
 		if diff := sameState(n.view.gen(n.r.hard.Generation), p.view.gen(p.r.hard.Generation)); diff != "" {
 			return violation{"state", fmt.Sprintf("%s and %s differ: %s", n.name(), p.name(), diff)}

@@ -15,7 +15,18 @@ type Storage interface {
 	Entry(index uint64) (*Entry, error)
 	Value(generation uint64, b hashring.BucketID, key []byte) (*Value, error)
 	Completion(generation uint64, id RequestID) (*Completion, error)
+	// Take reports whether the store has room for one more snapshot. If so, Release follows when that ends.
+	Take(d Direction) bool
+	Release(d Direction)
 }
+
+// Direction says which end of a snapshot a store is.
+type Direction uint8
+
+const (
+	Sending Direction = iota
+	Receiving
+)
 
 // WriteKind says what a Write changes.
 type WriteKind uint8
@@ -61,14 +72,27 @@ type Send struct {
 
 // Load asks for a slice of a generation's values or completion records, starting after the cursor After:
 // at least one row, at most Rows, and about Bytes. The caller passes the result to Loaded. Everything
-// staged before the Load, lazy or not, must be durable when the slice is read.
+// staged before the Load, lazy or not, must be durable when the slice is read. The cursor of a value is its
+// bucket, big-endian, and its key.
+//
+// A Load of PartLog asks for the entries after Index from the history, at most up to Upto. Its result goes to
+// LoadedEntries.
 type Load struct {
-	Token      uint64
-	Part       Part
-	Generation uint64
-	After      []byte
-	Rows       int
-	Bytes      int
+	Token       uint64
+	Part        Part
+	Generation  uint64
+	After       []byte
+	Index, Upto uint64
+	Rows        int
+	Bytes       int
+}
+
+// Charge is background work that has been done. The caller passes Token to Paid once its pacer has granted it.
+type Charge struct {
+	Token   uint64
+	Bytes   int
+	Read    int // rows read in order
+	Written int // rows written
 }
 
 // ProposalKind says what a replica reports to the failover controller.
@@ -115,8 +139,12 @@ type Out struct {
 	Sends     []Send
 	Replies   []Reply // they reveal nothing that could be lost
 	Loads     []Load
+	Charges   []Charge
 	Proposals []Proposal
 	WantRing  uint64        // fetch the ring state: a peer uses this epoch, or knows of newer learners
 	Wake      time.Duration // step again by then if nothing happens; 0: never
 	Err       error         // the storage failed a read: the store is suspect
+	// HistoryInFlight is the bytes of entries from the history that are not acked yet. The caller can bound their sum
+	// over all partitions by delaying Loads.
+	HistoryInFlight int
 }

@@ -173,7 +173,7 @@ func (r *Replica) answerWait(w waiter) {
 
 // pushCommit sends the commit index to a waiting store now rather than with the next Append.
 func (r *Replica) pushCommit(s hashring.SID) {
-	if p := r.lead.peer(s); p != nil && !p.behind && !p.probing && p.sentCommit < min(r.hard.Commit, p.next-1) {
+	if p := r.lead.peer(s); p != nil && r.keepsUp(p) && p.sentCommit < min(r.hard.Commit, p.next-1) {
 		r.heartbeat(p)
 	}
 }

@@ -50,19 +50,21 @@ type Replica struct {
 	cutSoon    uint64        // see CutSoon
 	postponed  bool          // see PostponeCut
 	keepUntil  time.Duration // see KeepLog
-	retain     retention     // see RetainLog
 
 	grantedUntil time.Duration // in Now.Mono; no later epoch is promised until then (S11)
 	lendSeq      uint64        // batch that makes Hard.Lease durable
 	deferred     deferredSeal
 	newest       uint64 // highest epoch seen in any message
 
-	reads   validated
-	install *install
-	trust   trust
-	scrub   scrub
-	serving []serving
-	id      uint64
+	reads validated
+	trust trust
+	scrub scrub
+	id    uint64
+
+	pulled   pulled
+	incoming *incoming
+	offered  bool   // a primary has offered a snapshot that this store needs
+	paid     uint64 // the newest Charge that was granted
 
 	out       Out
 	spare     Out  // slices for reuse
@@ -203,12 +205,12 @@ func (r *Replica) Receive(from hashring.SID, m *Message) {
 		r.onReadIndexReply(m)
 	case MsgPeek:
 		r.onPeek(from, m)
-	case MsgSnapOffer:
-		r.onSnapOffer(from, m)
 	case MsgSnapAsk:
 		r.onSnapAsk(from, m)
-	case MsgSnapReply:
-		r.onSnapReply(from, m)
+	case MsgSnapshot:
+		r.onSnapshot(from, m)
+	case MsgSnapshotAck:
+		r.onSnapshotAck(from, m)
 	case MsgRelease:
 		r.onRelease(m)
 	}
@@ -219,6 +221,7 @@ func (r *Replica) Finish() Out {
 	r.resumeSeal()
 	r.progress()
 	r.advance()
+	r.receiveSnapshot()
 	r.apply()
 	r.diverge()
 	r.confirm()
@@ -231,7 +234,7 @@ func (r *Replica) Finish() Out {
 	r.sweepNext()
 	r.compact()
 	r.pull()
-	r.pullSnapshot()
+	r.askForSnapshot()
 	r.askReadIndex()
 	r.flush()
 	r.stage()
@@ -360,9 +363,7 @@ func (r *Replica) promise(epoch uint64) {
 	if r.lead != nil && r.lead.epoch < epoch {
 		r.depose()
 	}
-	if r.install != nil && r.install.epoch < epoch {
-		r.dropInstall()
-	}
+	r.closeIncoming()
 }
 
 // nak refuses a message from an epoch below the promised one.

@@ -10,10 +10,11 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
+	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/internal/testing/golden"
 )
 
-var scenarios = golden.Scenarios{Glob: "testdata/*.txt", Min: 18, Start: startScenario}
+var scenarios = golden.Scenarios{Glob: "testdata/*.txt", Min: 22, Start: startScenario}
 
 // Package golden describes the file format, and the commands map lists the commands.
 func TestScenarios(t *testing.T) { scenarios.Run(t) }
@@ -21,6 +22,7 @@ func TestScenarios(t *testing.T) { scenarios.Run(t) }
 func startScenario(t *testing.T, out *strings.Builder) golden.Interpreter {
 	st := &stage{t: t, out: out, links: map[string]string{}, stamps: map[[16]byte]int64{}, now: time.Second, wall: 1_000_000,
 		opts: Options{Heartbeat: time.Second, CommitDelay: ms, LogEntries: 4, CutEntries: 2, SliceRows: 2, Window: 10 * time.Second}}
+	st.opts.Bulk = smallBatches
 	return func(name string, args []string) bool {
 		do, ok := commands[name]
 		if ok {
@@ -29,6 +31,8 @@ func startScenario(t *testing.T, out *strings.Builder) golden.Interpreter {
 		return ok
 	}
 }
+
+var smallBatches = bulk.Limits{Window: 2, BatchRows: 2, BatchBytes: 1 << 10, Patience: time.Second, Silence: 5 * time.Second}
 
 // stage is a handful of stores whose messages and syncs are at once, unless a story
 // says otherwise.
@@ -73,6 +77,8 @@ type actor struct {
 	inbox   []func()
 	asleep  bool // it is not scheduled; what comes waits in mail
 	mail    []posted
+	stingy  bool // its pacer grants only when told
+	unpaid  []Charge
 }
 
 func (st *stage) say(format string, args ...any) { fmt.Fprintf(st.out, format+"\n", args...) }
@@ -129,6 +135,10 @@ func init() {
 		"sleep":    func(st *stage, w []string) { st.at(w[0]).sleeps = true },
 		"wake":     (*stage).wakeUp,
 		"handover": (*stage).handOver,
+		"history":  (*stage).history,
+		"fill":     (*stage).fill,
+		"stingy":   func(st *stage, w []string) { st.at(w[0]).stingy = true },
+		"grant":    func(st *stage, w []string) { st.at(w[0]).grant() },
 		"quiet":    func(st *stage, w []string) { st.quiet = w[0] == "on" },
 	}
 }
@@ -167,6 +177,7 @@ func (a *actor) start() {
 	a.batches = nil
 	a.gated = nil
 	a.wake = 0
+	a.unpaid = nil
 	saved := a.view.saved()
 	saved.Suspect = a.suspect
 	r, err := New(a.sid, a.st.opts, a.view, saved, a.boot<<40, a.time())
@@ -407,12 +418,47 @@ func (a *actor) step(do func()) {
 		a.replied(reply)
 	}
 	for _, l := range out.Loads {
-		rows, next, more := a.disk.load(l)
-		a.step(func() { a.r.Loaded(l.Token, rows, next, more, nil) })
+		deliver := a.view.answer(l) // as if all that is staged were durable
+		a.step(func() { deliver(a.r) })
+	}
+	a.unpaid = append(a.unpaid, out.Charges...)
+	if !a.stingy {
+		a.grant()
 	}
 	for _, p := range out.Proposals {
 		a.st.say("%s proposes %v of epoch %d %s", a.name, p.Kind, p.Epoch, a.st.name(p.Prefer))
 	}
+}
+
+// grant lets a store's pacer grant the charges that are waiting.
+func (a *actor) grant() {
+	unpaid := a.unpaid
+	a.unpaid = nil
+	for _, c := range unpaid {
+		a.step(func() { a.r.Paid(c.Token) })
+	}
+}
+
+// history n bytes: all stores keep n entries beyond their logs, and send them in batches of about so many bytes. Otherwise
+// they keep none.
+func (st *stage) history(w []string) {
+	keep, _ := strconv.ParseUint(w[0], 10, 64)
+	st.opts.AppendBytes, _ = strconv.Atoi(w[1])
+	for _, a := range st.actors {
+		a.disk.keep = keep
+		a.start()
+	}
+}
+
+// fill a value keys...: writes the value to all keys, without showing the replies.
+func (st *stage) fill(w []string) {
+	out := st.out
+	st.out = new(strings.Builder)
+	for _, key := range w[2:] {
+		st.submit(OpPut, []string{w[0], key, w[1]})
+		st.settle()
+	}
+	st.out = out
 }
 
 func (a *actor) replied(reply Reply) {

@@ -25,7 +25,7 @@ type scrub struct {
 // except for an urgent pass, which drives itself. It returns false if there is nothing to check now.
 func (r *Replica) Scrub() bool {
 	s := &r.scrub
-	if r.hard.Diverged || r.install != nil || !r.cfg.Holds(r.self) {
+	if r.hard.Diverged || r.hard.Install != nil || !r.cfg.Holds(r.self) {
 		return false
 	}
 	if s.token != 0 {

@@ -1,314 +1,337 @@
 package strong
 
 import (
-	"bytes"
-	"time"
+	"encoding/binary"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/assert"
+	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// A store that needs entries which the primary has already cut pulls a snapshot, slice by slice. The
-// primary keeps applying entries while it reads values and completion records, so the slices are not
-// consistent with each other. Those entries are sent last. Each carries its key's whole value, so
-// replaying them yields a consistent state.
+// A store gets a snapshot if the history does not reach back to its log, or if its values are wrong. The primary sends
+// it as a stream of package bulk: the values in key order, then the completion records. This file is the sender, and
+// install.go the receiver.
 //
-// The receiver writes the snapshot as a new generation and switches to it in one batch. Until then it
-// keeps, and attests, its old state. Meanwhile the primary scrubs its own values, and sends the parts
-// after PartValues only if they are intact.
+// The primary goes on applying entries, so each batch of rows shows another moment. Those entries travel in the same
+// stream, between the rows, and the receiver applies them to the keys that it has already. An entry carries its key's
+// whole value, so applying it to a newer row does no harm once the later entries have followed.
+//
+// Invariants:
+//  1. Rows are read when the primary has applied all entries that were sent before them. So the receiver may skip the
+//     entries of keys that it has yet to get.
+//  2. The last batch ends at an index that no row is newer than, and has the primary's sum at that index. The receiver
+//     compares it with the sum of what it has stored, which checks the sender's values as a scrub would (D5).
+//  3. A position describes a snapshot fully, so any primary can continue it.
+//
+// The design that lost sends all entries after the last row. The source must then keep them for as long as the rows
+// take, which grows with the partition, or else start over.
 
-// serving is a slice that is being read for a receiver.
-type serving struct {
-	token uint64
-	to    hashring.SID
-	ask   *Message
-	start Position
+// Slice is one batch of a snapshot. It has rows or entries, or neither.
+type Slice struct {
+	Rows      []Row
+	Entries   []*Entry
+	LogTimeMS int64  // the sender's Hard.LogTimeMS
+	Sum       uint64 // in the last batch: the sender's Hard.Sum
+	First     bool   // the snapshot begins here; whatever the receiver had of another one is void
+	Urgent    bool   // writes wait for the receiver, so it should not pace itself
 }
 
-// onSnapAsk reads a slice for a receiver.
-func (r *Replica) onSnapAsk(from hashring.SID, m *Message) {
-	l := r.lead
-	if l == nil || m.Epoch != l.epoch || l.phase != leading {
-		if m.Epoch < r.hard.Promised {
-			r.nak(from, m)
+// Size returns the approximate encoded size in bytes.
+func (s *Slice) Size() int {
+	n := sizeOf(s.Entries)
+	for i := range s.Rows {
+		n += s.Rows[i].size()
+	}
+	return n
+}
+
+// hash is what the two ends of a stream compare.
+func (s Slice) hash() (h uint64) {
+	for i := range s.Rows {
+		row := &s.Rows[i]
+		if row.Done != nil {
+			h = mix(h, row.Done.Digest)
+		} else {
+			h = mix(h, SumOf(row.Bucket, row.Key, row.Value))
 		}
+	}
+	for _, e := range s.Entries {
+		h = mix(h, e.Index)
+	}
+	return h
+}
+
+func (r *Replica) bulkConfig() bulk.Config[Slice] {
+	return bulk.Config[Slice]{Limits: r.opts.Bulk, Sum: Slice.hash}
+}
+
+// bookmark is how far a snapshot has come. It is the position of its stream.
+type bookmark struct {
+	part       Part
+	cursor     []byte   // the rows of the part are copied up to it
+	at         Position // the entries up to it are applied to them
+	until      uint64   // some rows may be as new as this index
+	recoveries uint64   // Config.Recoveries: after another one, those entries may be lost
+}
+
+// bookmarkHead is the size of an encoded bookmark without its cursor.
+const bookmarkHead = 1 + 4*8
+
+func (b bookmark) encode() []byte {
+	out := []byte{byte(b.part)}
+	for _, n := range [...]uint64{b.at.Epoch, b.at.Index, b.until, b.recoveries} {
+		out = binary.BigEndian.AppendUint64(out, n)
+	}
+	return append(out, b.cursor...)
+}
+
+// decodeBookmark returns false if data is no bookmark, as at the start of a snapshot.
+func decodeBookmark(data []byte) (b bookmark, ok bool) {
+	if len(data) < bookmarkHead || Part(data[0]) > PartLog {
+		return bookmark{}, false
+	}
+	b.part = Part(data[0])
+	for i, n := range [...]*uint64{&b.at.Epoch, &b.at.Index, &b.until, &b.recoveries} {
+		*n = binary.BigEndian.Uint64(data[1+8*i:])
+	}
+	if len(data) > bookmarkHead {
+		b.cursor = data[bookmarkHead:]
+	}
+	return b, true
+}
+
+// snapshot is a stream to one store.
+type snapshot struct {
+	sender  *bulk.Sender[Slice]
+	hasSlot bool
+
+	// The next batch.
+	wanted bool // the stream has room for it
+	from   bookmark
+	first  bool
+	token  uint64 // of its load; 0: none
+
+	rowsTurn bool // the batch before it had entries
+}
+
+// onSnapAsk handles the request of a store whose values are wrong.
+func (r *Replica) onSnapAsk(from hashring.SID, m *Message) {
+	if m.Epoch < r.hard.Promised {
+		r.nak(from, m)
 		return
 	}
-	p, start := l.peer(from), m.Prev
-	if start == (Position{}) {
-		start = Position{r.log.epochAt(r.kept()), r.kept()}
+	if p := r.follower(from, m); p != nil && p.snapshot == nil {
+		p.needsSnapshot = true
 	}
-	behind := start.Index
-	if m.Part == PartLog {
-		behind = m.Match
-	}
-	switch {
-	case p == nil, r.kept() < r.log.base.Index, len(r.serving) >= servingMax:
-		return // the receiver will retry
-	case behind < r.log.base.Index && !plant.Is(plant.StrongSnapshotGap):
-		r.send(from, &Message{Kind: MsgSnapReply, Epoch: l.epoch, Part: m.Part, Prev: start, After: m.After, Match: m.Match, Gone: true})
+}
+
+// onSnapshotAck handles the receiver's half of a stream.
+func (r *Replica) onSnapshotAck(from hashring.SID, m *Message) {
+	p := r.follower(from, m)
+	if p == nil || p.snapshot == nil {
 		return
 	}
-	p.pin, p.pinAt = behind, r.now.Mono
-	if m.Part == PartValues && m.After == nil && !plant.Is(plant.StrongSnapshotUnproven) {
-		r.prove(p)
+	p.snapshot.sender.Receive(r.now.Mono, m.Copy)
+	if m.Differs && p.snapshot.sender.Err() != nil {
+		// The values that were sent do not add up to the sum. If they are wrong here, the scrub makes this store resign.
+		r.lead.proof = r.scrub.rounds + 1
+		if !r.scrub.hurry {
+			r.hurryScrub()
+		}
 	}
-	if m.Part != PartValues && (r.scrub.rounds < p.proof || r.correctionPending()) {
-		return // the receiver will retry
+}
+
+// sendSnapshot drives the stream to p, if it needs one.
+func (r *Replica) sendSnapshot(p *peer) {
+	if p.needsSnapshot && r.scrub.rounds >= r.lead.proof {
+		p.needsSnapshot = false
+		p.snapshot = &snapshot{sender: bulk.NewSender(r.bulkConfig(), r.newID(), r.now.Mono)}
 	}
-	if m.Part == PartLog {
-		out := r.snapReply(serving{to: from, ask: m, start: start})
-		out.Entries = r.slice(behind+1, r.hard.Applied)
-		r.send(from, out)
+	s := p.snapshot
+	if s == nil {
 		return
 	}
-	s := serving{r.newID(), from, m, start}
-	r.serving = append(r.serving, s)
+	for r.wantsBatch(s) && r.makeBatch(p) {
+	}
+	messages, wake := s.sender.Poll(r.now.Mono)
+	for _, m := range messages {
+		r.send(p.sid, &Message{Kind: MsgSnapshot, Epoch: r.lead.epoch, Prev: r.log.base, Copy: m})
+	}
+	if !s.sender.Done() && s.sender.Err() == nil {
+		r.wake(wake)
+		return
+	}
+	r.endSnapshot(p)
+	if r.behind(p) { // ask where it stands now, after a pause
+		r.startProbing(p)
+		p.askedAt = r.now.Mono
+		r.wake(p.askedAt + r.retry())
+	}
+}
+
+func (r *Replica) endSnapshot(p *peer) {
+	if p.snapshot != nil && p.snapshot.hasSlot {
+		r.store.Release(Sending)
+	}
+	p.snapshot = nil
+}
+
+// wantsBatch reports whether the stream can take a batch that is not being loaded yet. A stream asks for its slot only once
+// the receiver has given it one, so that two stores never wait for each other.
+func (r *Replica) wantsBatch(s *snapshot) bool {
+	if !s.wanted {
+		position, ok := s.sender.NextRead()
+		if !ok {
+			return false
+		}
+		s.wanted = true
+		r.continueAt(s, position)
+	}
+	s.hasSlot = s.hasSlot || r.store.Take(Sending)
+	return s.hasSlot && s.token == 0
+}
+
+// continueAt makes the next batch follow a position, or begin the snapshot if there is none that this store can follow.
+func (r *Replica) continueAt(s *snapshot, position []byte) {
+	from, ok := decodeBookmark(position)
+	newest := max(from.at.Index, from.until)
+	s.first = !ok || from.recoveries != r.cfg.Recoveries || newest > r.log.lastIndex()
+	if s.first {
+		return
+	}
+	s.from = from
+	if newest > r.hard.Commit {
+		// An earlier primary has applied that much. This one may not know, if its barrier waits for the receiver.
+		r.raiseCommit(newest)
+		r.wake(r.now.Mono)
+	}
+}
+
+// makeBatch adds a batch of entries from the log, or starts a load. It reports whether it has added one.
+func (r *Replica) makeBatch(p *peer) bool {
+	s, applied := p.snapshot, r.hard.Applied
+	if s.first {
+		s.from = bookmark{at: Position{r.log.epochAt(applied), applied}, recoveries: r.cfg.Recoveries}
+	}
+	from := s.from
+	if applied < max(from.at.Index, from.until) {
+		return false
+	}
+	if from.at.Index < r.log.base.Index {
+		if r.mayLoadEntries(p) {
+			s.token = r.loadHistory(from.at.Index).token
+		}
+		return false
+	}
+	if from.part == PartLog {
+		return !r.correctionPending() && r.addEntries(p, r.slice(from.at.Index+1, applied))
+	}
+	// Rows and entries take turns. Entries do not wait for the pacer, or the log might be cut beyond them.
+	entriesDue := applied-from.at.Index >= uint64(r.opts.CutEntries)
+	if r.mayLoadRows(p) && (s.rowsTurn || !entriesDue) {
+		r.loadRows(s)
+		return false
+	}
+	return entriesDue && r.addEntries(p, r.slice(from.at.Index+1, applied))
+}
+
+func (r *Replica) loadRows(s *snapshot) {
+	s.token = r.newID()
 	r.out.Loads = append(r.out.Loads, Load{
 		Token:      s.token,
-		Part:       m.Part,
+		Part:       s.from.part,
 		Generation: r.hard.Generation,
-		After:      m.After,
-		Rows:       r.opts.SliceRows,
-		Bytes:      r.opts.SliceBytes,
+		After:      s.from.cursor,
+		Rows:       r.opts.Bulk.BatchRows,
+		Bytes:      r.opts.Bulk.BatchBytes,
 	})
 }
 
-// prove scrubs the local values while they are sent as a snapshot. If they are corrupt, this store resigns
-// before the snapshot ends. Otherwise two stores would share the corruption and outvote the third (D5).
-func (r *Replica) prove(p *peer) {
-	p.proof = r.scrub.rounds + 1
-	if !r.scrub.hurry {
-		r.hurryScrub()
+// addEntries adds the entries that follow the bookmark. It returns false if the log could not be read.
+func (r *Replica) addEntries(p *peer, entries []*Entry) bool {
+	s := p.snapshot
+	next := s.from
+	if len(entries) > 0 {
+		next.at = entries[len(entries)-1].At()
+	}
+	complete := next.at.Index == r.hard.Applied
+	if len(entries) == 0 && !complete {
+		return false
+	}
+	last := complete && next.part == PartLog && !r.correctionPending()
+	s.rowsTurn = true
+	r.chargeEntries(p, r.addBatch(p, Slice{Entries: entries}, next, last))
+	return true
+}
+
+// addHistory adds entries that were loaded from the history. If it has lost them, the snapshot must start over.
+func (r *Replica) addHistory(p *peer, entries []*Entry) {
+	s := p.snapshot
+	s.token = 0
+	switch {
+	case len(entries) > 0:
+		r.addEntries(p, entries)
+	case plant.Is(plant.StrongSnapshotGap):
+		s.from.at = r.log.base
+	default:
+		s.first = true
 	}
 }
 
-func (r *Replica) snapReply(s serving) *Message {
-	return &Message{
-		Kind:      MsgSnapReply,
-		Epoch:     r.lead.epoch,
-		Part:      s.ask.Part,
-		Prev:      s.start,
-		After:     s.ask.After,
-		Match:     s.ask.Match,
-		Commit:    r.hard.Applied,
-		LogTimeMS: r.hard.LogTimeMS,
+// addRows adds rows that were loaded.
+func (r *Replica) addRows(p *peer, rows []Row, cursor []byte, more bool) {
+	s := p.snapshot
+	s.token = 0
+	s.rowsTurn = false
+	next := s.from
+	next.cursor = cursor
+	next.until = r.hard.Applied
+	if !more {
+		next.part++
+		next.cursor = nil
 	}
+	bytes := r.addBatch(p, Slice{Rows: rows}, next, false)
+	r.charge(p, Charge{Bytes: bytes, Read: len(rows)})
 }
 
-// Loaded delivers the result of a Load: the rows in storage order, the next cursor, and whether more
+// addBatch passes a batch to the stream, and returns its size.
+func (r *Replica) addBatch(p *peer, slice Slice, next bookmark, last bool) (bytes int) {
+	s := p.snapshot
+	slice.First = s.first
+	slice.Urgent = r.urgent(p)
+	slice.LogTimeMS = r.hard.LogTimeMS
+	if last {
+		slice.Sum = r.hard.Sum
+	}
+	bytes = slice.Size()
+	s.wanted = false
+	s.from = next
+	s.sender.Add(r.now.Mono, bulk.Batch[Slice]{Rows: slice, Next: next.encode(), Last: last, Bytes: bytes})
+	return bytes
+}
+
+// Loaded delivers the result of a Load of rows: the rows in storage order, the next cursor, and whether more
 // follow.
 func (r *Replica) Loaded(token uint64, rows []Row, next []byte, more bool, err error) {
 	if token == r.scrub.token {
 		r.scrubbed(rows, next, more, err)
 		return
 	}
-	if r.lead != nil && token == r.lead.sweep.token {
+	if r.lead == nil {
+		return
+	}
+	if token == r.lead.sweep.token {
 		r.swept(rows, more, err)
 		return
 	}
-	for i, s := range r.serving {
-		if s.token != token {
-			continue
-		}
-		r.serving = append(r.serving[:i:i], r.serving[i+1:]...)
-		if err != nil {
+	for _, p := range r.lead.peers {
+		switch {
+		case p.snapshot == nil || token != p.snapshot.token:
+		case err != nil:
+			r.endSnapshot(p)
 			r.damaged(err)
-			return
-		}
-		out := r.snapReply(s)
-		out.Rows = rows
-		out.Next = next
-		out.More = more
-		r.send(s.to, out)
-		return
-	}
-}
-
-// install is a snapshot that is being pulled.
-type install struct {
-	epoch      uint64
-	source     hashring.SID
-	generation uint64
-	start      Position // the source had applied it before the first slice was read
-	part       Part
-	cursor     []byte
-	at         Position // applied to the new generation
-	sum        uint64   // of the values written
-	keys       int64    // live values written
-	until      uint64   // the slices may reflect entries up to this index
-	logTimeMS  int64
-	askNow     bool
-	askedAt    time.Duration
-	tries      int
-}
-
-// installTries is the number of unanswered requests that abort a snapshot. The next offer starts a new
-// one.
-const installTries = 8
-
-// onSnapOffer starts pulling a snapshot if this store's log does not reach the primary's.
-func (r *Replica) onSnapOffer(from hashring.SID, m *Message) {
-	if !r.admits(from, m) {
-		return
-	}
-	if m.Round > 0 {
-		r.send(from, &Message{Kind: MsgConfirmAck, Epoch: m.Epoch, Round: m.Round, LogIntact: !r.suspect})
-	}
-	if base := m.Prev; base.Index <= r.hard.Commit || r.log.epochAt(base.Index) == base.Epoch {
-		// The logs do connect, since committed entries always match.
-		r.dropInstall()
-		r.sendAfter(from, &Message{
-			Kind:      MsgAppendAck,
-			Epoch:     m.Epoch,
-			Match:     max(base.Index, r.hard.Commit),
-			LogIntact: !r.suspect,
-			Applied:   r.kept(),
-		})
-		return
-	}
-	if r.install == nil {
-		r.install = &install{epoch: m.Epoch, source: from, generation: r.newID(), askNow: true}
-	}
-}
-
-// dropInstall aborts a snapshot and deletes its rows.
-func (r *Replica) dropInstall() {
-	if r.install != nil {
-		r.write(Write{Kind: DropGeneration, Generation: r.install.generation})
-		r.install = nil
-	}
-}
-
-// pullSnapshot requests the next slice, or retries the last request.
-func (r *Replica) pullSnapshot() {
-	in := r.install
-	if in == nil || !in.askNow && !r.due(in.askedAt, r.retry()) {
-		return
-	}
-	in.tries++
-	if in.tries > installTries {
-		r.dropInstall()
-		return
-	}
-	in.askNow, in.askedAt = false, r.now.Mono
-	r.wake(in.askedAt + r.retry())
-	r.send(in.source, &Message{Kind: MsgSnapAsk, Epoch: in.epoch, Part: in.part, Prev: in.start, After: in.cursor, Match: in.at.Index})
-}
-
-// onSnapReply stores the requested slice and ignores late replies.
-func (r *Replica) onSnapReply(from hashring.SID, m *Message) {
-	in := r.install
-	if in == nil || m.Epoch != in.epoch || from != in.source {
-		return
-	}
-	requested := m.Part == in.part && bytes.Equal(m.After, in.cursor) && m.Match == in.at.Index
-	sameStart := in.start == (Position{}) || m.Prev == in.start
-	if !requested || !sameStart {
-		return
-	}
-	if m.Gone {
-		r.dropInstall()
-		return
-	}
-	in.start = m.Prev
-	in.tries = 0
-	in.askNow = true
-	if in.part == PartLog {
-		r.installLog(m)
-		return
-	}
-	for _, row := range m.Rows {
-		kind := PutValue
-		if row.Done != nil {
-			kind = PutCompletion
-			if plant.Is(plant.StrongSnapshotForgets) {
-				continue
-			}
-		} else if row.Value.Tombstone {
-			continue // see changeIn
-		}
-		r.write(Write{Kind: kind, Generation: in.generation, Row: row})
-		in.sum += SumOf(row.Bucket, row.Key, row.Value)
-		in.keys += countOf(row.Value)
-	}
-	in.until, in.logTimeMS = max(in.until, m.Commit), max(in.logTimeMS, m.LogTimeMS)
-	in.cursor = m.Next
-	if !m.More {
-		in.cursor = nil
-		in.part++
-		if in.part == PartLog {
-			in.at = in.start
-			r.installLog(&Message{})
+		default:
+			r.addRows(p, rows, next, more)
 		}
 	}
-}
-
-// installLog applies entries to the new generation, and switches over once they reach the index at which
-// the last slice was read.
-func (r *Replica) installLog(m *Message) {
-	in := r.install
-	for _, e := range m.Entries {
-		assert.That(e.Index == in.at.Index+1, "S9", "entry %v of a snapshot at %v", e.At(), in.at)
-		for c := range e.Changes {
-			old, err := r.store.Value(in.generation, e.Bucket, c.Key)
-			if err != nil {
-				r.dropInstall()
-				return
-			}
-			in.sum += SumOf(e.Bucket, c.Key, c.Value) - SumOf(e.Bucket, c.Key, old)
-			in.keys += countOf(c.Value) - countOf(old)
-			c.OldExpiryMS = old.Expiry()
-			r.changeIn(in.generation, e.Bucket, c)
-		}
-		r.completionIn(in.generation, e)
-		in.at, in.logTimeMS = e.At(), max(in.logTimeMS, e.TimeMS)
-	}
-	if in.at.Index < in.until && !plant.Is(plant.StrongSnapshotFuzzy) {
-		return
-	}
-	switch {
-	case !r.hard.Diverged && in.at.Index <= r.hard.Applied:
-		r.dropInstall() // the log has caught up without the snapshot
-		return
-	case in.at.Index < r.hard.Applied: // more was applied meanwhile, so fetch that too
-		in.askNow = len(m.Entries) > 0 || m.Kind == 0
-		return
-	}
-	r.switchOver()
-}
-
-// switchOver makes the new generation current. A log that matches the snapshot is kept. Any other log has
-// nothing left that could commit, and is dropped.
-func (r *Replica) switchOver() {
-	in := r.install
-	r.install = nil
-	r.write(Write{Kind: DropGeneration, Generation: r.hard.Generation})
-	if r.log.epochAt(in.at.Index) == in.at.Epoch {
-		for i := r.hard.Applied + 1; i <= in.at.Index; i++ {
-			r.log.applied(r.log.cached(i))
-		}
-		if !r.hard.Diverged { // a diverged store's log is intact, and others may need it
-			r.log.cutHead(in.at.Index)
-			r.write(Write{Kind: CutHead, Index: in.at.Index})
-		}
-	} else {
-		assert.That(in.at.Index > r.hard.Commit, "S8", "a snapshot at %v does not fit, commit %d", in.at, r.hard.Commit)
-		r.log, r.durable = newLog(in.at), 0
-		for i := range r.unsynced {
-			r.unsynced[i].last = 0
-		}
-		r.write(Write{Kind: CutTail, Index: 0})
-	}
-	r.logSeq = r.seq
-	r.valuesRebuilt(in)
-	r.hard.Sum = in.sum
-	r.hard.Keys = uint64(max(0, in.keys))
-	r.hard.Base = r.log.base
-	r.hard.Applied = in.at.Index
-	r.hard.Generation = in.generation
-	r.hardDirty = true
-	r.hard.Commit, r.hard.LogTimeMS = max(r.hard.Commit, in.at.Index), max(r.hard.LogTimeMS, in.logTimeMS)
-	r.sendAfter(in.source, &Message{Kind: MsgAppendAck, Epoch: in.epoch, Match: in.at.Index, LogIntact: !r.suspect, Applied: r.kept()})
 }

@@ -48,7 +48,7 @@ func (r *Replica) Status() Status {
 		Applied:    r.hard.Applied,
 		LogBytes:   r.log.bytes,
 		Waiting:    len(r.reads.waits),
-		Installing: r.install != nil,
+		Installing: r.hard.Install != nil,
 		Suspect:    r.suspect,
 		Keys:       r.hard.Keys,
 		Diverged:   r.hard.Diverged,
@@ -66,10 +66,37 @@ func (r *Replica) Status() Status {
 	}
 	s.Waiting += len(l.pend) + len(l.waits)
 	for _, p := range l.peers {
-		s.Lags = append(s.Lags, Lag{p.sid, p.member, r.log.lastIndex() - min(p.match, r.log.lastIndex()), p.behind,
-			p.differs, r.now.Mono - p.ackAt})
+		s.Lags = append(s.Lags, Lag{
+			Store:   p.sid,
+			Member:  p.member,
+			Entries: r.log.lastIndex() - min(p.match, r.log.lastIndex()),
+			Behind:  p.needsSnapshot || p.snapshot != nil,
+			Differs: p.differs,
+			Quiet:   r.now.Mono - p.ackAt,
+		})
 	}
 	return s
+}
+
+// Backlog is what a follower has yet to get.
+type Backlog struct {
+	Entries  uint64 // committed ones that it lacks, if it is far behind
+	Snapshot bool   // it needs one
+	Copying  bool   // that snapshot has its turn
+	Copied   uint64 // the rows that it has brought so far
+}
+
+// Backlog may be called outside a step.
+func (r *Replica) Backlog() Backlog {
+	b := Backlog{Snapshot: r.awaitsSnapshot() || r.hard.Diverged}
+	if r.farBehind() && r.lag.announced > r.hard.Commit {
+		b.Entries = r.lag.announced - r.hard.Commit
+	}
+	if in := r.hard.Install; in != nil {
+		b.Copying = r.incoming != nil
+		b.Copied = in.Rows
+	}
+	return b
 }
 
 // Config returns the replica's current configuration.

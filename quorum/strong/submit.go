@@ -294,5 +294,7 @@ func (r *Replica) stepDown() {
 	for _, w := range l.waits {
 		r.giveUpWait(w, PrimaryChanged)
 	}
-	r.serving = nil
+	for _, p := range l.peers {
+		r.endSnapshot(p)
+	}
 }

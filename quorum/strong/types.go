@@ -239,6 +239,13 @@ type Hard struct {
 	Lease time.Duration
 	// Expires means that a value with an expiry has been stored. Other partitions are never swept.
 	Expires bool
+	// Install is the snapshot that is being received, or nil.
+	Install *Install
+}
+
+// Keeps reports whether the rows of a generation are in use. A start drops all others.
+func (h *Hard) Keeps(generation uint64) bool {
+	return generation == h.Generation || h.Install != nil && generation == h.Install.Generation
 }
 
 // Header is the part of an entry that always stays in memory.

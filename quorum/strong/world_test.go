@@ -3,6 +3,7 @@ package strong
 import (
 	"container/heap"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -55,6 +56,8 @@ type faults struct {
 	change                                                          time.Duration // between commands of the authority
 	clock, suspect                                                  bool
 	clients, stores, v                                              int
+	pace                                                            time.Duration // the longest that a pacer takes for one charge
+	history                                                         uint64        // entries that a store keeps beyond its log
 	lifetime                                                        time.Duration
 }
 
@@ -130,7 +133,8 @@ type node struct {
 	generation uint64
 	readsWake  time.Duration
 	rebuilds   uint64
-	diverged   bool // when the step began
+	paidAt     time.Duration // when its pacer has granted all charges
+	diverged   bool          // when the step began
 	id         uint64
 }
 
@@ -170,6 +174,7 @@ func (n *node) start() {
 	n.up = true
 	n.life++
 	n.boot++
+	n.disk.keep = w.faults.history
 	n.view = &view{disk: n.disk.clone(), cut: n.committed}
 	saved := n.view.saved()
 	saved.Suspect = n.suspect
@@ -250,6 +255,8 @@ func (n *node) step() {
 	}
 	n.r.Begin(n.time(), n.seq+1)
 	n.diverged = n.r.hard.Diverged
+	n.view.busy = !w.idle && w.chance(0.1)
+	generation := n.r.hard.Generation
 	inputs := n.inbox
 	n.inbox = nil
 	for _, do := range inputs {
@@ -285,6 +292,9 @@ func (n *node) step() {
 		n.sync()
 	}
 	n.committed()
+	if n.r.hard.Generation != generation {
+		n.checkInstalled()
+	}
 	if n.r.hard.Diverged && w.hist.leadsAt(n) {
 		fail("D5", "%s leads with values that are not what they should be", n.name())
 	}
@@ -293,6 +303,24 @@ func (n *node) step() {
 	}
 	n.carryOut(out)
 	w.crashPromised(n)
+}
+
+// checkInstalled checks that a snapshot has brought the values and completion records that the log prescribes.
+func (n *node) checkInstalled() {
+	w, hard := n.w, n.r.hard
+	got := n.view.gen(hard.Generation)
+	for _, k := range slices.Sorted(maps.Keys(w.keys)) {
+		v, want := got.values[testKey(bucket, []byte(k))].Value, w.valueAt(k, hard.Applied)
+		differs := v.Live() != want.Live() || v.Live() && v.Version != want.Version
+		if differs && w.faults.rot == 0 {
+			fail("snapshot", "%s has %s as %s at %d, the log says %s", n.name(), k, drawValue(v), hard.Applied, drawValue(want))
+		}
+	}
+	for _, e := range w.log[:hard.Applied] {
+		if e.Done != nil && e.Done.ID.StampMS >= hard.LogTimeMS-w.opts.Window.Milliseconds() && got.done[e.Done.ID] == nil {
+			fail("snapshot", "%s lacks the completion record of %v at %d", n.name(), e, hard.Applied)
+		}
+	}
 }
 
 func (n *node) carryOut(out Out) {
@@ -316,11 +344,19 @@ func (n *node) carryOut(out Out) {
 			case len(n.batches) > 0 && n.batches[0].seq <= seq: // not durable
 				w.after(ms, load)
 			default:
-				rows, next, more := n.disk.load(l)
-				n.input(func() { n.r.Loaded(l.Token, rows, next, more, nil) })
+				deliver := n.disk.answer(l)
+				n.input(func() { deliver(n.r) })
 			}
 		}
 		w.after(w.between(ms/2, 20*ms), load)
+	}
+	for _, c := range out.Charges {
+		n.paidAt = max(n.paidAt, w.now) + w.between(0, w.faults.pace)
+		w.after(n.paidAt-w.now, func() {
+			if n.life == life {
+				n.input(func() { n.r.Paid(c.Token) })
+			}
+		})
 	}
 	for _, p := range out.Proposals {
 		w.after(w.between(ms, 30*ms), func() { w.ring.propose(n.sid, p) })
@@ -382,8 +418,9 @@ func (n *node) sync() {
 // send a message over the network.
 func (w *world) send(from *node, to hashring.SID, m *Message) {
 	w.trace("%s -> %s %v", from.name(), w.name(to), m)
-	if m.Kind == MsgPullReply && len(m.Entries) > 0 {
-		w.count["pull"]++
+	w.countMessage(m)
+	if m.Kind == MsgSnapshotAck && m.Differs && w.faults.rot == 0 {
+		fail("snapshot", "%s finds a wrong sum, although no value has changed by itself", from.name())
 	}
 	n := w.at(to)
 	if n == nil || !w.idle && (w.chance(w.faults.loss) || w.link[[2]int{from.slot, n.slot}]) {
@@ -403,6 +440,22 @@ func (w *world) send(from *node, to hashring.SID, m *Message) {
 				n.receive(sid, m)
 			}
 		})
+	}
+}
+
+// countMessage records which roads a run has taken.
+func (w *world) countMessage(m *Message) {
+	switch {
+	case m.Kind == MsgPullReply && len(m.Entries) > 0 && m.History:
+		w.count["pull from the history"]++
+	case m.Kind == MsgPullReply && len(m.Entries) > 0:
+		w.count["pull"]++
+	case m.Kind == MsgAppend && m.History:
+		w.count["append from the history"]++
+	case m.Kind == MsgSnapshot && len(m.Copy.Batch.Rows.Entries) > 0:
+		w.count["entries in a snapshot"]++
+	case m.Kind == MsgSnapshot && m.Copy.Seq == 1 && !m.Copy.Batch.Rows.First:
+		w.count["resumed snapshot"]++
 	}
 }
 
@@ -514,7 +567,7 @@ func (w *world) String() string {
 				fmt.Fprintf(&b, " LEADS %d %v active=%v barrier %d pend %d waits %d",
 					l.epoch, l.phase, l.active, l.barrier, len(l.pend), len(l.waits))
 			}
-			if n.r.install != nil {
+			if n.r.hard.Install != nil {
 				fmt.Fprintf(&b, " installing")
 			}
 			if t := &n.r.trust; n.r.differing() {

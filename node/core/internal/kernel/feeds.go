@@ -82,10 +82,9 @@ type Feed struct {
 	// Journal lists the keys of eventual buckets that have changed.
 	Journal Journal
 
-	until    time.Duration
-	waiting  []*Poll
-	applied  uint64        // strong buckets: the index at the end of the replica's last step
-	retellAt time.Duration // strong buckets: when the members are next told to retain their logs
+	until   time.Duration
+	waiting []*Poll
+	applied uint64 // strong buckets: the index at the end of the replica's last step
 }
 
 // HasWaiting reports whether polls wait for a change in the partition.
@@ -96,15 +95,6 @@ func (f *Feed) NoteApplied(index uint64) bool {
 	changed := f.applied != index
 	f.applied = index
 	return changed
-}
-
-// RetellDue reports whether a primary should tell its members that the log is watched. It says so once per period.
-func (f *Feed) RetellDue(now, period time.Duration) bool {
-	if now < f.retellAt {
-		return false
-	}
-	f.retellAt = now + period
-	return true
 }
 
 // OnPoll queues a poll for the end of the step.

@@ -1,6 +1,7 @@
 package strongdriver
 
 import (
+	"errors"
 	"time"
 
 	"github.com/quoratedb/quorate/internal/plant"
@@ -12,9 +13,6 @@ import (
 )
 
 // The source of a watch on a strong bucket is the primary. It reports the entries that it has applied (N2).
-
-// retellEvery is how often the primary of a watched partition tells its members to retain their logs.
-const retellEvery = 15 * time.Second
 
 // primaryPoll is a poll at the primary.
 type primaryPoll struct {
@@ -32,11 +30,6 @@ func (c *Driver) ServePoll(q *kernel.Poll) {
 		s.r = s.sp.replica
 	}
 	switch {
-	case q.Kind == step.PollRetain:
-		if s.r != nil {
-			c.beginStep(s.sp)
-			s.r.RetainLog()
-		}
 	case !s.begin():
 	case q.Kind != step.PollWait:
 		s.r.Read(&strong.Read{
@@ -79,27 +72,12 @@ func (s primaryPoll) begin() bool {
 		return false
 	}
 	c.beginStep(s.sp)
-	s.r.RetainLog()
-	f := c.Feeds.Keep(s.Partition)
-	if f.RetellDue(c.Mono(), retellEvery) { // any of them may be the next primary
-		for _, m := range c.StrongOwners(s.Partition) {
-			if m != c.Self() {
-				c.Send(&step.Poll{
-					Header:   step.Header{To: m, Partition: s.Partition},
-					Bucket:   s.Bucket,
-					Purpose:  step.PollRetain,
-					Position: &step.Position{},
-				})
-			}
-		}
-	}
+	c.Feeds.Keep(s.Partition)
 	return true
 }
 
 // ahead reports whether the poll's position is not part of what this store has applied.
-func (s primaryPoll) ahead() bool {
-	return s.At.Era != eraAt(s.r, s.At.Index) || s.At.Index > s.r.Applied()
-}
+func (s primaryPoll) ahead() bool { return contradicts(s.r, s.At.Index, s.At.Era) }
 
 func (s primaryPoll) replied(r *strong.Reply) {
 	switch {
@@ -122,13 +100,23 @@ func (s primaryPoll) replied(r *strong.Reply) {
 	}
 }
 
-// follow reports the entries after the poll's position. An answer never ends within an entry.
+// follow reads the entries after the poll's position from the log or the history, and reports them.
 func (s primaryPoll) follow() {
-	entries, ok := s.r.AppliedAfter(s.At.Index)
-	if !ok {
-		s.c.Feeds.Reset(s.Poll)
-		return
-	}
+	s.c.appliedAfter(s.sp, s.At.Index, s.At.Era, func(entries []*strong.Entry, err error) {
+		switch {
+		case !s.begin():
+		case errors.Is(err, step.ErrHistoryGone):
+			s.c.Feeds.Reset(s.Poll)
+		case err != nil:
+			s.c.Feeds.Refuse(s.Poll, quorum.ReasonOverloaded)
+		default:
+			s.report(entries)
+		}
+	})
+}
+
+// report answers with the wanted changes among the entries. An answer never ends within an entry.
+func (s primaryPoll) report(entries []*strong.Entry) {
 	var rows []step.Row
 	to, size := s.At, 0
 	for _, e := range entries {
@@ -149,8 +137,8 @@ func (s primaryPoll) follow() {
 			break
 		}
 		to.Index = e.Index
+		to.Era = eraOf(s.r, e.Epoch)
 	}
-	to.Era = eraAt(s.r, to.Index)
 	if more := to.Index < s.r.Applied(); more || len(rows) > 0 {
 		s.c.Feeds.Answer(s.Poll, rows, to, more)
 		return
@@ -228,14 +216,4 @@ func (c *Driver) wakePolls(sp *partition) {
 	if applied || sp.leads != sp.replica.Leads() {
 		c.Feeds.Wake(f)
 	}
-}
-
-// eraAt returns a number that changes if the entry at index is replaced, or a forced recovery (T5) may have lost
-// entries. It has the count of recoveries above the entry's epoch.
-func eraAt(r *strong.Replica, index uint64) uint64 {
-	recoveries := r.Config().Recoveries
-	if plant.Is(plant.WatchMissesRecovery) {
-		recoveries = 0
-	}
-	return recoveries<<32 + r.EpochAt(index)
 }

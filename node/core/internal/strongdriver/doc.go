@@ -10,6 +10,8 @@
 //     durable, combined by recipient (message.go, beats.go).
 //  4. Its reply becomes the client's (answer.go).
 //
+// Stores that catch up are served through catchup.go; watchers and backups read past entries through history.go.
+//
 // Applied values reach the disk up to two seconds later, because a start replays the log (deferred.go).
 //
 // # Invariants

@@ -31,6 +31,7 @@ type Driver struct {
 	served        *topk.Sketch // the requests that it serves as primary, by key (hot.go)
 	beats         beats
 	sweeps        sweeps
+	catchUps      catchUps
 	dropped       int                      // tombstones dropped in this step
 	flushes       fifo.Queue[pendingFlush] // partitions with deferred rows, oldest first
 	deferredBytes int                      // total size of those rows
@@ -102,6 +103,8 @@ type partition struct {
 	wake     time.Duration  // when it next needs a step; 0: never
 	at       int            // index in wakes
 	deferred deferredWrites // applied, but not in a batch yet
+
+	historyInFlight int // as of its last step
 
 	leftovers kernel.Leftovers
 }
@@ -183,7 +186,9 @@ func (c *Driver) openReplica(sp *partition, cfg *strong.Config) {
 	}
 	saved.Suspect = saved.Suspect || c.Excluded()
 	if err == nil {
-		sp.replica, err = strong.New(c.Self(), c.Config().Strong, sp, saved, c.Config().Starts<<bootShift, c.replicaNow())
+		opts := c.Config().Strong
+		opts.Bulk = c.Transfers.Limits()
+		sp.replica, err = strong.New(c.Self(), opts, sp, saved, c.Config().Starts<<bootShift, c.replicaNow())
 	}
 	if err != nil {
 		sp.replica = nil
@@ -299,14 +304,10 @@ func (c *Driver) handleOutput(sp *partition, out *strong.Out) {
 		sp.flush()
 	}
 	c.sendAll(sp.id, out.Sends)
-	for i := range out.Loads {
-		if l := &out.Loads[i]; l.Part == strong.PartExpiries {
-			c.sweeps.waiting.Push(sweepSlice{sp, *l})
-		} else {
-			c.loadSlice(sp, l)
-		}
-	}
-	c.startSweeps()
+	c.catchUps.inFlight += out.HistoryInFlight - sp.historyInFlight
+	sp.historyInFlight = out.HistoryInFlight
+	c.startLoads(sp, out.Loads)
+	c.pay(sp, out.Charges)
 	c.report(sp, out.Proposals)
 	if out.WantRing != 0 { // this is an epoch; its ring version is unknown
 		c.WantNewerRing(hashring.SID{})
@@ -330,6 +331,22 @@ func (c *Driver) handleOutput(sp *partition, out *strong.Out) {
 			c.retryWaiting(sp)
 		}
 	}
+}
+
+// startLoads starts or queues a replica's loads, and starts those of others whose turn has come.
+func (c *Driver) startLoads(sp *partition, loads []strong.Load) {
+	for i := range loads {
+		switch l := &loads[i]; l.Part {
+		case strong.PartExpiries:
+			c.sweeps.waiting.Push(waitingLoad{sp, *l})
+		case strong.PartLog:
+			c.catchUps.waiting.Push(waitingLoad{sp, *l})
+		default:
+			c.loadSlice(sp, l)
+		}
+	}
+	c.startSweeps()
+	c.startCatchUps()
 }
 
 // report passes a replica's proposals to the failover controller.

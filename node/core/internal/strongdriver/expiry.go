@@ -28,12 +28,13 @@ const (
 
 // sweeps holds the slices that the replicas have asked for.
 type sweeps struct {
-	waiting  fifo.Queue[sweepSlice] // one for each partition and epoch at most
+	waiting  fifo.Queue[waitingLoad] // one for each partition and epoch at most
 	loading  int
 	applying []loadedSweep
 }
 
-type sweepSlice struct {
+// waitingLoad is a replica's load that waits for its turn.
+type waitingLoad struct {
 	sp   *partition
 	load strong.Load
 }

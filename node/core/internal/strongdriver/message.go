@@ -2,6 +2,7 @@ package strongdriver
 
 import (
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -88,7 +89,7 @@ func (c *Driver) receive(p uint32, from hashring.SID, m *strong.Message) {
 func (c *Driver) trimToFit(m *strong.Message) *strong.Message {
 	full := c.OverlayFull()
 	hasRoom := !full && !c.LowSpace()
-	needsRoom := len(m.Entries) > 0 || len(m.Rows) > 0
+	needsRoom := len(m.Entries) > 0 || m.Copy != nil && m.Copy.Kind == bulk.Data
 	if hasRoom || !needsRoom {
 		return m
 	}
