@@ -27,6 +27,7 @@ import (
 	"github.com/quoratedb/quorate/bench/scenarios/plan"
 	"github.com/quoratedb/quorate/bench/scenarios/redis"
 	"github.com/quoratedb/quorate/bench/scenarios/scale"
+	"github.com/quoratedb/quorate/bench/scenarios/storage"
 	"github.com/quoratedb/quorate/bench/scenarios/terabyte"
 	"github.com/quoratedb/quorate/bench/scenarios/tls"
 )
@@ -45,6 +46,7 @@ var scenarios = []scenario{
 	{"hot", "what relieving hot keys achieves", hot.Run},
 	{"full", "speed, memory and disk writes while a store fills and reclaims space", full.Run},
 	{"terabyte", "whether background work costs what changed, with partitions of their full size", terabyte.Run},
+	{"storage", "lookups, write amplification and memory of one store as it grows", storage.Run},
 	{"footprint", "memory of an idle node, and the time to restart", footprint.Run},
 	{"scale", "the cost of many nodes and partitions", scale.Run},
 	{"converge", "the cost of handoff, repair and moves", converge.Run},

@@ -66,8 +66,27 @@ func Pick(only string, known []string) ([]string, error) {
 	return names, nil
 }
 
-// Run makes the directory, builds the binary unless one was given, calls measure, and removes the directory.
-func (s *Setup) Run(ctx context.Context, measure func(context.Context) error) (err error) {
+// Run is RunInProcess, but first builds the binary unless one was given.
+func (s *Setup) Run(ctx context.Context, measure func(context.Context) error) error {
+	return s.RunInProcess(ctx, func(ctx context.Context) (err error) {
+		s.Built = s.Bin == ""
+		if s.Built {
+			s.Bin, err = servers.BuildQuorate(ctx, s.Repo, s.Dir)
+			if err != nil {
+				return err
+			}
+		}
+		s.Bin, err = filepath.Abs(s.Bin)
+		if err != nil {
+			return err
+		}
+		s.Version = servers.Version(ctx, s.Bin, "version")
+		return measure(ctx)
+	})
+}
+
+// RunInProcess makes the directory, calls measure, and removes the directory.
+func (s *Setup) RunInProcess(ctx context.Context, measure func(context.Context) error) (err error) {
 	s.Dir, err = os.MkdirTemp(s.Dir, "quorate-bench-")
 	if err != nil {
 		return err
@@ -78,18 +97,6 @@ func (s *Setup) Run(ctx context.Context, measure func(context.Context) error) (e
 	if err != nil {
 		return err
 	}
-	s.Built = s.Bin == ""
-	if s.Built {
-		s.Bin, err = servers.BuildQuorate(ctx, s.Repo, s.Dir)
-		if err != nil {
-			return err
-		}
-	}
-	s.Bin, err = filepath.Abs(s.Bin)
-	if err != nil {
-		return err
-	}
-	s.Version = servers.Version(ctx, s.Bin, "version")
 	return measure(ctx)
 }
 

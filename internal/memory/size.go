@@ -27,6 +27,9 @@ func (s *Size) UnmarshalText(text []byte) error {
 	return nil
 }
 
+// MarshalText is String.
+func (s Size) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
+
 // String returns the size exactly, in the largest binary unit that divides it.
 func (s Size) String() string {
 	if s == Auto {

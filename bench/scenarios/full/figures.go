@@ -49,7 +49,7 @@ func (r round) loadReadings(o options) []reading {
 		return reading{figure: f, value: v, taken: last.Keys > 0 && v > 0, other: other}
 	}
 	against := of(higher("old",
-		fmt.Sprintf("load rate against the earlier build at %s keys", short(float64(o.oldSteps()*o.stepKeys()))), "x", 2.2, 3.5),
+		fmt.Sprintf("load rate against the earlier build at %s keys", figures.Short(float64(o.oldSteps()*o.stepKeys()))), "x", 2.2, 3.5),
 		ratio(ours.Put.Good, old.Put.Good))
 	against.other = max(ours.Put.Other, old.Put.Other)
 	return []reading{

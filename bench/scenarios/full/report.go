@@ -78,7 +78,7 @@ func (rep *report) markdown(o options) string {
 	}
 	fmt.Fprintf(&w,
 		"- three nodes, n=3, w=2, r=2; %s values of 1 KiB from %d clients over HTTP in %d steps, %v of uniform reads after each\n",
-		short(float64(o.keys)), clients, o.steps, o.get)
+		figures.Short(float64(o.keys)), clients, o.steps, o.get)
 	fmt.Fprintf(&w, "- reclaiming (rounds: %d): every other key deleted; %d operations per second on the rest, half of them writes\n",
 		min(len(rep.Rounds), o.reclaimRounds), o.rate)
 	fmt.Fprintf(&w, "- operations that failed or were shed: %d\n", rep.failures())
@@ -109,7 +109,7 @@ func (b build) table(w *strings.Builder) {
 	}
 	fmt.Fprintf(w, "\n|%s\n", strings.Repeat("--:|", len(columns)+1))
 	for _, rounds := range b.steps {
-		fmt.Fprintf(w, "| %s |", short(float64(rounds[0].Keys)))
+		fmt.Fprintf(w, "| %s |", figures.Short(float64(rounds[0].Keys)))
 		for _, c := range columns {
 			if v := c.median(rounds); v > 0 {
 				fmt.Fprintf(w, " %.*f", c.digits, v)
@@ -118,15 +118,4 @@ func (b build) table(w *strings.Builder) {
 		}
 		w.WriteString("\n")
 	}
-}
-
-// short formats 1500000 as 1.5M.
-func short(v float64) string {
-	switch {
-	case v >= 1e6:
-		return fmt.Sprintf("%.4gM", v/1e6)
-	case v >= 1e3:
-		return fmt.Sprintf("%.4gk", v/1e3)
-	}
-	return fmt.Sprintf("%.4g", v)
 }

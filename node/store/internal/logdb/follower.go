@@ -1,8 +1,6 @@
 package logdb
 
-import (
-	"github.com/quoratedb/quorate/internal/leveldisk"
-)
+import "github.com/quoratedb/quorate/internal/leveldisk"
 
 // NoteKey is the key of a row that is durable with its batch, but is not stored. Options.Follower gets its value.
 const NoteKey = reserved + "n"
