@@ -132,6 +132,7 @@ func (n *Node) shardConfig() step.Config {
 		HLCBound:      n.store.HLCBound(),
 		HintBytes:     n.cfg.HintBytesMax / int64(count),
 		StagedBytes:   int(n.budget.Staged) / count,
+		WatchBytes:    int(n.budget.Watches),
 		HintAge:       n.hintAge(),
 		RepairOff:     n.testing.RepairOff(),
 		RepairTarget:  n.cfg.RepairTarget,

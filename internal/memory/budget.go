@@ -39,8 +39,11 @@ type Budget struct {
 
 	// Clients holds large requests and unsent replies, and Peers the large messages being received.
 	Clients, Peers int64
-	// Staged holds the writes that wait for a sync, and as much again the requests that wait for a read.
+	// Staged holds the clients' writes that wait for a sync. Those of peers, and the requests that wait for a read, get
+	// as much again.
 	Staged int64
+	// Watches holds the changes that watchers have not pulled yet.
+	Watches int64
 	// Connections is how many connections clients may have.
 	Connections int
 }
@@ -62,7 +65,8 @@ func Split(setting Size) Budget {
 		History:     min(total/64, 128<<20),
 		Clients:     min(total*3/16, 512<<20),
 		Peers:       min(total*3/16, 256<<20),
-		Staged:      total / 32,
+		Staged:      total / 8,
+		Watches:     min(total/16, 64<<20),
 		Connections: int(total / 8 / connectionBytes),
 	}
 }

@@ -83,6 +83,23 @@ func TestMaxOverlay(t *testing.T) {
 	w.expect("then", w.show(w.put("a", "strict", "k", "v2", wOf(3))), "applied")
 }
 
+// A node with little memory refuses its own clients while it still takes the writes of its peers.
+func TestClientsAreRefusedBeforePeers(t *testing.T) {
+	w := newWorld(t, "abc", 1)
+	a := w.node("a")
+	a.core.kernel.Config().StagedBytes = 10_000
+	a.holdSync = true
+	w.put("b", "strict", "first", string(make([]byte, 12_000)))
+	w.expect("a client of a", w.show(w.put("a", "strict", "k", "v")), "overloaded not_applied")
+	for i, want := range []bool{true, false} {
+		before := a.core.Stats().OverlayBytes
+		w.put("b", "strict", fmt.Sprint("k", i), string(make([]byte, 12_000)))
+		if taken := a.core.Stats().OverlayBytes > before; taken != want {
+			t.Errorf("with %d bytes staged, a took a peer's write: %v, want %v", before, taken, want)
+		}
+	}
+}
+
 // E15: a stale context that would leave more siblings than the cap is refused, also
 // for a delete; a write that has seen some goes through. Merges never drop any.
 func TestMaxSiblings(t *testing.T) {

@@ -55,8 +55,10 @@ type Config struct {
 	// KeyWrites limits the unanswered writes of one key (K2). 0: MaxKeyWrites.
 	KeyWrites int
 
-	// StagedBytes limits the writes that are not durable yet; more are Overloaded. 0, and at most: 64 MiB.
+	// StagedBytes limits the writes that are not durable yet; further ones of clients are Overloaded. 0, and at most: 64 MiB.
 	StagedBytes int
+	// WatchBytes limits the changes that watchers have not pulled yet, over all shards. 0: 64 MiB.
+	WatchBytes int
 
 	// Strong configures the replicas of strong partitions.
 	Strong strong.Options

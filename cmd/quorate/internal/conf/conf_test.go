@@ -64,6 +64,24 @@ func flags(t *testing.T, args ...string) *pflag.FlagSet {
 	return fs
 }
 
+func TestMemoryIsASize(t *testing.T) {
+	for name, s := range map[string]Sources{
+		"flag":            {Flags: flags(t, "--memory", "1GiB")},
+		"variable":        {Env: []string{"QUORATE_MEMORY=1024MiB"}},
+		"file":            {File: write(t, "memory: 1Gi\n")},
+		"bytes in a file": {File: write(t, "memory: 1073741824\n")},
+	} {
+		if l, err := Load(s); err != nil || l.Config.Memory != 1<<30 {
+			t.Errorf("%s: got %+v and error %v, want 1 GiB", name, l, err)
+		}
+	}
+	for text, want := range map[string]string{"100MiB": "at least 256MiB", "much": "not a size"} {
+		if _, err := Load(Sources{Flags: flags(t, "--memory", text)}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("--memory %s: got the error %v, want one with %q", text, err, want)
+		}
+	}
+}
+
 func TestDefaults(t *testing.T) {
 	l, err := Load(Sources{Flags: flags(t)})
 	if err != nil {

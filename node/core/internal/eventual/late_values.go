@@ -17,9 +17,10 @@ import (
 const (
 	// LeastKept is the size of the smallest value that is kept. A smaller one hardly lengthens its message.
 	LeastKept = 256
-	// maxKeptBytes and maxKept bound a shard's kept requests. Beyond them the forwarder sends the value again.
-	maxKeptBytes = 16 << 20
-	maxKept      = 4096
+	// A shard keeps at most maxKept requests, with step.Config.StagedBytes divided by keptShare. Beyond that the
+	// forwarder sends the value again.
+	keptShare = 4
+	maxKept   = 4096
 	// KeptFor is how long a repeat may take to arrive. After ForwardFor it would be late anyway.
 	KeptFor = ForwardOver
 )
@@ -51,9 +52,9 @@ func withoutValues(r *step.Request) *step.Request {
 }
 
 // keep holds the request of a late forward, if it is worth it and there is room.
-func (k *keptForwards) keep(m *step.Forward, now time.Duration) {
+func (k *keptForwards) keep(m *step.Forward, now time.Duration, maxBytes int) {
 	size := m.Request.Carried()
-	if !worthKeeping(m.Request) || k.bytes+size > maxKeptBytes || len(k.byID) >= maxKept {
+	if !worthKeeping(m.Request) || k.bytes+size > maxBytes || len(k.byID) >= maxKept {
 		return
 	}
 	if k.byID == nil {

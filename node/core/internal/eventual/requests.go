@@ -96,7 +96,7 @@ func (c *Requests) OnForward(m *step.Forward, bucket *hashring.Bucket) {
 	case bucket == nil || c.stale(&m.Header):
 		c.Decline(to, m.Partition, quorum.ReasonStaleEpoch)
 	case c.late(m):
-		c.kept.keep(m, c.Mono())
+		c.kept.keep(m, c.Mono(), c.Config().StagedBytes/keptShare)
 		c.Decline(to, m.Partition, quorum.ReasonLate)
 	case c.Ops.Len() >= kernel.MaxOps, c.Draining():
 		c.Decline(to, m.Partition, quorum.ReasonOverloaded)

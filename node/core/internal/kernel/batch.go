@@ -55,8 +55,11 @@ func (k *Kernel) NextSeq() uint64 {
 // Durable returns the newest batch that is synced.
 func (k *Kernel) Durable() uint64 { return k.batches.durable }
 
-// OverlayFull reports whether writes must be refused until the disk has caught up.
-func (k *Kernel) OverlayFull() bool { return k.batches.stagedBytes > k.cfg.StagedBytes }
+// OverlayFull reports whether writes must be refused until the disk has caught up. Where memory is short, clients are
+// refused earlier (CheckRoom): if every node filled up with its own writes, none of them would reach a quorum.
+func (k *Kernel) OverlayFull() bool {
+	return k.batches.stagedBytes > min(2*k.cfg.StagedBytes, MaxOverlay)
+}
 
 // AwaitSync calls the op's OnDurable when batch seq is durable, which may be immediately.
 func (k *Kernel) AwaitSync(seq, id uint64) {

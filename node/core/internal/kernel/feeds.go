@@ -25,8 +25,8 @@ const (
 	// pollSkips is how many writes of other keys a waiting poll passes before it is answered, so that the
 	// watcher's position stays within what sources keep.
 	pollSkips = 256
-	// maxWaitingBytes limits the size of a node's waiting polls. Further ones are repeated instead.
-	maxWaitingBytes = 128 << 20
+	// waitingShare times step.Config.WatchBytes limits the size of a node's waiting polls. Further ones are repeated instead.
+	waitingShare = 2
 	// feedFor is how long a partition counts as watched after a poll.
 	feedFor = 2 * time.Minute
 )
@@ -190,7 +190,7 @@ func (fs *Feeds) WakeConfirming() {
 
 // reserve counts a poll as waiting. If there is no room, it refuses the poll and returns false.
 func (fs *Feeds) reserve(q *Poll) bool {
-	if fs.waitingBytes >= maxWaitingBytes/fs.k.cfg.Shards {
+	if fs.waitingBytes >= waitingShare*fs.k.cfg.WatchBytes/fs.k.cfg.Shards {
 		fs.Refuse(q, quorum.ReasonOverloaded)
 		return false
 	}

@@ -11,7 +11,7 @@ import (
 // Limits of a shard. A test reaches each of them.
 const (
 	MaxOps     = 16 << 10 // requests in flight; more are Overloaded
-	MaxOverlay = 64 << 20 // the highest step.Config.StagedBytes
+	MaxOverlay = 64 << 20 // bytes staged and not yet durable, however much memory there is
 	MaxParked  = 1024     // peer messages waiting for a newer ring
 	MaxLoads   = 16 << 10 // slices being read for listings and hand-offs; more are refused
 )
@@ -34,6 +34,7 @@ const (
 	defaultPurgeEvery = time.Minute
 	defaultPurgeRows  = 128
 	defaultWaitCount  = 1 << 10
+	defaultWatchBytes = 64 << 20
 	defaultWaitBytes  = 64 << 20
 
 	// defaultHotRate is about the rate at which requests for one key begin to overlap.
@@ -69,6 +70,7 @@ func withDefaults(cfg step.Config) step.Config {
 	cfg.HotRate = cmp.Or(cfg.HotRate, defaultHotRate)
 	cfg.KeyWrites = cmp.Or(cfg.KeyWrites, step.MaxKeyWrites)
 	cfg.StagedBytes = min(cmp.Or(cfg.StagedBytes, MaxOverlay), MaxOverlay)
+	cfg.WatchBytes = cmp.Or(cfg.WatchBytes, defaultWatchBytes)
 	cfg.WaitCount = cmp.Or(cfg.WaitCount, defaultWaitCount)
 	cfg.WaitBytes = cmp.Or(cfg.WaitBytes, defaultWaitBytes)
 	return cfg

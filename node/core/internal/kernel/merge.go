@@ -102,7 +102,7 @@ func (k *Kernel) RefusesAsStrong(b *hashring.Bucket) bool {
 // a delete, may use the disk's reserve (D3).
 func (k *Kernel) CheckRoom(needsSpace bool) (code protocol.Code, detail string) {
 	switch {
-	case k.OverlayFull():
+	case k.batches.stagedBytes > k.cfg.StagedBytes:
 		return protocol.Overloaded, fmt.Sprintf("%d bytes are waiting to be written to disk", k.batches.stagedBytes)
 	case k.lowSpace && needsSpace:
 		return protocol.InsufficientStorage, "this node's disk is below its reserve of free space"

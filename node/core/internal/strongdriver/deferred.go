@@ -17,8 +17,8 @@ const (
 	// maxDeferRows and maxDeferBytes are the limits per partition.
 	maxDeferRows  = 1024
 	maxDeferBytes = 256 << 10
-	// maxDeferShardBytes is the limit per shard, in bytes. Above it nothing is deferred.
-	maxDeferShardBytes = 16 << 20
+	// deferShare divides step.Config.StagedBytes to give the limit per shard. Above it nothing is deferred.
+	deferShare = 4
 )
 
 // deferredWrites is a strong partition's deferred writes, in arrival order.
@@ -114,7 +114,8 @@ func (sp *partition) flush() {
 
 // full reports whether the deferred writes have reached a limit.
 func (sp *partition) full() bool {
-	return len(sp.deferred.rows) >= maxDeferRows || sp.deferred.bytes >= maxDeferBytes || sp.c.deferredBytes > maxDeferShardBytes
+	shardIsFull := sp.c.deferredBytes > sp.c.Config().StagedBytes/deferShare
+	return len(sp.deferred.rows) >= maxDeferRows || sp.deferred.bytes >= maxDeferBytes || shardIsFull
 }
 
 // FlushDue runs the flushes that are due.

@@ -15,9 +15,6 @@ const (
 	watchBytes = 256 << 10
 	// updateBytes is what an Update or a Row counts for, besides keys and values.
 	updateBytes = 128
-	// maxUnpulled limits the unpulled changes of a node. Above it, watches that are not being pulled are dropped.
-	// Their next pull begins them again.
-	maxUnpulled = 64 << 20
 	// watchIdle is how long a watch is kept without a pull.
 	watchIdle = 30 * time.Second
 )
@@ -156,7 +153,8 @@ func (c *Watches) AdvanceDue() {
 // advance answers the pull if that is due, sends the polls that are due, and sets the timer.
 func (o *watch) advance() {
 	now := o.c.Mono()
-	inTheWay := o.bytes > 0 && o.c.bytes > maxUnpulled/o.c.Config().Shards
+	// When memory is short, watches that are not being pulled are dropped. Their next pull begins them again.
+	inTheWay := o.bytes > 0 && o.c.bytes > o.c.Config().WatchBytes/o.c.Config().Shards
 	if o.pull == nil && (now >= o.pullEnd || inTheWay) {
 		o.end(protocol.OK, "")
 		return
