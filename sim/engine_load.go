@@ -54,8 +54,32 @@ func (r *rows) loadRecords(l *step.Load, q step.RecordsQuery) step.Loaded {
 		}
 		found = append(found, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 	}
+	dead := func(row *step.Row) bool { return q.LiveAtMS != 0 && !row.Object.IsLive(q.LiveAtMS) }
+	return cutListing(l, q.Listing, found, dead)
+}
+
+// maxDead takes the place of any Listing.MaxDead. It is small so that some slices are empty.
+const maxDead = 2
+
+// cutListing returns the first slice of the rows that q selects, without the dead ones.
+func cutListing(l *step.Load, q step.Listing, found []step.Row, dead func(*step.Row) bool) step.Loaded {
 	slices.SortFunc(found, q.Compare)
-	return cutSlice(l, found)
+	out := step.Loaded{Token: l.Token}
+	size := 0
+	for i := range found {
+		passedEnough := q.MaxDead > 0 && i-len(out.Rows) == maxDead
+		if passedEnough || isFull(l, len(out.Rows), size) {
+			out.More = true
+			break
+		}
+		row := &found[i]
+		out.Last.Key = row.Key
+		if !dead(row) {
+			size += len(row.Key) + row.Size()
+			out.Rows = append(out.Rows, *row)
+		}
+	}
+	return out
 }
 
 func (r *rows) loadRange(l *step.Load, q step.RangeQuery) step.Loaded {

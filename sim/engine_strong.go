@@ -238,7 +238,7 @@ func (r *rows) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded 
 		if r.strong.gens[q.Generation].rotten[k] {
 			return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
 		}
-		if k.bucket != q.Bucket || !v.Live() || !q.Selects(k.key) {
+		if k.bucket != q.Bucket || !q.Selects(k.key) {
 			continue
 		}
 		if q.Brief {
@@ -248,12 +248,5 @@ func (r *rows) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded 
 		}
 		found = append(found, step.Row{Bucket: k.bucket, Key: []byte(k.key), Strong: v})
 	}
-	slices.SortFunc(found, q.Compare)
-	n, size := 0, 0
-	for n < len(found) && !isFull(l, n, size) {
-		size += len(found[n].Key) + len(found[n].Strong.Data)
-		n++
-	}
-	out.Rows, out.More = found[:n], n < len(found)
-	return out
+	return cutListing(l, q.Listing, found, func(row *step.Row) bool { return !row.Strong.Live() })
 }

@@ -85,6 +85,7 @@ var table = []unit{
 		},
 	},
 	{dir: "node/store/internal/compression", level: 8, class: adapter},
+	{dir: "node/store/internal/gaps", level: 8, class: adapter},
 	{dir: "node/core", level: 8, class: pure, only: []string{"node", "sim"}},
 	{dir: "node/store/internal/indexed", level: 8, class: adapter},
 	{dir: "quorum/failover", level: 8, class: pure},

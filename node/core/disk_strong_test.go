@@ -133,15 +133,11 @@ func (d *disk) loadStrong(l step.Load, q step.StrongPartQuery) step.Loaded {
 
 // loadStrongLive lists live values of a bucket.
 func (d *disk) loadStrongLive(l step.Load, q step.LiveValuesQuery) step.Loaded {
-	out := step.Loaded{Token: l.Token}
+	var rows []step.Row
 	for _, row := range d.strongPart(l.Partition).gen(q.Generation).values {
-		if row.Bucket == q.Bucket && row.Value.Live() && q.Selects(string(row.Key)) {
-			out.Rows = append(out.Rows, step.Row{Bucket: row.Bucket, Key: row.Key, Strong: row.Value})
+		if row.Bucket == q.Bucket && q.Selects(string(row.Key)) {
+			rows = append(rows, step.Row{Bucket: row.Bucket, Key: row.Key, Strong: row.Value})
 		}
 	}
-	slices.SortFunc(out.Rows, q.Compare)
-	if len(out.Rows) > l.MaxRows {
-		out.Rows, out.More = out.Rows[:l.MaxRows], true
-	}
-	return out
+	return firstListed(l, q.Listing, rows, func(row *step.Row) bool { return !row.Strong.Live() })
 }

@@ -182,8 +182,28 @@ func (d *disk) loadRecords(l step.Load, q step.RecordsQuery) step.Loaded {
 		}
 		rows = append(rows, step.Row{Bucket: k.bucket, Key: []byte(k.key), Object: o})
 	}
+	dead := func(row *step.Row) bool { return q.LiveAtMS != 0 && !row.Object.IsLive(q.LiveAtMS) }
+	return firstListed(l, q.Listing, rows, dead)
+}
+
+// firstListed returns the first slice of the rows that q selects, without the dead ones.
+func firstListed(l step.Load, q step.Listing, rows []step.Row, dead func(*step.Row) bool) step.Loaded {
 	slices.SortFunc(rows, q.Compare)
-	return firstSlice(l, rows)
+	out := step.Loaded{Token: l.Token}
+	size := 0
+	for i := range rows {
+		passedEnough := q.MaxDead > 0 && i-len(out.Rows) == q.MaxDead
+		if passedEnough || len(out.Rows) == l.MaxRows || size > 0 && size >= l.MaxBytes {
+			out.More = true
+			break
+		}
+		out.Last.Key = rows[i].Key
+		if !dead(&rows[i]) {
+			size += rows[i].Size()
+			out.Rows = append(out.Rows, rows[i])
+		}
+	}
+	return out
 }
 
 func (d *disk) loadRange(l step.Load, q step.RangeQuery) step.Loaded {

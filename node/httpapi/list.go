@@ -131,8 +131,11 @@ func labelStale(c *web.Call) {
 func showListPage(c *web.Call, walk *listing.Listing, withValues bool) *render.Fault {
 	document := protocol.ListPage{Keys: []protocol.ListEntry{}, R: 1}
 	valueBytes := 0
-	for !walk.Done() && valueBytes < pageValueBytes {
+	for advanced := false; !walk.Done() && !walk.Paused() && valueBytes < pageValueBytes; advanced = true {
 		page, fault := nextPage(c, walk)
+		if advanced && fault != nil && fault.Code == protocol.ReadQuorumTimeout {
+			break // a short page with a cursor keeps what was found
+		}
 		if fault != nil {
 			return fault
 		}

@@ -554,3 +554,21 @@ func TestBatchDeadline(t *testing.T) {
 		t.Errorf("%d done, %d late", done, late)
 	}
 }
+
+// The node does not ask again and again for a page that has stopped among dead keys: the client gets the cursor.
+func TestAnEmptyPageHasACursor(t *testing.T) {
+	r := newRig(t)
+	r.b.reply = func(req *step.Request) *step.Reply {
+		if req.List.After != nil {
+			return &step.Reply{List: &step.ListPage{Complete: true}}
+		}
+		return &step.Reply{List: &step.ListPage{Complete: true, Next: []byte("dead")}}
+	}
+	page := decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default?limit=1", ""))
+	if len(page.Keys) != 0 || page.Cursor == "" || page.Complete != nil {
+		t.Fatalf("got %+v, want no keys and a cursor", page)
+	}
+	if page = decodeInto[protocol.ListPage](t, r.want(200, "", "GET", "/v1/kv/default?cursor="+page.Cursor, "")); page.Complete == nil {
+		t.Errorf("got %+v, want the last page", page)
+	}
+}

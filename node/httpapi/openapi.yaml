@@ -276,8 +276,8 @@ paths:
         Returns one ordered page across all partitions, read from one replica of each (`r: 1`). A page has either a `cursor` or,
         if it is the last, `complete`. `partial: true` means that a partition could not be read and its keys are missing from
         this page. With `Accept: application/x-ndjson` all keys are streamed, one JSON
-        object per line. The last line is `{"end":true,"complete":...}`; a stream without it was truncated. With `values=true` a
-        page may end early; continue with its cursor. In a strong bucket the list is `stale`: it shows what one replica of each
+        object per line. The last line is `{"end":true,"complete":...}`; a stream without it was truncated. A page may end early
+        or be empty, as with `values=true` or among many deleted keys; continue while there is a cursor. In a strong bucket the list is `stale`: it shows what one replica of each
         partition has applied, and rows have no `hlc`.
       parameters:
         - {$ref: '#/components/parameters/prefix'}

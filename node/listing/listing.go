@@ -6,6 +6,7 @@
 package listing
 
 import (
+	"bytes"
 	"context"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -31,6 +32,7 @@ type Listing struct {
 	wanted int          // entries, or NoLimit
 
 	atEnd         bool
+	paused        bool // the last page has stopped among dead keys
 	partial       bool // a page of this walk has lacked a partition
 	partialBefore bool // so has one before its cursor
 	nowMS         int64
@@ -65,6 +67,7 @@ func (l *Listing) Next(ctx context.Context) (Page, *render.Fault) {
 	l.partial = l.partial || !rep.List.Complete
 	l.req.List.After = rep.List.Next
 	l.atEnd = rep.List.Next == nil
+	l.paused = !l.atEnd && !endsWithRow(rep.List)
 	l.nowMS = rep.AtMS
 
 	page := Page{Entries: make([]protocol.ListEntry, 0, len(rep.List.Rows))}
@@ -84,6 +87,10 @@ func (l *Listing) Next(ctx context.Context) (Page, *render.Fault) {
 	return page, nil
 }
 
+func endsWithRow(page *step.ListPage) bool {
+	return len(page.Rows) > 0 && bytes.Equal(page.Rows[len(page.Rows)-1].Key, page.Next)
+}
+
 func (l *Listing) pageSize() int {
 	size := protocol.MaxListLimit
 	if l.req.List.Values {
@@ -97,6 +104,10 @@ func (l *Listing) pageSize() int {
 
 // Done reports whether the walk has reached its limit or the end of the listing.
 func (l *Listing) Done() bool { return l.atEnd || l.wanted == 0 }
+
+// Paused reports whether the last page has stopped among deleted or expired keys. The walk may go on, but any number of
+// such pages may follow, so a caller that owes its client an answer gives it now.
+func (l *Listing) Paused() bool { return l.paused }
 
 // NowMS returns the cluster time by which the last page has omitted expired values, in Unix milliseconds.
 func (l *Listing) NowMS() int64 { return l.nowMS }

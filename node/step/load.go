@@ -35,7 +35,13 @@ type Listing struct {
 	End     []byte // exclusive upper bound; empty: none
 	Reverse bool   // the same keys, from the last to the first
 	Brief   bool   // the values may be left out
+	// MaxDead ends a slice once the query has left out so many dead keys; 0: no limit. The slice may then have More set
+	// but no rows, and the next one begins after Loaded.Last.Key.
+	MaxDead int
 }
+
+// MaxDeadFor returns the MaxDead for a slice of so many rows. Passing a dead key costs far less than sending a row.
+func MaxDeadFor(rows int) int { return 8 * rows }
 
 // Selects reports whether a key is within the bounds.
 func (l Listing) Selects(key string) bool {
@@ -51,6 +57,7 @@ func (l Listing) Compare(a, b Row) int { return CompareKeys(a.Key, b.Key, l.Reve
 // record ends the slice with ErrCorrupt.
 type RecordsQuery struct {
 	Listing
+	LiveAtMS int64 // if not 0, the records that show no value at this Unix millisecond are left out
 }
 
 // LiveValuesQuery lists the values of a strong bucket, without tombstones. Rows have Bucket, Key and Strong. A damaged

@@ -116,7 +116,8 @@ const (
 // ListPage is one page of a listing, in its order.
 type ListPage struct {
 	Rows []ListRow
-	// Next is the last key of the page when there may be more, else nil.
+	// Next is where the page ends when there may be more, else nil. It is the key of the last row, unless the page has
+	// stopped among dead keys. Such a page may have no rows at all.
 	Next []byte
 	// Complete is false when a partition could not be read: its keys are missing.
 	Complete bool

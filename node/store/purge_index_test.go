@@ -89,3 +89,24 @@ func TestAnEntryFollowsItsRecord(t *testing.T) {
 		}
 	}
 }
+
+// A listing stops after MaxDead dead keys, and says where.
+func TestAListingPassesOnlySoManyDeadKeys(t *testing.T) {
+	s := fresh(t)
+	commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{
+		record(7, 1, "a", tombstone(1)),
+		record(7, 1, "b", expiring(500)),
+		record(7, 1, "c", tombstone(2)),
+		record(7, 1, "d", expiring(501)),
+	}})
+	q := step.RecordsQuery{Listing: step.Listing{Bucket: 1, MaxDead: 2}, LiveAtMS: 500}
+	first := s.Load(step.Load{Partition: 7, Query: q})
+	if len(first.Rows) != 0 || !first.More || string(first.Last.Key) != "b" {
+		t.Fatalf("got %+v, want an empty slice that ends at b", first)
+	}
+	q.After = first.Last.Key
+	second := s.Load(step.Load{Partition: 7, Query: q})
+	if len(second.Rows) != 1 || second.More || string(second.Rows[0].Object.Siblings[0].Value) != "value" {
+		t.Errorf("got %+v, want only d, with its value", second)
+	}
+}

@@ -5,6 +5,7 @@ import { $, h, show, status, table } from "./dom.js";
 import * as format from "./format.js";
 
 const pageKeys = 50;
+const emptyPages = 8; // that are passed without a click
 const siblingsShown = 16;
 const textShown = 16 << 10, binaryShown = 512; // bytes of a value
 
@@ -29,11 +30,17 @@ let listed; // {bucket, prefix} of the page that is shown
 function list(bucket, prefix, cursor) {
   listed = { bucket, prefix };
   return intoList(async () => {
-    const page = await call(`/v1/kv/${bucket}`, { prefix, cursor, limit: pageKeys });
+    // A page among many deleted keys may be empty, and yet have a cursor.
+    let page = { cursor }, partial = false;
+    for (let asked = 0; asked < emptyPages; asked++) {
+      page = await call(`/v1/kv/${bucket}`, { prefix, cursor: page.cursor, limit: pageKeys });
+      partial ||= page.partial || page.complete === false;
+      if (page.keys.length > 0 || !page.cursor) break;
+    }
     return [
       h("ul.keys", {}, page.keys.map((k) => h("li", {}, keyLink(bucket, format.key64(k)), k.siblings && status("warn", `${k.siblings} siblings`)))),
-      page.keys.length === 0 && h("p.muted", {}, "No keys."),
-      (page.partial || page.complete === false) && h("p", {}, status("warn", "Some partitions could not be read.")),
+      page.keys.length === 0 && h("p.muted", {}, page.cursor ? "Only deleted keys so far." : "No keys."),
+      partial && h("p", {}, status("warn", "Some partitions could not be read.")),
       page.cursor && h("button", { "data-cursor": page.cursor }, "Next page"),
     ];
   });

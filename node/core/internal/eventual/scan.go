@@ -248,20 +248,17 @@ func (c *Requests) OnScan(m *step.Scan) {
 	}
 	behind := c.convergence.IsBehind(m.Partition)
 	query := step.RecordsQuery{Listing: kernel.ScanListing(m)}
+	if !behind { // otherwise its tombstones are joined with the slices of other owners
+		query.LiveAtMS = c.Now().Cluster.EarliestMS
+	}
 	c.Load(kernel.ScanLoad(m, query), func(l *step.Loaded) {
 		if l.Err != nil {
 			reply.Reason = quorum.ReasonCorrupt
 			c.Send(reply)
 			return
 		}
-		if n := len(l.Rows); n > 0 {
-			reply.Last = l.Rows[n-1].Key
-		}
-		for _, row := range l.Rows {
-			if behind || row.Object.IsLive(c.Now().Cluster.EarliestMS) {
-				reply.Rows = append(reply.Rows, row)
-			}
-		}
+		reply.Rows = l.Rows
+		reply.Last = l.Last.Key
 		reply.More = l.More
 		reply.Behind = behind
 		c.Send(reply)

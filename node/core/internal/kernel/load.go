@@ -34,6 +34,8 @@ func SizeOf(rows []step.Row) (n int64) {
 	return n
 }
 
+func scanRows(m *step.Scan) int { return int(min(max(m.Limit, 1), protocol.MaxListLimit)) }
+
 // ScanListing returns the keys that a step.Scan asks for.
 func ScanListing(m *step.Scan) step.Listing {
 	return step.Listing{
@@ -44,6 +46,7 @@ func ScanListing(m *step.Scan) step.Listing {
 		End:     m.End,
 		Reverse: m.Reverse,
 		Brief:   !m.Values,
+		MaxDead: step.MaxDeadFor(scanRows(m)),
 	}
 }
 
@@ -51,7 +54,7 @@ func ScanListing(m *step.Scan) step.Listing {
 func ScanLoad(m *step.Scan, query step.Query) step.Load {
 	return step.Load{
 		Partition: m.Partition,
-		MaxRows:   int(min(m.Limit, protocol.MaxListLimit)),
+		MaxRows:   scanRows(m),
 		MaxBytes:  step.LoadSliceBytes,
 		Query:     query,
 	}

@@ -23,6 +23,8 @@ const (
 	// Each slice of a partition is sliceGrowth times as long as the one before. A partition that holds most of
 	// the page, or many tombstones, then takes only a few round trips (G3).
 	sliceGrowth = 4
+	// A page asks for no further slices once it has passed about MaxDeadKeys, and ends with a cursor.
+	MaxDeadKeys = 128 << 10
 )
 
 // Listings coordinates the listings of a shard's clients. Each is an op of its own.
@@ -42,6 +44,7 @@ type listOp struct {
 	open       int // outstanding slice requests
 	rows       []step.ListRow
 	bytes      int // total size of rows
+	dead       int // about how many dead keys the slices have passed
 	complete   bool
 	slice      int  // rows in each partition's first slice
 	held       bool // some partitions wait until others have answered
@@ -196,6 +199,10 @@ func (o *listOp) take(p *partition, m *step.ScanReply) {
 	p.behind = nil
 	p.from = hashring.SID{}
 	o.open--
+	endsAtDeadKey := m.More && (len(m.Rows) == 0 || !bytes.Equal(m.Rows[len(m.Rows)-1].Key, m.Last))
+	if endsAtDeadKey {
+		o.dead += step.MaxDeadFor(p.slice)
+	}
 	rows := m.Rows
 	for len(rows) > 0 && o.seen(p, rows[0].Key) {
 		rows = rows[1:]
@@ -230,24 +237,27 @@ func (o *listOp) retry(i int) {
 	o.ask(i)
 }
 
-// settle merges as long as every unfinished partition has rows buffered.
+// settle merges what has arrived once no slice is awaited, and then ends the page or asks for more.
 func (o *listOp) settle() {
 	for o.open == 0 || o.held {
-		short := o.askShort()
-		switch {
-		case o.open > 0:
-			return
-		case short: // no owner was left to ask
-		case o.merge():
-			o.finish()
+		if o.open == 0 {
+			finished := o.merge()
+			passedEnough := o.dead >= MaxDeadKeys && o.end() != nil
+			if finished || passedEnough {
+				o.finish()
+				return
+			}
+		}
+		o.askShort()
+		if o.open > 0 {
 			return
 		}
 	}
 }
 
-// askShort asks the unfinished partitions that have no rows buffered, and reports whether there were any.
+// askShort asks the unfinished partitions that have no rows buffered.
 // A listing with values asks a limited number at a time.
-func (o *listOp) askShort() (short bool) {
+func (o *listOp) askShort() {
 	width := len(o.partitions)
 	if o.req.List.Values {
 		width = o.c.Turns.Slices(o.slice)
@@ -263,13 +273,11 @@ func (o *listOp) askShort() (short bool) {
 		case len(p.rows) >= enough || !p.more || !p.from.IsZero():
 		case o.open >= width:
 			o.held = true
-			return true
+			return
 		default:
 			o.ask(i)
-			short = true
 		}
 	}
-	return short
 }
 
 // topsUp reports whether the partitions that have only a few rows left are asked along with those that have
@@ -285,22 +293,15 @@ func (o *listOp) topsUp(width int) bool {
 // partition needs another slice.
 func (o *listOp) merge() bool {
 	for !o.full() {
-		next := -1
-		for i := range o.partitions {
-			p := &o.partitions[i]
-			switch {
-			case len(p.rows) == 0 && p.more:
-				return false
-			case len(p.rows) == 0: // finished
-			case next < 0 || o.precedes(p, &o.partitions[next]):
-				next = i
-			}
-		}
-		if next < 0 {
+		p := o.hindmost()
+		if p == nil {
 			return true
 		}
-		row := o.partitions[next].rows[0]
-		o.partitions[next].rows = o.partitions[next].rows[1:]
+		if len(p.rows) == 0 {
+			return false
+		}
+		row := p.rows[0]
+		p.rows = p.rows[1:]
 		if step.IsStripe(row.Key) {
 			continue
 		}
@@ -310,9 +311,42 @@ func (o *listOp) merge() bool {
 	return true
 }
 
-// precedes reports whether the next row of a belongs before that of b.
-func (o *listOp) precedes(a, b *partition) bool {
-	return step.CompareKeys(a.rows[0].Key, b.rows[0].Key, o.req.List.Reverse) < 0
+// hindmost returns the partition that may hold the listing's next key, or nil if all are finished.
+func (o *listOp) hindmost() (least *partition) {
+	for i := range o.partitions {
+		p := &o.partitions[i]
+		switch {
+		case len(p.rows) == 0 && !p.more: // finished
+		case p.position() == nil:
+			return p
+		case least == nil || step.CompareKeys(p.position(), least.position(), o.req.List.Reverse) < 0:
+			least = p
+		}
+	}
+	return least
+}
+
+// position returns the partition's next buffered key, or else the last key that its slices have covered.
+func (p *partition) position() []byte {
+	if len(p.rows) > 0 {
+		return p.rows[0].Key
+	}
+	return p.cursor
+}
+
+// end returns the key up to which the merged page covers all partitions. It is nil if nothing follows, or the page has not
+// got beyond its start.
+func (o *listOp) end() []byte {
+	p := o.hindmost()
+	switch {
+	case p == nil:
+		return nil
+	case o.full():
+		return o.rows[len(o.rows)-1].Key
+	case bytes.Equal(p.cursor, o.req.List.After):
+		return nil
+	}
+	return p.cursor
 }
 
 func (o *listOp) full() bool {
@@ -323,12 +357,7 @@ func (o *listOp) full() bool {
 
 func (o *listOp) finish() {
 	o.c.Ops.Remove(o.id)
-	page := &step.ListPage{Rows: o.rows, Complete: o.complete}
-	for i := range o.partitions {
-		if (len(o.partitions[i].rows) > 0 || o.partitions[i].more) && len(o.rows) > 0 {
-			page.Next = o.rows[len(o.rows)-1].Key
-		}
-	}
+	page := &step.ListPage{Rows: o.rows, Next: o.end(), Complete: o.complete}
 	o.c.Answer(o.origin, &step.Reply{List: page, Receipt: protocol.Receipt{N: len(o.partitions), Need: 1, Acks: 1, Owners: 1}})
 }
 
@@ -342,13 +371,8 @@ func (o *listOp) OnDown(s hashring.SID) {
 }
 
 func (o *listOp) OnTimer(k kernel.TimerKind) {
-	if k == kernel.TimerDeadline && len(o.rows) > 0 { // a short page lets the listing go on
-		o.finish()
-		return
-	}
 	if k == kernel.TimerDeadline {
-		o.c.Ops.Remove(o.id)
-		o.c.Answer(o.origin, &step.Reply{Code: protocol.ReadQuorumTimeout, Detail: "not every partition had answered by the deadline"})
+		o.onDeadline()
 		return
 	}
 	patience := o.c.scanTimeout()
@@ -365,6 +389,17 @@ func (o *listOp) OnTimer(k kernel.TimerKind) {
 		}
 	}
 	o.settle()
+}
+
+// onDeadline ends the page where it stands, so that the listing can go on. It fails only if it has got nowhere.
+func (o *listOp) onDeadline() {
+	finished := o.merge()
+	if finished || o.end() != nil {
+		o.finish()
+		return
+	}
+	o.c.Ops.Remove(o.id)
+	o.c.Answer(o.origin, &step.Reply{Code: protocol.ReadQuorumTimeout, Detail: "not every partition had answered by the deadline"})
 }
 
 func (o *listOp) Activity() string { return "listings" }

@@ -166,7 +166,7 @@ func (s primaryPoll) scan() {
 		MaxRows:   protocol.MaxListLimit,
 		MaxBytes:  s.Limit,
 		Query: step.LiveValuesQuery{
-			Listing:    step.Listing{Bucket: s.Bucket, Prefix: s.Prefix, After: s.At.After},
+			Listing:    step.Listing{Bucket: s.Bucket, Prefix: s.Prefix, After: s.At.After, MaxDead: step.MaxDeadFor(protocol.MaxListLimit)},
 			Generation: generation,
 		},
 	}
@@ -199,6 +199,7 @@ func (s primaryPoll) scanned(l *step.Loaded) {
 		}
 		to.After = row.Key
 	}
+	to.After = l.Last.Key // tombstones may follow the last row
 	if !l.More {
 		to.Scan = 0
 		to.After = nil

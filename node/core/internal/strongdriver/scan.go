@@ -60,9 +60,7 @@ func (c *Driver) OnScan(m *step.Scan) {
 				c.Send(reply)
 				return
 			}
-			if n := len(l.Rows); n > 0 {
-				reply.Last = l.Rows[n-1].Key
-			}
+			reply.Last = l.Last.Key
 			reply.Rows = l.Rows
 			reply.More = l.More
 			c.Send(reply)

@@ -16,6 +16,7 @@ import (
 func OnlyScanned() []byte {
 	return []byte{
 		byte(KindLeaf),
+		byte(KindPurge),
 		byte(KindExpiry),
 	}
 }

@@ -13,11 +13,20 @@ type Iterator struct {
 	owned   *Snapshot // released with the iterator, or nil
 	start   []byte
 	buffers [2]cursor
-	tree    iterator.Iterator
+	tree    treeIterator
 
 	reverse  bool
 	started  bool
 	key, row []byte
+}
+
+// treeIterator moves over the tree's rows, in the direction of its Iterator.
+type treeIterator interface {
+	Next() bool
+	Key() []byte
+	Value() []byte
+	Error() error
+	Release()
 }
 
 // NewIterator iterates over a snapshot of its own. A nil range or limit is unbounded.
@@ -31,15 +40,26 @@ func (db *DB) NewIterator(r *util.Range) *Iterator {
 	return it
 }
 
-// NewReverseIterator is like NewIterator, but Next moves from the last key to the first. It cannot Seek.
-func (db *DB) NewReverseIterator(r *util.Range) *Iterator {
-	it := db.NewIterator(r)
-	it.reverse = true
+// NewListing is like NewIterator, for a range in which clients may have deleted many rows. It skips the deletion markers
+// that an earlier listing has passed. With reverse, Next moves from the last key to the first. It cannot Seek.
+func (db *DB) NewListing(r util.Range, reverse bool) *Iterator {
+	mark := db.gaps.Mark()
+	s, err := db.Snapshot()
+	if err != nil {
+		return &Iterator{tree: iterator.NewEmptyIterator(err)}
+	}
+	it := s.iterate(&r, func(bounds *util.Range) treeIterator { return mark.NewIterator(*bounds, reverse, s.tree.NewIterator) })
+	it.owned = s
+	it.reverse = reverse
 	return it
 }
 
 // NewIterator is DB.NewIterator as of the snapshot.
 func (s *Snapshot) NewIterator(r *util.Range) *Iterator {
+	return s.iterate(r, func(bounds *util.Range) treeIterator { return s.tree.NewIterator(bounds) })
+}
+
+func (s *Snapshot) iterate(r *util.Range, openTree func(*util.Range) treeIterator) *Iterator {
 	var bounds util.Range
 	if r != nil {
 		bounds = *r
@@ -50,7 +70,7 @@ func (s *Snapshot) NewIterator(r *util.Range) *Iterator {
 	if bytes.Compare(bounds.Start, bounds.Limit) >= 0 { // goleveldb does not expect a reversed range
 		return &Iterator{tree: iterator.NewEmptyIterator(nil)}
 	}
-	it := &Iterator{db: s.db, start: bounds.Start, tree: s.tree.NewIterator(&bounds)}
+	it := &Iterator{db: s.db, start: bounds.Start, tree: openTree(&bounds)}
 	for i, b := range s.buffers {
 		it.buffers[i] = cursor{view: b, start: bounds.Start, limit: bounds.Limit}
 	}
@@ -66,26 +86,28 @@ func (it *Iterator) Seek(key []byte) bool {
 	for i := range it.buffers {
 		it.buffers[i].seek(key)
 	}
-	it.tree.Seek(key)
+	it.tree.(iterator.Iterator).Seek(key)
 	return it.settle()
 }
 
-func (it *Iterator) last() bool {
+func (it *Iterator) first() bool {
 	it.started = true
 	for i := range it.buffers {
-		it.buffers[i].last()
+		if it.reverse {
+			it.buffers[i].last()
+		} else {
+			it.buffers[i].seek(it.start)
+		}
 	}
-	it.tree.Last()
+	it.tree.Next()
 	return it.settle()
 }
 
 // Next moves to the next key; the first call moves to the first key. If it returns false, check Error.
 func (it *Iterator) Next() bool {
 	switch {
-	case !it.started && it.reverse:
-		return it.last()
 	case !it.started:
-		return it.Seek(it.start)
+		return it.first()
 	case it.key == nil:
 		return false
 	}
@@ -104,11 +126,7 @@ func (it *Iterator) skip() {
 			c.next()
 		}
 	}
-	switch {
-	case !bytes.Equal(it.tree.Key(), it.key):
-	case it.reverse:
-		it.tree.Prev()
-	default:
+	if bytes.Equal(it.tree.Key(), it.key) {
 		it.tree.Next()
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/node/store/internal/gaps"
 	"github.com/quoratedb/quorate/node/store/internal/indexed"
 )
 
@@ -55,6 +56,7 @@ var (
 type DB struct {
 	o         Options
 	tree      *indexed.DB
+	gaps      *gaps.Set // ranges of the tree that have only deletion markers
 	treeFiles *leveldisk.Storage
 	logFiles  *leveldisk.Storage
 	values    valueFiles
@@ -95,6 +97,7 @@ func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 		active:       newBuffer(o.BufferSize),
 		readers:      new(sync.WaitGroup),
 		publications: make(chan *publication),
+		gaps:         gaps.New(gaps.DefaultSlow, PrefixSize),
 		recent:       newRecentRows(o.BufferSize),
 		stopped:      make(chan struct{}),
 	}
@@ -182,7 +185,7 @@ func (db *DB) err() error {
 
 // writeTree is a synced write to the tree. Its failure stops the database.
 func (db *DB) writeTree(b *leveldb.Batch) error {
-	err := db.tree.Write(b)
+	err := db.gaps.Write(b, db.tree.Write)
 	if err != nil {
 		db.fail(err)
 	}

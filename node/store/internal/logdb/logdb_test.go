@@ -155,7 +155,7 @@ func (m model) checkRange(db *DB, from, to, seek string) error {
 }
 
 func (m model) checkReverse(db *DB, from, to string, want []string) error {
-	it := db.NewReverseIterator(&util.Range{Start: []byte(from), Limit: []byte(to)})
+	it := db.NewListing(util.Range{Start: []byte(from), Limit: []byte(to)}, true)
 	defer it.Release()
 	var got []string
 	for it.Next() {

@@ -2,10 +2,8 @@
 package query
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/syndtr/goleveldb/leveldb/util"
 
@@ -14,7 +12,6 @@ import (
 	"github.com/quoratedb/quorate/node/store/internal/history"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
-	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -67,12 +64,6 @@ func (s *Source) Load(l step.Load) step.Loaded {
 	return step.Loaded{Token: l.Token, Err: fmt.Errorf("unknown query %T", l.Query)}
 }
 
-func (s *Source) loadRecords(l *step.Load, q step.RecordsQuery) step.Loaded {
-	it := s.keysOf(q.Listing, layout.AppendRecordKey(nil, l.Partition, q.Bucket, nil))
-	defer it.Release()
-	return walk(it, l, func() (step.Row, error) { return recordRow(it, q.Brief) })
-}
-
 func (s *Source) loadHints(l *step.Load, q step.HintsQuery) step.Loaded {
 	r := hintRange(l.Partition, q)
 	it := s.DB.NewIterator(&r)
@@ -101,25 +92,6 @@ func walk(it *logdb.Iterator, l *step.Load, row func() (step.Row, error)) step.L
 	return out
 }
 
-// keysOf iterates over the rows that l selects, in its direction. Their keys are head followed by a client's key.
-func (s *Source) keysOf(l step.Listing, head []byte) *logdb.Iterator {
-	r := util.Range{Start: slices.Concat(head, l.Prefix)}
-	r.Limit = layout.Upper(r.Start)
-	if at := slices.Concat(head, l.Start); bytes.Compare(at, r.Start) > 0 {
-		r.Start = at
-	}
-	if at := slices.Concat(head, l.After, []byte{0}); l.After != nil && bytes.Compare(at, r.Start) > 0 {
-		r.Start = at
-	}
-	if at := slices.Concat(head, l.End); len(l.End) > 0 && bytes.Compare(at, r.Limit) < 0 {
-		r.Limit = at
-	}
-	if l.Reverse {
-		return s.DB.NewReverseIterator(&r)
-	}
-	return s.DB.NewIterator(&r)
-}
-
 // hintRange returns the target's hints after the cursor, which is the suffix of the last row's key.
 func hintRange(p uint32, q step.HintsQuery) util.Range {
 	prefix := append(layout.AppendHead(nil, p, layout.KindHint), q.Target[:]...)
@@ -128,18 +100,6 @@ func hintRange(p uint32, q step.HintsQuery) util.Range {
 		start = append(append(append([]byte(nil), prefix...), q.After...), 0)
 	}
 	return util.Range{Start: start, Limit: layout.Upper(prefix)}
-}
-
-func recordRow(it *logdb.Iterator, brief bool) (step.Row, error) {
-	k, err := layout.DecodeKey(it.Key())
-	if err != nil {
-		return step.Row{}, fmt.Errorf("%w: %w", step.ErrCorrupt, err)
-	}
-	o, err := layout.DecodeAt(it, brief, wire.DecodeSummary)
-	if err != nil {
-		return step.Row{}, err
-	}
-	return step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Object: trim(o, brief)}, nil
 }
 
 func hintRow(it *logdb.Iterator) (step.Row, error) {

@@ -69,38 +69,3 @@ func strongRow(key, value []byte) (strong.Row, error) {
 	v, err := wire.DecodeStrongValue(value)
 	return strong.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Value: v}, err
 }
-
-// loadStrongLive reads a slice of one bucket's live values. Skipping tombstones is cheap: they are removed
-// with their log entries, so the log's length bounds their number.
-func (s *Source) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded {
-	out := step.Loaded{Token: l.Token}
-	it := s.keysOf(q.Listing, layout.AppendValueKey(nil, l.Partition, q.Generation, q.Bucket, nil))
-	defer it.Release()
-	size := 0
-	for it.Next() {
-		k, err := layout.DecodeKey(it.Key())
-		if err != nil {
-			out.Err = fmt.Errorf("%w: %w", step.ErrCorrupt, err)
-			return out
-		}
-		v, err := layout.DecodeAt(it, q.Brief, wire.DecodeStrongValue)
-		if err != nil {
-			out.Err = err
-			return out
-		}
-		if !v.Live() {
-			continue
-		}
-		if len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
-			out.More = true
-			return out
-		}
-		if q.Brief {
-			v.Data = nil
-		}
-		size += len(k.Key) + v.Size()
-		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Strong: v})
-	}
-	out.Err = layout.ReadError(it.Error())
-	return out
-}
