@@ -1,9 +1,8 @@
 // Package antientropy brings replicas back in sync. Its types are pure state machines that take
 // events and return what to load, send and merge, and when to wake. They use no network, disk or clock.
 //
-//	writes ──Put──▶ Tree (one per partition and n, 4,096 leaves, kept in memory)
-//	                 │  ▲ Scan: rebuilt after a start from the leaf rows, and checked
-//	                 │  │       against them later, while writes go on
+//	writes ──Add──▶ Tree (one per partition and n, 4,096 leaves, kept in memory)
+//	                 │
 //	                 ▼
 //	Schedule ─pair─▶ Exchange ◀──Message──▶ Serving     one pair of replicas, E12
 //	   ▲                │ Apply: rows to merge, through Strip (E6)
@@ -35,8 +34,8 @@
 // Each shard has one Schedule, one HintIndex and one Pacer, and a Tree for each (partition, n)
 // of which it is a full owner. It drives them as follows:
 //
-//   - It passes every staged record to Tree.Put, and every ring, liveness view and mark to the
-//     Schedule. At startup it builds each tree with Next and Absorb; Check verifies it later.
+//   - It passes every staged record to Tree.Add, and every ring, liveness view and mark to the
+//     Schedule. At startup it adds the leaves that it has saved.
 //   - It takes a pair from Schedule.Next, calls Start, and executes each Do, asking the Pacer
 //     before it loads or merges. The result goes to Schedule.End.
 //   - It checks a peer's open with Schedule.Admit and its other requests with Serves, then passes

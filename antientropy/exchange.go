@@ -106,9 +106,6 @@ func Start(cfg Config, tree *Tree, now Duration) (*Exchange, Do) {
 	if x.cfg.SecondLook == 0 {
 		x.cfg.SecondLook = DefaultSecondLook
 	}
-	if !tree.Known() {
-		return x, x.end(ReasonRebuilding)
-	}
 	return x, x.ask(now, Message{Kind: MsgOpen, Digests: []Digest{tree.Root()}})
 }
 
@@ -139,8 +136,6 @@ func (x *Exchange) Changed(epoch, generation uint64) Do {
 		return x.end(ReasonEpoch)
 	case generation != x.cfg.Generation:
 		return x.end(ReasonGeneration)
-	case !x.tree.Known():
-		return x.end(ReasonRebuilding)
 	}
 	return Do{Wake: x.wake}
 }

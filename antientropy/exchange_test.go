@@ -329,8 +329,7 @@ func TestExchangeRefused(t *testing.T) {
 	}{
 		{"another epoch", func(p *pairing) { p.b.epoch++ }, ReasonEpoch},
 		{"another purge generation", func(p *pairing) { p.b.gen++ }, ReasonGeneration},
-		{"the other tree is unknown", func(p *pairing) { p.b.tree = NewTree() }, ReasonRebuilding},
-		{"this tree is unknown", func(p *pairing) { p.a.tree = NewTree() }, ReasonRebuilding},
+		{"the other tree is unknown", func(p *pairing) { p.b.tree = nil }, ReasonRebuilding},
 		{"the other end is busy", func(p *pairing) { p.b.refuse = ReasonBusy }, ReasonBusy},
 		{"the other end is not full", func(p *pairing) { p.b.refuse = ReasonNotFull }, ReasonNotFull},
 		{"nobody answers", func(p *pairing) { p.loss = 1 }, ReasonTimeout},
@@ -358,7 +357,7 @@ func TestExchangeRefused(t *testing.T) {
 		{"the other tree is lost midway", func(p *pairing) {
 			p.between = func() {
 				if p.steps == 5 {
-					p.b.tree = NewTree()
+					p.b.tree = nil
 				}
 			}
 		}, ReasonRebuilding},

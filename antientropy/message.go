@@ -113,7 +113,7 @@ const (
 	ReasonNone       Reason = iota
 	ReasonEpoch             // the ends are in different epochs of the partition
 	ReasonGeneration        // or purge generations (E6)
-	ReasonRebuilding        // a tree is not known yet
+	ReasonRebuilding        // a tree is missing, or has been replaced
 	ReasonNotFull           // the peer is not a full owner
 	ReasonBusy              // the peer is already in an exchange of this partition
 	ReasonYielded           // both ends started one; the lower sid continues

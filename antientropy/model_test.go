@@ -54,7 +54,7 @@ func hashOf(key string) uint64 {
 // stage replaces a key's object; it is durable once sync has come to it.
 func (r *replica) stage(key string, o *version.Object) {
 	r.seq++
-	r.tree.Put(bucket, hashOf(key), r.objects[key].Hash(), o.Hash(), r.seq)
+	r.tree.put(bucket, hashOf(key), r.objects[key].Hash(), o.Hash())
 	r.objects[key] = o
 	if o == nil {
 		delete(r.objects, key)
@@ -121,7 +121,7 @@ func (r *replica) merge(key string, in *version.Object) {
 
 // fill stores an object as if it had been there for long.
 func (r *replica) fill(key string, o *version.Object) {
-	r.tree.Put(bucket, hashOf(key), r.objects[key].Hash(), o.Hash(), 0)
+	r.tree.put(bucket, hashOf(key), r.objects[key].Hash(), o.Hash())
 	r.objects[key], r.durable[key] = o, o
 	r.index(key, o)
 }

@@ -30,7 +30,7 @@ func (v *View) refusal(m *Message) Reason {
 		return ReasonGeneration
 	case v.Refuse != ReasonNone:
 		return v.Refuse
-	case v.Tree == nil || !v.Tree.Known():
+	case v.Tree == nil:
 		return ReasonRebuilding
 	}
 	return ReasonNone

@@ -18,32 +18,32 @@ const (
 )
 
 // Digest summarizes the keys under a node: their count and the sum of their entry hashes. Replicas with
-// equal digests are in sync under that node.
+// equal digests are in sync under that node. Both numbers wrap around, so a Digest can also be the difference of two.
 type Digest struct {
 	Sum  uint64
 	Keys uint32
 }
 
-func (d *Digest) add(entry uint64) { d.Sum, d.Keys = d.Sum+entry, d.Keys+1 }
-
-func (d *Digest) drop(entry uint64) {
-	if d.Keys == 0 {
-		assert.Fail("D5", "key removed from an empty leaf")
+// DigestOf returns the digest of one key, from the arguments of EntryHash. That of an absent key is zero.
+func DigestOf(b hashring.BucketID, hash, versionHash uint64) Digest {
+	if versionHash == 0 {
+		return Digest{}
 	}
-	d.Sum, d.Keys = d.Sum-entry, d.Keys-1
+	return Digest{Sum: EntryHash(b, hash, versionHash), Keys: 1}
 }
 
+// Plus returns the digest of the keys of both.
+func (d Digest) Plus(o Digest) Digest { return Digest{d.Sum + o.Sum, d.Keys + o.Keys} }
+
+// Minus returns the difference that leads from o to d.
+func (d Digest) Minus(o Digest) Digest { return Digest{d.Sum - o.Sum, d.Keys - o.Keys} }
+
 // Tree is the hash tree over a replica's keys in one partition, for the buckets with one n. The caller
-// passes every staged change to Put. Leaves are allocated on demand in chunks of 16, so a tree takes
+// passes every staged change to Add. Leaves are allocated on demand in chunks of 16, so a tree takes
 // between 7 and 55 KiB.
-//
-// A new tree is "unknown": it has no digests until it has been built from the leaf rows with Next and
-// Absorb. Writes may continue meanwhile.
 type Tree struct {
 	nodes  [1 + fanout + chunks]Digest // root, level 1, level 2
 	leaves [chunks]*chunk
-	known  bool
-	scan   *scan
 }
 
 type chunk struct {
@@ -51,41 +51,32 @@ type chunk struct {
 	keys [fanout]uint32
 }
 
-// NewTree returns an unknown tree.
-func NewTree() *Tree { return &Tree{scan: newScan()} }
+// EmptyTree returns the tree of an empty partition.
+func EmptyTree() *Tree { return &Tree{} }
 
-// EmptyTree returns the known tree of an empty partition.
-func EmptyTree() *Tree { return &Tree{known: true} }
-
-// Known reports whether the tree has digests.
-func (t *Tree) Known() bool { return t.known }
-
-// Put records that batch seq changes a key's version hash from old to now (0: absent). It takes constant
-// time, and allocates only for a chunk's first key and during a scan.
-func (t *Tree) Put(b hashring.BucketID, hash, old, now, seq uint64) {
-	leaf := LeafOf(hash)
-	if t.scan != nil && t.scan.wants(leaf) {
-		t.scan.note(leaf, fresh{b, hash, now, seq})
-		if !t.known {
-			return // the old version is not in the sums yet
+// Clone returns a copy that shares nothing with t.
+func (t *Tree) Clone() *Tree {
+	out := &Tree{nodes: t.nodes}
+	for i, c := range t.leaves {
+		if c != nil {
+			out.leaves[i] = new(*c)
 		}
 	}
-	t.change(leaf, EntryHash(b, hash, old), EntryHash(b, hash, now), old != 0, now != 0)
+	return out
 }
 
-func (t *Tree) change(leaf uint16, old, now uint64, had, has bool) {
-	c := t.chunk(leaf)
-	d := Digest{c.sums[leaf%fanout], c.keys[leaf%fanout]}
-	at := [...]*Digest{&d, &t.nodes[1+fanout+leaf/fanout], &t.nodes[1+leaf/(fanout*fanout)], &t.nodes[0]}
-	for _, n := range at {
-		if has {
-			n.add(now)
-		}
-		if had {
-			n.drop(old)
-		}
+// Add adds a difference to a leaf and the nodes above it. It takes constant time, and allocates only for a chunk's
+// first key.
+func (t *Tree) Add(leaf uint16, difference Digest) {
+	c, i := t.chunk(leaf), leaf%fanout
+	c.sums[i] += difference.Sum
+	c.keys[i] += difference.Keys
+	if int32(c.keys[i]) < 0 {
+		assert.Fail("D5", "key removed from an empty leaf")
 	}
-	c.sums[leaf%fanout], c.keys[leaf%fanout] = d.Sum, d.Keys
+	for _, node := range [...]*Digest{&t.nodes[1+fanout+leaf/fanout], &t.nodes[1+leaf/(fanout*fanout)], &t.nodes[0]} {
+		*node = node.Plus(difference)
+	}
 }
 
 func (t *Tree) chunk(leaf uint16) *chunk {
@@ -95,18 +86,6 @@ func (t *Tree) chunk(leaf uint16) *chunk {
 		t.leaves[leaf/fanout] = c
 	}
 	return c
-}
-
-// fill sets a leaf that was empty.
-func (t *Tree) fill(leaf uint16, d Digest) {
-	if d == (Digest{}) {
-		return
-	}
-	c := t.chunk(leaf)
-	c.sums[leaf%fanout], c.keys[leaf%fanout] = d.Sum, d.Keys
-	for _, n := range [...]*Digest{&t.nodes[1+fanout+leaf/fanout], &t.nodes[1+leaf/(fanout*fanout)], &t.nodes[0]} {
-		n.Sum, n.Keys = n.Sum+d.Sum, n.Keys+d.Keys
-	}
 }
 
 // Root returns the digest of all keys.
@@ -147,7 +126,7 @@ func children(nodes []uint16) []uint16 {
 	return out
 }
 
-// Diff lists the leaves in which two known trees differ, in order.
+// Diff lists the leaves in which two trees differ, in order.
 func Diff(a, b *Tree) []uint16 {
 	nodes := []uint16{0}
 	for level := 0; ; level++ {
@@ -166,9 +145,6 @@ func Diff(a, b *Tree) []uint16 {
 
 // String shows the key counts of the root and its children.
 func (t *Tree) String() string {
-	if !t.known {
-		return fmt.Sprintf("unknown, read up to leaf %d", t.scan.from)
-	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d keys |", t.Root().Keys)
 	for i := range uint16(fanout) {

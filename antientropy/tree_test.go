@@ -12,6 +12,11 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
+// put changes a key's version hash from old to now; 0 is an absent key.
+func (t *Tree) put(b hashring.BucketID, hash, old, now uint64) {
+	t.Add(LeafOf(hash), DigestOf(b, hash, now).Minus(DigestOf(b, hash, old)))
+}
+
 // The tree finds the same differences as a walk over two maps.
 func TestDiffAgainstMaps(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -23,7 +28,7 @@ func TestDiffAgainstMaps(t *testing.T) {
 			trees[i], maps[i] = EmptyTree(), map[uint64]uint64{}
 		}
 		put := func(i int, hash, v uint64) {
-			trees[i].Put(bucket, hash, maps[i][hash], v, 0)
+			trees[i].put(bucket, hash, maps[i][hash], v)
 			maps[i][hash] = v
 			if v == 0 {
 				delete(maps[i], hash)
@@ -73,7 +78,7 @@ func TestLevelsAddUp(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	tree := EmptyTree()
 	for range 20_000 {
-		tree.Put(bucket, rng.Uint64(), 0, rng.Uint64()|1, 0)
+		tree.put(bucket, rng.Uint64(), 0, rng.Uint64()|1)
 	}
 	for level := range LeafTier {
 		for n := range uint16(width(level)) {
@@ -117,16 +122,16 @@ func TestEntriesOfOneKeyDiffer(t *testing.T) {
 // Versions that are swapped between two keys do not cancel: the key is in the entry.
 func TestSwappedVersionsShow(t *testing.T) {
 	a, b := EmptyTree(), EmptyTree()
-	a.Put(bucket, 5, 0, 77, 0)
-	a.Put(bucket, 5+Leaves, 0, 88, 0)
-	b.Put(bucket, 5, 0, 88, 0)
-	b.Put(bucket, 5+Leaves, 0, 77, 0)
+	a.put(bucket, 5, 0, 77)
+	a.put(bucket, 5+Leaves, 0, 88)
+	b.put(bucket, 5, 0, 88)
+	b.put(bucket, 5+Leaves, 0, 77)
 	if got := Diff(a, b); !slices.Equal(got, []uint16{5}) {
 		t.Fatalf("got differing leaves %v, want [5]", got)
 	}
 	c, d := EmptyTree(), EmptyTree()
-	c.Put(1, 5, 0, 77, 0)
-	d.Put(2, 5, 0, 77, 0)
+	c.put(1, 5, 0, 77)
+	d.put(2, 5, 0, 77)
 	if len(Diff(c, d)) != 1 {
 		t.Fatal("a key of another bucket looks the same")
 	}
@@ -138,17 +143,17 @@ func TestDropFromEmptyLeafStops(t *testing.T) {
 			t.Fatal("a leaf went below zero keys")
 		}
 	}()
-	EmptyTree().Put(bucket, 1, 5, 0, 0)
+	EmptyTree().put(bucket, 1, 5, 0)
 }
 
 func TestPutAllocatesNothing(t *testing.T) {
 	tree := EmptyTree()
 	for leaf := range uint64(Leaves) {
-		tree.Put(bucket, leaf, 0, 1, 0)
+		tree.put(bucket, leaf, 0, 1)
 	}
 	v := uint64(1)
 	if n := testing.AllocsPerRun(1000, func() {
-		tree.Put(bucket, 99, v, v+1, 0)
+		tree.put(bucket, 99, v, v+1)
 		v++
 	}); n != 0 {
 		t.Errorf("%v allocations a Put", n)
@@ -167,12 +172,12 @@ func TestTreeMemory(t *testing.T) {
 func BenchmarkPut(b *testing.B) {
 	tree := EmptyTree()
 	for leaf := range uint64(Leaves) {
-		tree.Put(bucket, leaf, 0, 1, 0)
+		tree.put(bucket, leaf, 0, 1)
 	}
 	b.ReportAllocs()
 	v := uint64(1)
 	for b.Loop() {
-		tree.Put(bucket, v%Leaves, 1, 1, 0)
+		tree.put(bucket, v%Leaves, 1, 1)
 		v++
 	}
 }
@@ -180,8 +185,8 @@ func BenchmarkPut(b *testing.B) {
 func BenchmarkDiffOfEqual(b *testing.B) {
 	x, y := EmptyTree(), EmptyTree()
 	for leaf := range uint64(Leaves) {
-		x.Put(bucket, leaf, 0, 1, 0)
-		y.Put(bucket, leaf, 0, 1, 0)
+		x.put(bucket, leaf, 0, 1)
+		y.put(bucket, leaf, 0, 1)
 	}
 	b.ReportAllocs()
 	for b.Loop() {

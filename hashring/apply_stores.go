@@ -33,7 +33,8 @@ func (s *State) addStore(i int, st Store) error {
 		return err
 	}
 	if len(s.Stores) >= MaxStores {
-		return refuse(ErrTooMany, "a cluster can have at most %d stores", MaxStores)
+		return refuse(ErrTooMany, "a cluster can admit at most %d stores in its life, those that were removed included; "+
+			"back it up and restore it into a new cluster", MaxStores)
 	}
 	s.Stores = slices.Insert(slices.Clone(s.Stores), i, st)
 	s.Accepted = false // the accepted plan did not include this store

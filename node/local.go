@@ -78,6 +78,7 @@ func (l local) Report(ctx context.Context) status.Report {
 		Lagging:    lagging,
 		Dirty:      status.MarkedPartitions(shards),
 		Lost:       status.LostNote(shards, n.ring.Load()),
+		SlowScrub:  status.SlowScrubNote(total.Repair.ScrubPass, n.cfg.ScrubEvery),
 		Rate:       total.Repair.Rate,
 		DiskFull:   n.space.low.Load(),
 		Disk:       max(disk.LiveBytes, min(int64(total.Bytes), journalBytes)) + disk.DeadBytes,
@@ -154,8 +155,8 @@ func (l local) holdings(ctx context.Context) (held store.Holdings, err error) {
 		return held, nil
 	}
 	held = store.Holdings{Ring: ring.State, Logs: l.LogEnds(ctx)}
-	held.Keys, held.Bytes, err = l.n.store.Size(len(ring.Partitions))
-	return held, err
+	held.Keys, held.Bytes = l.n.store.Size(len(ring.Partitions))
+	return held, nil
 }
 
 // scrape reads the node for one scrape of its metrics.

@@ -21,6 +21,8 @@ type ClusterStatus struct {
 	Waiting string `json:"waiting,omitempty"`
 	// Foreign lists other clusters whose nodes were refused in the last few minutes.
 	Foreign []ForeignCluster `json:"foreign_clusters,omitempty"`
+	// StoresLeft is how many more stores the cluster can admit in its life. It is set once three quarters are used up.
+	StoresLeft *int `json:"stores_left,omitempty"`
 	// Testing lists the test-only options that are enabled, such as "n1 peer-via".
 	Testing []string `json:"testing,omitempty"`
 }

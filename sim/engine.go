@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -34,6 +35,8 @@ type rows struct {
 	hints    map[hintKey]storedHint
 	index    purgeIndex
 	counters step.Counters
+	tallies  map[hashring.BucketID]*step.Tally
+	tallySeq uint64 // the last batch of this process that has changed a tally
 	corrupt  map[recordKey]bool
 	rotted   map[recordKey]bool // records whose leaf rows do not match
 	strong   *strongRows        // nil: the store was never in the partition's sets
@@ -133,6 +136,9 @@ func (e *engine) apply(b *step.Batch) {
 			e.parts[w.Partition].hints[k] = storedHint{w.Object, w.Gen}
 		}
 	}
+	for i := range b.Tallies {
+		e.parts[b.Tallies[i].Partition].applyTally(&b.Tallies[i], b.Seq)
+	}
 	for i := range b.Counters {
 		e.parts[b.Counters[i].Partition].counters = b.Counters[i].Counters
 	}
@@ -161,6 +167,7 @@ func (e *engine) clone() *engine {
 			hints:    maps.Clone(r.hints),
 			index:    slices.Clone(r.index),
 			counters: r.counters,
+			tallies:  r.cloneTallies(),
 			strong:   r.strong.clone(),
 		}
 		out.parts[i] = to
@@ -186,24 +193,12 @@ func (e *engine) hintsFor(target hashring.SID) (n int) {
 	return n
 }
 
-// recount verifies the counters, which every batch updates, against the rows.
+// recount verifies the tallies and counters, which every batch updates, against the rows.
 func (e *engine) recount() error {
 	for p := range e.parts {
 		r := &e.parts[p]
-		if err := r.checkIndex(); err != nil {
+		if err := errors.Join(r.checkIndex(), r.checkTallies()); err != nil {
 			return fmt.Errorf("partition %d: %w", p, err)
-		}
-		want := step.Counters{}
-		for _, o := range r.records { // order-free: sums
-			want.Bytes += uint64(o.Size())
-			if slices.ContainsFunc(o.Siblings, func(s version.Sibling) bool { return !s.Tombstone && s.ExpiryMS != 0 }) {
-				want.Expiring++
-			}
-			if isTombstone(o) {
-				want.Tombstones++
-			} else {
-				want.Keys++
-			}
 		}
 		hints := map[hashring.SID]antientropy.HintLine{}
 		for k, h := range r.hints { // order-free: sums
@@ -214,14 +209,14 @@ func (e *engine) recount() error {
 			hints[k.target] = c
 		}
 		got := r.counters
-		same := got.Keys == want.Keys && got.Tombstones == want.Tombstones && got.Bytes == want.Bytes && got.Expiring == want.Expiring
+		same := true
 		for _, h := range got.Hints { // ages and marks cannot be derived from the rows
 			same = same && hints[h.Target].Hints == h.Hints && hints[h.Target].Bytes == h.Bytes
 			delete(hints, h.Target)
 		}
 		same = same && len(hints) == 0
 		if !same {
-			return fmt.Errorf("partition %d has counters %+v, but its rows add up to %+v with hints %v", p, got, want, hints)
+			return fmt.Errorf("partition %d has counters %+v, but its hints add up to %v", p, got, hints)
 		}
 	}
 	return nil

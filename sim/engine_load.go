@@ -37,6 +37,8 @@ func (e *engine) load(l *step.Load) step.Loaded {
 		return r.loadScrubRecords(l, q)
 	case step.ScrubLeavesQuery:
 		return r.loadScrubLeaves(l, q)
+	case step.ScrubLogQuery: // this engine keeps all values beside their keys
+		return step.Loaded{Token: l.Token}
 	case step.StrongPartQuery:
 		return r.loadStrong(l, q)
 	}
@@ -148,6 +150,9 @@ func cutSlice(l *step.Load, found []step.Row) step.Loaded {
 func (r *rows) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 	var places []antientropy.Pos
 	for k, leaf := range r.leaves { // order-free: sorted below
+		if q.Bucket != 0 && k.bucket != q.Bucket {
+			continue
+		}
 		at := antientropy.Pos{Leaf: leaf.leaf, Bucket: k.bucket, Key: []byte(k.key)}
 		if at.Compare(q.After) <= 0 || q.Upto.Compare(antientropy.Pos{}) != 0 && at.Compare(q.Upto) > 0 {
 			continue
@@ -159,8 +164,9 @@ func (r *rows) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 	slices.SortFunc(places, antientropy.Pos.Compare)
 	out := step.Loaded{Token: l.Token}
 	size := 0
+	ofScrubOrDrop := q.Upto.Compare(antientropy.Pos{}) == 0 && (q.Leaves == nil || q.Bucket != 0)
 	for _, at := range places {
-		if isFull(l, len(out.Rows), size) {
+		if isFull(l, len(out.Rows), size) || ofScrubOrDrop && len(out.Rows) >= scrubWalkRows {
 			out.More = true
 			break
 		}

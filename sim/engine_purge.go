@@ -62,7 +62,10 @@ func (r *rows) checkIndex() error {
 // staleEntries counts the entries that a store must remove without waiting for a round: those of deleted buckets, and all
 // if no record has one.
 func (r *rows) staleEntries(ring *hashring.Ring) (n int) {
-	noneNeeded := r.counters.Tombstones+r.counters.Expiring == 0
+	noneNeeded := true
+	for _, tally := range r.tallies { // order-free: all must agree
+		noneNeeded = noneNeeded && tally.Tombstones+tally.Expiring == 0
+	}
 	for i := range r.index {
 		if noneNeeded || ring != nil && ring.Deleted(r.index[i].Bucket) {
 			n++

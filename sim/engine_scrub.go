@@ -9,26 +9,35 @@ import (
 )
 
 // scrubWalkRows is the number of rows in a scrub slice. It is small so that scrubs take several.
-const scrubWalkRows = 64
+const scrubWalkRows = 16
 
-// loadScrubRecords compares records with their leaf rows, and returns the mismatches.
+// loadScrubRecords returns the corrupt records, and those of the query's leaves that do not match their leaf rows.
 func (r *rows) loadScrubRecords(l *step.Load, q step.ScrubRecordsQuery) step.Loaded {
-	var places []antientropy.Pos
-	for _, k := range r.keys() {
-		if at := (antientropy.Pos{Bucket: k.bucket, Key: []byte(k.key)}); at.Compare(q.After) > 0 {
-			places = append(places, at)
-		}
+	keys := r.keys()
+	from, found := slices.BinarySearchFunc(keys, recordKey{q.After.Bucket, string(q.After.Key)}, recordKey.compare)
+	if found {
+		from++
 	}
-	var counted step.Counters
+	var places []antientropy.Pos
+	for _, k := range keys[from:min(from+scrubWalkRows+1, len(keys))] {
+		places = append(places, antientropy.Pos{Bucket: k.bucket, Key: []byte(k.key)})
+	}
+	var intact []step.ScrubbedRecord
 	out := r.scrub(l, places, func(k recordKey) bool {
-		name, known := q.Names[k.bucket]
-		right := !known || r.matchesLeaf(k) && r.leaves[k].leaf == step.LeafOf(protocol.Hash(name, []byte(k.key)))
-		if right {
-			counted.Count(r.records[k])
+		name, exists := q.Names[k.bucket]
+		if !exists {
+			return true
 		}
-		return right
+		key, o := []byte(k.key), r.records[k]
+		hash := protocol.Hash(name, key)
+		_, suspect := slices.BinarySearch(q.Leaves, step.LeafOf(hash))
+		if r.corrupt[k] || suspect && (!r.matchesLeaf(k) || r.leaves[k].leaf != step.LeafOf(hash)) {
+			return false
+		}
+		intact = append(intact, step.ScrubbedRecord{Bucket: k.bucket, Hash: hash, Version: o.Hash(), Totals: step.TotalsOf(key, o)})
+		return true
 	})
-	out.Scrub.Counted = counted
+	out.Scrub.Records = intact
 	return out
 }
 
@@ -36,7 +45,8 @@ func (r *rows) loadScrubRecords(l *step.Load, q step.ScrubRecordsQuery) step.Loa
 func (r *rows) loadScrubLeaves(l *step.Load, q step.ScrubLeavesQuery) step.Loaded {
 	var places []antientropy.Pos
 	for k, leaf := range r.leaves { // order-free: sorted below
-		if at := (antientropy.Pos{Leaf: leaf.leaf, Bucket: k.bucket, Key: []byte(k.key)}); at.Compare(q.After) > 0 {
+		at := antientropy.Pos{Leaf: leaf.leaf, Bucket: k.bucket, Key: []byte(k.key)}
+		if _, in := slices.BinarySearch(q.Leaves, leaf.leaf); (in || q.Leaves == nil) && at.Compare(q.After) > 0 {
 			places = append(places, at)
 		}
 	}

@@ -98,6 +98,7 @@ func (n *node) start() {
 	}
 	n.inc++
 	n.eng.boots++
+	n.eng.forgetSeqs()
 	if n.eng.boots > 1 {
 		n.nonce = w.ctlRand.Uint64() | 1
 	}

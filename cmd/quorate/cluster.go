@@ -83,6 +83,10 @@ func clusterSummary(d *protocol.ClusterStatus) string {
 	if open := openNodes(nodes); open != nil {
 		g.add("unprotected", strings.Join(open, ", ")+": reachable from other machines without credentials; see docs/SECURITY.md")
 	}
+	if d.StoresLeft != nil {
+		g.add("stores left", fmt.Sprintf(`%d more new nodes or disks can ever join; see "The limit of stores" in docs/OPERATIONS.md`,
+			*d.StoresLeft))
+	}
 	for _, c := range d.Foreign {
 		g.add("other cluster", fmt.Sprintf("%s: node %s at %s was refused by %s; check --join",
 			c.Cluster, c.Node, c.Address, strings.Join(c.SeenBy, ", ")))

@@ -36,6 +36,9 @@ type Budget struct {
 	StrongLogs int64
 	// History holds the index of the history of changes. If that is full, the history gets shorter.
 	History int64
+	// Tallies holds the changes of hash trees that their rows do not include yet. It needs 100 KB at most for each
+	// bucket in each partition.
+	Tallies int64
 
 	// Clients holds large requests and unsent replies, and Peers the large messages being received.
 	Clients, Peers int64
@@ -63,6 +66,7 @@ func Split(setting Size) Budget {
 		WriteBuffer: min(total/128, 4<<20),
 		StrongLogs:  total / 32,
 		History:     min(total/64, 128<<20),
+		Tallies:     total / 64,
 		Clients:     min(total*3/16, 512<<20),
 		Peers:       min(total*3/16, 256<<20),
 		Staged:      total / 8,

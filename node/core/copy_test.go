@@ -41,7 +41,7 @@ func newCopyWorld(base *fillWorld, bucket, owners string) *copyWorld {
 		}
 	}
 	for _, n := range w.nodes {
-		n.disk.counters = n.disk.count()
+		w.recount(n)
 		w.again(n.name)
 	}
 	w.fate = w.count
@@ -195,8 +195,11 @@ func TestASlowExchangeIsNotTimedOut(t *testing.T) {
 		w.keep(w.node("ab"[i%2:][:1]), "strict", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), "v"))
 	}
 	for _, n := range w.nodes {
-		n.disk.counters = n.disk.count()
-		w.again(n.name)
+		w.recount(n)
+		w.crash(n, false)
+	}
+	for _, n := range w.nodes {
+		w.start(n, true)
 	}
 	for end := w.now + time.Hour; w.inSync() != nil && w.now < end; {
 		w.run(10 * time.Second)
@@ -207,7 +210,7 @@ func TestASlowExchangeIsNotTimedOut(t *testing.T) {
 	for _, name := range []string{"a", "b"} {
 		ended := w.node(name).core.Stats().Repair.Results
 		if n := ended[antientropy.ReasonTimeout] + ended[antientropy.ReasonStopped]; n > 0 {
-			t.Errorf("%s has given up %d exchanges", name, n)
+			t.Errorf("%s has given up %d exchanges; all results: %v", name, n, ended)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/listing"
 	"github.com/quoratedb/quorate/node/core/internal/purge"
 	"github.com/quoratedb/quorate/node/core/internal/reclaim"
+	"github.com/quoratedb/quorate/node/core/internal/scrub"
 	"github.com/quoratedb/quorate/node/core/internal/sharing"
 	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
 	"github.com/quoratedb/quorate/node/core/internal/transfer"
@@ -34,6 +35,7 @@ type Core struct {
 	sharing  *sharing.Sharer
 	watches  *watch.Watches
 	reclaim  *reclaim.Reclaimer
+	scrub    *scrub.Scrubber
 }
 
 // New returns a shard that has no ring yet and is not confirmed as an owner.
@@ -50,7 +52,8 @@ func New(cfg step.Config, engine step.Engine) *Core {
 	c.listings = listing.New(k)
 	c.sharing = sharing.New(k, c.route)
 	c.watches = watch.New(k)
-	c.reclaim = reclaim.New(k, c.converge, c.strong)
+	c.reclaim = reclaim.New(k, c.strong)
+	c.scrub = scrub.New(k, c.strong)
 	return c
 }
 
@@ -201,6 +204,7 @@ func (c *Core) tick() {
 	c.converge.Tick()
 	c.purge.Tick()
 	c.reclaim.Tick()
+	c.scrub.Tick()
 	c.control.ExpirePolls()
 	c.sources.CheckContacts()
 	c.strong.CheckContacts()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 // leafRow is what the leaf index has of a record.
@@ -18,7 +19,7 @@ type leafRow struct {
 func (d *disk) loadScrubLeaves(l step.Load, q step.ScrubLeavesQuery) step.Loaded {
 	l.MaxRows = 100
 	l.MaxBytes = 1 << 20
-	out := d.loadLeafRows(l, step.LeafRowsQuery{After: q.After, Upto: antientropy.End})
+	out := d.loadLeafRows(l, step.LeafRowsQuery{After: q.After, Leaves: q.Leaves})
 	out.Scrub.Walked = uint64(len(out.Rows))
 	out.Rows = slices.DeleteFunc(out.Rows, func(r step.Row) bool { return !d.wrong(l.Partition, r) })
 	return out
@@ -30,7 +31,8 @@ func (d *disk) loadLeafRows(l step.Load, q step.LeafRowsQuery) (out step.Loaded)
 	for k, r := range d.leaves {
 		at := antientropy.Pos{Leaf: r.leaf, Bucket: k.bucket, Key: []byte(k.key)}
 		upto := q.Upto.Compare(antientropy.Pos{}) == 0 || at.Compare(q.Upto) <= 0
-		if k.partition == l.Partition && at.Compare(q.After) > 0 && upto && (q.Leaves == nil || slices.Contains(q.Leaves, r.leaf)) {
+		selected := k.partition == l.Partition && (q.Bucket == 0 || q.Bucket == k.bucket)
+		if selected && at.Compare(q.After) > 0 && upto && (q.Leaves == nil || slices.Contains(q.Leaves, r.leaf)) {
 			places = append(places, at)
 		}
 	}
@@ -97,11 +99,41 @@ func (d *disk) loadScrubRecords(l step.Load, q step.ScrubRecordsQuery) (out step
 		}
 		out.Scrub.Walked++
 		out.Last = antientropy.Pos{Bucket: r.Bucket, Key: r.Key}
-		if d.wrong(l.Partition, r) {
+		out.Scrub.Bytes += uint64(r.Object.Size())
+		name, exists := q.Names[r.Bucket]
+		hash := protocol.Hash(name, r.Key)
+		corrupt := d.corrupt[rowKey{partition: l.Partition, bucket: r.Bucket, key: string(r.Key)}]
+		switch {
+		case !exists:
+		case corrupt && (q.Values || !d.log.hidesDamage), slices.Contains(q.Leaves, step.LeafOf(hash)) && d.wrong(l.Partition, r):
 			out.Rows = append(out.Rows, step.Row{Bucket: r.Bucket, Key: r.Key, Damaged: true})
-		} else {
-			out.Scrub.Counted.Count(r.Object)
+		default:
+			record := step.ScrubbedRecord{Bucket: r.Bucket, Hash: hash, Version: r.Object.Hash(), Totals: step.TotalsOf(r.Key, r.Object)}
+			out.Scrub.Records = append(out.Scrub.Records, record)
 		}
 	}
 	return out
+}
+
+// diskLog stands for the value log.
+type diskLog struct {
+	size, checked uint64 // bytes
+	// hidesDamage means that the corrupt records have intact summaries, until a whole pass over the log has found them.
+	hidesDamage bool
+	findings    uint64
+}
+
+func (d *disk) loadScrubLog(l step.Load) step.Loaded {
+	log := &d.log
+	read := min(uint64(l.MaxBytes), log.size-log.checked)
+	log.checked += read
+	more := log.checked < log.size
+	if !more {
+		log.checked = 0
+	}
+	if !more && log.hidesDamage {
+		log.hidesDamage = false
+		log.findings++
+	}
+	return step.Loaded{Token: l.Token, More: more, Scrub: step.ScrubSlice{Bytes: read, LogBytes: log.size, Findings: log.findings}}
 }

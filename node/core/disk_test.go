@@ -9,7 +9,6 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/memhistory"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -25,14 +24,20 @@ type disk struct {
 	index    map[entryKey]version.Vector
 	hints    map[rowKey]storedHint
 	counters map[uint32]step.Counters
-	bound    version.HLC
-	corrupt  map[rowKey]bool // rows that cannot be trusted
-	strong   map[uint32]*strongDisk
-	history  memhistory.History
+	tallies  map[rowKey]*step.Tally // by partition and bucket
+	seq      uint64                 // the last batch of this process
+	// tallyReads counts the reads of each bucket's tallies, which fail with tallyErr.
+	tallyReads map[hashring.BucketID]int
+	tallyErr   error
+	bound      version.HLC
+	corrupt    map[rowKey]bool // rows that cannot be trusted
+	strong     map[uint32]*strongDisk
+	history    memhistory.History
 	// warm, if a test sets it, holds the records that a load has read. cold counts the synchronous reads
 	// of all other records.
 	warm map[rowKey]bool
 	cold int
+	log  diskLog
 }
 
 // entryKey names an entry of the purge index.
@@ -48,13 +53,15 @@ type storedHint struct {
 
 func newDisk() *disk {
 	return &disk{
-		records:  map[rowKey]*version.Object{},
-		leaves:   map[rowKey]leafRow{},
-		index:    map[entryKey]version.Vector{},
-		hints:    map[rowKey]storedHint{},
-		counters: map[uint32]step.Counters{},
-		corrupt:  map[rowKey]bool{},
-		strong:   map[uint32]*strongDisk{},
+		records:    map[rowKey]*version.Object{},
+		leaves:     map[rowKey]leafRow{},
+		index:      map[entryKey]version.Vector{},
+		hints:      map[rowKey]storedHint{},
+		counters:   map[uint32]step.Counters{},
+		tallies:    map[rowKey]*step.Tally{},
+		tallyReads: map[hashring.BucketID]int{},
+		corrupt:    map[rowKey]bool{},
+		strong:     map[uint32]*strongDisk{},
 	}
 }
 
@@ -130,6 +137,7 @@ func (d *disk) apply(batches []*step.Batch) {
 				delete(d.hints, k)
 			}
 		}
+		d.applyTallies(b)
 		for _, c := range b.Counters {
 			d.counters[c.Partition] = c.Counters
 		}
@@ -165,6 +173,8 @@ func (d *disk) load(l step.Load) step.Loaded {
 		return d.loadScrubRecords(l, q)
 	case step.ScrubLeavesQuery:
 		return d.loadScrubLeaves(l, q)
+	case step.ScrubLogQuery:
+		return d.loadScrubLog(l)
 	case step.StrongPartQuery:
 		return d.loadStrong(l, q)
 	}
@@ -267,19 +277,6 @@ func (d *disk) loadPurgeIndex(l step.Load, q step.PurgeIndexQuery) step.Loaded {
 // count computes the expected counters.
 func (d *disk) count() map[uint32]step.Counters {
 	out := map[uint32]step.Counters{}
-	for k, o := range d.records {
-		c := out[k.partition]
-		c.Bytes += uint64(o.Size())
-		if slices.ContainsFunc(o.Siblings, func(s version.Sibling) bool { return !s.Tombstone && s.ExpiryMS != 0 }) {
-			c.Expiring++
-		}
-		if kernel.OnlyTombstones(o) {
-			c.Tombstones++
-		} else {
-			c.Keys++
-		}
-		out[k.partition] = c
-	}
 	for k, h := range d.hints {
 		c := out[k.partition]
 		i := slices.IndexFunc(c.Hints, func(h antientropy.HintLine) bool { return h.Target == k.target })
@@ -297,6 +294,7 @@ func (d *disk) count() map[uint32]step.Counters {
 // checkCounters compares the saved counters with a recount.
 func (d *disk) checkCounters(t testing.TB, name string) {
 	t.Helper()
+	d.checkTotals(t, name)
 	want := d.count()
 	for p, got := range d.counters {
 		w := want[p]
@@ -311,8 +309,7 @@ func (d *disk) checkCounters(t testing.TB, name string) {
 				gotHints = append(gotHints, antientropy.HintLine{Target: l.Target, Hints: l.Hints, Bytes: l.Bytes})
 			}
 		}
-		if got.Expiring != w.Expiring || got.Keys != w.Keys || got.Tombstones != w.Tombstones ||
-			got.Bytes != w.Bytes || !slices.Equal(gotHints, w.Hints) {
+		if !slices.Equal(gotHints, w.Hints) {
 			t.Errorf("%s: partition %d counts %+v, there are %+v", name, p, got, w)
 		}
 		delete(want, p)

@@ -30,12 +30,13 @@
 //
 //	eventual      requests to eventual buckets, as coordinator and as replica; their side of watches and backups
 //	strongdriver  the replicas of strong partitions and the requests to them; their side of watches and backups
-//	converge      hand-off, exchanges, scrubs, fills: what makes eventual replicas equal
+//	converge      hand-off, exchanges, fills: what makes eventual replicas equal
 //	purge         drops tombstones and expired values, once a round has shown that every owner has them
 //	listing       merges the partitions of a bucket into ordered pages
 //	watch         follows the partitions of a bucket for one client
 //	sharing       lets the reads of a hot key share one read
 //	reclaim       deletes the rows of deleted buckets
+//	scrub         reads everything once a day, to find damage
 //	kernel        what they all share: time, ring, rows, ops, timers, replies and budgets
 //
 // The components import the kernel and not each other. One that needs another declares an interface or takes a

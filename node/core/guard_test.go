@@ -42,7 +42,8 @@ func (w *world) purge() {
 		for k, o := range n.disk.records { // order-free: each by itself
 			if kernel.OnlyTombstones(o) {
 				p := n.core.kernel.Partition(k.partition)
-				n.core.kernel.Records.Stage(p, k.bucket, []byte(k.key), 0, o, nil)
+				bucket, _ := w.ring.BucketByID(k.bucket)
+				n.core.kernel.Records.Stage(p, k.bucket, []byte(k.key), protocol.Hash(bucket.Name, []byte(k.key)), o, nil)
 			}
 		}
 		w.step(n)

@@ -300,13 +300,13 @@ func TestPurgeWalkAfterARestart(t *testing.T) {
 			w.crash(c, false)
 		}
 		w.run(time.Second)
-		if n := w.node("c").disk.counters[0].Tombstones; n == 0 {
+		if n := w.node("c").disk.totals(0).Tombstones; n == 0 {
 			t.Fatal("c had done it all")
 		}
 		w.register(c, c.boot+1)
 		w.start(c, true)
 		w.run(time.Second)
-		if n := c.disk.counters[0].Tombstones; n != 0 || w.rounds != 1 {
+		if n := c.disk.totals(0).Tombstones; n != 0 || w.rounds != 1 {
 			t.Errorf("during %v: %d tombstones are left at c, %d rounds", during, n, w.rounds)
 		}
 		c.disk.checkCounters(t, "c")

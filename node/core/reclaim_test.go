@@ -64,14 +64,10 @@ func TestDeletedBucketsLoseTheirRows(t *testing.T) {
 			w.node("b").disk.corrupt[rowKey{bucket: id, key: "k7"}] = true
 			w.deleteBucket("lww")
 		},
-		"the counters omit the records": func(w *fillWorld) {
-			var n step.Counters
-			for k, o := range w.node("b").disk.records {
-				if k.bucket != id {
-					n.Count(o)
-				}
-			}
-			w.node("b").disk.counters[0] = n
+		"the tallies omit the records": func(w *fillWorld) {
+			delete(w.node("b").disk.tallies, rowKey{bucket: id})
+			w.scrubEvery = 4 * time.Second
+			w.onStep = nil // the scrub drops them, in slices of its own size
 			w.deleteBucket("lww")
 			w.again("b")
 		},

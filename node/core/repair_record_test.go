@@ -24,7 +24,7 @@ func damagedWorld(t *testing.T, every time.Duration, damage func(d *disk, k rowK
 		}
 	}
 	for _, n := range w.nodes {
-		n.disk.counters = n.disk.count()
+		w.recount(n)
 	}
 	damage(w.node("a").disk, rowKey{bucket: 3, key: "key-5"})
 	for _, n := range w.nodes {
@@ -64,6 +64,10 @@ func TestScrubFinds(t *testing.T) {
 		"older":       func(d *disk, k rowKey) { d.records[k] = valueOf(3, 1, "something else") },
 		"gone":        func(d *disk, k rowKey) { delete(d.records, k) },
 		"no leaf row": func(d *disk, k rowKey) { delete(d.leaves, k) },
+		"in the log": func(d *disk, k rowKey) {
+			d.spoil(k)
+			d.log = diskLog{size: 1 << 20, hidesDamage: true}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := damagedWorld(t, 10*time.Second, damage)
@@ -150,7 +154,7 @@ func TestMendRecountsWhatExpired(t *testing.T) {
 	}
 	w.keep(a, "strict", k.key, fresh)
 	for _, n := range w.nodes {
-		n.disk.counters = n.disk.count()
+		w.recount(n)
 	}
 	a.disk.spoil(k)
 	for _, n := range w.nodes {
@@ -178,7 +182,7 @@ func TestMendAlone(t *testing.T) {
 		w.ring, w.scrubEvery = hashring.NewRing(s), 5*time.Second
 		a, k := w.node("a"), rowKey{bucket: 3, key: "key"}
 		w.keep(a, "strict", "key", valueOf(7, 1, "v"))
-		a.disk.counters = a.disk.count()
+		w.recount(a)
 		if mended {
 			delete(a.disk.leaves, k)
 		} else {
@@ -207,7 +211,7 @@ func TestMendEndsWithThePlace(t *testing.T) {
 		w.ring, w.scrubEvery = hashring.NewRing(s), 5*time.Second
 		a := w.node("a")
 		w.keep(a, "strict", "key", valueOf(7, 1, "v"))
-		a.disk.counters = a.disk.count()
+		w.recount(a)
 		delete(a.disk.leaves, rowKey{bucket: 3, key: "key"})
 		for _, n := range w.nodes {
 			w.start(n, true)
@@ -227,22 +231,30 @@ func TestMendEndsWithThePlace(t *testing.T) {
 	}
 }
 
-// A tree that has gone wrong is found by its check, counted, and read again.
+// A tree or a tally that has gone wrong is found by the scrub, counted and corrected.
 func TestTreeDrift(t *testing.T) {
-	w := damagedWorld(t, 10*time.Second, func(*disk, rowKey) {})
-	a := w.node("a")
-	w.run(2 * time.Second)
-	tree := a.core.kernel.Partition(0).TreeOf(3)
-	tree.Put(3, 4711, 0, 99, 0)
-	w.until("it is found", func() bool { return a.core.Stats().Repair.Drift > 0 })
-	w.until("it is read anew", func() bool {
-		return a.core.kernel.Partition(0).TreeOf(3) != tree && a.core.Stats().Repair.UnknownTrees == 0
-	})
-	w.run(30 * time.Second)
-	if s := a.core.Stats().Repair; s.Drift != 1 || s.TreeChecks < 2 || s.Damaged != 0 {
-		t.Errorf("want one leaf that drifted, a second check and no damaged record; stats: %+v", s)
+	stray := antientropy.DigestOf(3, 4711, 99)
+	for name, spoil := range map[string]func(w *world, a *wnode){
+		"in memory": func(_ *world, a *wnode) { a.core.kernel.Partition(0).TreeOf(3).Add(7, stray) },
+		"on disk": func(w *world, a *wnode) {
+			w.crash(a, false)
+			a.disk.tally(0, 3).Apply(&step.TallyWrite{Leaf: 7, Digest: stray})
+			w.start(a, true)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := damagedWorld(t, 10*time.Second, func(*disk, rowKey) {})
+			a := w.node("a")
+			w.run(2 * time.Second)
+			spoil(w, a)
+			w.until("it is found", func() bool { return a.core.Stats().Repair.Drift > 0 })
+			w.run(30 * time.Second)
+			if s := a.core.Stats().Repair; s.Drift != 1 || s.TreeChecks < 2 || s.Damaged != 0 {
+				t.Errorf("want one leaf that drifted, a second check and no damaged record; stats: %+v", s)
+			}
+			w.converge(time.Second)
+		})
 	}
-	w.converge(time.Second)
 }
 
 // Checks go on under writes and find nothing that is not there.

@@ -22,7 +22,7 @@ func newRepairWorld(t testing.TB, names string, s *hashring.State, fill func(w *
 		fill(w)
 	}
 	for _, n := range w.nodes {
-		n.disk.counters = n.disk.count()
+		w.recount(n)
 		w.start(n, true)
 	}
 	return w
@@ -33,6 +33,7 @@ func (w *world) keep(n *wnode, bucket, key string, o *version.Object) {
 	b, _ := w.ring.Bucket(bucket)
 	hash := protocol.Hash(bucket, []byte(key))
 	p := w.ring.PartitionOf(hash)
+	n.disk.retally(p, b, []byte(key), n.disk.records[rowKey{partition: p, bucket: b.ID, key: key}], o)
 	n.disk.apply([]*step.Batch{{Records: []step.RecordWrite{{
 		Partition: p,
 		Bucket:    b.ID,
@@ -92,7 +93,7 @@ func (w *world) converge(limit time.Duration) time.Duration {
 	return took
 }
 
-// checkTrees compares each complete tree with the disk. No batch may be in flight.
+// checkTrees compares each tree with the disk. No batch may be in flight.
 func (n *wnode) checkTrees(t testing.TB) {
 	t.Helper()
 	if n.core.kernel.Durable() != n.core.kernel.LastSeq() {
@@ -100,13 +101,11 @@ func (n *wnode) checkTrees(t testing.TB) {
 	}
 	for _, p := range n.core.kernel.Partitions() {
 		for _, at := range p.Trees() {
-			if !at.Tree.Known() {
-				continue
-			}
 			want := antientropy.EmptyTree()
 			for k, o := range n.disk.records {
 				if bucket, ok := n.core.kernel.Ring().BucketByID(k.bucket); ok && k.partition == p.ID() && bucket.N == at.N {
-					want.Put(k.bucket, protocol.Hash(bucket.Name, []byte(k.key)), 0, o.Hash(), 0)
+					hash := protocol.Hash(bucket.Name, []byte(k.key))
+					want.Add(step.LeafOf(hash), antientropy.DigestOf(k.bucket, hash, o.Hash()))
 				}
 			}
 			if want.Root() != at.Tree.Root() {

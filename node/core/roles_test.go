@@ -144,7 +144,12 @@ func TestWhatIsAskedOfAStoreThatDoesNotCount(t *testing.T) {
 			m.Head().Epoch = 6
 			aimAt(m, 3, "k")
 			var got []step.Message
-			w.fate = func(_, _ *wnode, r step.Message) fate { got = append(got, r); return drop }
+			w.fate = func(from, _ *wnode, r step.Message) fate {
+				if from.name == "c" {
+					got = append(got, r)
+				}
+				return drop
+			}
 			w.step(w.node("c"), m)
 			w.run(10 * time.Millisecond)
 			if len(got) != 1 || step.RefusalOf(got[0]) != want || carriesData(got[0]) {

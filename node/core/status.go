@@ -16,7 +16,9 @@ func (c *Core) Stats() step.Stats {
 	s.Repair = c.converge.RepairStats()
 	s.Purge = c.purge.CurrentStats()
 	s.Strong = c.strong.CurrentStats()
+	s.Repair.ScrubPass = c.scrub.PassTakes()
 	s.Keys += s.Strong.Keys
+	c.strong.AddSizes(&s)
 	s.Tasks = c.progress.Observe(c.kernel.Mono(), c.jobs())
 	return s
 }
@@ -26,6 +28,8 @@ func (c *Core) jobs() (jobs []progress.Job) {
 	jobs = append(jobs, c.converge.Jobs()...)
 	jobs = append(jobs, c.purge.Jobs()...)
 	jobs = append(jobs, c.strong.Jobs()...)
+	jobs = append(jobs, c.scrub.Jobs()...)
+	jobs = append(jobs, c.reclaim.Jobs()...)
 	return jobs
 }
 

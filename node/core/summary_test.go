@@ -54,7 +54,7 @@ func TestWritesReadOnlyTheValuesThatTheyKeep(t *testing.T) {
 		if kept := strings.Contains(w.show(r), largeValue); kept != (c.reads > 0) {
 			t.Errorf("%s: the key holds %v", name, r.Object)
 		}
-		if counted := w.node("c").disk.counters[0].Bytes; counted != uint64(r.Object.Size()) {
+		if counted := w.node("c").disk.totals(0).Bytes; counted != uint64(r.Object.Size()) {
 			t.Errorf("%s: %d bytes are counted, the record has %d", name, counted, r.Object.Size())
 		}
 	}

@@ -195,6 +195,7 @@ func (w *world) note(format string, args ...any) {
 func (w *world) start(n *wnode, confirmed bool) {
 	n.boot++
 	n.durable, n.deadline = 0, 0
+	n.disk.seq = 0
 	if w.onStart != nil {
 		w.onStart(n, confirmed)
 	}

@@ -2334,6 +2334,7 @@ components:
                   why: {type: string}
         possible_loss: *possibleLoss
         trust_mode: {type: string, enum: ['off', accept, require], description: 'With `accept`, some nodes speak TLS but plain callers are still served.'}
+        stores_left: {type: integer, description: How many more stores the cluster can admit in its life. Absent while that is more than 256.}
         foreign_clusters:
           type: array
           description: Other clusters whose nodes were refused in the last two minutes. Absent if there are none.

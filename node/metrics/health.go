@@ -34,6 +34,9 @@ var healthMetrics = []metric{
 	gauge("members",
 		"Stores in the ring that are not retired. Compare with quorate_peers_alive.",
 		func(s *Snapshot) float64 { return countMembers(s.Ring, func(hashring.SID) bool { return true }) }),
+	ofRing("stores_left",
+		"Stores that the cluster can still admit in its life. Each new node and each replaced disk takes one for good.",
+		func(r *hashring.Ring) float64 { return float64(hashring.MaxStores - len(r.Stores)) }),
 	gauge("members_down",
 		"Stores in the ring that are not retired and that this node cannot reach, by gossip or on the peer port.",
 		func(s *Snapshot) float64 {

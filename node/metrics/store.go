@@ -12,7 +12,7 @@ var storeMetrics = []metric{
 		"Deleted keys whose tombstones are still kept.",
 		func(s *Snapshot) float64 { return float64(s.Shards.Tombstones) }),
 	gauge("record_bytes",
-		"Bytes of the records in this store, before compression.",
+		"Bytes of the records in this store, in buckets of both modes, before compression.",
 		func(s *Snapshot) float64 { return float64(s.Shards.Bytes) }),
 	gauge("unsynced_bytes",
 		"Bytes staged and not yet durable.",

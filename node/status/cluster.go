@@ -27,6 +27,7 @@ func (c *Collector) Cluster(ctx context.Context) admin.Survey {
 	}
 	out.RingVersion = ring.Version
 	out.RaftLeader = c.leaderName(ring)
+	out.StoresLeft = fewStoresLeft(len(ring.Stores))
 	voters := map[string]bool{}
 	for _, sid := range c.Membership.Voters(ctx) {
 		voters[sid.String()] = true
@@ -53,6 +54,15 @@ func (c *Collector) Cluster(ctx context.Context) admin.Survey {
 	out.TrustMode = admin.TrustMode(ring, out.Nodes)
 	out.Hints.DirtyPartitions = len(marked)
 	return out
+}
+
+// fewStoresLeft returns protocol.ClusterStatus.StoresLeft for a ring that has admitted so many stores.
+func fewStoresLeft(admitted int) *int {
+	left := hashring.MaxStores - admitted
+	if left > hashring.MaxStores/4 {
+		return nil
+	}
+	return &left
 }
 
 // leaderName returns the node of the Raft leader, or "" if none is known to be alive. A node without a vote

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/admin"
@@ -31,11 +32,12 @@ type Report struct {
 	Hints     uint64   `json:"hints"`
 	HintBytes uint64   `json:"hint_bytes"`
 	DebtKeys  uint64   `json:"debt_keys"`
-	Behind    int      `json:"behind,omitempty"`  // partitions in which it may lack acknowledged writes
-	Lagging   []uint32 `json:"lagging,omitempty"` // the strong ones among them, in order
-	Dirty     []uint32 `json:"dirty,omitempty"`   // see MarkedPartitions
-	Lost      string   `json:"lost,omitempty"`    // see LostNote
-	Rate      int64    `json:"rate,omitempty"`    // bytes per second that background work may use
+	Behind    int      `json:"behind,omitempty"`     // partitions in which it may lack acknowledged writes
+	Lagging   []uint32 `json:"lagging,omitempty"`    // the strong ones among them, in order
+	Dirty     []uint32 `json:"dirty,omitempty"`      // see MarkedPartitions
+	Lost      string   `json:"lost,omitempty"`       // see LostNote
+	SlowScrub string   `json:"slow_scrub,omitempty"` // see SlowScrubNote
+	Rate      int64    `json:"rate,omitempty"`       // bytes per second that background work may use
 
 	DiskFull   bool   `json:"full,omitempty"` // its disk is below the reserve
 	Disk       int64  `json:"disk,omitempty"` // bytes that the store uses
@@ -79,12 +81,24 @@ func (r *Report) show(node *protocol.NodeStatus) {
 	if r.Lost != "" {
 		admin.AddNote(node, r.Lost)
 	}
+	if r.SlowScrub != "" {
+		admin.AddNote(node, r.SlowScrub)
+	}
 	node.Tasks = r.Tasks
 	for _, task := range r.Tasks {
 		if task.Stalled {
 			admin.AddNote(node, StalledNote(task))
 		}
 	}
+}
+
+// SlowScrubNote says that a pass of the scrub takes longer than --scrub-every allows, or returns "" if it does not.
+func SlowScrubNote(takes, every time.Duration) string {
+	if takes <= every {
+		return ""
+	}
+	return fmt.Sprintf("at its present pace the scrub needs %v for a pass, but --scrub-every is %v; raise that or --repair-floor",
+		takes.Round(time.Second), every)
 }
 
 // LostNote describes the damaged records that no replica can repair, or returns "" if there are none.

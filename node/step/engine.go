@@ -7,8 +7,6 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/assert"
-	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -27,6 +25,11 @@ type Engine interface {
 	Counters(p uint32) (Counters, error)
 	// HistoryEnd returns the position after the newest change that a ChangesQuery can read. It does not touch the disk.
 	HistoryEnd() HistoryPosition
+	// Buckets returns the summaries of a partition's tallies, in any order. It may leave out the empty ones.
+	Buckets(p uint32) []BucketSummary
+	// Tally returns a bucket's tally in a partition, which the caller owns. The tally includes the shard's batches up to
+	// seq and no later one. That may be a batch whose Synced has not arrived yet, or 0 for none of this process.
+	Tally(p uint32, b hashring.BucketID) (t Tally, seq uint64, err error)
 	StrongEngine
 }
 
@@ -54,6 +57,7 @@ type Batch struct {
 	Records  []RecordWrite
 	Hints    []HintWrite
 	Counters []CountersWrite
+	Tallies  []TallyWrite
 	// Stale is applied before Records, which may put the same entries back.
 	Stale []StaleEntry
 	// HLCBound, when not zero, is the new durable bound of this shard's clock (E9).
@@ -75,7 +79,7 @@ type StrongWrite struct {
 
 // Empty reports whether there is nothing to commit.
 func (b *Batch) Empty() bool {
-	noRecords := len(b.Records) == 0 && len(b.Stale) == 0 && len(b.HistoryBreaks) == 0
+	noRecords := len(b.Records) == 0 && len(b.Stale) == 0 && len(b.Tallies) == 0 && len(b.HistoryBreaks) == 0
 	return noRecords && len(b.Hints) == 0 && len(b.Counters) == 0 && len(b.Strong) == 0 && b.HLCBound == 0
 }
 
@@ -94,9 +98,6 @@ type RecordWrite struct {
 	// Quiet leaves the write out of the history. Either no reader can see a difference, or the history gets a break.
 	Quiet bool
 }
-
-// Count adds a record to the counters.
-func (c *Counters) Count(o *version.Object) { c.Adjust(o, +1) }
 
 // LeafVersion returns the value of the leaf row.
 func (w *RecordWrite) LeafVersion() uint64 {
@@ -122,12 +123,10 @@ type CountersWrite struct {
 	Counters  Counters
 }
 
-// Counters are a partition's totals. They are saved in the batch of the write that changes them.
+// Counters are the small facts about a partition. They are saved in the batch of the write that changes them.
 type Counters struct {
-	Keys       uint64 // records with a live value
-	Tombstones uint64 // records that are only tombstones
-	Bytes      uint64 // approximate size of the records
-	Expiring   uint64 // records with a live value that has an expiry (E8)
+	// ScrubbedMS is the cluster time at which its last scrub began, in Unix milliseconds; 0: never.
+	ScrubbedMS int64
 	// Hints holds the partition's lines of the hint index, one per target (E3).
 	Hints []antientropy.HintLine
 	// CopiedTo is the position (AppendPosition) up to which this store has been sent the records, while it is being
@@ -137,39 +136,7 @@ type Counters struct {
 
 // Equal reports whether both hold the same.
 func (c *Counters) Equal(o *Counters) bool {
-	return c.Keys == o.Keys && c.Tombstones == o.Tombstones && c.Bytes == o.Bytes && c.Expiring == o.Expiring &&
-		slices.Equal(c.Hints, o.Hints) && c.CopiedTo == o.CopiedTo
-}
-
-// Adjust adds a record to the counters, or subtracts it if sign is -1.
-func (c *Counters) Adjust(o *version.Object, sign int64) {
-	if o == nil {
-		return
-	}
-	add(&c.Bytes, sign*int64(o.Size()))
-	live, expiring := false, false
-	for i := range o.Siblings {
-		s := &o.Siblings[i]
-		live = live || !s.Tombstone
-		expiring = expiring || !s.Tombstone && s.ExpiryMS != 0
-	}
-	if expiring {
-		add(&c.Expiring, sign)
-	}
-	switch {
-	case live:
-		add(&c.Keys, sign)
-	case sign < 0 && plant.Is(plant.CountersDrift):
-	default:
-		add(&c.Tombstones, sign)
-	}
-}
-
-func add(n *uint64, d int64) {
-	if d < 0 && *n < uint64(-d) {
-		assert.Fail("D5", "a counter of %d cannot lose %d", *n, -d)
-	}
-	*n += uint64(d)
+	return c.ScrubbedMS == o.ScrubbedMS && slices.Equal(c.Hints, o.Hints) && c.CopiedTo == o.CopiedTo
 }
 
 // CompareKeys orders keys as a listing in the given direction does.

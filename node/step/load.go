@@ -79,6 +79,9 @@ type LeafRowsQuery struct {
 	Leaves []uint16        // only these, ascending; nil: all
 	After  antientropy.Pos // exclusive; zero: from the start
 	Upto   antientropy.Pos // inclusive; zero: to the end
+	// Bucket, if not 0, selects the rows of one bucket. The search for them is bounded, so a slice may have More set but
+	// no rows.
+	Bucket hashring.BucketID
 }
 
 // ObjectsQuery reads the records of given keys. There is one row for each, in order, with Bucket, Key and Object. An
@@ -89,27 +92,38 @@ type ObjectsQuery struct {
 	Summaries bool  // with Brief: it will only look up their summaries, so the values need not be read
 }
 
-// ScrubRecordsQuery checks records against their checksums and leaf rows in one snapshot, in (bucket, key) order. Only bad
-// records are returned, as Damaged rows with Bucket and Key. Loaded.Last and Loaded.Scrub are set. MaxBytes bounds what
-// is read, and MaxRows does not apply.
+// ScrubRecordsQuery checks records against their checksums, in (bucket, key) order. The bad ones are returned as Damaged
+// rows with Bucket and Key, and the others in Loaded.Scrub. Loaded.Last is set. MaxBytes bounds what is read.
+//
+// Of a value in the log it reads only the summary beside the key, unless a ScrubLogQuery has found damage near it.
 type ScrubRecordsQuery struct {
 	After antientropy.Pos // exclusive, with Leaf 0; zero: from the start
 	// Names has the existing buckets. A record's leaf depends on its bucket's name, so the records of other buckets are
-	// not compared with leaf rows.
+	// left out.
 	Names map[hashring.BucketID]string
+	// Leaves, ascending, are those whose records are also compared with their leaf rows, at the cost of a lookup each.
+	Leaves []uint16
+	Values bool // read all values in the log, at the cost of a random read each
 }
 
-// ScrubLeavesQuery checks leaf rows against their records, in antientropy.Pos order, and so finds records that are lost.
-// Limits and result are those of a ScrubRecordsQuery, but nothing is Counted.
+// ScrubLeavesQuery looks up the record of each leaf row of some leaves, in antientropy.Pos order, and so finds records
+// that are lost. It returns those that do not match as a ScrubRecordsQuery does, but no Loaded.Scrub.Records.
 type ScrubLeavesQuery struct {
-	After antientropy.Pos // exclusive; zero: from the start
+	Leaves []uint16        // ascending; nil: all
+	After  antientropy.Pos // exclusive; zero: from the start
 }
+
+// ScrubLogQuery checks the next MaxBytes of the store's value log, front to back. All partitions share that log, and the
+// store remembers durably where the check has stopped. More is false at the end of a pass. Loaded.Scrub is set.
+type ScrubLogQuery struct{}
 
 // StrongPartQuery reads one part of a strong partition's data, of all buckets. The result is in Loaded.Strong, not in Rows.
 type StrongPartQuery struct {
 	Part       strong.Part // values, completion records or expiries; not the log
 	Generation uint64      // as in LiveValuesQuery
 	After      []byte      // exclusive: a StrongSlice's Next; nil: from the start
+	// Scrub lets a value in the log come without its data, as in a ScrubRecordsQuery. Loaded.Scrub.Bytes is set.
+	Scrub bool
 }
 
 func (RecordsQuery) isQuery()      {}
@@ -119,6 +133,7 @@ func (LeafRowsQuery) isQuery()     {}
 func (ObjectsQuery) isQuery()      {}
 func (ScrubRecordsQuery) isQuery() {}
 func (ScrubLeavesQuery) isQuery()  {}
+func (ScrubLogQuery) isQuery()     {}
 func (StrongPartQuery) isQuery()   {}
 
 // Loaded is the result of a Load. Each query says what its rows hold, and which of Last, Scrub and Strong it sets.
@@ -129,7 +144,7 @@ type Loaded struct {
 	Err   error // why the read ended early; the rows before that may be there
 
 	Last   antientropy.Pos // the last row examined, whether returned or not: the After of the next slice
-	Scrub  ScrubTotals
+	Scrub  ScrubSlice
 	Strong StrongSlice
 	Purge  []PurgeEntry
 
@@ -137,11 +152,24 @@ type Loaded struct {
 	Entries []*strong.Entry // of an EntriesQuery
 }
 
-// ScrubTotals is what one slice of a scrub has read.
-type ScrubTotals struct {
-	Walked  uint64   // rows checked
-	Bytes   uint64   // bytes read, with those of the rows they were compared with
-	Counted Counters // the totals of the intact records
+// ScrubSlice is what one slice of a scrub has read.
+type ScrubSlice struct {
+	Walked  uint64           // rows checked
+	Bytes   uint64           // bytes read, with those of the rows they were compared with
+	Records []ScrubbedRecord // of a ScrubRecordsQuery: the intact ones
+
+	LogBytes uint64 // of a ScrubLogQuery: the size of the whole log
+	// Findings counts, for a ScrubLogQuery, the places where the log has been found damaged since the store was opened.
+	// Which records that concerns shows only when the partitions are scrubbed.
+	Findings uint64
+}
+
+// ScrubbedRecord is what a record adds to its Tally.
+type ScrubbedRecord struct {
+	Bucket  hashring.BucketID
+	Hash    uint64 // the key's placement hash
+	Version uint64 // Object.Hash()
+	Totals  Totals
 }
 
 // StrongSlice is the result of a StrongPartQuery.

@@ -33,11 +33,26 @@ type Stats struct {
 	Repair                           RepairStats
 	Keys, Tombstones, Bytes          uint64 // gauges, over this shard's partitions
 	Expiring                         uint64
+	Buckets                          BucketSizes // gauge: of both modes
 	Hints, HintBytes                 uint64
 	HintsByTarget                    map[hashring.SID]uint64
 	Marks                            uint64           // gauge
 	OldestHintMS                     int64            // wall clock; 0: there is none
 	Owed                             []PartitionHints // hints and marks by partition; shared, read only
+}
+
+// BucketSize is how much a store holds of a bucket.
+type BucketSize struct {
+	Keys  uint64 // with a live value; an expired one counts until it is dropped
+	Bytes uint64 // of those keys and their values, as clients wrote them
+}
+
+// BucketSizes holds the size of each bucket that has records.
+type BucketSizes map[hashring.BucketID]BucketSize
+
+// Add adds to the size of bucket b.
+func (s BucketSizes) Add(b hashring.BucketID, more BucketSize) {
+	s[b] = BucketSize{Keys: s[b].Keys + more.Keys, Bytes: s[b].Bytes + more.Bytes}
 }
 
 // PartitionHints are a partition's hint lines.
@@ -144,7 +159,8 @@ type RepairStats struct {
 	Lagging      int                           // those that differ, or have not been compared since the start
 	Dirty        int                           // pairs for which a thorough exchange is wanted
 	Running      int                           // exchanges led
-	UnknownTrees int                           // trees still being built
+	UnknownTrees int                           // trees whose tallies could not be read yet
+	ScrubPass    time.Duration                 // how long a pass of the scrub takes at the pace that it gets; 0: not known yet
 	Quarantined  int                           // records known to be damaged
 	Lost         []LostRecord                  // those that cannot be repaired
 	Rate         int64                         // bytes per second allowed for background work
@@ -197,6 +213,7 @@ func (s *RepairStats) Add(o *RepairStats) {
 	}
 	s.Lost = append(s.Lost, o.Lost...)
 	s.Behind, s.P99 = max(s.Behind, o.Behind), max(s.P99, o.P99)
+	s.ScrubPass = max(s.ScrubPass, o.ScrubPass)
 	s.Partitions += o.Partitions
 	s.Lagging += o.Lagging
 	s.Dirty += o.Dirty

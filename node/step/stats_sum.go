@@ -5,6 +5,7 @@ import "github.com/quoratedb/quorate/hashring"
 // SumStats adds up the statistics of a node's shards. The sum leaves out the lists of hints owed and of hot keys.
 func SumStats(shards []*Stats) Stats {
 	sum := Stats{
+		Buckets:       BucketSizes{},
 		HintsByTarget: map[hashring.SID]uint64{},
 		Strong:        StrongStats{Lags: map[hashring.SID]StrongLag{}},
 	}
@@ -53,6 +54,9 @@ func (t *Stats) add(s *Stats) {
 	t.Keys += s.Keys
 	t.Tombstones += s.Tombstones
 	t.Bytes += s.Bytes
+	for b, size := range s.Buckets { // order-free: sums
+		t.Buckets.Add(b, size)
+	}
 	t.Hints += s.Hints
 	t.HintBytes += s.HintBytes
 	for target, hints := range s.HintsByTarget { // order-free: sums

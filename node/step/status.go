@@ -42,7 +42,7 @@ const (
 	RepairRunning     RepairState = "running"     // see RepairRow.Doing
 	RepairDiffers     RepairState = "differs"     // the last exchange left differences
 	RepairUnreachable RepairState = "unreachable" // the peer is unreachable
-	RepairReading     RepairState = "reading"     // the local tree is still being built
+	RepairReading     RepairState = "reading"     // the local tree could not be read yet
 )
 
 // RepairRow is this store's view of one tree that it shares with one peer. Rows are ordered by partition,

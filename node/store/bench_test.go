@@ -10,12 +10,12 @@ import (
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// load100 is the batch of one PUT of 100 bytes: record, leaf row, counters.
+// load100 is the batch of one PUT of 100 bytes: record, leaf row, tally.
 func load100(i int, value string) *step.Batch {
 	key := fmt.Sprintf("key-%016d", i)
 	p := protocol.PartitionOf(protocol.Hash("b", []byte(key)), 64)
 	return &step.Batch{Records: []step.RecordWrite{record(p, 1, key, object(uint64(i+1), value))},
-		Counters: []step.CountersWrite{{Partition: p, Counters: step.Counters{Keys: uint64(i), Bytes: uint64(i) * 100}}}}
+		Tallies: []step.TallyWrite{{Partition: p, Bucket: 1, Leaf: step.LeafOf(uint64(i)), Totals: step.Totals{Keys: 1, Bytes: 100}}}}
 }
 
 var value100 = string(make([]byte, 100))

@@ -28,8 +28,9 @@ type commit struct {
 	batch      leveldb.Batch
 	note       history.Note // of batch
 	key, value []byte
-	garbage    []garbage // to sweep once the batch is durable
-	logs       bool      // this commit holds logs.turn
+	tallied    []*step.Batch // those that change tallies
+	garbage    []garbage     // to sweep once the batch is durable
+	logs       bool          // this commit holds logs.turn
 }
 
 // Staged holds the pending batches of one shard.
@@ -102,13 +103,15 @@ func (s *Store) write(c *commit) error {
 		c.batch.Put([]byte(logdb.NoteKey), note)
 		c.note.Reset()
 	}
-	if c.batch.Len() == 0 {
+	if c.batch.Len() == 0 && len(c.tallied) == 0 {
 		s.logs.written(c)
 		s.sweepUp(c.garbage) // there is no write to wait for
 		c.garbage = c.garbage[:0]
 		return nil
 	}
-	if err := s.db.Write(&c.batch); err != nil {
+	err := s.tallies.Write(&c.batch, c.tallied)
+	c.forgetTallied()
+	if err != nil {
 		err = s.explain(fmt.Sprintf("write %d rows", c.batch.Len()), err)
 		s.fail(err)
 		return err
@@ -146,6 +149,7 @@ func (s *Store) release(c *commit) {
 	c.batch.Reset()
 	c.note.Reset()
 	c.forgetBusy()
+	c.forgetTallied()
 	c.garbage = c.garbage[:0]
 	s.writers.Put(c)
 }
@@ -173,6 +177,9 @@ func (c *commit) add(shard int, b *step.Batch) {
 		c.value = layout.AppendCounters(c.value[:0], &w.Counters)
 		c.key = layout.AppendCountersKey(c.key[:0], w.Partition)
 		c.batch.Put(c.key, c.value)
+	}
+	if len(b.Tallies) > 0 {
+		c.tallied = append(c.tallied, b)
 	}
 	if b.HLCBound != 0 {
 		c.value = layout.AppendBound(c.value[:0], b.HLCBound)
@@ -207,6 +214,11 @@ func (c *commit) holdBack(w *step.RecordWrite) bool {
 func (c *commit) forgetBusy() {
 	clear(c.busy)
 	c.busy = c.busy[:0]
+}
+
+func (c *commit) forgetTallied() {
+	clear(c.tallied)
+	c.tallied = c.tallied[:0]
 }
 
 // unindex removes the entry that the record before w has in the purge index.

@@ -2,7 +2,6 @@ package store
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
@@ -35,22 +34,24 @@ func (w *Suspect) Holdings() (h Holdings, err error) {
 				h.Logs[p] = s.LogEnd(p)
 			}
 		}
-		h.Keys, h.Bytes, err = s.Size(len(h.Ring.Partitions))
-		return err
+		if err := s.openTallies(Options{}); err != nil {
+			return err
+		}
+		h.Keys, h.Bytes = s.Size(len(h.Ring.Partitions))
+		return nil
 	})
 	return h, err
 }
 
 // Size counts the live keys of eventual buckets and their bytes, given the number of partitions.
-func (s *Store) Size(partitions int) (keys, bytes uint64, err error) {
+func (s *Store) Size(partitions int) (keys, bytes uint64) {
 	for p := range uint32(partitions) {
-		c, err := s.Counters(p)
-		if err != nil {
-			return 0, 0, fmt.Errorf("counters of partition %d: %w", p, err)
+		for _, bucket := range s.Buckets(p) {
+			keys += bucket.Keys
+			bytes += bucket.Bytes
 		}
-		keys, bytes = keys+c.Keys, bytes+c.Bytes
 	}
-	return keys, bytes, nil
+	return keys, bytes
 }
 
 // LogEnd returns where a strong partition's log ends on disk. LogIntact is false if the log is unreadable. No

@@ -86,6 +86,7 @@ func (m *shardModel) next() *step.Batch {
 		}
 		w.OldSlot = m.slotBefore(b, &w)
 		b.Records = append(b.Records, w)
+		b.Tallies = append(b.Tallies, someTallyWrite(m.rng, p, bucket))
 	}
 	if m.rng.IntN(3) == 0 {
 		h := step.HintWrite{Partition: m.partition(0), Bucket: 1, Key: fmt.Appendf(nil, "key-%d", m.rng.IntN(5)),
@@ -95,7 +96,7 @@ func (m *shardModel) next() *step.Batch {
 		}
 		b.Hints = append(b.Hints, h)
 	}
-	b.Counters = []step.CountersWrite{{Partition: m.partition(0), Counters: step.Counters{Keys: b.Seq, Bytes: m.rng.Uint64N(1000),
+	b.Counters = []step.CountersWrite{{Partition: m.partition(0), Counters: step.Counters{ScrubbedMS: int64(b.Seq),
 		Hints: []antientropy.HintLine{{Target: hashring.SID{1}, Hints: b.Seq, Bytes: 7}}}}}
 	if m.rng.IntN(4) == 0 {
 		b.HLCBound = version.HLC(b.Seq << 20)
@@ -352,7 +353,7 @@ func (m *shardModel) check(s *Store, all map[string]string) error {
 	if err != nil {
 		return err
 	}
-	k := int(c.Keys)
+	k := int(c.ScrubbedMS)
 	if k < m.acked || k > m.sent {
 		return wrong("shard %d: batch %d is the last, acked %d, sent %d", m.id, k, m.acked, m.sent)
 	}
@@ -367,6 +368,9 @@ func (m *shardModel) check(s *Store, all map[string]string) error {
 		}
 	}
 	if err := m.checkStrong(s, k); err != nil {
+		return err
+	}
+	if err := checkTallies(s, m.all[:k], m.partition(0), m.partition(1)); err != nil {
 		return err
 	}
 	want := m.rows(k)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb/storage"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
 	"github.com/quoratedb/quorate/node/step"
@@ -47,7 +48,7 @@ func TestLargeValueIsDamaged(t *testing.T) {
 	}
 	if out := s.Load(step.Load{
 		Partition: 1,
-		Query:     step.ScrubRecordsQuery{},
+		Query:     step.ScrubRecordsQuery{Names: map[hashring.BucketID]string{2: "b"}, Values: true},
 	}); out.Err != nil || len(out.Rows) != 1 || string(out.Rows[0].Key) != "a" {
 		t.Errorf("scrub: got %+v, want key a as the only row", out)
 	}
@@ -95,7 +96,7 @@ func TestScrubTellsFailedReadsFromDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 		commitAll(t, s, 0, &step.Batch{Records: []step.RecordWrite{record(1, 2, "a", object(1, strings.Repeat("large", 100)))}})
-		for _, q := range []step.Query{step.ScrubRecordsQuery{}, step.ScrubLeavesQuery{}} {
+		for _, q := range []step.Query{step.ScrubRecordsQuery{Values: true}, step.ScrubLeavesQuery{}} {
 			out := s.Load(step.Load{Partition: 1, Query: q})
 			if len(out.Rows) != damaged || errors.Is(out.Err, cause) != (damaged == 0) {
 				t.Errorf("%v: %d rows are called damaged: %v", cause, len(out.Rows), out.Err)

@@ -15,7 +15,7 @@ func (s *Store) Load(l step.Load) step.Loaded {
 		return step.Loaded{Token: l.Token, Err: ErrClosed}
 	}
 	defer s.inUse.leave()
-	source := query.Source{DB: s.db, History: s.history.History, Record: s.loadedRecord}
+	source := query.Source{DB: s.db, Log: s.logScrub, History: s.history.History, Record: s.loadedRecord}
 	out := source.Load(l)
 	s.checkDamage(out.Err)
 	return out

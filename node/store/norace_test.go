@@ -18,7 +18,11 @@ import (
 // without it, and the power cuts run with it on a store that does not rotate.
 const powerCutsDefault = 560
 
-var crashOptions = tiny
+var crashOptions = func() Options {
+	o := tiny
+	o.TallyBytes = 1 << 10 // tallies are folded all the time
+	return o
+}()
 
 // Damage found by a compaction stops writes, with an error that names the file and the remedy.
 func TestCompactionMeetsDamage(t *testing.T) {

@@ -33,6 +33,9 @@ type Options struct {
 	IndexBytes int64
 	// OpenTableBytes is the memory for the tables that scans and compactions keep open (default 32 MiB).
 	OpenTableBytes int64
+	// TallyBytes bounds the changes of tallies that wait in memory (default 8 MiB). With less than twice the size of all
+	// tallies, their rows are rewritten more often.
+	TallyBytes int
 	// Reserve is the free disk space below which the node refuses new values (D3).
 	Reserve int64
 	// History is how long the history keeps a change (default an hour), HistoryBytes limits its files (default a tenth
@@ -47,6 +50,7 @@ func Within(b memory.Budget) Options {
 	return Options{
 		WriteBuffer:    int(b.WriteBuffer),
 		CacheBytes:     int(b.RowCache),
+		TallyBytes:     int(b.Tallies),
 		IndexBytes:     b.Indexes,
 		OpenTableBytes: b.OpenTables,
 		HistoryMemory:  int(b.History),

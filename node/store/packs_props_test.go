@@ -124,7 +124,7 @@ func holds(s *Store, logs map[uint32]*plainLog) error {
 		if err != nil {
 			return err
 		}
-		if saved.Hard != l.hard || len(saved.Log) != len(l.entries) {
+		if !saved.Hard.Equal(&l.hard) || len(saved.Log) != len(l.entries) {
 			return fmt.Errorf("partition %d: %+v with %d entries, want %+v with %d", p, saved.Hard, len(saved.Log), l.hard, len(l.entries))
 		}
 		for i, h := range saved.Log {

@@ -5,4 +5,4 @@ package store
 // See norace_test.go.
 const powerCutsDefault = 100
 
-var crashOptions = Options{WriteBuffer: 8 << 20, TableSize: 4 << 10}
+var crashOptions = Options{WriteBuffer: 8 << 20, TableSize: 4 << 10, TallyBytes: 1 << 10}

@@ -13,6 +13,8 @@ import (
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
+	"github.com/quoratedb/quorate/node/store/internal/query"
+	"github.com/quoratedb/quorate/node/store/internal/tally"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -35,6 +37,8 @@ type Store struct {
 	damagedValues chan error
 	writers       sync.Pool // *commit
 	rows          *rowCache
+	tallies       *tally.Book
+	logScrub      *query.LogScrub
 	logs          logs
 	sweeper       sweeper
 	ring          ringRows
@@ -73,7 +77,7 @@ func OpenOn(d Disk, o Options) (*Store, error) {
 	if err := s.openDatabase(id, o); err != nil {
 		return nil, err
 	}
-	if err := s.boot(id); err != nil {
+	if err := s.boot(id, o); err != nil {
 		return nil, errors.Join(err, s.db.Close(), s.history.close())
 	}
 	s.history.keepCutting()
@@ -125,7 +129,7 @@ func (s *Store) openDatabase(id Identity, o Options) error {
 }
 
 // boot increments the boot count, in the identity file first, so that no count is used twice.
-func (s *Store) boot(id Identity) error {
+func (s *Store) boot(id Identity, o Options) error {
 	if !id.formatting {
 		if err := s.checkOwner(id); err != nil {
 			return err
@@ -139,6 +143,10 @@ func (s *Store) boot(id Identity) error {
 	if err := s.checkCounters(); err != nil {
 		return err
 	}
+	if err := s.openTallies(o); err != nil {
+		return err
+	}
+	s.logScrub = query.OpenLogScrub(s.db)
 	if err := s.logs.load(s, s.db); err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ func TestEngine(t *testing.T) {
 	if c, err := s.Counters(1); !reflect.DeepEqual(c, step.Counters{}) || err != nil {
 		t.Fatalf("absent counters: %v, %v", c, err)
 	}
-	counters := step.Counters{Keys: 1, Tombstones: 2, Bytes: 3, Hints: []antientropy.HintLine{{Target: target, Hints: 1, Bytes: 9}}}
+	counters := step.Counters{ScrubbedMS: 3, Hints: []antientropy.HintLine{{Target: target, Hints: 1, Bytes: 9}}}
 	commitAll(t, s, 0, &step.Batch{Seq: 1,
 		Records:  []step.RecordWrite{record(1, 2, "k", object(1, "v")), record(1, 2, "gone", object(2, "x"))},
 		Hints:    []step.HintWrite{{Partition: 1, Bucket: 2, Key: []byte("k"), Target: target, Gen: 4, Object: object(3, "h")}},

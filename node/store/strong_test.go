@@ -116,7 +116,7 @@ func TestStrongEngine(t *testing.T) {
 	h := strongFixture(t, s)
 	for life := range 2 {
 		saved, err := s.StrongSaved(1)
-		if err != nil || saved.Hard != h || len(saved.Log) != 4 || saved.Suspect {
+		if err != nil || !saved.Hard.Equal(&h) || len(saved.Log) != 4 || saved.Suspect {
 			t.Fatalf("got saved state %+v, %v; want hard state %+v, 4 entries and not suspect", saved, err, h)
 		}
 		if last := saved.Log[3]; last.Epoch != 4 || !last.Tombstone || saved.Log[0].Epoch != 2 ||

@@ -65,8 +65,8 @@ func successor(t *testing.T, dir string, old Identity, where string) {
 		id.Replaces.SID != old.SID || filepath.Join(dir, id.Replaces.Aside) != where {
 		t.Fatalf("got identity %+v, want a new store of the same cluster at boot 1 that replaces %v, set aside in %s", id, old.SID, where)
 	}
-	if c, err := s.Counters(1); err != nil || c.Keys != 0 {
-		t.Fatalf("got counters %+v, %v; want a successor without keys", c, err)
+	if buckets := s.Buckets(1); len(buckets) != 0 {
+		t.Fatalf("got the buckets %+v, want a successor without keys", buckets)
 	}
 	for _, name := range []string{identityName, databaseName + "/CURRENT", raftName + "/CURRENT"} {
 		if _, err := os.Stat(filepath.Join(where, name)); err != nil {

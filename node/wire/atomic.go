@@ -65,12 +65,13 @@ func (sp *splitter) appendChanges(dst []byte, changes []strong.Change) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(changes)))
 	for _, c := range changes {
 		dst = binary.BigEndian.AppendUint64(appendBytes(dst, c.Key), c.Old)
+		dst = binary.AppendUvarint(dst, uint64(c.OldSize))
 		dst = sp.appendValueBody(binary.AppendUvarint(dst, uint64(c.OldExpiryMS)), c.Value)
 	}
 	return dst
 }
 
-const minChange = 2 + 8 + 1 + 1 // key of one byte, old sum and expiry, flags of the value
+const minChange = 2 + 8 + 1 + 1 + 1 // key of one byte, old sum, size and expiry, flags of the value
 
 func readChanges(d *decoder, version strong.Version) []strong.Change {
 	changes := make([]strong.Change, d.nonZero(uint64(d.count(strong.MaxSteps-1, minChange))))
@@ -78,6 +79,7 @@ func readChanges(d *decoder, version strong.Version) []strong.Change {
 		changes[i] = strong.Change{
 			Key:         d.nonEmpty(protocol.MaxKey),
 			Old:         d.u64(),
+			OldSize:     uint32(d.uvarintTo(protocol.MaxValue)),
 			OldExpiryMS: int64(d.uvarintTo(math.MaxInt64)),
 			Value:       &strong.Value{Version: version},
 		}

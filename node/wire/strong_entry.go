@@ -43,7 +43,7 @@ func (sp *splitter) appendEntry(dst []byte, e *strong.Entry) []byte {
 	if e.Kind == strong.Effect {
 		dst = appendBytes(binary.AppendUvarint(dst, uint64(e.Bucket)), e.Key)
 		if f&entryOld != 0 {
-			dst = binary.BigEndian.AppendUint64(dst, e.Old)
+			dst = binary.AppendUvarint(binary.BigEndian.AppendUint64(dst, e.Old), uint64(e.OldSize))
 		}
 		if f&entryOldExpiry != 0 {
 			dst = binary.AppendUvarint(dst, uint64(e.OldExpiryMS))
@@ -80,6 +80,7 @@ func readEntry(d *decoder, index uint64, space *effect) *strong.Entry {
 		e.Bucket, e.Key = hashring.BucketID(d.uvarint()), d.nonEmpty(protocol.MaxKey)
 		if f&entryOld != 0 {
 			e.Old = d.nonZero(d.u64())
+			e.OldSize = uint32(d.uvarintTo(protocol.MaxValue))
 		}
 		if f&entryOldExpiry != 0 {
 			e.OldExpiryMS = readExpiryMS(d)
@@ -249,7 +250,11 @@ func DecodeStrongEntry(b []byte) (*strong.Entry, error) {
 // AppendStrongValue appends the stored form of a value.
 func AppendStrongValue(dst []byte, v *strong.Value) []byte {
 	from := len(dst)
-	return sealRow(unsplit.appendStrongValue(append(dst, StrongFormat), v), from)
+	dst = unsplit.appendStrongValue(append(dst, StrongFormat), v)
+	if v.Omitted != 0 { // only rows have this field: no message carries a value without its data
+		dst = binary.AppendUvarint(dst, uint64(v.Omitted))
+	}
+	return sealRow(dst, from)
 }
 
 // DecodeStrongValue decodes a stored value. Its data aliases b.
@@ -260,6 +265,9 @@ func DecodeStrongValue(b []byte) (*strong.Value, error) {
 		return nil, err
 	}
 	v := readStrongValue(&d)
+	if len(d.b) > 0 && v.Live() && len(v.Data) == 0 {
+		v.Omitted = uint32(d.nonZero(d.uvarintTo(protocol.MaxValue)))
+	}
 	return v, d.closeRow(what, len(b))
 }
 
@@ -285,15 +293,15 @@ const (
 	hardDiverged byte = 1 << iota
 	hardLease         // an upper bound on granted leases follows, in nanoseconds
 	hardExpires
-	hardKeys    // the number of live keys follows
+	hardCounts  // the counts of the buckets follow
 	hardInstall // the state of a snapshot in progress follows
 )
 
 // AppendHard appends the stored form of a partition's hard row.
 func AppendHard(dst []byte, h *strong.Hard) []byte {
 	from := len(dst)
-	flags := bitIf(h.Diverged, hardDiverged) | bitIf(h.Lease != 0, hardLease) | bitIf(h.Expires, hardExpires) | bitIf(h.Keys != 0, hardKeys)
-	flags |= bitIf(h.Install != nil, hardInstall)
+	flags := bitIf(h.Diverged, hardDiverged) | bitIf(h.Lease != 0, hardLease) | bitIf(h.Expires, hardExpires)
+	flags |= bitIf(len(h.Buckets) > 0, hardCounts) | bitIf(h.Install != nil, hardInstall)
 	dst = append(dst, StrongFormat, flags)
 	for _, v := range [...]uint64{h.Promised, h.Base.Epoch, h.Base.Index, h.Commit, h.Applied, h.Generation} {
 		dst = binary.AppendUvarint(dst, v)
@@ -302,8 +310,8 @@ func AppendHard(dst []byte, h *strong.Hard) []byte {
 	if h.Lease != 0 {
 		dst = binary.AppendUvarint(dst, uint64(h.Lease))
 	}
-	if h.Keys != 0 {
-		dst = binary.AppendUvarint(dst, h.Keys)
+	if len(h.Buckets) > 0 {
+		dst = appendCounts(dst, h.Buckets)
 	}
 	if h.Install != nil {
 		dst = appendInstall(dst, h.Install)
@@ -317,7 +325,7 @@ func appendInstall(dst []byte, in *strong.Install) []byte {
 	dst = binary.AppendUvarint(dst, in.Rows)
 	dst = binary.AppendVarint(dst, in.LogTimeMS)
 	dst = binary.BigEndian.AppendUint64(dst, in.Sum)
-	return binary.AppendUvarint(dst, in.Keys)
+	return appendCounts(dst, in.Buckets)
 }
 
 func readInstall(d *decoder) *strong.Install {
@@ -327,7 +335,7 @@ func readInstall(d *decoder) *strong.Install {
 		Rows:       d.uvarint(),
 		LogTimeMS:  d.varint(),
 		Sum:        d.u64(),
-		Keys:       d.uvarint(),
+		Buckets:    readCounts(d),
 	}
 }
 
@@ -338,7 +346,7 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 	if err != nil {
 		return strong.Hard{}, err
 	}
-	f := d.flags(hardDiverged | hardLease | hardExpires | hardKeys | hardInstall)
+	f := d.flags(hardDiverged | hardLease | hardExpires | hardCounts | hardInstall)
 	h := strong.Hard{
 		Diverged:   f&hardDiverged != 0,
 		Expires:    f&hardExpires != 0,
@@ -353,11 +361,35 @@ func DecodeHard(b []byte) (strong.Hard, error) {
 	if f&hardLease != 0 {
 		h.Lease = readPositiveDuration(&d)
 	}
-	if f&hardKeys != 0 {
-		h.Keys = d.nonZero(d.uvarint())
+	if f&hardCounts != 0 {
+		h.Buckets = readCounts(&d)
+		d.nonZero(uint64(len(h.Buckets)))
 	}
 	if f&hardInstall != 0 {
 		h.Install = readInstall(&d)
 	}
 	return h, d.closeRow(what, len(b))
+}
+
+// minCount is the smallest encoded size of a strong.Count.
+const minCount = 1 + 8 + 1 + 1
+
+func appendCounts(dst []byte, counts strong.Counts) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(counts)))
+	for _, c := range counts {
+		dst = binary.BigEndian.AppendUint64(binary.AppendUvarint(dst, uint64(c.Bucket)), c.Sum)
+		dst = binary.AppendVarint(binary.AppendVarint(dst, c.Keys), c.Bytes)
+	}
+	return dst
+}
+
+func readCounts(d *decoder) (counts strong.Counts) {
+	for range d.count(math.MaxInt32, minCount) {
+		c := strong.Count{Bucket: hashring.BucketID(d.uvarint()), Sum: d.u64(), Keys: d.varint(), Bytes: d.varint()}
+		if len(counts) > 0 && c.Bucket <= counts[len(counts)-1].Bucket {
+			d.fail()
+		}
+		counts = append(counts, c)
+	}
+	return counts
 }

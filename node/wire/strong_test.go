@@ -71,12 +71,16 @@ func genEntry(t *rapid.T, at strong.Position) *strong.Entry {
 		e.Key = bytesOf(t, "key", 1, 30)
 		e.Value = genStrongValue(t)
 		e.Old, e.OldExpiryMS = rapid.Uint64().Draw(t, "old"), rapid.Int64Min(0).Draw(t, "old expiry")
+		if e.Old != 0 {
+			e.OldSize = rapid.Uint32Max(protocol.MaxValue).Draw(t, "old size")
+		}
 		e.Value.Version.Epoch, e.Value.Version.Index = e.Epoch, e.Index
 		for range max(0, rapid.IntRange(-3, 3).Draw(t, "more")) {
 			c := strong.Change{
 				Key:         bytesOf(t, "key", 1, 30),
 				Value:       genStrongValue(t),
 				Old:         rapid.Uint64().Draw(t, "old"),
+				OldSize:     rapid.Uint32Max(protocol.MaxValue).Draw(t, "old size"),
 				OldExpiryMS: rapid.Int64Min(0).Draw(t, "old expiry"),
 			}
 			c.Value.Version, e.More = e.Value.Version, append(e.More, c)
@@ -342,14 +346,21 @@ func TestStrongRowsRoundTrip(t *testing.T) {
 			Applied:    3,
 			LogTimeMS:  rapid.Int64().Draw(t, "time"),
 			Generation: 9,
-			Keys:       rapid.Uint64().Draw(t, "keys"),
+			Buckets:    strong.Counts{{Bucket: 2, Sum: 1, Keys: rapid.Int64().Draw(t, "keys")}, {Bucket: 5, Bytes: 300}},
 			Sum:        rapid.Uint64().Draw(t, "sum"),
 			Diverged:   rapid.Bool().Draw(t, "diverged"),
 			Lease:      genLasting(t, "lease"),
 			Expires:    rapid.Bool().Draw(t, "expires"),
 		}
 		if rapid.Bool().Draw(t, "installs") {
-			h.Install = &strong.Install{Generation: 10, Position: bytesOf(t, "position", 1, 60), Rows: 5, LogTimeMS: 6, Sum: 7, Keys: 4}
+			h.Install = &strong.Install{
+				Generation: 10,
+				Position:   bytesOf(t, "position", 1, 60),
+				Rows:       5,
+				LogTimeMS:  6,
+				Sum:        7,
+				Buckets:    h.Buckets,
+			}
 		}
 		row(AppendStrongEntry(nil, e), e, func(b []byte) (any, error) { return DecodeStrongEntry(b) })
 		row(AppendStrongValue(nil, v), v, func(b []byte) (any, error) { return DecodeStrongValue(b) })
@@ -420,9 +431,9 @@ func TestFieldsAreKnown(t *testing.T) {
 		{strong.Message{}, 30},
 		{strong.Slice{}, 6},
 		{strong.Install{}, 6},
-		{strong.Entry{}, 11},
-		{strong.Change{}, 4},
-		{strong.Value{}, 8},
+		{strong.Entry{}, 12},
+		{strong.Change{}, 5},
+		{strong.Value{}, 9},
 		{strong.Completion{}, 5},
 		{strong.Row{}, 4},
 		{strong.Hard{}, 12},

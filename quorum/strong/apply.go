@@ -38,9 +38,10 @@ func (r *Replica) apply() {
 		r.hard.Applied, r.hardMoved = e.Index, true
 		r.hard.LogTimeMS = max(r.hard.LogTimeMS, e.TimeMS)
 		for c := range e.Changes {
-			r.hard.Sum += SumOf(e.Bucket, c.Key, c.Value) - c.Old
-			r.hard.Keys = uint64(max(0, int64(r.hard.Keys)+c.liveDelta()))
-			r.scrubApplied(e.Bucket, c)
+			added := c.difference(e.Bucket)
+			r.hard.Sum += added.Sum
+			r.hard.Buckets.add(added)
+			r.scrub.onApplied(c, added)
 			r.sweepApplied(c.Value)
 		}
 		r.compareSum()

@@ -53,20 +53,3 @@ func (r *Replica) Current(now time.Duration) bool {
 	}
 	return r.lag.currentAt != 0 && r.lag.currentAt >= since
 }
-
-// liveDelta returns by how much the change raises the number of live keys: -1, 0 or 1.
-func (c Change) liveDelta() int64 {
-	delta := countOf(c.Value)
-	if c.Old != 0 {
-		delta--
-	}
-	return delta
-}
-
-// countOf returns a value's contribution to Hard.Keys.
-func countOf(v *Value) int64 {
-	if v.Live() {
-		return 1
-	}
-	return 0
-}

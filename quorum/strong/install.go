@@ -19,13 +19,20 @@ type Install struct {
 	Rows       uint64 // in those batches
 	LogTimeMS  int64
 	Sum        uint64 // over the generation's live values
-	Keys       uint64 // their number
+	Buckets    Counts // likewise
 }
 
 // count moves the totals from a key's old value to its new one. Either may be nil.
 func (in *Install) count(b hashring.BucketID, key []byte, old, v *Value) {
 	in.Sum += SumOf(b, key, v) - SumOf(b, key, old)
-	in.Keys += uint64(countOf(v) - countOf(old))
+	in.Buckets.Add(b, key, v)
+	in.Buckets.Remove(b, key, old)
+}
+
+// successor returns a copy that may be changed.
+func (in Install) successor() Install {
+	in.Buckets = in.Buckets.clone()
+	return in
 }
 
 // incoming is the stream that brings a snapshot.
@@ -174,7 +181,7 @@ func (r *Replica) installBatch(batch bulk.Batch[Slice]) error {
 	if !ok || r.hard.Install == nil {
 		return errMisfit
 	}
-	in := *r.hard.Install
+	in := r.hard.Install.successor()
 	if err := r.installEntries(&in, slice.Entries); err != nil {
 		return err
 	}
@@ -254,7 +261,7 @@ func (r *Replica) finishInstall(at Position) error {
 		if len(entries) == 0 {
 			return errMisfit
 		}
-		in := *r.hard.Install
+		in := r.hard.Install.successor()
 		if err := r.installEntries(&in, entries); err != nil {
 			return err
 		}
@@ -288,7 +295,7 @@ func (r *Replica) switchOver(at Position) {
 	r.logSeq = r.seq
 	r.valuesRebuilt(r.incoming.epoch)
 	r.hard.Sum = in.Sum
-	r.hard.Keys = in.Keys
+	r.hard.Buckets = in.Buckets.clone()
 	r.hard.Base = r.log.base
 	r.hard.Applied = at.Index
 	r.hard.Generation = in.Generation

@@ -85,6 +85,7 @@ type Load struct {
 	Index, Upto uint64
 	Rows        int
 	Bytes       int
+	Scrub       bool // large values may come without their data; see Value.Omitted
 }
 
 // Charge is background work that has been done. The caller passes Token to Paid once its pacer has granted it.

@@ -90,7 +90,7 @@ func New(self hashring.SID, opts Options, store Storage, saved Saved, firstID ui
 		opts:    opts.withDefaults(),
 		store:   store,
 		suspect: saved.Suspect,
-		hard:    saved.Hard,
+		hard:    saved.Hard.clone(),
 		log:     newLog(saved.Hard.Base),
 		id:      firstID,
 		now:     now,
@@ -261,7 +261,7 @@ func (r *Replica) Recycle(out Out) {
 // stage completes the step's writes.
 func (r *Replica) stage() {
 	if r.hardDirty || r.hardMoved {
-		r.write(Write{Kind: PutHard, Hard: r.hard, Lazy: !r.hardDirty})
+		r.write(Write{Kind: PutHard, Hard: r.hard.clone(), Lazy: !r.hardDirty})
 		r.hardDirty, r.hardMoved = false, false
 	}
 	if r.hard.Applied > r.hard.Commit || r.hard.Commit > r.log.lastIndex() {

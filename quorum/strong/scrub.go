@@ -2,23 +2,27 @@ package strong
 
 import (
 	"bytes"
+	"slices"
 
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
-// scrub is a pass that sums the values slice by slice and compares the result with Hard.Sum (D5). sum
-// covers the keys up to cursor as currently staged, so it is updated when an entry changes one of them.
+// maxFresh bounds the keys that may change while one slice is read. Beyond it the slice is read again.
+const maxFresh = 16 << 10
+
+// scrub is a pass that counts the values slice by slice and compares the result with Hard.Sum (D5). counts covers the
+// keys up to cursor as currently staged, so it is updated when an entry changes one of them.
 type scrub struct {
 	token      uint64 // of the slice that is being read, 0: none
-	from       uint64 // the slice reflects at least this applied index
 	generation uint64
 	after      []byte // the storage's cursor
-	cursor     []byte // bucket and key of the last value in sum
-	sum        uint64
-	keys       int64  // live values in sum
-	hurry      bool   // run to the end without pacing
-	rounds     uint64 // completed passes
+	cursor     []byte // bucket and key of the last value in counts
+	counts     Counts
+	// fresh holds the keys beyond the cursor that have changed since the slice was requested, with their new values' counts.
+	// The slice may or may not show these changes.
+	fresh  map[string]Count
+	hurry  bool   // run to the end without pacing
+	rounds uint64 // completed passes
 }
 
 // Scrub loads the next slice of values to check, unless one is already loading. The caller sets the pace,
@@ -34,7 +38,8 @@ func (r *Replica) Scrub() bool {
 	if s.generation != r.hard.Generation {
 		r.restartScrub()
 	}
-	s.token, s.from = r.newID(), r.kept()
+	s.token = r.newID()
+	s.fresh = map[string]Count{}
 	r.out.Loads = append(r.out.Loads, Load{
 		Token:      s.token,
 		Part:       PartValues,
@@ -42,6 +47,7 @@ func (r *Replica) Scrub() bool {
 		After:      s.after,
 		Rows:       r.opts.SliceRows,
 		Bytes:      r.opts.SliceBytes,
+		Scrub:      true,
 	})
 	return true
 }
@@ -56,20 +62,26 @@ func (r *Replica) hurryScrub() {
 	r.scrub.hurry = true
 }
 
-// scrubApplied updates the sum when an entry changes a key that the scrub has passed.
-func (r *Replica) scrubApplied(b hashring.BucketID, c Change) {
+// onApplied follows a change, which has added so much to the counts of the replica.
+func (s *scrub) onApplied(c Change, added Count) {
+	if s.cursor == nil && s.token == 0 {
+		return
+	}
 	var buf [keyBufSize]byte
-	if s := &r.scrub; s.cursor != nil && bytes.Compare(appendKey(buf[:0], b, c.Key), s.cursor) <= 0 {
-		s.sum += SumOf(b, c.Key, c.Value) - c.Old
-		s.keys += c.liveDelta()
+	key := appendKey(buf[:0], added.Bucket, c.Key)
+	switch {
+	case bytes.Compare(key, s.cursor) <= 0:
+		s.counts.add(added)
+	case s.token != 0 && len(s.fresh) <= maxFresh:
+		s.fresh[string(key)] = countOf(added.Bucket, c.Key, c.Value)
 	}
 }
 
-// scrubbed adds a loaded slice to the sum. The slice was read at some point after it was requested, so
-// keys that have changed since the request are read again.
+// scrubbed adds a loaded slice to the counts.
 func (r *Replica) scrubbed(rows []Row, next []byte, more bool, err error) {
 	s := &r.scrub
-	s.token = 0
+	fresh := s.fresh
+	s.token, s.fresh = 0, nil
 	switch {
 	case err != nil:
 		r.damaged(err)
@@ -77,70 +89,40 @@ func (r *Replica) scrubbed(rows []Row, next []byte, more bool, err error) {
 	case s.generation != r.hard.Generation || more && len(rows) == 0:
 		r.restartScrub()
 		return
-	case s.from < r.log.base.Index || r.hard.Applied-s.from > uint64(r.opts.Apply):
-		return // load the same slice again
-	}
-	upto := s.cursor
-	if more {
-		last := rows[len(rows)-1]
-		upto = appendKey(nil, last.Bucket, last.Key)
-	}
-	changed, ok := r.changed(upto, more)
-	if !ok {
+	case len(fresh) > maxFresh:
 		return
 	}
+	var key []byte
 	for _, row := range rows {
-		if !changed[string(appendKey(nil, row.Bucket, row.Key))] {
-			s.sum += SumOf(row.Bucket, row.Key, row.Value)
-			s.keys += countOf(row.Value)
+		key = appendKey(key[:0], row.Bucket, row.Key)
+		if _, replaced := fresh[string(key)]; !replaced {
+			s.counts.Add(row.Bucket, row.Key, row.Value)
 		}
 	}
-	s.after, s.cursor = next, upto
+	for changed, count := range fresh { // order-free: sums
+		if !more || changed <= string(key) {
+			s.counts.add(count)
+		}
+	}
+	s.after, s.cursor = next, key
 	if !more {
 		r.finishScrub()
 	}
 }
 
-// changed returns the keys in the slice's range that were written since it was requested, and adds their
-// current values to the sum. The range is (cursor, upto], or open-ended for the last slice.
-func (r *Replica) changed(upto []byte, more bool) (map[string]bool, bool) {
-	s := &r.scrub
-	var out map[string]bool
-	for i := s.from + 1; i <= r.hard.Applied; i++ {
-		e := r.entry(i)
-		if e == nil {
-			return nil, false
-		}
-		for c := range e.Changes {
-			key := appendKey(nil, e.Bucket, c.Key)
-			beforeSlice := bytes.Compare(key, s.cursor) <= 0
-			afterSlice := more && bytes.Compare(key, upto) > 0
-			if out[string(key)] || beforeSlice || afterSlice {
-				continue
-			}
-			v, err := r.store.Value(s.generation, e.Bucket, c.Key)
-			if err != nil {
-				r.damaged(err)
-				return nil, false
-			}
-			if out == nil {
-				out = make(map[string]bool)
-			}
-			out[string(key)] = true
-			s.sum += SumOf(e.Bucket, c.Key, v)
-			s.keys += countOf(v)
-		}
-	}
-	return out, true
-}
-
 // finishScrub ends a pass.
 func (r *Replica) finishScrub() {
 	s := &r.scrub
-	if off := s.sum - r.hard.Sum; !plant.Is(plant.StrongScrubBlind) {
-		r.correctSum(off)
+	var sum uint64
+	for _, count := range s.counts {
+		sum += count.Sum
 	}
-	r.hard.Keys = uint64(max(0, s.keys)) // saved with the next change
+	if !plant.Is(plant.StrongScrubBlind) {
+		r.correctSum(sum - r.hard.Sum)
+	}
+	if !slices.Equal(s.counts, r.hard.Buckets) {
+		r.hard.Buckets, r.hardDirty = s.counts, true
+	}
 	s.rounds++
 	s.hurry = false
 	r.restartScrub()

@@ -50,7 +50,7 @@ func (r *Replica) Status() Status {
 		Waiting:    len(r.reads.waits),
 		Installing: r.hard.Install != nil,
 		Suspect:    r.suspect,
-		Keys:       r.hard.Keys,
+		Keys:       r.hard.Buckets.Keys(),
 		Diverged:   r.hard.Diverged,
 		Scrubs:     r.scrub.rounds,
 		Conflicts:  r.trust.conflicts,

@@ -26,7 +26,7 @@ func SumOf(b hashring.BucketID, key []byte, v *Value) uint64 {
 	if v.ExpiryMS != 0 {
 		h = mix(h, uint64(v.ExpiryMS))
 	}
-	return mix(h, uint64(v.Sum)<<32|uint64(len(v.Data)))
+	return mix(h, uint64(v.Sum)<<32|uint64(v.DataSize()))
 }
 
 // mix folds one word into a hash. Every input bit affects every output bit.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -78,11 +79,20 @@ type Value struct {
 	Data        []byte
 	ContentType string
 	Sum         uint32 // CRC-32C of Data, computed by the port and checked by every reader
+	Omitted     uint32 // the size of the data that a scrub has not read; Data is then empty
 	ExpiryMS    int64  // in Unix milliseconds of the log's time; 0: never
 }
 
 // Live reports whether v is neither nil nor a tombstone.
 func (v *Value) Live() bool { return v != nil && !v.Tombstone }
+
+// DataSize returns the size of the data in bytes, whether it has been read or not, or 0 for nil.
+func (v *Value) DataSize() uint32 {
+	if v == nil {
+		return 0
+	}
+	return uint32(len(v.Data)) + v.Omitted
+}
 
 // Size returns the approximate encoded size in bytes, or 0 for nil.
 func (v *Value) Size() int {
@@ -118,6 +128,7 @@ type Entry struct {
 	Value        *Value      // Effect: its Version is this entry's position
 	Old          uint64      // Effect: SumOf the replaced value, so that applying needs no read
 	OldExpiryMS  int64       // Effect: the ExpiryMS of that value, likewise
+	OldSize      uint32      // Effect: the DataSize of that value, likewise
 	More         []Change    // Effect of an atomic batch: its other keys, which get the same version
 	Done         *Completion // set if the request has an id
 }
@@ -128,16 +139,26 @@ type Change struct {
 	Value       *Value
 	Old         uint64
 	OldExpiryMS int64
+	OldSize     uint32
 }
 
 // changeOf returns the change that replaces a key's newest value, old, with v.
 func changeOf(b hashring.BucketID, key []byte, old, v *Value) Change {
-	return Change{key, v, SumOf(b, key, old), old.Expiry()}
+	return Change{key, v, SumOf(b, key, old), old.Expiry(), old.DataSize()}
 }
 
 // effectOf returns the entry that makes the changes.
 func effectOf(b hashring.BucketID, c Change, more ...Change) *Entry {
-	return &Entry{Kind: Effect, Bucket: b, Key: c.Key, Value: c.Value, Old: c.Old, OldExpiryMS: c.OldExpiryMS, More: more}
+	return &Entry{
+		Kind:        Effect,
+		Bucket:      b,
+		Key:         c.Key,
+		Value:       c.Value,
+		Old:         c.Old,
+		OldExpiryMS: c.OldExpiryMS,
+		OldSize:     c.OldSize,
+		More:        more,
+	}
 }
 
 // effectOn returns the entry that replaces a key's newest value, old, with v.
@@ -147,7 +168,7 @@ func effectOn(b hashring.BucketID, key []byte, old, v *Value) *Entry {
 
 // Changes iterates over the keys that the entry sets, if any. They all differ.
 func (e *Entry) Changes(yield func(Change) bool) {
-	if e.Kind != Effect || !yield(Change{e.Key, e.Value, e.Old, e.OldExpiryMS}) {
+	if e.Kind != Effect || !yield(Change{e.Key, e.Value, e.Old, e.OldExpiryMS, e.OldSize}) {
 		return
 	}
 	for _, c := range e.More {
@@ -230,8 +251,8 @@ type Hard struct {
 	Generation uint64
 	// Sum is the sum over the live values at Applied, updated by each effect (D5).
 	Sum uint64
-	// Keys counts those values, for operators. Like Sum it may be off after damage, until the next scrub.
-	Keys uint64
+	// Buckets counts those values by bucket.
+	Buckets Counts
 	// Diverged means that the values are wrong, though the log is intact. The store neither serves reads
 	// nor leads until it has pulled them again.
 	Diverged bool
@@ -246,6 +267,15 @@ type Hard struct {
 // Keeps reports whether the rows of a generation are in use. A start drops all others.
 func (h *Hard) Keeps(generation uint64) bool {
 	return generation == h.Generation || h.Install != nil && generation == h.Install.Generation
+}
+
+// Equal reports whether both hold the same.
+func (h *Hard) Equal(o *Hard) bool { return reflect.DeepEqual(h.clone(), o.clone()) }
+
+// clone returns a copy that later steps do not change.
+func (h Hard) clone() Hard {
+	h.Buckets = h.Buckets.clone()
+	return h
 }
 
 // Header is the part of an entry that always stays in memory.

@@ -26,10 +26,9 @@ type Converger struct {
 func New(k *kernel.Kernel, copier Copier) *Converger {
 	c := &Converger{afterExchange: func(uint32) {}}
 	c.repair = &repairer{
-		Kernel:     k,
-		onEnded:    c.onExchangeEnded,
-		sched:      antientropy.NewSchedule(k.Self()),
-		scrubbedIn: map[uint32]uint64{},
+		Kernel:  k,
+		onEnded: c.onExchangeEnded,
+		sched:   antientropy.NewSchedule(k.Self()),
 	}
 	c.lag = &lagTracker{
 		Kernel:       k,
@@ -116,7 +115,7 @@ func (c *Converger) OnTimer(kind kernel.TimerKind, id uint64) {
 	}
 }
 
-// Tick starts the scrubs, repairs and hand-offs that are due.
+// Tick starts the repairs and hand-offs that are due.
 func (c *Converger) Tick() {
 	c.repair.tick()
 	c.lag.review()
@@ -160,9 +159,6 @@ func (c *Converger) Hurry(p uint32, peer hashring.SID) { c.repair.hurry(p, peer)
 
 // SweepHints starts evicting hints if they exceed their budget.
 func (c *Converger) SweepHints() { c.handoff.sweep() }
-
-// Recount queues p for an early scrub, which corrects its counters.
-func (c *Converger) Recount(p *kernel.Partition) { c.repair.recount(p) }
 
 // CompareNow requests a new, thorough exchange of p with every other full owner, if this store is one. It returns the
 // number of exchanges.

@@ -17,8 +17,8 @@
 //	fill.go         before a building store counts as full, or a place moves
 //	comparison.go   for package purge, before tombstones are dropped
 //
-// leave.go drops what this store no longer owns. repair_scrub.go finds damaged records, and repair_record.go replaces
-// them with those of the other owners.
+// leave.go drops what this store no longer owns. repair_record.go replaces damaged records
+// with those of the other owners.
 //
 // # Invariants
 //

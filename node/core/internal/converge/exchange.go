@@ -44,7 +44,7 @@ func (c *repairer) leadNext() {
 
 func (c *repairer) lead(due antientropy.Due) {
 	tree := c.Partition(due.Partition).TreeOf(due.N)
-	if tree == nil || !tree.Known() {
+	if tree == nil {
 		c.ended(due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding, Resume: due.Resume})
 		return
 	}

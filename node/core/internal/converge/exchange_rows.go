@@ -60,7 +60,7 @@ func (c *repairer) exchangeLoad(
 func (c *repairer) loadCost(pair antientropy.Pair, l *antientropy.Load) int64 {
 	p := c.Partition(pair.Partition)
 	if l.Kind == antientropy.LoadObjects {
-		each := int64(p.Counters().Bytes/max(1, p.Counters().Keys+p.Counters().Tombstones)) + kernel.LeafRowBytes
+		each := int64(p.Totals().Bytes/max(1, p.Totals().Keys+p.Totals().Tombstones)) + kernel.LeafRowBytes
 		return min(int64(len(l.Keys))*each, int64(l.MaxBytes)) + int64(len(l.Keys))*step.LookupCost
 	}
 	cost := int64(0)

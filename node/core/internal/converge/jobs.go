@@ -8,10 +8,10 @@ import (
 	"github.com/quoratedb/quorate/node/progress"
 )
 
-// Jobs lists the unfinished hand-offs, exchanges and fills. Work with a store that is down is not due.
+// Jobs lists the unfinished hand-offs, exchanges, fills and drops. Work with a store that is down is not due.
 func (c *Converger) Jobs() []progress.Job {
 	pairs := c.repair.sched.Pairs(c.repair.Mono())
-	return slices.Concat(c.handoff.jobs(), c.repair.jobs(pairs), c.fill.jobs(pairs))
+	return slices.Concat(c.handoff.jobs(), c.repair.jobs(pairs), c.fill.jobs(pairs), c.leave.jobs())
 }
 
 // jobs has one job for each store that could take its hints now. It pulls their partitions in an order of its own.
@@ -88,7 +88,7 @@ func (c *filler) jobs(pairs []antientropy.PairDebt) (jobs []progress.Job) {
 		sent := c.copier.Sent(p)
 		job.Done = sent + exchanged[p]
 		if !r.copied {
-			totals := c.Partition(p).Counters()
+			totals := c.Partition(p).Totals()
 			job.Left = max(totals.Keys+totals.Tombstones, sent) - sent
 		}
 		jobs = append(jobs, job)

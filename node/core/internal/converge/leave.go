@@ -1,13 +1,13 @@
 package converge
 
 import (
-	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -38,12 +38,12 @@ type leaveWalk struct {
 	id        uint64
 	partition *kernel.Partition
 	bucket    hashring.BucketID // the bucket to drop; 0: all
+	leaves    []uint16          // where that bucket has records; nil: anywhere
 	after     antientropy.Pos
 	more      bool
+	dropped   uint64        // records
 	token     uint64        // identifies the final proposal; 0: none yet
 	wake      time.Duration // when to try again
-
-	miscounted bool // an unreadable record was dropped, so the counters still include it
 }
 
 // onRing finds the partitions to drop under the new ring.
@@ -60,6 +60,19 @@ func (c *leaver) onRing() {
 		}
 	}
 	c.startNext()
+}
+
+// jobs lists the partitions that are still to be dropped.
+func (c *leaver) jobs() (jobs []progress.Job) {
+	if w := c.walk; w != nil {
+		jobs = append(jobs, progress.Job{Task: progress.Drop, Partition: int(w.partition.ID()), Done: w.dropped})
+	}
+	for _, p := range c.todo {
+		if c.walk == nil || c.walk.partition.ID() != p {
+			jobs = append(jobs, progress.Job{Task: progress.Drop, Partition: int(p), Queued: true})
+		}
+	}
+	return jobs
 }
 
 // toDrop reports whether this store must drop records of p, and of which bucket (0: all).
@@ -84,11 +97,12 @@ func (c *leaver) startNext() {
 	c.todo = c.todo[1:]
 	c.walk = w
 	w.id = c.Ops.Add(w)
+	w.findLeaves()
 	c.WhenAllDurable(func() { w.read() }) // loads see only durable rows
 }
 
 func (w *leaveWalk) read() {
-	cost := int64(min(w.partition.Counters().Keys+w.partition.Counters().Tombstones, LeaveRows)) * step.RowCost
+	cost := int64(min(w.partition.Totals().Keys+w.partition.Totals().Tombstones, LeaveRows)) * step.RowCost
 	w.c.Pacer.Pay(antientropy.ClassExchange, cost, func() {
 		switch {
 		case w.c.walk != w:
@@ -99,11 +113,22 @@ func (w *leaveWalk) read() {
 				Partition: w.partition.ID(),
 				MaxRows:   LeaveRows,
 				MaxBytes:  step.LoadSliceBytes,
-				Query:     step.LeafRowsQuery{After: w.after, Upto: antientropy.End},
-			},
-				func(l *step.Loaded) { w.loaded(l) })
+				Query:     step.LeafRowsQuery{After: w.after, Upto: antientropy.End, Bucket: w.bucket, Leaves: w.leaves},
+			}, w.loaded)
 		}
 	})
+}
+
+// findLeaves finds the leaves in which the walk's bucket has records, so that it passes over the other buckets. Without
+// them it searches all leaves, which only takes longer.
+func (w *leaveWalk) findLeaves() {
+	if w.bucket == 0 {
+		return
+	}
+	leaves, err := w.partition.LeavesOf(w.bucket)
+	if err == nil {
+		w.leaves = append([]uint16{}, leaves...) // not nil, which would mean all
+	}
 }
 
 func (w *leaveWalk) loaded(l *step.Loaded) {
@@ -114,13 +139,17 @@ func (w *leaveWalk) loaded(l *step.Loaded) {
 		w.retryIn(leaveRetry)
 		return
 	}
+	w.dropped += uint64(len(l.Rows))
 	w.after = l.Last
 	w.more = l.More
 	if w.bucket == 0 {
 		w.dropAll(l.Rows)
 		return
 	}
-	rows := slices.DeleteFunc(l.Rows, func(r step.Row) bool { return r.Bucket != w.bucket || plant.Is(plant.ResizeKeepsRecords) })
+	rows := l.Rows
+	if plant.Is(plant.ResizeKeepsRecords) {
+		rows = nil
+	}
 	w.c.Records.WarmSummaries(w.partition.ID(), rows, func() {
 		if w.c.walk == w {
 			w.dropBucket(rows)
@@ -128,34 +157,41 @@ func (w *leaveWalk) loaded(l *step.Loaded) {
 	})
 }
 
-// dropBucket reads each record it drops, to keep the counters correct for the other buckets.
+// dropBucket reads each record it drops, to keep the bucket's totals correct.
 func (w *leaveWalk) dropBucket(rows []step.Row) {
 	bucket, _ := w.c.Ring().BucketByID(w.bucket) // deleting the bucket ends the walk
 	for i := range rows {
 		key, hash := rows[i].Key, protocol.Hash(bucket.Name, rows[i].Key)
 		old, _, err := w.c.Records.Summary(w.partition.ID(), w.bucket, key)
-		w.miscounted = w.miscounted || err != nil
-		w.c.Records.Stage(w.partition, w.bucket, key, hash, old, nil)
-	}
-	if w.miscounted && !w.more {
-		w.c.repair.recount(w.partition)
+		if err == nil {
+			w.c.Records.Stage(w.partition, w.bucket, key, hash, old, nil)
+		} else {
+			w.c.Records.StageGone(w.partition, &rows[i])
+			w.partition.Scrub.Soon = true // the totals still include it
+		}
 	}
 	w.c.AwaitSync(w.c.LastSeq(), w.id)
 }
 
-// dropAll zeroes the counters at the end, so it need not read the records.
+// dropAll clears the totals at the end, so it need not read the records.
 func (w *leaveWalk) dropAll(rows []step.Row) {
-	seq := w.c.LastSeq()
 	for i := range rows {
-		r := &rows[i]
-		if _, ok := w.c.Ring().BucketByID(r.Bucket); ok || w.c.Ring().Deleted(r.Bucket) {
-			seq = w.c.Records.StageGone(w.partition, r.Bucket, r.Key, r.Leaf)
+		if w.knows(rows[i].Bucket) {
+			w.c.Records.StageGone(w.partition, &rows[i])
 		}
 	}
-	if !w.more && w.partition.SetTotals(step.Counters{}) {
-		seq = w.c.LastSeq()
+	for _, b := range w.partition.Buckets() {
+		if !w.more && w.knows(b) {
+			w.partition.ClearBucket(b)
+		}
 	}
-	w.c.AwaitSync(seq, w.id)
+	w.c.AwaitSync(w.c.LastSeq(), w.id)
+}
+
+// knows reports whether the ring has or had the bucket. One that it does not know yet keeps its rows (D10).
+func (w *leaveWalk) knows(b hashring.BucketID) bool {
+	_, exists := w.c.Ring().BucketByID(b)
+	return exists || w.c.Ring().Deleted(b)
 }
 
 // OnDurable continues with the next slice, or proposes completion.

@@ -9,8 +9,8 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 )
 
-// repairer keeps this shard's replicas in sync. It builds hash trees (repair_trees.go), leads and serves
-// exchanges (exchange*.go), scrubs (repair_scrub.go) and repairs damaged records (repair_record.go).
+// repairer keeps this shard's replicas in sync. It keeps hash trees (repair_trees.go), leads and serves
+// exchanges (exchange*.go) and repairs damaged records (repair_record.go).
 
 type repairer struct {
 	*kernel.Kernel
@@ -20,13 +20,10 @@ type repairer struct {
 	owned   []*kernel.Partition // this shard's partitions in which this store has a tree, in order
 	sched   *antientropy.Schedule
 
-	leads      []*lead    // at most antientropy.MaxLeading
-	serving    []*serving // at most one for a partition, antientropy.MaxServing
-	scan       *scan      // the running scan of leaf rows
-	scrub      scrub
-	scrubbedIn map[uint32]uint64 // by partition, the epoch in which its last complete scrub began
-	repairing  int               // record repairs in progress
-	due        bool              // the schedule may have an exchange to start
+	leads     []*lead    // at most antientropy.MaxLeading
+	serving   []*serving // at most one for a partition, antientropy.MaxServing
+	repairing int        // record repairs in progress
+	due       bool       // the schedule may have an exchange to start
 }
 
 // onRing updates trees and pairs for the new ring, and stops exchanges of older epochs.
@@ -116,8 +113,7 @@ func (c *repairer) tick() {
 	}
 	c.updateReachable()
 	c.keepLeadsAlive()
-	c.scanNext()
-	c.scrubNext()
+	c.retryTrees()
 	c.repairNext()
 }
 

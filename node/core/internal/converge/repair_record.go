@@ -27,6 +27,7 @@ import (
 // Limits of record repair.
 const (
 	maxRecordRepairs    = 4 // concurrent repairs
+	leafSliceRows       = 4096
 	recordRepairTimeout = 2 * time.Second
 	recordRepairRetry   = 10 * time.Second // retry delay after too few answers
 )
@@ -101,28 +102,34 @@ func (c *repairer) repairRecord(d *kernel.Damaged) {
 	c.repairing++
 	o.id = c.Ops.Add(o)
 	c.SetTimer(c.Mono()+recordRepairTimeout, o.id, kernel.TimerDeadline)
-	c.readLeafRow(o, func() {
+	c.readLeafRow(o, nil, func() {
 		for _, s := range o.waiting {
 			c.Send(&step.Read{Header: step.Header{To: s, ID: o.id, Partition: d.Partition}, Bucket: bucket.ID, Key: o.key, Hash: o.hash})
 		}
 	})
 }
 
-// readLeafRow finds the version under which the tree counts the record.
-func (c *repairer) readLeafRow(o *recordRepair, then func()) {
+// readLeafRow finds the version under which the tree counts the record. It searches the bucket's rows in the record's
+// leaf, from those after a key.
+func (c *repairer) readLeafRow(o *recordRepair, afterKey []byte, then func()) {
 	at := antientropy.Pos{Leaf: antientropy.LeafOf(o.hash), Bucket: o.bucket.ID, Key: o.key}
+	after := antientropy.Pos{Leaf: at.Leaf, Bucket: at.Bucket, Key: afterKey}
 	c.WhenAllDurable(func() {
 		c.Load(step.Load{
 			Partition: o.d.Partition,
-			MaxRows:   antientropy.ScanRows,
+			MaxRows:   leafSliceRows,
 			MaxBytes:  step.LoadSliceBytes,
-			Query:     step.LeafRowsQuery{Leaves: []uint16{at.Leaf}, Upto: at},
+			Query:     step.LeafRowsQuery{After: after, Upto: at},
 		}, func(l *step.Loaded) {
-			if n := len(l.Rows); n > 0 && l.Rows[n-1].Bucket == o.bucket.ID && string(l.Rows[n-1].Key) == o.d.Key {
+			if n := len(l.Rows); n > 0 && string(l.Rows[n-1].Key) == o.d.Key {
 				o.leaf = l.Rows[n-1].Version
 			}
 			ended := o.id != 0 && !c.Ops.Has(o.id) // a repair without other owners is no op
-			if l.Err == nil && !l.More && !ended {
+			switch {
+			case l.Err != nil || ended:
+			case l.More:
+				c.readLeafRow(o, l.Last.Key, then)
+			default:
 				then()
 			}
 		})
@@ -189,6 +196,7 @@ func (o *recordRepair) finish() {
 		}
 	}
 	o.c.stageRepaired(o, object)
+	o.c.repairNext() // a bad file damages thousands, which must not wait for a tick each
 }
 
 // enough reports whether a read quorum, or every owner with an intact copy, has answered.
@@ -205,11 +213,11 @@ func (c *repairer) repairAlone(o *recordRepair) {
 		o.d.Lost = true
 		return
 	}
-	c.readLeafRow(o, func() { c.stageRepaired(o, object) })
+	c.readLeafRow(o, nil, func() { c.stageRepaired(o, object) })
 }
 
 // stageRepaired is Records.Stage for an unreadable old object. The leaf row supplies the old version for the
-// tree. The counters use another replica's copy of that version, if one exists and has a fixed form.
+// tree. The totals use another replica's copy of that version, if one exists and has a fixed form.
 // Otherwise they overcount by one record, which is safe, until the scrub recounts the partition.
 func (c *repairer) stageRepaired(o *recordRepair, now *version.Object) {
 	name := o.d.RecordName
@@ -222,17 +230,16 @@ func (c *repairer) stageRepaired(o *recordRepair, now *version.Object) {
 	p := c.Partition(name.Partition)
 	c.Records.StageRepaired(p, name.Bucket, o.key, o.hash, o.leaf, now)
 	i := slices.IndexFunc(o.objects, func(x *version.Object) bool { return x != nil && x.Hash() == o.leaf })
+	added := step.TotalsOf(o.key, now)
 	switch {
 	case now.Hash() == o.leaf && oneForm(now):
+		added = step.Totals{}
 	case i >= 0 && oneForm(o.objects[i]):
-		p.Count(o.objects[i], -1)
-		p.Count(now, +1)
-	case now != nil:
-		p.Count(now, +1)
-		c.recount(p)
-	case o.leaf != 0:
-		c.recount(p)
+		added = added.Minus(step.TotalsOf(o.key, o.objects[i]))
+	default:
+		p.Scrub.Soon = true
 	}
+	p.Correct(step.TallyWrite{Bucket: name.Bucket, Totals: added})
 
 	c.Stats().Repair.Repaired++
 	c.Quarantine.Remove(o.d)

@@ -35,11 +35,7 @@ func (c *repairer) currentStats() step.RepairStats {
 	}
 	if c.enabled {
 		for _, p := range c.owned {
-			for i := range p.Trees() {
-				if !p.Trees()[i].Tree.Known() {
-					s.UnknownTrees++
-				}
-			}
+			s.UnknownTrees += unreadTrees(p)
 		}
 	}
 	for _, d := range c.Quarantine.All() {
@@ -77,7 +73,7 @@ func (c *repairer) status() step.RepairStatus {
 			c.showLead(&row, d.Pair)
 		case d.Unreachable:
 			row.State = step.RepairUnreachable
-		case tree == nil || !tree.Known():
+		case tree == nil:
 			row.State = step.RepairReading
 		case d.Never || d.Dirty:
 			row.State = step.RepairWaiting

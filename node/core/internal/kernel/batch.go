@@ -1,6 +1,8 @@
 package kernel
 
 import (
+	"iter"
+
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/core/internal/fifo"
 	"github.com/quoratedb/quorate/node/core/internal/overlay"
@@ -15,6 +17,7 @@ type batches struct {
 	last    uint64       // the newest batch, possibly still open
 	durable uint64       // the newest synced batch
 
+	closed      fifo.Queue[*step.Batch] // those that are not durable
 	sizes       fifo.Queue[waiter[int]] // the bytes of each batch that is not durable
 	stagedBytes int                     // their sum
 
@@ -107,6 +110,20 @@ func (k *Kernel) openBatch() *step.Batch {
 	return b.open
 }
 
+// after iterates over the batches that follow seq and are not known to be durable, the open one included.
+func (b *batches) after(seq uint64) iter.Seq[*step.Batch] {
+	return func(yield func(*step.Batch) bool) {
+		for _, batch := range b.closed.Items() {
+			if batch.Seq > seq && !yield(batch) {
+				return
+			}
+		}
+		if b.open != nil {
+			yield(b.open)
+		}
+	}
+}
+
 // count adds bytes to the size of the open batch.
 func (b *batches) count(bytes int) {
 	if b.sizes.Len() == 0 || b.sizes.Last().seq != b.last {
@@ -128,6 +145,7 @@ func (k *Kernel) closeBatch() {
 	b.touched = b.touched[:0]
 	b.records = len(b.open.Records)
 	b.strong = max(len(b.open.Strong), b.strong*3/4)
+	b.closed.Push(b.open)
 	k.ready.Batch = b.open
 	b.open = nil
 }
@@ -141,6 +159,9 @@ func (c Control) MarkDurable(seq uint64) {
 	b.durable = max(b.durable, seq)
 	c.k.Records.staged.Settle(b.durable)
 	c.k.Hints.staged.Settle(b.durable)
+	for b.closed.Len() > 0 && (*b.closed.First()).Seq <= b.durable {
+		b.closed.Pop()
+	}
 	for b.sizes.Len() > 0 && b.sizes.First().seq <= b.durable {
 		b.stagedBytes -= b.sizes.Pop().what
 	}

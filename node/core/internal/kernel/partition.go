@@ -3,7 +3,6 @@ package kernel
 import (
 	"time"
 
-	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/node/step"
@@ -19,11 +18,13 @@ type Partition struct {
 	// PurgingUntil is in the future while this store applies a purge round. The owners' trees then differ in every leaf
 	// that has a tombstone, so routine exchanges wait. It is a time so that a long walk cannot stop them.
 	PurgingUntil time.Duration
+	// Scrub is what other work wants of the scrub.
+	Scrub ScrubRequests
 
 	k  *Kernel
 	id uint32
 
-	counters     step.Counters // includes staged writes; Hints is updated when the batch closes
+	counters     step.Counters // Hints is updated when the batch closes
 	saved        step.Counters // as last put into a batch
 	touched      bool          // the counters may have changed in this step
 	hintsChanged bool          // the hint lines have changed in this step
@@ -32,7 +33,10 @@ type Partition struct {
 	actors      []actor // they mint this store's dots in the partition
 	wasFallback bool    // it has minted as a fallback since the actors were drawn (E1b)
 
-	trees []Tree
+	buckets  map[hashring.BucketID]*heldBucket // those with records; includes staged writes
+	totals   step.Totals                       // their sum
+	trees    []Tree
+	observer Observer // nil: none
 
 	searches []*absence // the running calls of Records.FindAbsent
 
@@ -55,6 +59,7 @@ func (k *Kernel) Partition(id uint32) *Partition {
 		k.Hints.index.Restore(id, line)
 	}
 	p = &Partition{k: k, id: id, counters: counters, saved: counters}
+	p.loadBuckets()
 	k.partitions[id] = p
 	return p
 }
@@ -74,27 +79,14 @@ func (p *Partition) ID() uint32 { return p.id }
 // Changes returns how many records have been staged in the partition since the process started.
 func (p *Partition) Changes() uint64 { return p.changes }
 
-// Counters returns the partition's totals, staged writes included.
+// Counters returns the partition's counters, staged writes included.
 func (p *Partition) Counters() step.Counters { return p.counters }
 
-// Count adds a record to the totals, or subtracts it if sign is -1. It accompanies Records.StageGone and
-// Records.StageRepaired, which cannot know what they replace.
-func (p *Partition) Count(o *version.Object, sign int64) {
-	p.counters.Adjust(o, sign)
-	p.touch()
-}
-
-// SetTotals replaces the totals of the records, and reports whether that has changed them. The hints are not affected.
-func (p *Partition) SetTotals(totals step.Counters) (changed bool) {
-	totals.Hints = p.counters.Hints
-	totals.CopiedTo = p.counters.CopiedTo
-	if totals.Equal(&p.counters) {
-		return false
-	}
-	p.counters = totals
+// SetScrubbed saves step.Counters.ScrubbedMS.
+func (p *Partition) SetScrubbed(atMS int64) {
+	p.counters.ScrubbedMS = atMS
 	p.k.openBatch()
 	p.touch()
-	return true
 }
 
 // CopiedTo returns how far the partition has been copied to this store, staged records included (E19).
@@ -131,50 +123,13 @@ func (p *Partition) saveCounters(batch *step.Batch) {
 		p.hintsChanged = false
 		p.counters.Hints = p.k.Hints.index.Lines(p.id)
 	}
-	if !p.counters.Equal(&p.saved) { // an overwrite of the same size changes no counter
+	if !p.counters.Equal(&p.saved) {
 		batch.Counters = append(batch.Counters, step.CountersWrite{Partition: p.id, Counters: p.counters})
 		p.saved = p.counters
 	}
 }
 
-// Tree is the hash tree over a partition's records in buckets with N owners. It includes staged writes (D5).
-type Tree struct {
-	*antientropy.Tree
-	N int
-	// From is the newest batch when the tree was created. The tree missed the writes up to then, so they
-	// must be durable before the leaf rows are read.
-	From uint64
-}
-
-// Trees returns the partition's hash trees. The slice is read only.
-func (p *Partition) Trees() []Tree { return p.trees }
-
-// SetTrees replaces the hash trees that staged records go into.
-func (p *Partition) SetTrees(trees []Tree) { p.trees = trees }
-
-// TreeOf returns the tree for buckets with n owners, or nil.
-func (p *Partition) TreeOf(n int) *antientropy.Tree {
-	for i := range p.trees {
-		if p.trees[i].N == n {
-			return p.trees[i].Tree
-		}
-	}
-	return nil
-}
-
-// treeFor returns the tree that holds a bucket's records, or nil.
-func (p *Partition) treeFor(b hashring.BucketID) *antientropy.Tree {
-	if len(p.trees) == 0 {
-		return nil
-	}
-	bucket, ok := p.k.ring.BucketByID(b)
-	if !ok {
-		return nil
-	}
-	return p.TreeOf(p.k.ring.Width(bucket, p.id))
-}
-
-// NoteRow flags the partition's leftovers if bucket b is deleted. It is called for scanned rows, and for staged rows
+// NoteRow flags the partition's leftovers if bucket b is deleted. It is called for staged rows,
 // because a request may outlive its bucket.
 func (p *Partition) NoteRow(b hashring.BucketID) {
 	if p.k.ring.Deleted(b) {
@@ -191,6 +146,9 @@ type Leftovers struct {
 // Flag asks for a search.
 func (l *Leftovers) Flag() { l.flagged = true }
 
+// Flagged reports whether a search is wanted, now or later.
+func (l *Leftovers) Flagged() bool { return l.flagged }
+
 // Due reports whether a search should begin.
 func (l *Leftovers) Due(now time.Duration) bool { return l.flagged && now >= l.retryAt }
 
@@ -199,3 +157,11 @@ func (l *Leftovers) Begin() { l.flagged = false }
 
 // RetryAt asks for another search, not before the given time.
 func (l *Leftovers) RetryAt(at time.Duration) { *l = Leftovers{flagged: true, retryAt: at} }
+
+// ScrubRequests is how other work asks for a partition to be scrubbed before its turn.
+type ScrubRequests struct {
+	Soon   bool // its totals may be wrong, or its values damaged
+	Values bool // that scrub must read all values too
+	// ValuesReadIn is the plan epoch in which the last complete scrub that read all values began; 0: there was none.
+	ValuesReadIn uint64
+}

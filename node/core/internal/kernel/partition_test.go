@@ -3,7 +3,6 @@ package kernel
 import (
 	"testing"
 
-	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -23,16 +22,19 @@ func newTreeRig() *treeRig {
 		Stores:     []hashring.Store{{SID: hashring.SID{1}, State: hashring.StoreUp}},
 		Partitions: []hashring.Partition{{Replicas: []hashring.SID{{1}}}},
 	})
-	r := &treeRig{p: &Partition{k: k.Kernel, trees: []Tree{{Tree: antientropy.EmptyTree(), N: 1}}}}
+	r := &treeRig{p: &Partition{k: k.Kernel, buckets: map[hashring.BucketID]*heldBucket{}}}
+	r.p.KeepTrees([]int{1})
 	r.old = version.Write(nil, nil, version.Sibling{Dot: version.Dot{Actor: 7, Counter: 1}, Value: []byte("value")})
 	r.now = version.Write(r.old, r.old.Context, version.Sibling{Dot: version.Dot{Actor: 8, Counter: 3}, Value: []byte("other")})
-	r.p.treeFor(3).Put(3, 12345, 0, r.old.Hash(), 1)
+	r.p.count(&step.RecordWrite{Bucket: 3, Object: r.old, Version: r.old.Hash()}, 12345, nil)
 	return r
 }
 
-// overwrite does to the tree what Records.Stage does.
+// overwrite does to tally and tree what Records.Stage does.
 func (r *treeRig) overwrite() {
-	r.p.treeFor(3).Put(3, 12345, r.old.Hash(), r.now.Hash(), 1)
+	batch := r.p.k.openBatch()
+	batch.Tallies = batch.Tallies[:0]
+	r.p.count(&step.RecordWrite{Bucket: 3, Object: r.now, Version: r.now.Hash()}, 12345, r.old)
 	r.old, r.now = r.now, r.old
 }
 

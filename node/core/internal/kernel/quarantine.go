@@ -48,6 +48,18 @@ func (q *Quarantine) Holds(d *Damaged) bool { return q.byName[d.RecordName] == d
 // All returns the entries, oldest first. The slice is valid until the next Add or Remove.
 func (q *Quarantine) All() []*Damaged { return q.order }
 
+// Crowded reports whether records that can still be repaired take half of the room. The scrub then waits, because it
+// would not find the records that do not fit before its next pass.
+func (q *Quarantine) Crowded() bool {
+	repairable := 0
+	for _, d := range q.order {
+		if !d.Lost {
+			repairable++
+		}
+	}
+	return repairable > maxDamaged/2
+}
+
 // Add quarantines a record that fails its checksum or does not match its leaf row, unless a new
 // version is already staged.
 func (q *Quarantine) Add(p uint32, b hashring.BucketID, key []byte) {

@@ -3,11 +3,13 @@ package kernel
 import (
 	"encoding/binary"
 
+	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/core/internal/overlay"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -93,7 +95,7 @@ func (r *Records) read(p uint32, b hashring.BucketID, key []byte, read engineRea
 	return o, 0, err
 }
 
-// Stage adds a key's new object, its leaf row and the partition's counters to the batch, and returns the batch's
+// Stage adds a key's new object, its leaf row and the change of its tally to the batch, and returns the batch's
 // seq. old is what the key has now. A nil object drops the key, which an owner may do only after a purge round (E5).
 func (r *Records) Stage(p *Partition, b hashring.BucketID, key []byte, hash uint64, old, now *version.Object) uint64 {
 	k := r.k
@@ -109,33 +111,57 @@ func (r *Records) Stage(p *Partition, b hashring.BucketID, key []byte, hash uint
 	w.Quiet = purgesTombstone
 	w.OldSlot = step.PurgeSlotOf(old)
 	seq := r.put(p, &w, k.cfg.Hot == step.HotRelieve)
-	forgotten := plant.Is(plant.TreeForgets) && now != nil && OnlyTombstones(now)
-	if tree := p.treeFor(b); tree != nil && !forgotten {
-		tree.Put(b, hash, old.Hash(), w.Version, seq)
-	}
+	p.count(&w, hash, old)
 	k.Hot.written(key)
 	k.Feeds.noteChange(p, b, key, old, now)
 	p.NoteRow(b)
-	p.Count(old, -1)
-	p.Count(now, +1)
 	return seq
 }
 
-// StageGone drops a record that is in no tree, because this store left its partition or its bucket was
-// deleted. The caller updates the counters.
-func (r *Records) StageGone(p *Partition, b hashring.BucketID, key []byte, leaf uint16) uint64 {
-	return r.put(p, &step.RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: leaf}, false)
+// count stages what w changes in its tally. old is the record that w replaces.
+func (p *Partition) count(w *step.RecordWrite, hash uint64, old *version.Object) {
+	totals, oldTotals := step.TotalsOf(w.Key, w.Object), step.TotalsOf(w.Key, old)
+	if plant.Is(plant.CountersDrift) {
+		oldTotals.Tombstones = 0
+	}
+	added := step.TallyWrite{
+		Bucket: w.Bucket,
+		Leaf:   w.Leaf,
+		Digest: digestChange(w, hash, old.Hash()),
+		Totals: totals.Minus(oldTotals),
+	}
+	if plant.Is(plant.TreeForgets) && totals.Tombstones > 0 {
+		added.Digest = antientropy.Digest{}
+	}
+	p.stageTally(&added)
+	if p.observer != nil {
+		p.observer.OnChange(w.Key, step.ScrubbedRecord{Bucket: w.Bucket, Hash: hash, Version: w.Version, Totals: totals}, added)
+	}
+}
+
+// digestChange returns what w adds to its leaf, if it replaces oldVersion.
+func digestChange(w *step.RecordWrite, hash, oldVersion uint64) antientropy.Digest {
+	return antientropy.DigestOf(w.Bucket, hash, w.Version).Minus(antientropy.DigestOf(w.Bucket, hash, oldVersion))
+}
+
+// StageGone drops the record of a leaf row without reading it, because this store left its partition or its bucket was
+// deleted. The bucket's totals stay until the caller ends with Partition.ClearBucket.
+func (r *Records) StageGone(p *Partition, row *step.Row) uint64 {
+	w := step.RecordWrite{Partition: p.id, Bucket: row.Bucket, Key: row.Key, Leaf: row.Leaf}
+	// A recovery of the ring may make this store an owner again half-way. Its trees must then not claim what it has dropped.
+	if bucket, exists := r.k.ring.BucketByID(row.Bucket); exists {
+		hash := protocol.Hash(bucket.Name, row.Key)
+		p.Correct(step.TallyWrite{Bucket: w.Bucket, Leaf: w.Leaf, Digest: digestChange(&w, hash, row.Version)})
+	}
+	return r.put(p, &w, false)
 }
 
 // StageRepaired replaces a record that cannot be read. oldVersion is what its leaf row says, or 0 if it has none. The
-// caller updates the counters.
+// caller corrects the totals.
 func (r *Records) StageRepaired(p *Partition, b hashring.BucketID, key []byte, hash, oldVersion uint64, now *version.Object) {
 	w := step.RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: step.LeafOf(hash), Object: now, Version: now.Hash()}
-	seq := r.put(p, &w, false)
-	if tree := p.treeFor(b); tree != nil {
-		tree.Put(b, hash, oldVersion, w.Version, seq)
-	}
-	p.touch()
+	r.put(p, &w, false)
+	p.Correct(step.TallyWrite{Bucket: b, Leaf: w.Leaf, Digest: digestChange(&w, hash, oldVersion)})
 }
 
 // StageStale removes an entry of the purge index that its record, if there is one, does not have any more.

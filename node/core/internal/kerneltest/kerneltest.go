@@ -65,6 +65,11 @@ func (emptyDisk) Record(uint32, hashring.BucketID, []byte) (*version.Object, err
 func (emptyDisk) Summary(uint32, hashring.BucketID, []byte) (*version.Object, error) { return nil, nil }
 func (emptyDisk) Counters(uint32) (step.Counters, error)                             { return step.Counters{}, nil }
 func (emptyDisk) HistoryEnd() step.HistoryPosition                                   { return step.HistoryPosition{Run: 1} }
+func (emptyDisk) Buckets(uint32) []step.BucketSummary                                { return nil }
+
+func (emptyDisk) Tally(uint32, hashring.BucketID) (step.Tally, uint64, error) {
+	return step.Tally{}, 0, nil
+}
 
 func (emptyDisk) Hint(uint32, hashring.BucketID, []byte, hashring.SID) (*version.Object, uint64, error) {
 	return nil, 0, nil

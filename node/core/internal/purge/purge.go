@@ -75,7 +75,7 @@ type partition struct {
 
 // mayHavePurgeable reports whether the partition has tombstones, or values that will become ones.
 func (p *partition) mayHavePurgeable() bool {
-	counters := p.Counters()
+	counters := p.Totals()
 	return counters.Tombstones > 0 || counters.Expiring > 0
 }
 

@@ -15,8 +15,8 @@ func (c *Purger) Status() step.PurgeStatus {
 	for _, loaded := range c.Partitions() {
 		id := loaded.ID()
 		p := c.partitionOf(id)
-		s.Tombstones += p.Counters().Tombstones
-		s.Expiring += p.Counters().Expiring
+		s.Tombstones += p.Totals().Tombstones
+		s.Expiring += p.Totals().Expiring
 		run := c.rounds[id]
 		hasWork := run != nil || p.mayHavePurgeable()
 		if !c.enabled() || !c.leads(id) || !hasWork {
@@ -25,8 +25,8 @@ func (c *Purger) Status() step.PurgeStatus {
 		row := step.PurgeRow{
 			Partition:  id,
 			Generation: c.Ring().Purge(id).Generation,
-			Tombstones: p.Counters().Tombstones,
-			Expiring:   p.Counters().Expiring,
+			Tombstones: p.Totals().Tombstones,
+			Expiring:   p.Totals().Expiring,
 			Block:      p.block,
 			Never:      p.last == 0,
 		}
@@ -64,7 +64,7 @@ func (c *Purger) Jobs() (jobs []progress.Job) {
 	}
 	for _, id := range kernel.SortedKeys(c.partitions) {
 		p := c.partitions[id]
-		job := progress.Job{Task: progress.Purge, Partition: int(id), Done: p.done, Left: p.Counters().Tombstones}
+		job := progress.Job{Task: progress.Purge, Partition: int(id), Done: p.done, Left: p.Totals().Tombstones}
 		lead := c.leadOf(id)
 		switch {
 		case !p.mayHavePurgeable():

@@ -2,8 +2,8 @@
 //
 // # Steps
 //
-//  1. A partition is flagged when the ring deletes a bucket, when a row of such a bucket is met or staged, and a
-//     minute after a start (reclaim.go).
+//  1. A partition is flagged when the ring deletes a bucket, when it has a tally of such a bucket or a row is staged,
+//     and a minute after a start (reclaim.go).
 //  2. Each store by itself deletes the records, leaf rows and hints of eventual buckets (eventual.go).
 //  3. The primary deletes the values of strong buckets, through the log (strong.go).
 //
@@ -16,5 +16,5 @@
 // # The design that lost
 //
 // The ring could list the deleted buckets until every store has reported them gone. That list would grow for as long
-// as one store is away. Instead no progress is saved: the rows say what is left to do.
+// as one store is away. Instead no progress is saved: the rows and tallies say what is left to do.
 package reclaim

@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
+	"github.com/quoratedb/quorate/node/progress"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -15,12 +16,6 @@ const (
 	FirstSearch = time.Minute      // delay after a start, when the cluster is busy
 	retryAfter  = 10 * time.Second // retry delay after a failed walk
 )
-
-// Recounter corrects the counters of eventual partitions.
-type Recounter interface {
-	// Recount has the partition's records counted anew, some time soon.
-	Recount(p *kernel.Partition)
-}
 
 // Primaries gives access to the strong partitions of the shard. Flush, Generation and Delete may be called for a
 // partition that has once been led here.
@@ -40,26 +35,31 @@ type Primaries interface {
 // Reclaimer searches for rows of deleted buckets, one partition at a time.
 type Reclaimer struct {
 	*kernel.Kernel
-	counters  Recounter
 	primaries Primaries
 
-	first     time.Duration // when to search what the tree scans do not cover; 0: already started
-	strongToo bool          // strong partitions are searched
-	busy      bool
+	first     time.Duration     // when to search the hints and strong values; 0: already started
+	strongToo bool              // strong partitions are searched
+	running   *walk             // nil: none
+	drops     map[uint32]uint64 // by partition, the rows deleted since the start
 }
 
 // New returns a Reclaimer that waits for its first ring.
-func New(k *kernel.Kernel, counters Recounter, primaries Primaries) *Reclaimer {
-	return &Reclaimer{Kernel: k, counters: counters, primaries: primaries}
+func New(k *kernel.Kernel, primaries Primaries) *Reclaimer {
+	return &Reclaimer{Kernel: k, primaries: primaries, drops: map[uint32]uint64{}}
 }
 
 // OnRing schedules a search of all partitions if the new ring deletes a bucket. old is the ring before it, or nil.
 func (c *Reclaimer) OnRing(old *hashring.Ring) {
-	if old == nil {
-		c.first = c.Mono() + FirstSearch
+	if c.Ring().KeptBuckets(old) {
 		return
 	}
-	if c.Ring().KeptBuckets(old) {
+	for _, p := range c.Partitions() {
+		if _, found := c.firstDeleted(p); found {
+			p.Leftovers.Flag()
+		}
+	}
+	if old == nil {
+		c.first = c.Mono() + FirstSearch
 		return
 	}
 	for _, b := range old.Buckets { // order-free: it sets flags
@@ -67,6 +67,16 @@ func (c *Reclaimer) OnRing(old *hashring.Ring) {
 			c.flagAll(b.Mode == hashring.Strong)
 		}
 	}
+}
+
+// firstDeleted returns the first deleted bucket that has records in p.
+func (c *Reclaimer) firstDeleted(p *kernel.Partition) (b hashring.BucketID, found bool) {
+	for _, b := range p.Buckets() {
+		if c.Ring().Deleted(b) {
+			return b, true
+		}
+	}
+	return 0, false
 }
 
 // flagAll asks for a search of all strong partitions, or of all eventual ones.
@@ -89,24 +99,39 @@ func (c *Reclaimer) Tick() {
 		c.first = 0
 		c.strongToo = true
 		for _, p := range c.Partitions() {
-			// The scan that builds a tree has flagged the partition if it met such records.
-			if len(p.Trees()) == 0 || len(p.Counters().Hints) > 0 {
+			if len(p.Counters().Hints) > 0 {
 				p.Leftovers.Flag()
 			}
 		}
 	}
-	if !c.busy && c.Confirmed() && !c.Excluded() {
+	if c.running == nil && c.Confirmed() && !c.Excluded() {
 		c.startFrom(c.Config().Shard)
 	}
+}
+
+// Jobs lists the partitions that are being searched, or wait for it.
+func (c *Reclaimer) Jobs() (jobs []progress.Job) {
+	if !c.Confirmed() || c.Excluded() {
+		return nil
+	}
+	for _, p := range c.Partitions() {
+		running := c.running != nil && c.running.id == p.ID()
+		strongWaits := c.strongToo && c.primaries.Leads(p.ID()) && c.primaries.Leftovers(p.ID()).Flagged()
+		if !running && !strongWaits && !p.Leftovers.Flagged() {
+			continue
+		}
+		jobs = append(jobs, progress.Job{Task: progress.Drop, Partition: int(p.ID()), Done: c.drops[p.ID()], Queued: !running})
+	}
+	return jobs
 }
 
 // startFrom starts the next walk that is due, in the given partition or a later one.
 func (c *Reclaimer) startFrom(first int) {
 	for id := uint32(first); int(id) < len(c.Ring().Partitions); id += uint32(c.Config().Shards) {
 		p := c.Partition(id)
-		if p.Leftovers.Due(c.Mono()) && treesKnown(p) {
+		if p.Leftovers.Due(c.Mono()) {
 			w := &eventualWalk{walk: c.newWalk(id, &p.Leftovers), partition: p}
-			c.WhenAllDurable(func() { w.count(antientropy.Pos{}, 0) })
+			c.WhenAllDurable(w.nextBucket)
 			return
 		}
 		leftovers := c.primaries.Leftovers(id)
@@ -126,10 +151,10 @@ type walk struct {
 	leftovers *kernel.Leftovers
 }
 
-func (c *Reclaimer) newWalk(p uint32, leftovers *kernel.Leftovers) walk {
-	c.busy = true
+func (c *Reclaimer) newWalk(p uint32, leftovers *kernel.Leftovers) *walk {
 	leftovers.Begin()
-	return walk{c: c, id: p, leftovers: leftovers}
+	c.running = &walk{c: c, id: p, leftovers: leftovers}
+	return c.running
 }
 
 // read loads a slice when the pacer allows it. An error ends the walk.
@@ -150,6 +175,12 @@ func (w *walk) read(load step.Load, then func(*step.Loaded)) {
 
 func (w *walk) charge(bytes int64) { w.c.Pacer.Charge(antientropy.ClassScrub, bytes) }
 
+// dropped accounts for a row that the walk has deleted.
+func (w *walk) dropped() {
+	w.charge(step.RowCost)
+	w.c.drops[w.id]++
+}
+
 // onward returns the cursor and row limit of the slice after a row of bucket b. It skips the rest of a
 // live bucket, so each live bucket costs one row.
 func (w *walk) onward(b hashring.BucketID, cursor []byte) (after []byte, rows int) {
@@ -165,6 +196,6 @@ func (w *walk) fail() {
 }
 
 func (w *walk) end() {
-	w.c.busy = false
+	w.c.running = nil
 	w.c.startFrom(int(w.id) + w.c.Config().Shards)
 }

@@ -14,7 +14,7 @@ const deleteTimeout = 2 * time.Second
 // member dropped them independently, their sums would differ for a while (D5). Ordinary log entries also
 // reach members that are down.
 type strongWalk struct {
-	walk
+	*walk
 	slice   *step.Loaded
 	waiting int // unanswered deletes in this slice
 	failed  bool
@@ -47,6 +47,9 @@ func (w *strongWalk) values(after []byte, rows int) {
 func (w *strongWalk) deleted(ok bool) {
 	w.waiting--
 	w.failed = w.failed || !ok
+	if ok {
+		w.c.drops[w.id]++
+	}
 	w.next()
 }
 

@@ -26,7 +26,7 @@ type Driver struct {
 	wakes         wakes
 	parcels       []step.Gated // scratch for outgoing messages
 	distrusted    bool         // the replicas have been told that this store is suspect
-	scrub         scrub
+	scrub         scrubWait
 	spread        spread
 	served        *topk.Sketch // the requests that it serves as primary, by key (hot.go)
 	beats         beats
@@ -71,9 +71,8 @@ func (c *Driver) Deadline() time.Duration {
 	return next
 }
 
-// Tick scrubs a slice, and reports the partitions that another member should lead.
+// Tick reports the partitions that another member should lead.
 func (c *Driver) Tick() {
-	c.scrubTick()
 	c.spreadTick()
 	c.hotTick()
 }
@@ -181,7 +180,7 @@ func (c *Driver) openReplica(sp *partition, cfg *strong.Config) {
 		saved = strong.Saved{}
 		err = nil
 	}
-	if err == nil && saved.Hard == (strong.Hard{}) && !cfg.Holds(c.Self()) {
+	if err == nil && saved.Hard.Equal(&strong.Hard{}) && !cfg.Holds(c.Self()) {
 		return
 	}
 	saved.Suspect = saved.Suspect || c.Excluded()
@@ -369,12 +368,12 @@ func (c *Driver) report(sp *partition, proposals []strong.Proposal) {
 // loadSlice reads a slice for a replica. MaxLoads does not apply: the replica limits these loads itself, and
 // waits for each.
 func (c *Driver) loadSlice(sp *partition, l *strong.Load) {
-	token, part := l.Token, l.Part
+	token, part, scrubs := l.Token, l.Part, l.Scrub
 	load := step.Load{
 		Partition: sp.id,
 		MaxRows:   l.Rows,
 		MaxBytes:  l.Bytes,
-		Query:     step.StrongPartQuery{Part: l.Part, Generation: l.Generation, After: l.After},
+		Query:     step.StrongPartQuery{Part: l.Part, Generation: l.Generation, After: l.After, Scrub: l.Scrub},
 	}
 	sp.flush()
 	c.WhenAllDurable(func() {
@@ -385,6 +384,9 @@ func (c *Driver) loadSlice(sp *partition, l *strong.Load) {
 			}
 			c.beginStep(sp)
 			sp.replica.Loaded(token, in.Strong.Rows, in.Strong.Next, in.More, in.Err)
+			if scrubs {
+				c.onScrubbed(sp, in)
+			}
 		})
 	})
 }

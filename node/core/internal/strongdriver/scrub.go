@@ -1,72 +1,41 @@
 package strongdriver
 
-import (
-	"time"
+import "github.com/quoratedb/quorate/node/step"
 
-	"github.com/quoratedb/quorate/node/core/internal/kernel"
-)
-
-// scrub makes the local replicas recompute the sums over their values, one partition at a time and
-// all of them about once per Config.ScrubEvery (D5; see quorum/strong/scrub.go).
-type scrub struct {
-	partition uint32        // the search for the next partition starts here
-	next      time.Duration // earliest start of the next walk
-	walk      *partition
-	rounds    uint64 // the replica's completed scrubs when this walk began
-	slices    int    // slices left for this walk
+// scrubWait is the scrub's wait for a slice that a replica checks (D5; see quorum/strong/scrub.go).
+type scrubWait struct {
+	partition *partition // nil: the scrub is not waiting
+	then      func(bytes uint64, more bool)
 }
 
-// maxScrubSlices limits one walk. A busy partition may have to reread slices indefinitely, which would
-// starve the others.
-const maxScrubSlices = 1 << 14
+// Holds reports whether this store has a replica of the strong partition.
+func (c *Driver) Holds(p uint32) bool {
+	sp := c.partitions[p]
+	return sp != nil && sp.replica != nil
+}
 
-// scrubTick reads the next slice, once a second.
-func (c *Driver) scrubTick() {
-	s := &c.scrub
-	if s.walk != nil {
-		s.slices--
-		if s.slices < 0 || s.walk.replica == nil || s.walk.replica.Status().Scrubs != s.rounds {
-			s.walk = nil
-		}
-	}
-	if s.walk == nil && !c.scrubNext() {
+// ScrubSlice has the replica of p check its next slice, and then calls then with the bytes read and whether more follow.
+// Only one call may wait at a time.
+func (c *Driver) ScrubSlice(p uint32, then func(bytes uint64, more bool)) {
+	if !c.Holds(p) {
+		then(0, false)
 		return
 	}
-	c.beginStep(s.walk)
-	if !s.walk.replica.Scrub() {
-		s.walk = nil
+	sp := c.partitions[p]
+	c.beginStep(sp)
+	if !sp.replica.Scrub() {
+		then(0, false)
+		return
 	}
+	c.scrub = scrubWait{partition: sp, then: then}
 }
 
-// scrubNext starts the next partition if it is due, and reports whether it did.
-func (c *Driver) scrubNext() bool {
-	s := &c.scrub
-	if len(c.partitions) == 0 || !c.Confirmed() || c.Mono() < s.next {
-		return false
+// onScrubbed ends the wait for a slice of sp, if there is one.
+func (c *Driver) onScrubbed(sp *partition, in *step.Loaded) {
+	wait := c.scrub
+	if wait.partition != sp {
+		return
 	}
-	var at *partition
-	ids := kernel.SortedKeys(c.partitions)
-	for _, id := range ids {
-		sp := c.partitions[id]
-		if sp.replica == nil {
-			continue
-		}
-		if id >= s.partition {
-			at = sp
-			break
-		}
-		if at == nil { // in case the search wraps around
-			at = sp
-		}
-	}
-	first := s.next == 0
-	s.next = c.Mono() + c.Config().ScrubEvery/time.Duration(len(ids))
-	if at == nil || first { // skip the first turn after a start
-		return false
-	}
-	s.partition = at.id + 1
-	s.walk = at
-	s.rounds = at.replica.Status().Scrubs
-	s.slices = maxScrubSlices
-	return true
+	c.scrub = scrubWait{}
+	wait.then(in.Scrub.Bytes, in.More && in.Err == nil)
 }

@@ -30,6 +30,20 @@ func (c *Driver) CurrentStats() step.StrongStats {
 	return s
 }
 
+// AddSizes adds the local replicas' values to the sizes of the store and of its buckets.
+func (c *Driver) AddSizes(s *step.Stats) {
+	for _, sp := range c.partitions { // order-free: sums
+		if sp.replica == nil {
+			continue
+		}
+		for _, count := range sp.replica.Counts() {
+			size := step.BucketSize{Keys: uint64(max(count.Keys, 0)), Bytes: uint64(max(count.Bytes, 0))}
+			s.Buckets.Add(count.Bucket, size)
+			s.Bytes += size.Bytes
+		}
+	}
+}
+
 func addReplica(s *step.StrongStats, st *strong.Status) {
 	s.Partitions++
 	s.LogBytes += uint64(st.LogBytes)

@@ -48,7 +48,7 @@ func (c *Copier) Copied(p uint32, to hashring.SID) bool {
 
 // fitsOneBatch reports whether p is so small that a stream would only add round trips to the fill's exchange.
 func (c *Copier) fitsOneBatch(p uint32) bool {
-	totals := c.Partition(p).Counters()
+	totals := c.Partition(p).Totals()
 	return totals.Keys+totals.Tombstones <= uint64(c.stream.BatchRows) && totals.Bytes <= uint64(c.stream.BatchBytes)
 }
 

@@ -16,30 +16,39 @@ import (
 type Kind byte
 
 const (
-	KindRecord   Kind = 1  // bucket, key -> object
-	KindLeaf     Kind = 2  // leaf, bucket, key -> version hash (D5)
-	KindHint     Kind = 3  // target, bucket, key -> generation, object (E3)
-	KindCounters Kind = 4  // -> counters
-	KindPurge    Kind = 5  // bucket, slot, key -> context; the purge index (E5b)
-	KindEntry    Kind = 6  // index -> strong log entry outside a pack
-	KindHard     Kind = 7  // -> a strong partition's hard state
-	_            Kind = 8  // move checkpoint
-	_            Kind = 9  // purge clock and quarantine markers (E6)
-	KindValue    Kind = 10 // generation, bucket, key -> value of strong mode
-	KindDone     Kind = 11 // generation, stamp, nonce -> completion record of strong mode
-	KindPack     Kind = 12 // number -> log entries of any partitions
-	KindExpiry   Kind = 13 // generation, expiry, bucket, key -> nothing; one for each KindValue with an expiry (Y4)
-	KindMeta     Kind = 15
+	KindRecord       Kind = 1  // bucket, key -> object
+	KindLeaf         Kind = 2  // leaf, bucket, key -> version hash (D5)
+	KindHint         Kind = 3  // target, bucket, key -> generation, object (E3)
+	KindCounters     Kind = 4  // -> counters
+	KindPurge        Kind = 5  // bucket, slot, key -> context; the purge index (E5b)
+	KindEntry        Kind = 6  // index -> strong log entry outside a pack
+	KindHard         Kind = 7  // -> a strong partition's hard state
+	_                Kind = 8  // move checkpoint
+	_                Kind = 9  // purge clock and quarantine markers (E6)
+	KindValue        Kind = 10 // generation, bucket, key -> value of strong mode
+	KindDone         Kind = 11 // generation, stamp, nonce -> completion record of strong mode
+	KindPack         Kind = 12 // number -> log entries of any partitions
+	KindExpiry       Kind = 13 // generation, expiry, bucket, key -> nothing; one for each KindValue with an expiry (Y4)
+	KindTally        Kind = 14 // partition, bucket -> step.Tally, as of some KindTallyChanges row
+	KindMeta         Kind = 15
+	KindTallyChanges Kind = 18 // number -> what one commit has added to any tallies
 )
 
-// NoPartition is the partition number of store-wide rows: KindPack and KindMeta.
+// NoPartition is the partition number of store-wide rows; see Kind.storeWide.
 const NoPartition = math.MaxUint32
+
+// storeWide reports whether rows of this kind have the partition NoPartition.
+func (k Kind) storeWide() bool {
+	return k == KindMeta || k == KindPack || k == KindTally || k == KindTallyChanges
+}
 
 // Rows of KindMeta, by the byte after the kind.
 const (
 	MetaOwner = 'o' // sid and boot count, to compare with the identity file
 	MetaHLC   = 'h' // shard, two bytes -> durable bound of its clock (E9)
 	MetaLog   = 'l' // partition, four bytes -> the first pack that may hold its live entries
+	MetaScrub = 's' // -> how far the scrub has checked the value log, and its suspect segments
+	MetaTally = 't' // -> the number of the first KindTallyChanges row
 	MetaRing  = 'r' // -> the last full ring state; version, eight bytes -> the change to that version
 )
 
@@ -121,6 +130,24 @@ func AppendPackKey(dst []byte, number uint64) []byte {
 	return binary.BigEndian.AppendUint64(AppendHead(dst, NoPartition, KindPack), number)
 }
 
+// AppendTallyKey appends the key of a KindTally row. These rows lie together, since a start reads them all.
+func AppendTallyKey(dst []byte, p uint32, b hashring.BucketID) []byte {
+	return AppendBucketKey(binary.BigEndian.AppendUint32(AppendHead(dst, NoPartition, KindTally), p), b, nil)
+}
+
+// DecodeTallyKey reads what AppendTallyKey wrote. Errors: ErrKey.
+func DecodeTallyKey(key []byte) (p uint32, b hashring.BucketID, err error) {
+	if len(key) != HeadSize+4+8 {
+		return 0, 0, ErrKey
+	}
+	return binary.BigEndian.Uint32(key[HeadSize:]), hashring.BucketID(binary.BigEndian.Uint64(key[HeadSize+4:])), nil
+}
+
+// AppendTallyChangesKey orders KindTallyChanges rows as they were written.
+func AppendTallyChangesKey(dst []byte, number uint64) []byte {
+	return binary.BigEndian.AppendUint64(AppendHead(dst, NoPartition, KindTallyChanges), number)
+}
+
 // Key is a decoded key; which fields are set depends on the kind.
 type Key struct {
 	Partition uint32
@@ -130,9 +157,9 @@ type Key struct {
 	Bucket    hashring.BucketID
 	Slot      step.PurgeSlot // KindPurge
 	Key       []byte         // aliases the decoded bytes
-	Meta      []byte         // KindMeta
+	Meta      []byte         // KindMeta, KindTally: all that follows the kind
 
-	Index      uint64           // KindEntry; the number of a KindPack
+	Index      uint64           // KindEntry; the number of a KindPack or KindTallyChanges
 	Generation uint64           // KindValue, KindDone, KindExpiry
 	ExpiryMS   int64            // KindExpiry
 	ID         strong.RequestID // KindDone
@@ -151,11 +178,11 @@ func DecodeKey(b []byte) (k Key, err error) {
 	}
 	k.Partition, k.Kind = binary.BigEndian.Uint32(b), Kind(b[4])
 	rest := b[HeadSize:]
-	if (k.Kind == KindMeta || k.Kind == KindPack) != (k.Partition == NoPartition) {
+	if k.Kind.storeWide() != (k.Partition == NoPartition) {
 		return Key{}, ErrKey
 	}
 	switch k.Kind {
-	case KindMeta:
+	case KindMeta, KindTally:
 		k.Meta = rest
 		return k, nil
 	case KindCounters, KindHard:
@@ -170,7 +197,7 @@ func DecodeKey(b []byte) (k Key, err error) {
 		k.Leaf, rest = binary.BigEndian.Uint16(rest), rest[2:]
 	case KindHint:
 		rest = rest[copy(k.Target[:], rest):]
-	case KindEntry, KindPack:
+	case KindEntry, KindPack, KindTallyChanges:
 		if len(rest) != 8 {
 			return Key{}, ErrKey
 		}

@@ -51,10 +51,7 @@ func TestGoldenKeys(t *testing.T) {
 
 func TestGoldenValues(t *testing.T) {
 	c := step.Counters{
-		Keys:       300,
-		Tombstones: 2,
-		Bytes:      70000,
-		Expiring:   5,
+		ScrubbedMS: 300,
 		Hints:      []antientropy.HintLine{{Target: hashring.SID{1}, Hints: 3, Bytes: 40, OldestMS: 300, Dirty: 1 << 20}},
 	}
 	for _, v := range []struct {
@@ -63,8 +60,8 @@ func TestGoldenValues(t *testing.T) {
 		want string
 	}{
 		{"counters", AppendCounters(nil, &c),
-			"01" + "ac02" + "02" + "f0a204" + "05" + "01" + "01000000000000000000000000000000" + "03" + "28" + "ac02" +
-				"808040" + "64ceba53"},
+			"01" + "ac02" + "01" + "01000000000000000000000000000000" + "03" + "28" + "ac02" +
+				"808040" + "daebd8b3"},
 		{"bound", AppendBound(nil, 0x0102), "01" + "0000000000000102" + "bd42566b"},
 	} {
 		if got := hex.EncodeToString(v.got); got != v.want {
@@ -179,7 +176,7 @@ func FuzzDecodeKey(f *testing.F) {
 }
 
 func FuzzValues(f *testing.F) {
-	f.Add(AppendCounters(nil, &step.Counters{Keys: 1, Hints: []antientropy.HintLine{{Hints: 2}}}))
+	f.Add(AppendCounters(nil, &step.Counters{ScrubbedMS: 1, Hints: []antientropy.HintLine{{Hints: 2}}}))
 	sibling := version.Sibling{Dot: version.Dot{Actor: 5, Counter: 1}, HLC: 1, Value: []byte("v")}
 	f.Add(AppendHint(nil, 5, version.Write(nil, nil, sibling)))
 	f.Add(AppendOwner(nil, hashring.SID{1}, 3))

@@ -18,6 +18,7 @@ func OnlyScanned() []byte {
 		byte(KindLeaf),
 		byte(KindPurge),
 		byte(KindExpiry),
+		byte(KindTallyChanges),
 	}
 }
 
@@ -49,7 +50,7 @@ func Summarize(dst, key, row []byte) []byte {
 		return wire.AppendSummary(dst, row)
 	case KindValue:
 		if v, err := wire.DecodeStrongValue(row); err == nil {
-			v.Data = nil
+			v.Data, v.Omitted = nil, v.DataSize()
 			return wire.AppendStrongValue(dst, v)
 		}
 	}

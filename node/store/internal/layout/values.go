@@ -74,9 +74,8 @@ func DecodeHint(b []byte) (*version.Object, uint64, error) {
 func AppendCounters(dst []byte, c *step.Counters) []byte {
 	from := len(dst)
 	dst = BeginSeal(dst)
-	for _, v := range [...]uint64{c.Keys, c.Tombstones, c.Bytes, c.Expiring, uint64(len(c.Hints))} {
-		dst = binary.AppendUvarint(dst, v)
-	}
+	dst = binary.AppendUvarint(dst, uint64(c.ScrubbedMS))
+	dst = binary.AppendUvarint(dst, uint64(len(c.Hints)))
 	for i := range c.Hints {
 		l := &c.Hints[i]
 		dst = append(dst, l.Target[:]...)
@@ -98,7 +97,7 @@ func DecodeCounters(b []byte) (step.Counters, error) {
 		return step.Counters{}, err
 	}
 	d := fields{b: body}
-	c := step.Counters{Keys: d.uvarint(), Tombstones: d.uvarint(), Bytes: d.uvarint(), Expiring: d.uvarint()}
+	c := step.Counters{ScrubbedMS: int64(d.uvarint())}
 	n := d.uvarint()
 	if n > uint64(len(d.b)/minHintLine) {
 		d.bad = true

@@ -180,6 +180,12 @@ func (it *Iterator) Brief() ([]byte, error) {
 	return it.db.values.read(p)
 }
 
+// Segment returns the number of the segment that holds the current value, or 0 if the value is beside its key.
+func (it *Iterator) Segment() uint64 {
+	p, _, _ := it.db.pointerIn(it.key, it.row)
+	return p.segment
+}
+
 // Error returns the error that ended the iteration, or nil.
 func (it *Iterator) Error() error { return it.tree.Error() }
 

@@ -22,6 +22,7 @@ const DefaultRows = 1000
 type Source struct {
 	DB      *logdb.DB
 	History *history.History
+	Log     *LogScrub
 	// Record reads one record through the cache, or its summary; nil if there is none. With keep, the result stays in
 	// the cache, also an absence.
 	Record func(p uint32, b hashring.BucketID, key []byte, summary, keep bool) (*version.Object, error)
@@ -58,6 +59,8 @@ func (s *Source) Load(l step.Load) step.Loaded {
 		return s.loadScrubRecords(&l, q)
 	case step.ScrubLeavesQuery:
 		return s.loadScrubLeaves(&l, q)
+	case step.ScrubLogQuery:
+		return s.Log.load(&l)
 	case step.StrongPartQuery:
 		return s.loadStrong(&l, q)
 	}

@@ -17,51 +17,103 @@ import (
 
 // Loads for repair: leaf rows, and objects by key.
 
-// leapRows is how many unwanted rows are skipped before seeking to the next leaf. A seek costs about as much.
-const leapRows = 16
+const (
+	// leapRows is how many unwanted rows are skipped before seeking to the next leaf. A seek costs about
+	// as much.
+	leapRows = 16
+	// maxLeaps limits the seeks in one search for the leaf rows of a bucket to a few milliseconds.
+	maxLeaps = 256
+)
 
-// loadLeafRows walks the leaf rows of Leaves, or of all leaves, in one pass.
+// loadLeafRows walks the leaf rows that the query selects, in one pass.
 func (s *Source) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}
 	r := leafRange(l.Partition, q)
-	it := s.DB.NewIterator(&r)
-	defer it.Release()
-	left := q.Leaves
-	skipped := 0
+	rows := leafWalk{it: s.DB.NewIterator(&r), partition: l.Partition, q: q}
+	defer rows.it.Release()
 	size := 0
-	for ok := it.Next(); ok; {
-		k, version, err := leafRow(it)
-		if err != nil {
-			out.Err = err
-			return out
-		}
-		for len(left) > 0 && left[0] < k.Leaf {
-			left, skipped = left[1:], 0
-		}
-		if q.Leaves != nil && len(left) == 0 {
-			break
-		}
-		if q.Leaves != nil && left[0] > k.Leaf {
-			skipped++
-			if skipped > leapRows {
-				ok, skipped = it.Seek(layout.AppendLeafKey(nil, l.Partition, left[0], 0, nil)), 0
-			} else {
-				ok = it.Next()
-			}
-			continue
-		}
+	for rows.next() {
 		if len(out.Rows) >= l.MaxRows || len(out.Rows) > 0 && size >= l.MaxBytes {
 			out.More = true
 			return out
 		}
-		row := step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Version: version, Leaf: k.Leaf}
-		size += layout.HeadSize + 2 + 8 + 8 + len(row.Key)
-		out.Rows = append(out.Rows, row)
-		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: row.Key}
-		ok = it.Next()
+		k := &rows.key
+		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: bytes.Clone(k.Key)}
+		if !rows.selected {
+			out.More = true
+			return out
+		}
+		if out.Rows == nil && q.Leaves == nil { // the slice will probably be full
+			out.Rows = make([]step.Row, 0, min(l.MaxRows, l.MaxBytes/leafRowBytes+1))
+		}
+		out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: out.Last.Key, Version: rows.version, Leaf: k.Leaf})
+		size += leafRowBytes + len(k.Key)
 	}
-	out.Err = layout.ReadError(it.Error())
+	out.Err = rows.err
 	return out
+}
+
+// leafRowBytes is the size of a leaf row without the client's key.
+const leafRowBytes = layout.HeadSize + 2 + 8 + 8
+
+// leafWalk visits the leaf rows of some leaves, or of one bucket in them, and leaps over the others.
+type leafWalk struct {
+	it        *logdb.Iterator
+	partition uint32
+	q         step.LeafRowsQuery // its Leaves shrink as the walk passes them
+	leaps     int
+
+	key      layout.Key
+	version  uint64
+	selected bool // false: the walk has stopped at this row only because it has searched enough
+	err      error
+}
+
+// next moves to the next row. If it returns false, check err.
+func (w *leafWalk) next() bool {
+	skipped := 0
+	for ok := w.it.Next(); ok; {
+		w.key, w.version, w.err = leafRow(w.it)
+		if w.err != nil {
+			return false
+		}
+		leaf, more := w.nextLeaf()
+		if !more {
+			return false
+		}
+		w.selected = leaf == w.key.Leaf && (w.q.Bucket == 0 || w.q.Bucket == w.key.Bucket)
+		if w.selected || w.q.Bucket != 0 && w.leaps >= maxLeaps {
+			return true
+		}
+		skipped++
+		if skipped <= leapRows {
+			ok = w.it.Next()
+			continue
+		}
+		ok = w.it.Seek(layout.AppendLeafKey(nil, w.partition, leaf, w.q.Bucket, nil))
+		skipped = 0
+		w.leaps++
+	}
+	w.err = layout.ReadError(w.it.Error())
+	return false
+}
+
+// nextLeaf returns the first leaf that may have selected rows at or after the current one.
+func (w *leafWalk) nextLeaf() (leaf uint16, exists bool) {
+	leaf = w.key.Leaf
+	if w.q.Bucket != 0 && w.key.Bucket > w.q.Bucket {
+		leaf++
+	}
+	if w.q.Leaves == nil {
+		return leaf, leaf < step.Leaves
+	}
+	for len(w.q.Leaves) > 0 && w.q.Leaves[0] < leaf {
+		w.q.Leaves = w.q.Leaves[1:]
+	}
+	if len(w.q.Leaves) == 0 {
+		return 0, false
+	}
+	return w.q.Leaves[0], true
 }
 
 func leafRow(it *logdb.Iterator) (layout.Key, uint64, error) {

@@ -4,12 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
+	"slices"
 	"syscall"
 
-	"github.com/syndtr/goleveldb/leveldb/util"
-
 	"github.com/quoratedb/quorate/antientropy"
-	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
@@ -17,108 +16,153 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// scrubRows bounds one slice of a scrub. Each row costs a point read in addition to the scan.
-const scrubRows = 1024
+const (
+	// scrubDamaged bounds the damaged rows of one slice to what a shard's quarantine has room for.
+	scrubDamaged = 256
+	// lookupBytes is what a lookup reads: one block of a table.
+	lookupBytes = 4 << 10
+)
 
-// loadScrubRecords verifies records against their checksums and leaf rows.
+// scrubSlice is one slice of a scrub. It reads a snapshot, and writes replace a record and its leaf row atomically, so
+// any mismatch between them is damage.
+type scrubSlice struct {
+	snap *logdb.Snapshot
+	l    *step.Load
+	out  step.Loaded
+	buf  []byte
+}
+
+// scrub runs walk on a new slice.
+func (s *Source) scrub(l *step.Load, walk func(*scrubSlice) error) step.Loaded {
+	snap, err := s.DB.Snapshot()
+	if err != nil {
+		return step.Loaded{Token: l.Token, Err: layout.ReadError(err)}
+	}
+	defer snap.Release()
+	slice := scrubSlice{snap: snap, l: l, out: step.Loaded{Token: l.Token}}
+	slice.out.Err = walk(&slice)
+	return slice.out
+}
+
+// begin counts a further row, unless the slice is full.
+func (s *scrubSlice) begin(k *layout.Key) bool {
+	out := &s.out
+	full := out.Scrub.Walked >= uint64(s.l.MaxRows) || out.Scrub.Bytes >= uint64(s.l.MaxBytes) || len(out.Rows) >= scrubDamaged
+	if full {
+		out.More = true
+		return false
+	}
+	out.Scrub.Walked++
+	out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: append(out.Last.Key[:0], k.Key...)}
+	return true
+}
+
+// errMismatch means that a record and its leaf row are not of the same version, or that one of them is missing.
+var errMismatch = fmt.Errorf("%w: it does not match its leaf row", step.ErrCorrupt)
+
+// judge reports a key as damaged if err means that its row is lost, and returns any other error. Only a lost row may be
+// replaced by the copies of other owners: they may lack a write.
+func (s *scrubSlice) judge(k *layout.Key, err error) error {
+	lost := errors.Is(layout.ReadError(err), step.ErrCorrupt) || errors.Is(err, syscall.EIO)
+	if !lost {
+		return err
+	}
+	s.out.Rows = append(s.out.Rows, step.Row{Bucket: k.Bucket, Key: bytes.Clone(k.Key), Damaged: true})
+	return nil
+}
+
+// lookUp reads another row of the snapshot.
+func (s *scrubSlice) lookUp(key []byte) ([]byte, error) {
+	row, err := s.snap.Get(key)
+	s.out.Scrub.Bytes += lookupBytes + uint64(len(row))
+	return row, err
+}
+
+// loadScrubRecords verifies records against their checksums, and some against their leaf rows.
 func (s *Source) loadScrubRecords(l *step.Load, q step.ScrubRecordsQuery) step.Loaded {
-	return s.scrubRange(l, recordRange(l.Partition, q.After), q.Names)
+	return s.scrub(l, func(slice *scrubSlice) error {
+		r := recordRange(l.Partition, q.After)
+		it := slice.snap.NewIterator(&r)
+		defer it.Release()
+		for it.Next() {
+			k, err := layout.DecodeKey(it.Key())
+			if err != nil {
+				return errors.Join(step.ErrCorrupt, err)
+			}
+			if !slice.begin(&k) {
+				return nil
+			}
+			row, err := layout.RowAt(it, !q.Values && !s.Log.doubts(it))
+			slice.out.Scrub.Bytes += uint64(len(it.Key()) + len(row))
+			if err == nil {
+				err = slice.checkRecord(&k, row, &q)
+			}
+			if err != nil {
+				err = slice.judge(&k, err)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return layout.ReadError(it.Error())
+	})
+}
+
+// checkRecord adds a record, or its summary, to the intact ones, or returns why it is not.
+func (s *scrubSlice) checkRecord(k *layout.Key, row []byte, q *step.ScrubRecordsQuery) error {
+	name, exists := q.Names[k.Bucket]
+	if !exists {
+		return nil
+	}
+	o, err := wire.DecodeSummary(row)
+	if err != nil {
+		return errors.Join(step.ErrCorrupt, err)
+	}
+	record := step.ScrubbedRecord{Bucket: k.Bucket, Hash: protocol.Hash(name, k.Key), Version: o.Hash(), Totals: step.TotalsOf(k.Key, o)}
+	leaf := step.LeafOf(record.Hash)
+	if _, suspect := slices.BinarySearch(q.Leaves, leaf); suspect {
+		s.buf = layout.AppendLeafKey(s.buf[:0], k.Partition, leaf, k.Bucket, k.Key)
+		version, err := s.lookUp(s.buf)
+		if err != nil {
+			return err
+		}
+		if len(version) != 8 || binary.BigEndian.Uint64(version) != record.Version {
+			return errMismatch
+		}
+	}
+	s.out.Scrub.Records = append(s.out.Scrub.Records, record)
+	return nil
 }
 
 // loadScrubLeaves verifies leaf rows against their records.
 func (s *Source) loadScrubLeaves(l *step.Load, q step.ScrubLeavesQuery) step.Loaded {
-	return s.scrubRange(l, leafRange(l.Partition, step.LeafRowsQuery{After: q.After}), nil)
-}
-
-// scrubRange verifies a slice of the rows in r. It reads a snapshot, and writes replace a record and its leaf row
-// atomically, so any mismatch is damage.
-func (s *Source) scrubRange(l *step.Load, r util.Range, names map[hashring.BucketID]string) step.Loaded {
-	out := step.Loaded{Token: l.Token}
-	snap, err := s.DB.Snapshot()
-	if err != nil {
-		out.Err = layout.ReadError(err)
-		return out
-	}
-	defer snap.Release()
-	sc := scrubber{snap: snap, l: l, names: names}
-	sc.walk(&out, &r)
-	return out
-}
-
-type scrubber struct {
-	snap  *logdb.Snapshot
-	l     *step.Load
-	names map[hashring.BucketID]string
-	buf   []byte
-}
-
-func (s *scrubber) walk(out *step.Loaded, r *util.Range) {
-	it := s.snap.NewIterator(r)
-	defer it.Release()
-	for it.Next() {
-		if out.Scrub.Walked >= scrubRows || out.Scrub.Walked > 0 && out.Scrub.Bytes >= uint64(max(s.l.MaxBytes, 1)) {
-			out.More = true
-			return
-		}
-		k, err := layout.DecodeKey(it.Key())
-		if err != nil {
-			out.Err = errors.Join(step.ErrCorrupt, err)
-			return
-		}
-		key := bytes.Clone(k.Key)
-		out.Last = antientropy.Pos{Leaf: k.Leaf, Bucket: k.Bucket, Key: key}
-		out.Scrub.Walked++
-		intact, read := false, 0
-		row, err := it.Value()
-		if err == nil {
-			intact, read, err = s.verify(&k, row, &out.Scrub.Counted)
-		}
-		if err != nil && !isDamage(err) {
-			out.Err = err
-			return
-		}
-		out.Scrub.Bytes += uint64(len(it.Key()) + len(row) + read)
-		if !intact {
-			out.Rows = append(out.Rows, step.Row{Bucket: k.Bucket, Key: key, Damaged: true})
-		}
-	}
-	out.Err = layout.ReadError(it.Error())
-}
-
-// isDamage reports whether a failed read means that the row is lost. Only then may the copies of
-// other owners replace it: they may lack a write.
-func isDamage(err error) bool {
-	return errors.Is(layout.ReadError(err), step.ErrCorrupt) || errors.Is(err, syscall.EIO)
-}
-
-// verify reports whether a record and its leaf row match, given either one, and how many extra bytes it
-// read. It adds a matching record to counted.
-func (s *scrubber) verify(k *layout.Key, value []byte, counted *step.Counters) (intact bool, read int, err error) {
-	record, leaf := value, value
-	if k.Kind == layout.KindRecord {
-		name, ok := s.names[k.Bucket]
-		if !ok {
-			o, err := wire.DecodeRecord(value) // its bucket was deleted
-			if err == nil {
-				counted.Count(o)
+	return s.scrub(l, func(slice *scrubSlice) error {
+		selected := step.LeafRowsQuery{Leaves: q.Leaves, After: q.After}
+		r := leafRange(l.Partition, selected)
+		rows := leafWalk{it: slice.snap.NewIterator(&r), partition: l.Partition, q: selected}
+		defer rows.it.Release()
+		for rows.next() && slice.begin(&rows.key) {
+			err := slice.checkLeafRow(&rows.key, rows.version)
+			if err != nil {
+				err = slice.judge(&rows.key, err)
 			}
-			return err == nil, 0, nil
+			if err != nil {
+				return err
+			}
 		}
-		s.buf = layout.AppendLeafKey(s.buf[:0], k.Partition, step.LeafOf(protocol.Hash(name, k.Key)), k.Bucket, k.Key)
-		leaf, err = s.snap.Get(s.buf)
-		read = len(leaf)
-	} else {
-		s.buf = layout.AppendRecordKey(s.buf[:0], k.Partition, k.Bucket, k.Key)
-		record, err = s.snap.Get(s.buf)
-		read = len(record)
+		return rows.err
+	})
+}
+
+func (s *scrubSlice) checkLeafRow(k *layout.Key, version uint64) error {
+	s.buf = layout.AppendRecordKey(s.buf[:0], k.Partition, k.Bucket, k.Key)
+	row, err := s.lookUp(s.buf)
+	if err != nil {
+		return err
 	}
-	if err != nil || len(leaf) != 8 {
-		return false, read, err
+	o, err := wire.DecodeRecord(row)
+	if err != nil || o.Hash() != version {
+		return errMismatch
 	}
-	o, err := wire.DecodeRecord(record)
-	intact = err == nil && o.Hash() == binary.BigEndian.Uint64(leaf)
-	if intact && k.Kind == layout.KindRecord {
-		counted.Count(o)
-	}
-	return intact, read, nil
+	return nil
 }

@@ -36,8 +36,9 @@ func (s *Source) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
 			out.More = true
 			return out
 		}
-		row, err := layout.DecodeAt(it, false, func(value []byte) (strong.Row, error) {
+		row, err := layout.DecodeAt(it, q.Scrub && !s.Log.doubts(it), func(value []byte) (strong.Row, error) {
 			size += len(it.Key()) + len(value)
+			out.Scrub.Bytes = uint64(size)
 			return strongRow(it.Key(), value)
 		})
 		if err != nil {
