@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
@@ -365,6 +366,7 @@ var watchScenarios = []scenario{
 			s.down(s.a)
 			s.expect(s.del(s.c, "strict", onKey("gone")), "applied")
 			x.req.From[0].Store = s.b.sid // whichever owner it would choose
+			x.req.From[0].Spares = nil
 			x.save()
 			s.resumes(x, s.y)
 			s.sees(x, "v2", 0)
@@ -374,7 +376,7 @@ var watchScenarios = []scenario{
 		}},
 	{
 		name:  "W19 a watcher misses a purge",
-		about: "it continues from the journal if there is one, and is reset otherwise",
+		about: "it continues from the history, also after a restart, and is reset once that is cut",
 		bugs:  []plant.Bug{plant.WatchMissesPurge},
 		steps: func(s *script) {
 			x := s.watching(s.x, "strict")
@@ -386,12 +388,65 @@ var watchScenarios = []scenario{
 				if !s.until(time.Minute, func() bool { return len(s.a.eng.parts[0].records) == 0 }) {
 					s.fail("the tombstone is not purged")
 				}
+				s.down(s.a)
 				if resets > 0 {
-					s.down(s.a)
-					s.a.start()
+					s.a.eng.history.Cut()
 				}
+				s.a.start()
+				s.run(5 * time.Second)
 				s.resumes(x, s.y)
 				s.sees(x, "", resets)
+			}
+		},
+	},
+	{
+		name:  "W19 a watcher is away while all nodes restart",
+		about: "it is sent what has changed and nothing else, although another bucket was busy",
+		steps: func(s *script) {
+			s.floods(s.a, "strict", 50)
+			x := s.watching(s.x, "strict")
+			x.leave()
+			before := x.events
+			s.acked(s.a, "strict", "v1", wOf(3))
+			s.floods(s.a, "sloppy", 300)
+			for _, n := range s.w.nodes {
+				n.kill(true)
+			}
+			for _, n := range s.w.nodes {
+				n.start()
+			}
+			s.run(5 * time.Second)
+			s.resumes(x, s.y)
+			s.sees(x, "v1", 0)
+			if x.events != before+1 {
+				s.fail("one change has caused %d events", x.events-before)
+			}
+		},
+	},
+	{
+		name:  "W19 the source dies while it lacks a write",
+		about: "the watcher goes on in another owner's history, from before that write, and without a scan",
+		bugs:  []plant.Bug{plant.WatchSpareTooNew},
+		steps: func(s *script) {
+			s.floods(s.a, "strict", 50)
+			s.run(25 * time.Second)
+			x := s.watching(s.x, "strict")
+			before := x.events
+			s.w.onSend = func(_, to *node, m step.Message) verdict { // its exchanges begin, and bring nothing
+				exchange, _ := m.(*step.Exchange)
+				opens := exchange != nil && exchange.Body.Kind == antientropy.MsgOpenReply
+				if to == s.a && m.Kind() != step.MsgPoll && !opens {
+					return drop
+				}
+				return deliver
+			}
+			s.acked(s.b, "strict", "v1")
+			s.run(2 * time.Minute)
+			s.down(s.a)
+			s.w.onSend = nil
+			s.sees(x, "v1", 0)
+			if x.events != before+1 {
+				s.fail("one change has caused %d events", x.events-before)
 			}
 		},
 	},
@@ -416,13 +471,14 @@ var watchScenarios = []scenario{
 		},
 	},
 	{
-		name:  "W19 a watcher falls behind the journal",
+		name:  "W19 a watcher falls behind the history",
 		about: "a scan closes the gap, and the source's place moves meanwhile",
+		draw:  func(d *Draw) { d.History = 30 },
 		steps: func(s *script) {
 			x := s.watching(s.y, "strict")
 			x.leave()
 			s.acked(s.a, "strict", "v1")
-			s.floods(s.a, "strict", 1100)
+			s.floods(s.a, "strict", 100)
 			s.resumes(x, s.y)
 			s.sees(x, "v1", 0)
 			s.gives(0, s.a, s.x)

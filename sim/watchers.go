@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -35,14 +36,15 @@ type watcher struct {
 	repliedAt   time.Duration
 	unavailable int // in the last reply
 
-	cursor  []byte // the client's; nil: none yet
-	history uint64 // part of the cursor
-	synced  bool
-	resets  int
-	events  int
-	view    map[string]step.Row
-	seen    map[uint32]uint64 // strong: the newest index by partition, as in the Go client
-	began   map[uint32]uint64 // strong: the first position
+	cursor      []byte // the client's; nil: none yet
+	cursorBytes int    // the size to which it is squeezed
+	history     uint64 // part of the cursor
+	synced      bool
+	resets      int
+	events      int
+	view        map[string]step.Row
+	seen        map[uint32]uint64 // strong: the newest index by partition, as in the Go client
+	began       map[uint32]uint64 // strong: the first position
 }
 
 // watchPull is the Waiter of an OpWatch.
@@ -67,6 +69,7 @@ func (w *World) startWatchers() {
 				if _, ok := w.auth.state.Buckets[name]; ok {
 					x := w.newWatcher(r, name, prefix)
 					x.req.Initial, x.restless = true, []float64{0, 0.01, 0.1}[r.IntN(3)]
+					x.cursorBytes = []int{math.MaxInt, 250, math.MaxInt, 0}[(w.opt.Seed+uint64(len(w.watchers)))%4]
 					x.reconnect()
 				}
 			})
@@ -75,7 +78,7 @@ func (w *World) startWatchers() {
 }
 
 func (w *World) newWatcher(r *rand.Rand, bucket, prefix string) *watcher {
-	x := &watcher{w: w, rand: r, bucket: w.auth.state.Buckets[bucket]}
+	x := &watcher{w: w, rand: r, bucket: w.auth.state.Buckets[bucket], cursorBytes: math.MaxInt}
 	x.req = step.WatchRequest{Bucket: x.bucket.ID, Prefix: []byte(prefix)}
 	x.forget()
 	w.watchers = append(w.watchers, x)
@@ -206,7 +209,7 @@ func (x *watcher) save() {
 	if slices.ContainsFunc(x.req.From, func(p step.Position) bool { return !p.Open }) {
 		x.wrong("", "N1", "it has an event before all partitions have positions")
 	}
-	x.cursor = wire.AppendPositions(nil, x.req.From)
+	x.cursor = wire.AppendPositions(nil, x.req.From, x.cursorBytes)
 	x.history = x.req.History
 }
 

@@ -5,6 +5,7 @@ const (
 	WatchScansAhead     Bug = "watch-scans-ahead"      // N2: a scan reports a version that the log has yet to reach
 	WatchReadsOneCopy   Bug = "watch-reads-one-copy"   // N3: a source reports its own copy of a key
 	WatchSkipsGap       Bug = "watch-skips-gap"        // N4: a new source continues without a scan
+	WatchSpareTooNew    Bug = "watch-spare-too-new"    // N4: an exchange that has not brought everything moves a spare on
 	WatchMissesPurge    Bug = "watch-misses-purge"     // N5: a scan closes a gap although tombstones were purged
 	WatchMissesRecovery Bug = "watch-misses-recovery"  // N5: a watch continues across a forced recovery
 	WatchSourceAlone    Bug = "watch-source-alone"     // N7: an eventual source that is cut off goes on serving polls
@@ -16,5 +17,5 @@ const (
 
 func watches() []Bug {
 	return []Bug{WatchScansAhead, WatchReadsOneCopy, WatchSkipsGap, WatchMissesPurge, WatchMissesRecovery,
-		WatchSourceAlone, WatchPrimaryAlone, WatchTrustsCursor, WatchIgnoresLag, WatchWaitsForRepair}
+		WatchSourceAlone, WatchPrimaryAlone, WatchTrustsCursor, WatchIgnoresLag, WatchWaitsForRepair, WatchSpareTooNew}
 }

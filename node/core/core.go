@@ -9,6 +9,7 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/listing"
 	"github.com/quoratedb/quorate/node/core/internal/purge"
 	"github.com/quoratedb/quorate/node/core/internal/reclaim"
+	"github.com/quoratedb/quorate/node/core/internal/replay"
 	"github.com/quoratedb/quorate/node/core/internal/scrub"
 	"github.com/quoratedb/quorate/node/core/internal/sharing"
 	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
@@ -31,6 +32,7 @@ type Core struct {
 	converge *converge.Converger
 	purge    *purge.Purger
 	copier   *transfer.Copier
+	replayer *replay.Replayer
 	listings *listing.Listings
 	sharing  *sharing.Sharer
 	watches  *watch.Watches
@@ -44,6 +46,8 @@ func New(cfg step.Config, engine step.Engine) *Core {
 	c := &Core{kernel: k, control: control}
 	c.copier = transfer.New(k)
 	c.converge = converge.New(k, c.copier)
+	c.replayer = replay.New(k, c.converge)
+	c.converge.ReplayWith(c.replayer)
 	c.purge = purge.New(k, c.converge)
 	c.converge.AfterEachExchange(c.purge.OnExchangeEnded)
 	c.strong = strongdriver.New(k)
@@ -160,6 +164,7 @@ func (c *Core) onDown(store hashring.SID) {
 	c.strong.OnDown(store)
 	c.copier.OnDown(store)
 	c.converge.OnDown(store)
+	c.replayer.OnDown(store)
 	c.purge.OnDown(store)
 	c.control.TellOpsDown(store)
 }
@@ -172,6 +177,7 @@ func (c *Core) onRing(r *hashring.Ring) {
 	}
 	c.eventual.SendAllHeld()
 	c.control.InstallRing(r)
+	c.control.BreakUnfilledHistories(old)
 	c.eventual.ResetPeers()
 	c.copier.OnRing()
 	c.converge.OnRing(old)
@@ -201,6 +207,7 @@ func (c *Core) tick() {
 	c.control.MeasureClients()
 	c.strong.Tick()
 	c.copier.Tick()
+	c.replayer.Tick()
 	c.converge.Tick()
 	c.purge.Tick()
 	c.reclaim.Tick()

@@ -184,6 +184,10 @@ func (c *Core) dispatch(m step.Message) {
 		} else {
 			c.eventual.OnSlice(m)
 		}
+	case *step.Replay:
+		c.replayer.OnQuestion(m)
+	case *step.ReplayReply:
+		c.replayer.OnReply(m)
 	case *step.Poll:
 		c.routePoll(m)
 	case *step.RoundAsk:
@@ -216,12 +220,12 @@ func (c *Core) servePolls() bool {
 	if len(due) == 0 {
 		return false
 	}
-	reads := eventual.ChangeReads{}
+	followers := eventual.Followers{}
 	for _, q := range due {
 		if c.kernel.Ring().IsStrong(q.Bucket) {
 			c.strong.ServePoll(q)
 		} else {
-			c.sources.ServePoll(q, reads)
+			c.sources.ServePoll(q, followers)
 		}
 	}
 	return true

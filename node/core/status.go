@@ -26,6 +26,7 @@ func (c *Core) Stats() step.Stats {
 // jobs lists the shard's unfinished background work.
 func (c *Core) jobs() (jobs []progress.Job) {
 	jobs = append(jobs, c.converge.Jobs()...)
+	jobs = append(jobs, c.replayer.Jobs()...)
 	jobs = append(jobs, c.purge.Jobs()...)
 	jobs = append(jobs, c.strong.Jobs()...)
 	jobs = append(jobs, c.scrub.Jobs()...)
@@ -92,6 +93,7 @@ func (c *Core) Pending() string {
 		c.converge.Pending(),
 		c.purge.Pending(),
 		c.copier.Pending(),
+		c.replayer.Pending(),
 		c.control.Pending(),
 	)
 	return strings.Join(work, ", ")

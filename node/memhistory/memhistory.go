@@ -126,10 +126,7 @@ func (p *partition) cutTail(from uint64) {
 // Changes executes a step.ChangesQuery.
 func (h *History) Changes(l *step.Load, q step.ChangesQuery) step.Loaded {
 	p, after := h.partition(l.Partition), q.After.Stamp
-	if q.SinceMS != 0 {
-		after = max(step.StampAt(q.SinceMS), 1) - 1
-	}
-	if after < p.gone || q.SinceMS == 0 && !h.reached(q.After) {
+	if after < p.gone || !h.reached(q.After) {
 		return step.Loaded{Token: l.Token, Err: step.ErrHistoryGone}
 	}
 	out := step.Loaded{Token: l.Token, Next: h.end}

@@ -19,25 +19,21 @@ type HistoryPosition struct {
 	// Run is drawn at random at each start of the store, and so names the store and its past. The positions of earlier
 	// runs stay valid, except for those that a rolled-back store has never reached.
 	Run uint64
-	// Stamp grows with every change in the store. It is about the cluster time, in Unix microseconds.
+	// Stamp grows with every change in the store. It is about the cluster time, in Unix microseconds, but no
+	// safety rests on that.
 	Stamp uint64
 }
 
 // NextStamp returns the stamp of a change that follows last, in a batch with this TimeMS.
-func NextStamp(last uint64, timeMS int64) uint64 { return max(last+1, StampAt(timeMS)) }
-
-// StampAt returns the lowest stamp of a change that is made at a cluster time, in Unix milliseconds, or later.
-func StampAt(timeMS int64) uint64 { return uint64(max(timeMS, 0)) * 1000 }
+func NextStamp(last uint64, timeMS int64) uint64 { return max(last+1, uint64(max(timeMS, 0))*1000) }
 
 // ChangesQuery reads which keys of eventual buckets have changed in a partition, oldest first. Rows have Bucket, Key,
 // and the change's stamp in Gen. A key appears once for each of its changes. Loaded.Next is set. The search is bounded,
 // so a slice may have More set but no rows. Errors: ErrHistoryGone.
 type ChangesQuery struct {
-	After HistoryPosition // exclusive
-	// SinceMS, if not 0, replaces After with a cluster time in Unix milliseconds. That is only as exact as clocks are.
-	SinceMS int64
-	Bucket  hashring.BucketID // 0: all
-	Prefix  []byte
+	After  HistoryPosition   // exclusive
+	Bucket hashring.BucketID // 0: all
+	Prefix []byte
 }
 
 // EntriesQuery reads the history of a strong partition, which is its log as if the head were never cut. The result is in

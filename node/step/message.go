@@ -69,7 +69,9 @@ const (
 	MsgPoll        Kind = 23
 	MsgPollReply   Kind = 24
 	MsgCopy        Kind = 25
-	KindCount      Kind = 26
+	MsgReplay      Kind = 26
+	MsgReplayReply Kind = 27
+	KindCount      Kind = 28
 )
 
 var kindNames = [KindCount]string{
@@ -98,6 +100,8 @@ var kindNames = [KindCount]string{
 	MsgPoll:        "poll",
 	MsgPollReply:   "poll_reply",
 	MsgCopy:        "copy",
+	MsgReplay:      "replay",
+	MsgReplayReply: "replay_reply",
 }
 
 func (k Kind) String() string {

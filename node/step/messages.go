@@ -166,6 +166,8 @@ type Exchange struct {
 	Header
 	N    uint8                // selects the tree: a partition has one for each n among its buckets
 	Body *antientropy.Message // never nil
+	// History is set in the reply to an open. The digests cover the sender's history up to it.
+	History HistoryPosition
 }
 
 // RoundAsk is sent by the lead of a purge round, to ask a store for a report or a confirmation. A RoundAnswer answers it.

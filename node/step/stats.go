@@ -135,6 +135,7 @@ type RepairStats struct {
 	Differed        uint64 // keys found to differ
 	Sent, Received  uint64 // objects, in exchanges led here
 	Merged          uint64 // rows merged here, led or served
+	Replayed        uint64 // keys from the histories of other owners that were compared here (E24)
 	ReadBytes       uint64 // leaf rows and records read for exchanges
 	OutBytes        uint64 // size of exchange messages
 	InBytes         uint64
@@ -191,6 +192,7 @@ func (s *RepairStats) Add(o *RepairStats) {
 		&s.Differed:         o.Differed,
 		&s.Sent:             o.Sent,
 		&s.Received:         o.Received,
+		&s.Replayed:         o.Replayed,
 		&s.Merged:           o.Merged,
 		&s.ReadBytes:        o.ReadBytes,
 		&s.OutBytes:         o.OutBytes,

@@ -50,15 +50,39 @@ type Position struct {
 	// Era changes when the partition may have lost writes. A strong partition derives it from its forced
 	// recoveries and its epoch. For an eventual one it is hashring.Partition.Loss.
 	Era   uint64
-	Index uint64 // in the strong log, or in the journal of Store and Boot
+	Index uint64 // in the strong log, or a stamp in the history of Store
 
 	// Eventual buckets only.
 	Store  hashring.SID
-	Boot   uint64
-	Purged uint64 // a purge generation all of whose tombstones the watch has seen
+	Run    uint64 // of that history
+	Purged uint64 // a purge generation all of whose tombstones the watch has seen, or PurgedUnknown
+	// Spares are where other owners could go on without a scan (N4). The slice is shared, and never changed.
+	Spares []Spare
 
 	Scan  ScanSet // the keys that a scan has yet to send
 	After []byte  // the last key that it has examined
+}
+
+// PurgedUnknown is no purge generation. It stands for one that a cursor had no room for.
+const PurgedUnknown = ^uint64(0)
+
+// Spare is a position in the history of an owner that is not the source. The watch has seen all changes up to it.
+type Spare struct {
+	Store hashring.SID
+	At    HistoryPosition
+}
+
+// InHistory returns an eventual position's place in the history of its Store.
+func (p *Position) InHistory() HistoryPosition { return HistoryPosition{Run: p.Run, Stamp: p.Index} }
+
+// SpareAt returns the position's spare in a store's history, if it has one.
+func (p *Position) SpareAt(store hashring.SID) (at HistoryPosition, ok bool) {
+	for _, s := range p.Spares {
+		if s.Store == store {
+			return s.At, true
+		}
+	}
+	return HistoryPosition{}, false
 }
 
 // ScanSet selects the keys that a scan sends.
@@ -77,7 +101,8 @@ const (
 	PollWait                 // the same, once there are any or Timeout has passed
 	PollScan                 // the next slice of Position.Scan
 
-	// Between the owners of a watched eventual partition . The answers repeat ID and Gen.
+	// Between the owners of a watched eventual partition. The answers repeat ID and Seq, and have the end of their sender's
+	// history as Position.
 	PollPing
 	PollPong
 	PollPongLowSpace // from a store that refuses writes

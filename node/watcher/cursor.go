@@ -14,12 +14,14 @@ import (
 	"github.com/quoratedb/quorate/protocol"
 )
 
-const cursorVersion = 1
+const cursorVersion = 2
 
 // The sizes of an encoded cursor's parts, in bytes.
 const (
 	headBytes    = 1 + 4 + 8 // version, cluster, bucket
 	historyBytes = 8
+	// positionBytes keeps the text under 4,000 characters, where the positions can be made to fit.
+	positionBytes = 2970
 )
 
 // Cursor is where a watch stands.
@@ -39,7 +41,7 @@ func (c Cursor) Text(bucket string, prefix []byte) string {
 	b := []byte{cursorVersion}
 	b = binary.BigEndian.AppendUint32(b, c.Cluster)
 	b = binary.BigEndian.AppendUint64(b, uint64(c.Bucket))
-	b = wire.AppendPositions(b, c.Positions)
+	b = wire.AppendPositions(b, c.Positions, positionBytes)
 	b = binary.BigEndian.AppendUint64(b, c.History)
 	b = binary.BigEndian.AppendUint32(b, checksum(b, bucket, prefix))
 	return base64.RawURLEncoding.EncodeToString(b)

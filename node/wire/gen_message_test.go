@@ -104,7 +104,17 @@ func genBody(t *rapid.T, k step.Kind) step.Message {
 		return &step.HintDone{Rows: genRows(t, false)}
 	case step.MsgExchange:
 		kind := antientropy.Kind(rapid.IntRange(0, int(antientropy.KindCount)-1).Draw(t, "exchange kind"))
-		return &step.Exchange{N: rapid.Byte().Draw(t, "n"), Body: genExchange(t, kind)}
+		return &step.Exchange{N: rapid.Byte().Draw(t, "n"), Body: genExchange(t, kind), History: genHistoryPosition(t)}
+	case step.MsgReplay:
+		return &step.Replay{After: genHistoryPosition(t), Sum: number("sum"), Keys: genRows(t, false)}
+	case step.MsgReplayReply:
+		return &step.ReplayReply{
+			Reason: genReason(t),
+			Rows:   genRows(t, true),
+			Next:   genHistoryPosition(t),
+			End:    number("end"),
+			Behind: flag("behind"),
+		}
 	case step.MsgCopy:
 		return &step.Copy{Body: genBulk(t, genCopiedRows)}
 	case step.MsgRoundAsk:

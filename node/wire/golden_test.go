@@ -175,13 +175,15 @@ func goldenOfEachKind(sid func(byte) hashring.SID) []step.Message {
 		Cut:        sample(0).Context,
 		WallMS:     1_700_000_000_000,
 	}}
+	history := step.HistoryPosition{Run: 0xfeed, Stamp: 300}
 	position := &step.Position{
 		Open:   true,
 		Era:    2,
 		Index:  300,
 		Store:  sid(5),
-		Boot:   7,
+		Run:    7,
 		Purged: 3,
+		Spares: []step.Spare{{Store: sid(6), At: history}},
 		Scan:   step.ScanChanged,
 		After:  []byte("after"),
 	}
@@ -202,7 +204,7 @@ func goldenOfEachKind(sid func(byte) hashring.SID) []step.Message {
 		&step.HintPull{Header: h, Cursor: cursor, Limit: 100},
 		&step.HintPage{Header: h, Reason: why, Rows: rows, More: true},
 		&step.HintDone{Header: h, Rows: rows},
-		&step.Exchange{Header: h, N: 3, Body: goldenExchange(antientropy.MsgOpenReply)},
+		&step.Exchange{Header: h, N: 3, Body: goldenExchange(antientropy.MsgOpenReply), History: history},
 		&step.RoundAsk{Header: h, Round: round},
 		&step.RoundAnswer{Header: h, Round: round},
 		&step.Mark{Header: h, Gen: 77},
@@ -224,6 +226,8 @@ func goldenOfEachKind(sid func(byte) hashring.SID) []step.Message {
 		},
 		&step.PollReply{Header: h, Reason: why, Seq: 77, Rows: rows, More: true, Position: position},
 		&step.Copy{Header: h, Body: copyOf("row", "rows").Body},
+		&step.Replay{Header: h, After: history, Sum: 0xfeed, Keys: []step.Row{{Bucket: 12, Key: key}}},
+		&step.ReplayReply{Header: h, Reason: why, Rows: rows, Next: history, End: 400, Behind: true},
 	}
 }
 

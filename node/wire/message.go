@@ -73,9 +73,13 @@ func (sp *splitter) appendBody(dst []byte, m step.Message) []byte {
 	case *step.HintDone:
 		return sp.appendRows(dst, m.Rows, false)
 	case *step.Exchange:
-		return sp.appendExchange(dst, m.N, m.Body)
+		return sp.appendExchange(appendHistoryPosition(dst, m.History), m.N, m.Body)
 	case *step.Copy:
 		return sp.appendCopy(dst, m.Body)
+	case *step.Replay:
+		return sp.appendReplay(dst, m)
+	case *step.ReplayReply:
+		return sp.appendReplayReply(dst, m)
 	case *step.RoundAsk:
 		return appendRound(dst, m.Round, false)
 	case *step.RoundAnswer:
@@ -165,11 +169,15 @@ func readBody(d *decoder, kind step.Kind, h step.Header) step.Message {
 	case step.MsgHintDone:
 		return &step.HintDone{Header: h, Rows: readRows(d, 0)}
 	case step.MsgExchange:
-		m := &step.Exchange{Header: h}
+		m := &step.Exchange{Header: h, History: readHistoryPosition(d)}
 		m.N, m.Body = readExchange(d)
 		return m
 	case step.MsgCopy:
 		return &step.Copy{Header: h, Body: readCopy(d)}
+	case step.MsgReplay:
+		return readReplay(d, h)
+	case step.MsgReplayReply:
+		return readReplayReply(d, h)
 	case step.MsgRoundAsk:
 		return &step.RoundAsk{Header: h, Round: readRound(d, false)}
 	case step.MsgRoundAnswer:

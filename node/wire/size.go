@@ -38,9 +38,13 @@ func bodySize(m step.Message) int {
 	case *step.HintDone:
 		return rowsSize(m.Rows)
 	case *step.Exchange:
-		return int(m.Body.Size())
+		return 20 + int(m.Body.Size())
 	case *step.Copy:
 		return len(m.Body.At) + len(m.Body.Batch.Next) + rowsSize(m.Body.Batch.Rows)
+	case *step.Replay:
+		return 28 + rowsSize(m.Keys)
+	case *step.ReplayReply:
+		return 32 + rowsSize(m.Rows)
 	case *step.RoundAsk:
 		return roundSize(m.Round)
 	case *step.RoundAnswer:
@@ -115,7 +119,7 @@ func positionSize(p *step.Position) int {
 	if p == nil {
 		return 0
 	}
-	return 96 + len(p.After)
+	return 96 + len(p.After) + 40*len(p.Spares)
 }
 
 func roundSize(w *step.RoundMessage) int {

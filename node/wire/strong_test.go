@@ -441,7 +441,7 @@ func TestFieldsAreKnown(t *testing.T) {
 		{step.ScanRequest{}, 5},
 		{step.Slice{}, 8},
 		{step.Restore{}, 3},
-		{step.Position{}, 8},
+		{step.Position{}, 9},
 		{protocol.Request{}, 22},
 		{step.Request{}, 22},
 		{step.Reply{}, 22},
@@ -459,7 +459,7 @@ func TestFieldsAreKnown(t *testing.T) {
 	for _, m := range goldenOfEachKind(func(byte) hashring.SID { return hashring.SID{} }) {
 		fields += reflect.TypeOf(m).Elem().NumField() - 1 // without the header
 	}
-	if want := 78; fields != want {
+	if want := 87; fields != want {
 		t.Errorf("the messages have %d fields together, the codec was made for %d", fields, want)
 	}
 }

@@ -3,20 +3,23 @@ package wire
 import (
 	"encoding/binary"
 	"math"
-	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// The polls of watches and the positions in their cursors.
+// The polls of watches.
 
 // Flags of a position. The lowest two bits are its step.ScanSet.
 const (
-	positionScan = byte(step.ScanLive | step.ScanChanged)
-	positionOpen = 1 << 2
+	positionScan     = byte(step.ScanLive | step.ScanChanged)
+	positionOpen     = 1 << 2
+	positionEventual = 1 << 3
 )
+
+// maxSpares limits the spares of a position. It is well above the number of owners, also during a move.
+const maxSpares = 64
 
 // Flags of the reply to a poll.
 const (
@@ -71,104 +74,46 @@ func readPollReply(d *decoder, h step.Header) *step.PollReply {
 }
 
 func appendPosition(dst []byte, p *step.Position) []byte {
-	dst = appendSource(append(dst, byte(p.Scan)|bitIf(p.Open, positionOpen)), source{p.Store, p.Boot, p.Era})
-	return appendBytes(binary.AppendUvarint(binary.AppendUvarint(dst, p.Index), p.Purged), p.After)
-}
-
-func readPosition(d *decoder) *step.Position {
-	f, s := d.flags(positionScan|positionOpen), readSource(d)
-	return &step.Position{
-		Open:   f&positionOpen != 0,
-		Scan:   step.ScanSet(f & positionScan),
-		Store:  s.store,
-		Boot:   s.boot,
-		Era:    s.era,
-		Index:  d.uvarint(),
-		Purged: d.uvarint(),
-		After:  d.bytes(protocol.MaxKey),
+	dst = append(dst, byte(p.Scan)|bitIf(p.Open, positionOpen)|bitIf(!p.Store.IsZero(), positionEventual))
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, p.Era), p.Index)
+	dst = appendBytes(dst, p.After)
+	if p.Store.IsZero() {
+		return dst
 	}
-}
-
-// source is the part of a position that many partitions share.
-type source struct {
-	store     hashring.SID
-	boot, era uint64
-}
-
-func appendSource(dst []byte, s source) []byte {
-	dst = append(dst, bitIf(!s.store.IsZero(), 1))
-	if !s.store.IsZero() {
-		dst = binary.BigEndian.AppendUint64(append(dst, s.store[:]...), s.boot)
-	}
-	return binary.AppendUvarint(dst, s.era)
-}
-
-func readSource(d *decoder) (s source) {
-	if d.flags(1) != 0 {
-		s.store, s.boot = d.sid(), d.u64()
-		if s.store.IsZero() {
-			d.fail()
-		}
-	}
-	s.era = d.uvarint()
-	return s
-}
-
-// AppendPositions appends a watch's open positions, in 2 to about 8 bytes each. It omits After, so a scan that
-// continues from them begins its partition again.
-//
-// A position is a uvarint with its scan flags and the number of its source, that source if it is a new one, the
-// index, and the purge generation if the source has a store.
-func AppendPositions(dst []byte, all []step.Position) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(all)))
-	var sources []source
-	for i := range all {
-		p := &all[i]
-		s := source{p.Store, p.Boot, p.Era}
-		if n := slices.Index(sources, s); n >= 0 {
-			dst = binary.AppendUvarint(dst, uint64(n)<<2|uint64(p.Scan))
-		} else {
-			dst = appendSource(binary.AppendUvarint(dst, uint64(len(sources))<<2|uint64(p.Scan)), s)
-			sources = append(sources, s)
-		}
-		dst = binary.AppendUvarint(dst, p.Index)
-		if !p.Store.IsZero() {
-			dst = binary.AppendUvarint(dst, p.Purged)
-		}
+	dst = binary.BigEndian.AppendUint64(append(dst, p.Store[:]...), p.Run)
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, p.Purged), uint64(len(p.Spares)))
+	for _, s := range p.Spares {
+		dst = appendHistoryPosition(append(dst, s.Store[:]...), s.At)
 	}
 	return dst
 }
 
-// DecodePositions is the inverse of AppendPositions. It returns ErrMalformed on failure.
-func DecodePositions(b []byte) ([]step.Position, error) {
-	d := decoder{b: b}
-	all := make([]step.Position, d.count(hashring.MaxPartitions, 2))
-	var sources []source
-	known := map[source]bool{}
-	for i := range all {
-		head := d.uvarintTo(uint64(len(sources))<<2 | uint64(positionScan))
-		if int(head>>2) == len(sources) {
-			s := readSource(&d)
-			if known[s] {
-				return nil, ErrMalformed
-			}
-			sources, known[s] = append(sources, s), true
-		}
-		s := sources[head>>2]
-		all[i] = step.Position{
-			Open:  true,
-			Scan:  step.ScanSet(byte(head) & positionScan),
-			Store: s.store,
-			Boot:  s.boot,
-			Era:   s.era,
-			Index: d.uvarint(),
-		}
-		if !s.store.IsZero() {
-			all[i].Purged = d.uvarint()
-		}
+func readPosition(d *decoder) *step.Position {
+	f := d.flags(positionScan | positionOpen | positionEventual)
+	p := &step.Position{
+		Open:  f&positionOpen != 0,
+		Scan:  step.ScanSet(f & positionScan),
+		Era:   d.uvarint(),
+		Index: d.uvarint(),
+		After: d.bytes(protocol.MaxKey),
 	}
-	if !d.done() {
-		return nil, ErrMalformed
+	if f&positionEventual == 0 {
+		return p
 	}
-	return all, nil
+	p.Store = readStore(d)
+	p.Run = d.u64()
+	p.Purged = d.uvarint()
+	for range d.count(maxSpares, len(p.Store)) {
+		p.Spares = append(p.Spares, step.Spare{Store: readStore(d), At: readHistoryPosition(d)})
+	}
+	return p
+}
+
+// readStore reads a store's id, which must not be zero.
+func readStore(d *decoder) hashring.SID {
+	sid := d.sid()
+	if sid.IsZero() {
+		d.fail()
+	}
+	return sid
 }

@@ -13,6 +13,14 @@ import (
 // tickEvery, and after a longer gap its peers may have closed their connections and written without it.
 const pausedAfter = 2 * kernel.TickEvery
 
+// Replayer catches up from the histories of other owners (E24).
+type Replayer interface {
+	// Pays reports whether p is large enough for that.
+	Pays(p uint32) bool
+	// Begin replays p from one of the owners, and then calls done, possibly at once.
+	Begin(p uint32, owners []hashring.SID, done func())
+}
+
 // lagTracker knows in which eventual partitions this store is behind: it is a full owner, but has a reason to
 // think that it lacks acknowledged writes (E18). Quorum reads tolerate that. A listing reads one replica, and
 // an operator who waits for a node is about to stop the next, so both need to know.
@@ -25,11 +33,14 @@ const pausedAfter = 2 * kernel.TickEvery
 // But their notices take seconds to arrive, and no message says that there are none.
 type lagTracker struct {
 	*kernel.Kernel
-	repair *repairer
+	repair   *repairer
+	replayer Replayer
 
 	started bool
 	// behind holds the partitions that must be compared, with the exchanges requested so far.
 	behind map[uint32][]ticket
+	// replays holds those of them that first catch up from a history (E24). It is true once that has begun.
+	replays map[uint32]bool
 	// disconnected holds the stores whose connection was lost and that have not been heard since.
 	disconnected map[hashring.SID]bool
 }
@@ -65,8 +76,38 @@ func (c *lagTracker) fallBehindEverywhere() {
 
 // fallBehind voids the exchanges requested so far, which may have passed the keys that are now missing.
 func (c *lagTracker) fallBehind(p uint32) {
-	c.behind[p] = nil
+	c.startOver(p)
 	c.advance(p)
+}
+
+// startOver forgets how far p has caught up. A replay that is running goes on.
+func (c *lagTracker) startOver(p uint32) {
+	c.behind[p] = nil
+	if _, known := c.replays[p]; !known && c.replayer.Pays(p) {
+		c.replays[p] = false
+	}
+}
+
+// replayed reports whether p needs no replay, or has had it. It begins one that is due.
+func (c *lagTracker) replayed(p uint32) bool {
+	begun, needed := c.replays[p]
+	if needed && !begun {
+		c.replays[p] = true
+		all := c.Ring().Filled(p, len(c.Ring().Partitions[p].Replicas))
+		owners := slices.DeleteFunc(slices.Clone(all), func(s hashring.SID) bool { return s == c.Self() || !c.inContact(s) })
+		c.replayer.Begin(p, owners, func() {
+			delete(c.replays, p)
+			c.advance(p)
+		})
+	}
+	return !needed
+}
+
+// awaitsReplay reports whether an exchange must wait, because a replay is about to do most of its work for less. While
+// this store is cut off no replay begins, and it goes on comparing with the few that it reaches.
+func (c *lagTracker) awaitsReplay(pair antientropy.Pair) bool {
+	begun, needed := c.replays[pair.Partition]
+	return begun || needed && !(c.cutOff(pair.Partition) && c.inContact(pair.Peer))
 }
 
 func (c *lagTracker) onDown(store hashring.SID) {
@@ -92,7 +133,7 @@ func (c *lagTracker) review() {
 	})
 	for _, p := range c.repair.owned {
 		if someAway && c.cutOff(p.ID()) {
-			c.behind[p.ID()] = nil
+			c.startOver(p.ID())
 		}
 	}
 	for _, p := range kernel.SortedKeys(c.behind) {
@@ -132,10 +173,16 @@ func (c *lagTracker) advance(p uint32) {
 	role, owns := c.Ring().Role(p, c.Self())
 	if !owns || role != hashring.Filled { // its fill will bring everything
 		delete(c.behind, p)
+		if !c.replays[p] {
+			delete(c.replays, p)
+		}
 		return
 	}
 	if !c.Confirmed() || c.cutOff(p) {
-		c.behind[p] = nil
+		c.startOver(p)
+		return
+	}
+	if !c.replayed(p) {
 		return
 	}
 	caughtUp := true

@@ -26,16 +26,19 @@ type Converger struct {
 func New(k *kernel.Kernel, copier Copier) *Converger {
 	c := &Converger{afterExchange: func(uint32) {}}
 	c.repair = &repairer{
-		Kernel:  k,
-		onEnded: c.onExchangeEnded,
-		sched:   antientropy.NewSchedule(k.Self()),
+		Kernel:     k,
+		onEnded:    c.onExchangeEnded,
+		sched:      antientropy.NewSchedule(k.Self()),
+		agreements: map[antientropy.Pair]agreement{},
 	}
 	c.lag = &lagTracker{
 		Kernel:       k,
 		repair:       c.repair,
 		behind:       map[uint32][]ticket{},
+		replays:      map[uint32]bool{},
 		disconnected: map[hashring.SID]bool{},
 	}
+	c.repair.mustWait = c.lag.awaitsReplay
 	c.handoff = &handoff{
 		Kernel:    k,
 		repair:    c.repair,
@@ -49,6 +52,9 @@ func New(k *kernel.Kernel, copier Copier) *Converger {
 	c.leave = &leaver{Kernel: k, repair: c.repair}
 	return c
 }
+
+// ReplayWith sets what a partition that has fallen behind does before its exchanges. It must precede the first ring.
+func (c *Converger) ReplayWith(r Replayer) { c.lag.replayer = r }
 
 // OnRing adapts all work to the kernel's new ring. old is the one before it, or nil.
 func (c *Converger) OnRing(old *hashring.Ring) {

@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core/internal/kerneltest"
+	"github.com/quoratedb/quorate/node/core/internal/replay"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -16,6 +17,7 @@ import (
 func newConverger(self string) (kerneltest.Rig, *Converger) {
 	k := kerneltest.New(self, kerneltest.State("abc"))
 	c := New(k.Kernel, nil) // no store is filled
+	c.ReplayWith(replay.New(k.Kernel, c))
 	c.OnRing(nil)
 	return k, c
 }

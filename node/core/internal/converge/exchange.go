@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -28,6 +29,10 @@ type lead struct {
 	class    antientropy.Class
 	wake     time.Duration // when the pending timer fires
 	over     bool
+
+	// For its agreement: the epoch, and the ends of both histories, when it began.
+	epoch        uint64
+	ours, theirs step.HistoryPosition
 }
 
 // leadNext starts the exchanges that are due.
@@ -48,7 +53,7 @@ func (c *repairer) lead(due antientropy.Due) {
 		c.ended(due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding, Resume: due.Resume})
 		return
 	}
-	if !due.Thorough && c.leavesToCopy(due.Pair) {
+	if c.mustWait(due.Pair) || !due.Thorough && c.leavesToCopy(due.Pair) {
 		c.sched.End(c.Mono(), due.Pair, antientropy.Result{Reason: antientropy.ReasonRebuilding})
 		return
 	}
@@ -64,6 +69,8 @@ func (c *repairer) lead(due antientropy.Due) {
 		l.class = antientropy.ClassRefill
 	}
 	at := &c.Ring().Partitions[due.Partition]
+	l.epoch = at.PlanEpoch()
+	l.ours = c.HistoryEnd()
 	cfg := antientropy.Config{
 		Exchange:   l.id,
 		Epoch:      at.PlanEpoch(),
@@ -151,7 +158,10 @@ func (c *repairer) endLead(l *lead, do antientropy.Do) {
 		result.Complete = true
 	}
 	countExchange(&c.Stats().Repair, &result)
-	c.WhenAllDurable(func() { c.ended(l.pair, result) })
+	c.WhenAllDurable(func() {
+		c.noteAgreement(l, &result)
+		c.ended(l.pair, result)
+	})
 }
 
 func (c *repairer) ended(pair antientropy.Pair, result antientropy.Result) {
@@ -181,11 +191,15 @@ func (c *repairer) sendExchange(pair antientropy.Pair, m *antientropy.Message) {
 	if plant.Is(plant.ExchangeBeforeSync) {
 		seq = 0
 	}
-	c.SendAfter(seq, &step.Exchange{
+	out := &step.Exchange{
 		Header: step.Header{To: pair.Peer, Partition: pair.Partition, ID: m.Exchange},
 		N:      uint8(pair.N),
 		Body:   m,
-	})
+	}
+	if m.Kind == antientropy.MsgOpenReply { // its digests were taken in this step, from a tree that is ahead of the history
+		out.History = c.HistoryEnd()
+	}
+	c.SendAfter(seq, out)
 }
 
 // onExchange handles an exchange message, whichever side leads.
@@ -208,6 +222,7 @@ func (c *repairer) onExchange(m *step.Exchange) {
 		case !known:
 			c.driveLead(l, l.exchange.Stop(antientropy.ReasonEpoch))
 		default:
+			l.theirs = cmp.Or(l.theirs, m.History)
 			c.driveLead(l, l.exchange.Receive(c.Mono(), x))
 			c.sched.Progress(pair, l.exchange.Estimate(), l.exchange.Result())
 		}

@@ -70,6 +70,9 @@ func (c *repairer) serveRequest(pair antientropy.Pair, m *antientropy.Message, k
 
 // admitExchange decides whether a peer may lead. If both sides have started, this one may have to yield.
 func (c *repairer) admitExchange(pair antientropy.Pair) antientropy.Reason {
+	if c.mustWait(pair) {
+		return antientropy.ReasonBusy
+	}
 	why, yield := c.sched.Admit(c.Mono(), pair)
 	if yield {
 		for _, l := range slices.Clone(c.leads) {

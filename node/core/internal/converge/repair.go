@@ -14,7 +14,8 @@ import (
 
 type repairer struct {
 	*kernel.Kernel
-	onEnded func(partition uint32) // called when an exchange led here has ended
+	onEnded  func(partition uint32)      // called when an exchange led here has ended
+	mustWait func(antientropy.Pair) bool // reports whether an exchange is to be put off
 
 	enabled bool
 	owned   []*kernel.Partition // this shard's partitions in which this store has a tree, in order
@@ -24,6 +25,8 @@ type repairer struct {
 	serving   []*serving // at most one for a partition, antientropy.MaxServing
 	repairing int        // record repairs in progress
 	due       bool       // the schedule may have an exchange to start
+
+	agreements map[antientropy.Pair]agreement
 }
 
 // onRing updates trees and pairs for the new ring, and stops exchanges of older epochs.
@@ -71,6 +74,7 @@ func (c *repairer) updatePairs() {
 		}
 	}
 	c.sched.Set(c.Mono(), pairs)
+	c.keepAgreements(pairs)
 	c.updateReachable()
 }
 

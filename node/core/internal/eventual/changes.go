@@ -10,7 +10,7 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Source answers the polls of watches on eventual buckets, as a full owner. Its journal, or a scan, says which keys to
+// Source answers the polls of watches on eventual buckets, as a full owner. The store's history, or a scan, says which keys to
 // report, and a strict read of each says what to report (N3, N4).
 type Source struct {
 	*kernel.Kernel
@@ -39,62 +39,88 @@ type changedKey struct {
 	before step.Position
 }
 
-// ServePoll answers a poll or lets it wait. reads holds those begun since the last record was staged.
-func (c *Source) ServePoll(q *kernel.Poll, reads ChangeReads) {
+// changesEnd is the position after all keys that a poll was given to report.
+type changesEnd struct {
+	at   step.Position
+	more bool // the history goes on after it
+}
+
+// ServePoll answers a poll or lets it wait. followers holds the polls that were served before it in this step.
+func (c *Source) ServePoll(q *kernel.Poll, followers Followers) {
 	if bucket := c.sourceOf(q.Bucket, q.Partition); bucket != nil && !c.confirmSource(q, bucket) {
 		return
 	}
-	bucket, here := c.continuePoll(q)
+	bucket := c.continuePoll(q)
 	switch {
 	case bucket == nil:
 	case q.Kind == step.PollScan:
 		c.scanChanges(q)
 	default:
-		c.followJournal(q, bucket, here, reads)
+		c.followHistory(q, bucket, followers)
 	}
 }
 
-// continuePoll returns the poll's bucket and the journal's end if the journal continues the poll's position.
-// Otherwise it answers the poll and returns nil.
-func (c *Source) continuePoll(q *kernel.Poll) (*hashring.Bucket, step.Position) {
+// continuePoll returns the poll's bucket if its position is, or has been made, one in this store's history. Otherwise it
+// answers the poll and returns nil.
+func (c *Source) continuePoll(q *kernel.Poll) *hashring.Bucket {
 	p, at := q.Partition, &q.At
 	bucket := c.sourceOf(q.Bucket, p)
 	if bucket == nil {
 		c.Feeds.Refuse(q, quorum.ReasonNotOwner)
-		return nil, step.Position{}
+		return nil
 	}
 	q.Behind = c.requests.convergence.IsBehind(p)
-	here := step.Position{
-		Open:   true,
-		Era:    c.Ring().Partitions[p].Loss,
-		Index:  c.Partition(p).Changes(),
-		Store:  c.Self(),
-		Boot:   c.Config().Boot,
-		Purged: c.Ring().Purge(p).Generation,
-		Scan:   at.Scan,
-	}
-	since := c.Feeds.Keep(p).Journal.Keep(q.Bucket, here.Index, c.Mono())
-	gap := at.Store != here.Store || at.Boot != here.Boot || at.Index < since || at.Index > here.Index
-	// A scan cannot find the deletes whose tombstones a purge has dropped since.
-	needsScan := gap || at.Scan&step.ScanChanged != 0
-	missedDeletes := needsScan && at.Purged != here.Purged && !plant.Is(plant.WatchMissesPurge)
+	c.Feeds.KeepBucket(p, q.Bucket)
 	switch {
 	case !at.Open:
-		c.Feeds.Answer(q, nil, here, false)
-	case at.Era != here.Era, at.Store != here.Store && c.mayHaveLost(bucket, p, at.Store):
-		c.Feeds.Reset(q)
-	case missedDeletes:
-		c.Feeds.Reset(q)
-	case gap:
-		if !plant.Is(plant.WatchSkipsGap) {
-			here.Scan |= step.ScanChanged
+		here := c.positionAtEnd(q)
+		if here.Scan == 0 {
+			here.Spares = c.firstSpares(bucket, p, here)
 		}
 		c.Feeds.Answer(q, nil, here, false)
+	case at.Era != c.Ring().Partitions[p].Loss, at.Store != c.Self() && c.mayHaveLost(bucket, p, at.Store):
+		c.Feeds.Reset(q)
+	case at.Scan&step.ScanChanged != 0 && c.scanMissesDeletes(q):
+		c.Feeds.Reset(q)
+	case at.Store == c.Self() || c.takeOver(at):
+		return bucket
 	default:
-		here.After = at.After
-		return bucket, here
+		c.skipGap(q)
 	}
-	return nil, step.Position{}
+	return nil
+}
+
+// positionAtEnd returns the position at the end of this store's history, with the poll's scan from its beginning.
+func (c *Source) positionAtEnd(q *kernel.Poll) step.Position {
+	end := c.HistoryEnd()
+	return step.Position{
+		Open:   true,
+		Era:    c.Ring().Partitions[q.Partition].Loss,
+		Index:  end.Stamp,
+		Store:  c.Self(),
+		Run:    end.Run,
+		Purged: c.Ring().Purge(q.Partition).Generation,
+		Scan:   q.At.Scan,
+	}
+}
+
+// scanMissesDeletes reports whether a purge may have dropped tombstones that the watch has not seen.
+func (c *Source) scanMissesDeletes(q *kernel.Poll) bool {
+	return q.At.Purged != c.Ring().Purge(q.Partition).Generation && !plant.Is(plant.WatchMissesPurge)
+}
+
+// skipGap answers a poll whose position this store's history does not continue. A scan must find what has changed since.
+func (c *Source) skipGap(q *kernel.Poll) {
+	if c.scanMissesDeletes(q) {
+		c.Feeds.Reset(q)
+		return
+	}
+	here := c.positionAtEnd(q)
+	here.Spares = c.sparesAfterLeaving(&q.At)
+	if !plant.Is(plant.WatchSkipsGap) {
+		here.Scan |= step.ScanChanged
+	}
+	c.Feeds.Answer(q, nil, here, false)
 }
 
 // mayHaveLost reports whether keys that another source has reported may have been lost with a store. A scan would
@@ -113,46 +139,16 @@ func (c *Source) sourceOf(b hashring.BucketID, p uint32) *hashring.Bucket {
 	return bucket
 }
 
-// OnRing serves the waiting polls of changed partitions again. A journal ends with this store's place,
-// since it then misses writes.
+// OnRing serves the waiting polls of changed partitions again.
 func (c *Source) OnRing(old *hashring.Ring) {
 	for _, p := range c.Feeds.Partitions() {
-		f := c.Feeds.Watched(p)
-		for _, b := range f.Journal.Buckets() {
-			if c.sourceOf(b, p) == nil {
-				f.Journal.Stop(b)
-			}
-		}
 		if !c.Ring().Kept(p, old) {
-			c.Feeds.Wake(f)
+			c.Feeds.Wake(c.Feeds.Watched(p))
 		}
 	}
 }
 
-// followJournal reports the keys that have changed between the poll's position and end.
-func (c *Source) followJournal(q *kernel.Poll, bucket *hashring.Bucket, end step.Position, reads ChangeReads) {
-	var keys []changedKey
-	taken := map[string]bool{}
-	for _, e := range c.Feeds.Keep(q.Partition).Journal.After(q.At.Index) {
-		if !q.Wants(e.Bucket, e.Key) || taken[string(e.Key)] {
-			continue
-		}
-		before := q.At
-		before.Index = e.Index - 1
-		taken[string(e.Key)] = true
-		keys = append(keys, changedKey{e.Key, before})
-		if len(keys) > pollReads {
-			break
-		}
-	}
-	if len(keys) == 0 {
-		c.Feeds.NothingNew(q, end)
-		return
-	}
-	c.readChanged(q, bucket, keys, end, reads)
-}
-
-// scanChanges reports the next keys of the poll's scan. The journal has those that change meanwhile.
+// scanChanges reports the next keys of the poll's scan. The history has those that change meanwhile.
 func (c *Source) scanChanges(q *kernel.Poll) {
 	if c.LoadsFull() {
 		c.Feeds.Refuse(q, quorum.ReasonOverloaded)
@@ -170,9 +166,9 @@ func (c *Source) scanChanges(q *kernel.Poll) {
 		c.Load(l, func(l *step.Loaded) {
 			if l.Err != nil {
 				c.Feeds.Refuse(q, quorum.ReasonCorrupt)
-			} else if bucket, _ := c.continuePoll(q); bucket != nil { // a purge or a move may have dropped records
+			} else if bucket := c.continuePoll(q); bucket != nil { // a purge or a move may have dropped records
 				keys, end := c.scanned(q, l)
-				c.readChanged(q, bucket, keys, end, ChangeReads{})
+				c.readChanged(q, bucket, keys, changesEnd{at: end}, changeReads{})
 			}
 		})
 	})
@@ -199,7 +195,7 @@ func (c *Source) scanned(q *kernel.Poll, l *step.Loaded) (keys []changedKey, end
 }
 
 // readChanged reads as many of the keys as fit an answer, and sends it. end is the position after all of them.
-func (c *Source) readChanged(q *kernel.Poll, bucket *hashring.Bucket, keys []changedKey, end step.Position, reads ChangeReads) {
+func (c *Source) readChanged(q *kernel.Poll, bucket *hashring.Bucket, keys []changedKey, end changesEnd, reads changeReads) {
 	if c.Ops.Len() >= kernel.MaxOps/2 { // clients' own requests come first
 		c.Feeds.Refuse(q, quorum.ReasonOverloaded)
 		return
@@ -234,7 +230,7 @@ func (c *Source) readChanged(q *kernel.Poll, bucket *hashring.Bucket, keys []cha
 
 // answerChanged answers a poll with the reads of its first keys. Other owners may have had larger values than
 // this store, so the size is checked again.
-func (c *Source) answerChanged(q *kernel.Poll, keys []changedKey, reads []*changeRead, end step.Position) {
+func (c *Source) answerChanged(q *kernel.Poll, keys []changedKey, reads []*changeRead, end changesEnd) {
 	if _, ok := c.Ring().BucketByID(q.Bucket); !ok { // reads find their bucket by name
 		c.Feeds.Refuse(q, quorum.ReasonNotOwner)
 		return
@@ -254,9 +250,9 @@ func (c *Source) answerChanged(q *kernel.Poll, keys []changedKey, reads []*chang
 		rows = append(rows, row)
 	}
 	if len(rows) < len(keys) {
-		end = keys[len(rows)].before
+		end = changesEnd{at: keys[len(rows)].before, more: true}
 	}
-	c.Feeds.Answer(q, rows, end, len(rows) < len(keys))
+	c.Feeds.Answer(q, rows, end.at, end.more)
 }
 
 // changeRead is a strict read of a changed key, for one or more polls.
@@ -265,8 +261,8 @@ type changeRead struct {
 	waiters []func()
 }
 
-// ChangeReads lets polls share a read that begins after all of them have arrived, as in H1.
-type ChangeReads map[changeName]*changeRead
+// changeReads lets polls share a read that begins after all of them have arrived, as in H1.
+type changeReads map[changeName]*changeRead
 
 type changeName struct {
 	bucket hashring.BucketID
@@ -274,7 +270,7 @@ type changeName struct {
 }
 
 // of returns the read of a key, and begins it if there is none. Its result includes local.
-func (reads ChangeReads) of(c *Requests, bucket *hashring.Bucket, key []byte, local *version.Object) *changeRead {
+func (reads changeReads) of(c *Requests, bucket *hashring.Bucket, key []byte, local *version.Object) *changeRead {
 	name := changeName{bucket.ID, string(key)}
 	if r := reads[name]; r != nil {
 		return r

@@ -11,7 +11,7 @@ import (
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// An empty journal means either that nothing was written, or that the writes do not reach this store. So the source of
+// A history without news means either that nothing was written, or that the writes do not reach this store. So the source of
 // an eventual partition serves polls only while a majority of the owners answers its pings (N7).
 //
 // Gossip's view would not do: it calls a store alive that any node can reach. A read in each watched partition would,
@@ -22,10 +22,11 @@ const confirmFor = time.Second
 
 // contact is what a shard knows from its pings to one store. The times are those at which pings were sent; 0: none.
 type contact struct {
-	pinged   time.Duration // the newest
-	answered time.Duration // the newest that was answered
-	waiting  time.Duration // the first since the last answer
-	lowSpace bool          // the store refuses writes (D3)
+	pinged   time.Duration        // the newest
+	answered time.Duration        // the newest that was answered
+	waiting  time.Duration        // the first since the last answer
+	lowSpace bool                 // the store refuses writes (D3)
+	history  step.HistoryPosition // the end of its history, in its newest answer
 }
 
 // silent reports whether a ping has gone unanswered for kernel.ContactFor.
@@ -89,11 +90,12 @@ func (c *Source) OnPing(m *step.Poll) {
 	if c.Excluded() || !c.Confirmed() {
 		return
 	}
+	end := c.HistoryEnd()
 	pong := &step.Poll{
 		Header:   m.ReplyHeader(),
 		Seq:      m.Seq,
 		Purpose:  step.PollPong,
-		Position: &step.Position{},
+		Position: &step.Position{Store: c.Self(), Run: end.Run, Index: end.Stamp},
 	}
 	if c.LowSpace() {
 		pong.Purpose = step.PollPongLowSpace
@@ -107,7 +109,12 @@ func (c *Source) OnPong(m *step.Poll) {
 	if m.ID != c.Config().Boot || sent > known.pinged || sent <= known.answered {
 		return
 	}
-	c.contacts[m.From] = contact{pinged: known.pinged, answered: sent, lowSpace: m.Purpose == step.PollPongLowSpace}
+	c.contacts[m.From] = contact{
+		pinged:   known.pinged,
+		answered: sent,
+		lowSpace: m.Purpose == step.PollPongLowSpace,
+		history:  m.Position.InHistory(),
+	}
 	c.Feeds.WakeConfirming()
 }
 
@@ -131,8 +138,7 @@ func (c *Source) confirmSource(q *kernel.Poll, bucket *hashring.Bucket) bool {
 	if c.receivesWrites(heard) {
 		return true
 	}
-	// The journal goes on meanwhile, so that a short interruption costs no scan.
-	c.Feeds.Keep(q.Partition).Journal.Keep(q.Bucket, c.Partition(q.Partition).Changes(), c.Mono())
+	c.Feeds.KeepBucket(q.Partition, q.Bucket) // so that the pings go on
 	undecided := heard.answered < heard.need && heard.possible >= heard.need
 	if undecided && c.Mono() < q.Arrived+confirmFor {
 		c.Feeds.AwaitPings(q)
@@ -169,7 +175,7 @@ func (c *Source) CheckContacts() {
 	c.Feeds.WakeConfirming()
 	for _, p := range c.Feeds.Partitions() {
 		f := c.Feeds.Watched(p)
-		for _, b := range f.Journal.Buckets() {
+		for _, b := range f.Buckets() {
 			bucket := c.sourceOf(b, p)
 			if bucket == nil {
 				continue

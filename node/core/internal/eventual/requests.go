@@ -20,6 +20,9 @@ type Convergence interface {
 	IsBehind(p uint32) bool
 	// Hurry has a partition compared with another owner soon.
 	Hurry(p uint32, peer hashring.SID)
+	// Received returns a position in peer's history up to which this store has its changes, of the buckets with n owners in
+	// a partition. They are in this store's history up to the stamp ours. theirs is zero if that is not known.
+	Received(p uint32, n int, peer hashring.SID) (theirs step.HistoryPosition, ours uint64)
 	// SweepHints starts evicting hints, which have outgrown their budget.
 	SweepHints()
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -18,6 +19,7 @@ func rowsOf(keys string) (rows []step.Row) {
 func findAbsent(t *testing.T, found step.Loaded, meanwhile func(*Kernel)) (keys string) {
 	t.Helper()
 	k := newBare(step.Config{})
+	k.ring = hashring.NewRing(&hashring.State{})
 	k.partitions[0] = &Partition{k: k.Kernel}
 	rows := rowsOf("abcde")
 	k.Records.FindAbsent(0, rows, func(absent []bool) {

@@ -8,7 +8,6 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
-	"github.com/quoratedb/quorate/quorum/version"
 )
 
 const (
@@ -22,7 +21,7 @@ const (
 	// pings or heartbeats, and a round trip of more than a second.
 	ContactFor = 3 * time.Second
 
-	// pollSkips is how many writes of other keys a waiting poll passes before it is answered, so that the
+	// pollSkips is how many entries of other keys a waiting strong poll passes before it is answered, so that the
 	// watcher's position stays within what sources keep.
 	pollSkips = 256
 	// waitingShare times step.Config.WatchBytes limits the size of a node's waiting polls. Further ones are repeated instead.
@@ -79,9 +78,7 @@ type Feeds struct {
 
 // Feed is the state of a partition that is being watched at this store.
 type Feed struct {
-	// Journal lists the keys of eventual buckets that have changed.
-	Journal Journal
-
+	buckets map[hashring.BucketID]*WatchedBucket // the eventual ones
 	until   time.Duration
 	waiting []*Poll
 	applied uint64 // strong buckets: the index at the end of the replica's last step
@@ -135,7 +132,7 @@ func (c Control) ExpirePolls() {
 			fs.release(q)
 			return true
 		})
-		f.Journal.expire(now)
+		f.expireBuckets(now)
 		if now >= f.until && !f.HasWaiting() {
 			delete(fs.byPartition, p)
 		}
@@ -204,25 +201,16 @@ func (fs *Feeds) release(q *Poll) {
 	fs.waitingBytes -= q.size()
 }
 
-// noteChange tells the watchers of p about the record that was just staged.
-func (fs *Feeds) noteChange(p *Partition, b hashring.BucketID, key []byte, old, now *version.Object) {
-	f := fs.Watched(p.id)
-	if f == nil {
-		return
-	}
-	if now == nil && (old == nil || OnlyTombstones(old)) {
-		return // purging a tombstone changes nothing that they see
-	}
-	if f.Journal.add(p.changes, b, key) {
-		fs.Wake(f)
-	}
-}
+// Repeat makes a poll due again that has not waited.
+func (fs *Feeds) Repeat(q *Poll) { fs.due = append(fs.due, q) }
 
 // NothingNew handles a poll for which nothing has changed up to position to. It lets the poll wait if it may.
 func (fs *Feeds) NothingNew(q *Poll, to step.Position) {
 	mayWait := q.Kind == step.PollWait && !q.Behind && fs.k.now.Mono < q.until
-	movedFar := to.Index-q.asked >= pollSkips || to.Purged != q.At.Purged
-	if !mayWait || movedFar {
+	passedMany := to.Store.IsZero() && to.Index-q.asked >= pollSkips
+	// These decide whether the watch can go on at another source, so it must have them before this one fails.
+	saferNow := to.Purged != q.At.Purged || len(to.Spares) > len(q.At.Spares)
+	if !mayWait || passedMany || saferNow {
 		fs.Answer(q, nil, to, false)
 		return
 	}

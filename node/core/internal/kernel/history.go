@@ -16,6 +16,7 @@ func (k *Kernel) BreakHistory(p uint32) {
 	batch := k.openBatch()
 	if !slices.Contains(batch.HistoryBreaks, p) {
 		batch.HistoryBreaks = append(batch.HistoryBreaks, p)
+		k.Feeds.noteBreak(p)
 	}
 }
 
@@ -32,4 +33,15 @@ func (r *Records) leaveOutOfHistory(p uint32, b hashring.BucketID) bool {
 	}
 	k.BreakHistory(p)
 	return true
+}
+
+// BreakUnfilledHistories breaks the history of the changed partitions in which this store is yet to be filled. It has missed
+// changes there, even if the fill should bring no record. old is the ring before the current one, or nil.
+func (c Control) BreakUnfilledHistories(old *hashring.Ring) {
+	k := c.k
+	for p := uint32(k.cfg.Shard); int(p) < len(k.ring.Partitions); p += uint32(k.cfg.Shards) {
+		if !k.ring.Kept(p, old) && (k.ring.AwaitsCopy(p, k.cfg.Self) || Contains(k.ring.Partitions[p].Absent, k.cfg.Self)) {
+			k.BreakHistory(p)
+		}
+	}
 }

@@ -107,13 +107,11 @@ func (r *Records) Stage(p *Partition, b hashring.BucketID, key []byte, hash uint
 		now = nil
 	}
 	w := step.RecordWrite{Partition: p.id, Bucket: b, Key: key, Leaf: step.LeafOf(hash), Object: now, Version: now.Hash()}
-	purgesTombstone := now == nil && (old == nil || OnlyTombstones(old))
-	w.Quiet = purgesTombstone
+	w.Quiet = now == nil && (old == nil || OnlyTombstones(old)) // no reader sees the purge of a tombstone
 	w.OldSlot = step.PurgeSlotOf(old)
 	seq := r.put(p, &w, k.cfg.Hot == step.HotRelieve)
 	p.count(&w, hash, old)
 	k.Hot.written(key)
-	k.Feeds.noteChange(p, b, key, old, now)
 	p.NoteRow(b)
 	return seq
 }
@@ -174,6 +172,9 @@ func (r *Records) StageStale(p *Partition, at step.PurgePos) {
 // last of a key's records that it syncs together.
 func (r *Records) put(p *Partition, w *step.RecordWrite, mayShare bool) uint64 {
 	w.Quiet = r.leaveOutOfHistory(p.id, w.Bucket) || w.Quiet
+	if !w.Quiet {
+		r.k.Feeds.noteChange(p.id, w.Bucket)
+	}
 	batch := r.k.openBatch()
 	row := r.staged.Open(r.nameOf(p.id, w.Bucket, w.Key))
 	row.Contents = w.Object

@@ -37,8 +37,10 @@ const (
 	// heldAfter is how long a partition may go unserved before it counts as unavailable.
 	heldAfter = 2 * time.Second
 	// switchAfter is how long the polls of an eventual partition may fail before another owner is asked. That
-	// costs a scan.
+	// repeats some changes, or costs a scan.
 	switchAfter = 2 * time.Second
+	// leaveBehindAfter is the same for a source that answers, but is behind. After a restart, it seldom is for so long.
+	leaveBehindAfter = 15 * time.Second
 )
 
 // partition is a watch's state in one partition.
@@ -263,7 +265,7 @@ func (o *watch) sources(p uint32) []hashring.SID {
 }
 
 // pick returns the store to poll, or zero if there is none for now. All watches prefer the first owner, and so
-// share its journal and its reads.
+// share its reads.
 func (o *watch) pick(i uint32) hashring.SID {
 	p, sources := &o.partitions[i], o.sources(i)
 	if slices.Contains(sources, p.at.Store) && !p.stuck(o.c.Mono()) {
@@ -337,10 +339,11 @@ func (o *watch) OnMessage(message step.Message) {
 }
 
 // passOver reports whether to ignore the answer of an owner that is behind, and ask another. A watch keeps the source
-// that it has, because a change costs a scan. It takes a new one that is behind only if all are.
+// that it has for a while, and for good if a change would cost a scan. It takes a new one that is behind only if all are.
 func (o *watch) passOver(m *step.PollReply) bool {
 	p := &o.partitions[m.Partition]
-	if p.at.Store == m.Position.Store && p.at.Boot == m.Position.Boot {
+	mayLeave := len(p.at.Spares) > 0 && lasted(p.following.held, leaveBehindAfter, o.c.Mono())
+	if p.at.Store == m.Position.Store && !mayLeave {
 		return false
 	}
 	if !slices.Contains(p.lagging, m.From) {
@@ -377,7 +380,7 @@ func (p *partition) answered(m *step.PollReply, now time.Duration) {
 	p.due = 0
 	p.tried = true
 	p.served = true
-	p.behind = m.More || p.kind == step.PollScan // the log has what a scan omits
+	p.behind = m.More || p.kind == step.PollScan // the log or the history has what a scan omits
 	caughtUp := !p.behind && p.at.Scan == 0
 	if !m.Behind || plant.Is(plant.WatchIgnoresLag) {
 		p.lagging = nil

@@ -114,7 +114,6 @@ func (r *rig) changes(p uint32, q step.ChangesQuery) (rows []step.Row, err error
 			return rows, got.Err
 		}
 		q.After = got.Next
-		q.SinceMS = 0
 	}
 }
 

@@ -20,10 +20,8 @@ type item struct {
 // Changes executes a step.ChangesQuery. It reads about l.MaxBytes at most.
 func (h *History) Changes(l *step.Load, q step.ChangesQuery) step.Loaded {
 	gone := step.Loaded{Token: l.Token, Err: step.ErrHistoryGone}
-	end, after := h.End(), q.After.Stamp
-	if q.SinceMS != 0 {
-		after = max(step.StampAt(q.SinceMS), 1) - 1
-	} else if !h.reached(q.After) {
+	end := h.End()
+	if !h.reached(q.After) {
 		return gone
 	}
 	buckets := allBuckets
@@ -31,7 +29,8 @@ func (h *History) Changes(l *step.Load, q step.ChangesQuery) step.Loaded {
 		buckets = bitOf(q.Bucket)
 	}
 	out := step.Loaded{Token: l.Token, Next: end}
-	stopped, whole := h.walk(eventualStream(uint64(l.Partition)), after, end.Stamp, buckets, l.MaxBytes, func(it item) bool {
+	stream := eventualStream(uint64(l.Partition))
+	stopped, whole := h.walk(stream, q.After.Stamp, end.Stamp, buckets, l.MaxBytes, func(it item) bool {
 		if (q.Bucket == 0 || it.bucket == q.Bucket) && bytes.HasPrefix(it.bytes, q.Prefix) {
 			out.Rows = append(out.Rows, step.Row{Bucket: it.bucket, Key: it.bytes, Gen: it.number})
 		}
