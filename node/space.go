@@ -11,9 +11,22 @@ import (
 // spaceEvery is how often free space is checked.
 const spaceEvery = time.Second
 
-// maxSpare bounds the spare file. A compaction needs far less, and a mistyped reserve must not take the
-// whole disk.
-const maxSpare = 256 << 20
+const (
+	// maxSpare bounds the reserve's share of the spare file. A mistyped reserve must not take the whole disk.
+	maxSpare = 256 << 20
+	// smallCompaction is the largest compaction of a store with small memtables. The default reserve provides for it.
+	smallCompaction = 128 << 20
+)
+
+// reserves returns the free space below which new values are refused, and how much of it the spare file holds. Both
+// grow by what the next compaction may need beyond smallCompaction, in steps of that size.
+func reserves(setting, topBytes int64) (reserve, spare int64) {
+	if setting == 0 {
+		return 0, 0
+	}
+	extra := max(topBytes-1, 0) / smallCompaction * smallCompaction
+	return setting + extra, min(setting/2, maxSpare) + extra
+}
 
 // space is the result of the last free space check.
 type space struct {
@@ -34,7 +47,7 @@ func (n *Node) watchSpace() {
 	}
 	free := int64(min(bytes, 1<<62))
 	spare := n.store.Spare()
-	reserve := n.cfg.DiskReserve
+	reserve, keep := reserves(n.cfg.DiskReserve, n.store.Stats().TopBytes)
 	held := spare.Held()
 	low := free+held < reserve || n.testing.DiskFull()
 	room := free + held - reserve
@@ -43,7 +56,6 @@ func (n *Node) watchSpace() {
 	}
 	n.space.room.Store(&room)
 	n.space.free.Store(free + held)
-	keep := min(reserve/2, maxSpare)
 	err = spare.Keep(keep, free)
 	if err != nil && !low && !n.space.noSpare {
 		n.log.Warn("cannot allocate the spare file: the node may fail to start if the disk fills up", "bytes", keep, "err", err)

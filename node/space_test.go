@@ -81,3 +81,19 @@ func TestSlowClientsReachTheStore(t *testing.T) {
 		})
 	}
 }
+
+func TestTheReserveProvidesForTheNextCompaction(t *testing.T) {
+	const mib = 1 << 20
+	for _, c := range []struct{ setting, top, reserve, spare int64 }{
+		{256, 0, 256, 128},
+		{256, 128, 256, 128},
+		{256, 129, 384, 256},
+		{256, 1000, 1152, 1024},
+		{0, 1000, 0, 0},
+	} {
+		reserve, spare := reserves(c.setting*mib, c.top*mib)
+		if reserve != c.reserve*mib || spare != c.spare*mib {
+			t.Errorf("%+v: got a reserve of %d MiB, with %d in the spare file", c, reserve/mib, spare/mib)
+		}
+	}
+}

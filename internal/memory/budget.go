@@ -30,8 +30,11 @@ type Budget struct {
 	OpenTables int64
 	// RowCache holds recently used rows. It stops growing early, because the page cache is nearly as fast.
 	RowCache int64
-	// WriteBuffer is goleveldb's memtable. All the store's buffers together are about sixteen times as large.
+	// WriteBuffer sizes the value log's buffers, which together are about twelve times as large.
 	WriteBuffer int64
+	// Memtable is goleveldb's. Two of them and the sets of their keys take about four times as much. It stops growing
+	// early, because a start replays its journal.
+	Memtable int64
 	// StrongLogs holds the applied entries that a lagging member may still ask for.
 	StrongLogs int64
 	// History holds the index of the history of changes. If that is full, the history gets shorter.
@@ -64,6 +67,7 @@ func Split(setting Size) Budget {
 		OpenTables:  total / 32,
 		RowCache:    min(total/16, 64<<20),
 		WriteBuffer: min(total/128, 4<<20),
+		Memtable:    min(total/128, 32<<20),
 		StrongLogs:  total / 32,
 		History:     min(total/64, 128<<20),
 		Tallies:     total / 64,

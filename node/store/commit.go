@@ -27,6 +27,8 @@ type commit struct {
 	busy       []*step.RecordWrite // held back, one per key
 	batch      leveldb.Batch
 	note       history.Note // of batch
+	uncached   []bool       // for each record that batch puts, whether it stays out of the row cache
+	cache      cacheUpdater
 	key, value []byte
 	tallied    []*step.Batch // those that change tallies
 	garbage    []garbage     // to sweep once the batch is durable
@@ -117,9 +119,11 @@ func (s *Store) write(c *commit) error {
 		return err
 	}
 	s.logs.written(c)
-	if err := c.batch.Replay(cacheUpdater{s.rows}); err != nil {
+	c.cache = cacheUpdater{rows: s.rows, uncached: c.uncached}
+	if err := c.batch.Replay(&c.cache); err != nil {
 		return err
 	}
+	c.uncached = c.uncached[:0]
 	s.history.Publish() // only now, or a reader of a change could get the cache's old record
 	c.batch.Reset()
 	s.sweepUp(c.garbage)
@@ -128,15 +132,26 @@ func (s *Store) write(c *commit) error {
 }
 
 // cacheUpdater applies a durable batch to the row cache.
-type cacheUpdater struct{ rows *rowCache }
+type cacheUpdater struct {
+	rows     *rowCache
+	uncached []bool // of the records that are yet to come
+}
 
-func (r cacheUpdater) Put(key, value []byte) {
-	if k := layout.Kind(key[layout.HeadSize-1]); k == layout.KindRecord || k == layout.KindValue {
+func (r *cacheUpdater) Put(key, value []byte) {
+	switch layout.Kind(key[layout.HeadSize-1]) {
+	case layout.KindValue:
 		r.rows.set(key, value)
+	case layout.KindRecord:
+		if r.uncached[0] {
+			r.rows.drop(key)
+		} else {
+			r.rows.set(key, value)
+		}
+		r.uncached = r.uncached[1:]
 	}
 }
 
-func (r cacheUpdater) Delete(key []byte) {
+func (r *cacheUpdater) Delete(key []byte) {
 	if k := layout.Kind(key[layout.HeadSize-1]); k == layout.KindRecord || k == layout.KindValue {
 		r.rows.drop(key)
 	}
@@ -148,6 +163,7 @@ func (s *Store) release(c *commit) {
 	}
 	c.batch.Reset()
 	c.note.Reset()
+	c.uncached = c.uncached[:0]
 	c.forgetBusy()
 	c.forgetTallied()
 	c.garbage = c.garbage[:0]
@@ -241,6 +257,7 @@ func (c *commit) record(w *step.RecordWrite) {
 		c.batch.Delete(c.key)
 		return
 	}
+	c.uncached = append(c.uncached, w.Quiet) // the records of a fill must not evict those that clients use
 	c.value = wire.AppendRecord(c.value[:0], w.Object)
 	c.batch.Put(c.key, c.value)
 	c.key = layout.AppendLeafKey(c.key[:0], w.Partition, w.Leaf, w.Bucket, w.Key)

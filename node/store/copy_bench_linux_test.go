@@ -13,10 +13,10 @@ import (
 )
 
 // BenchmarkReceiveCopies is the store's share of a fill: for each sorted batch of 100-byte values, a range read and a
-// commit, in four partitions at a time. An operation is a key. Give a count, such as -benchtime 4000000x, since
+// commit, in two partitions at a time. An operation is a key. Give a count, such as -benchtime 4000000x, since
 // compactions cost more as the store grows.
 func BenchmarkReceiveCopies(b *testing.B) {
-	s, err := Open(b.TempDir(), Options{})
+	s, err := Open(b.TempDir(), Options{Memtable: 32 << 20})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func BenchmarkReceiveCopies(b *testing.B) {
 	random := rand.NewChaCha8([32]byte{})
 	before := processorTime(b)
 	for n := 0; n < b.N; {
-		p := uint32(n / bulk.DefaultLimits.BatchRows % 4)
+		p := uint32(n / bulk.DefaultLimits.BatchRows % 2)
 		batch := &step.Batch{}
 		for range min(bulk.DefaultLimits.BatchRows, b.N-n) {
 			n++
@@ -32,6 +32,7 @@ func BenchmarkReceiveCopies(b *testing.B) {
 			_, _ = random.Read(value[:])
 			w := record(p, 1, fmt.Sprintf("key-%016d", n), object(uint64(n), string(value[:])))
 			w.Leaf = step.LeafOf(random.Uint64())
+			w.Quiet = true
 			batch.Records = append(batch.Records, w)
 		}
 		found := s.Load(step.Load{Partition: p, Query: step.RangeQuery{

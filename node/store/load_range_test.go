@@ -9,6 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/layout"
 )
 
 // A RangeQuery returns what a sorted list has, for any buckets, bounds and slicing, and nothing of other partitions.
@@ -63,4 +64,24 @@ func TestLoadRange(t *testing.T) {
 			t.Fatalf("got rows %v, want %v", got, want)
 		}
 	})
+}
+
+// The records of a fill stay out of the row cache, and what it has of their keys is forgotten.
+func TestQuietRecordsAreNotCached(t *testing.T) {
+	s := fresh(t)
+	copied := record(7, 1, "copied", object(2, "new"))
+	copied.Quiet = true
+	for _, records := range [][]step.RecordWrite{
+		{record(7, 1, "copied", object(1, "old"))},
+		{copied, record(7, 1, "written", object(3, "v"))},
+	} {
+		if err := s.Commit(0, []*step.Batch{{Records: records}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for key, want := range map[string]bool{"copied": false, "written": true} {
+		if _, _, got := s.rows.get(layout.AppendRecordKey(nil, 7, 1, []byte(key))); got != want {
+			t.Errorf("%s is cached: %v, want %v", key, got, want)
+		}
+	}
 }

@@ -14,9 +14,11 @@ import (
 
 // Options configures Open. Zero fields take their defaults. Sizes are in bytes.
 type Options struct {
-	// WriteBuffer is the size of goleveldb's memtable (default 4 MiB). The log's write buffer is four
-	// times as large, and a segment sixteen times.
+	// WriteBuffer is a quarter of the log's write buffer, and a sixteenth of a segment (default 4 MiB).
 	WriteBuffer int
+	// Memtable lets goleveldb's memtable be larger than WriteBuffer, if the disk is large too. Levels 0 and 1 grow with
+	// it, so each row is rewritten less often.
+	Memtable int
 	// TableSize is the size of a table (default 8 MiB).
 	TableSize int
 	// LargeValue is the size from which an encoded record stays in the log (default 256).
@@ -49,6 +51,7 @@ type Options struct {
 func Within(b memory.Budget) Options {
 	return Options{
 		WriteBuffer:    int(b.WriteBuffer),
+		Memtable:       int(b.Memtable),
 		CacheBytes:     int(b.RowCache),
 		TallyBytes:     int(b.Tallies),
 		IndexBytes:     b.Indexes,
@@ -60,6 +63,8 @@ func Within(b memory.Budget) Options {
 const (
 	// defaultLargeValue is discussed in docs/design/2026-12-25-value-log.md.
 	defaultLargeValue = 256
+	// diskPerMemtable keeps the largest compaction, of about 32 memtables, at 3 % of the disk.
+	diskPerMemtable = 1024
 	// maxOpenFiles is enough for all tables and segments of a full node.
 	maxOpenFiles = 32 << 10
 
@@ -71,7 +76,10 @@ const (
 
 func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 	tree := leveldisk.Defaults()
-	tree.WriteBuffer = cmp.Or(o.WriteBuffer, tree.WriteBuffer)
+	buffer := cmp.Or(o.WriteBuffer, tree.WriteBuffer)
+	disk, _ := s.disk.TotalBytes() // on error, assume a small disk
+	tree.WriteBuffer = max(buffer, int(min(uint64(o.Memtable), disk/diskPerMemtable)))
+	tree.CompactionTotalSize = max(tree.CompactionTotalSize, 2*tree.WriteBuffer)
 	if o.TableSize > 0 {
 		tree.CompactionTableSize, tree.CompactionTotalSize = o.TableSize, o.TableSize
 	}
@@ -90,8 +98,8 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 			Skip:      layout.OnlyScanned(),
 			KindAt:    logdb.PrefixSize - 1,
 		},
-		BufferSize:   4 * tree.WriteBuffer,
-		SegmentSize:  16 * tree.WriteBuffer,
+		BufferSize:   4 * buffer,
+		SegmentSize:  16 * buffer,
 		OpenSegments: files,
 		LargeValue:   cmp.Or(o.LargeValue, defaultLargeValue),
 		Separable:    layout.Separable,

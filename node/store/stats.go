@@ -16,6 +16,7 @@ type Stats struct {
 	Tables     int
 	TableBytes int64
 	Levels     []int // tables per level
+	TopBytes   int64 // of levels 0 and 1, which one compaction may have to write again
 
 	IndexBytes, LoadedIndexBytes int64 // of the tables' hash indexes, on disk and in memory
 	SlowLookups                  int64 // that an index could not answer
@@ -52,6 +53,7 @@ func (s *Store) Stats() (out Stats) {
 		Reclaiming:       all.Moving || all.Compacting,
 		Yielding:         all.Yielding,
 		TableBytes:       db.LevelSizes.Sum(),
+		TopBytes:         db.LevelSizes[:min(2, len(db.LevelSizes))].Sum(),
 		Levels:           db.LevelTablesCounts,
 		IndexBytes:       all.Indexes.Bytes,
 		LoadedIndexBytes: all.Indexes.Loaded,

@@ -89,6 +89,7 @@ func readSortedKey(d *decoder, before []byte) []byte {
 const minCopiedRow = 1 + 2 + 2 // bucket, key, object
 
 func (sp *splitter) appendCopiedRows(dst []byte, rows []step.Row) []byte {
+	dst = slices.Grow(dst, min(rowsSize(rows), bulk.DefaultLimits.BatchBytes)) // large values are not copied
 	dst = binary.AppendUvarint(dst, uint64(len(rows)))
 	before := &step.Row{}
 	for i := range rows {

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"iter"
+	"slices"
 
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/core/internal/fifo"
@@ -121,6 +122,13 @@ func (b *batches) after(seq uint64) iter.Seq[*step.Batch] {
 		if b.open != nil {
 			yield(b.open)
 		}
+	}
+}
+
+// ReserveRecords makes room for n further records in this step's batch, if it has one.
+func (k *Kernel) ReserveRecords(n int) {
+	if batch := k.batches.open; batch != nil {
+		batch.Records = slices.Grow(batch.Records, n)
 	}
 }
 

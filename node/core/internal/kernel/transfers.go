@@ -8,9 +8,9 @@ import (
 
 const (
 	// storeTransfers is how many partitions a store sends at a time, and how many it receives. More would not end
-	// the whole sooner, since they share one pacer, and each partition would be short of a replica for longer. A store
-	// with more shards has one for each.
-	storeTransfers = 4
+	// the whole sooner, since they share one pacer. They would also mix in goleveldb's tables, and be rewritten more often.
+	// A store with more shards has one for each, because each has its own share of the pace.
+	storeTransfers = 2
 	// storeWindowBytes is what a store has in flight. It is half of the queue that clients' large values share with it,
 	// and more than a TCP connection carries in a round trip with Linux's default buffers.
 	storeWindowBytes = 8 << 20

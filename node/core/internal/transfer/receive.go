@@ -127,6 +127,7 @@ func (in *incoming) prepare(batch bulk.Batch[[]step.Row]) {
 func (in *incoming) merge(batch bulk.Batch[[]step.Row], absent []bool) {
 	c := in.c
 	for i := range batch.Rows {
+		c.ReserveRecords(len(batch.Rows) - i)
 		why := in.mergeRow(&batch.Rows[i], absent[i])
 		if why != quorum.ReasonNone && why != quorum.ReasonCorrupt { // a damaged record has its own repair
 			in.end()

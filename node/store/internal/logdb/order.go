@@ -87,7 +87,7 @@ func (b *buffer) sort(g *group) ([]ref, entries) {
 	if len(added) == 0 {
 		return g.sorted, e
 	}
-	slices.SortFunc(added, func(x, y ref) int { return bytes.Compare(e.at(x), e.at(y)) })
+	e.sort(added)
 	old, merged := g.sorted, make([]ref, 0, len(g.sorted)+len(added))
 	for _, r := range added {
 		i := e.search(old, e.at(r))
@@ -95,6 +95,30 @@ func (b *buffer) sort(g *group) ([]ref, entries) {
 	}
 	g.sorted = append(merged, old...)
 	return g.sorted, e
+}
+
+// sort orders keys of one group. It compares their next eight bytes first, from a copy: the keys themselves are spread
+// over the buffer, so each look at one misses the processor's cache.
+func (e entries) sort(keys []ref) {
+	type headed struct {
+		head uint64
+		key  ref
+	}
+	all := make([]headed, len(keys))
+	for i, key := range keys {
+		var start [PrefixSize + 8]byte
+		copy(start[:], e.at(key))
+		all[i] = headed{binary.BigEndian.Uint64(start[PrefixSize:]), key}
+	}
+	slices.SortFunc(all, func(x, y headed) int {
+		if x.head != y.head {
+			return cmp.Compare(x.head, y.head)
+		}
+		return bytes.Compare(e.at(x.key), e.at(y.key))
+	})
+	for i := range all {
+		keys[i] = all[i].key
+	}
 }
 
 // search returns the index of the first sorted entry at or after key.
