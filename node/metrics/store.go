@@ -42,7 +42,7 @@ var storeMetrics = []metric{
 		"Lookups that no index could answer, as when one is damaged or its table is being replaced.",
 		func(s *Snapshot) float64 { return float64(s.Store.SlowLookups) }),
 	gauge("store_live_bytes",
-		"Bytes of tables and log that were in use when last counted.",
+		"Bytes of tables and log that were in use at the last checkpoint.",
 		func(s *Snapshot) float64 { return float64(s.Store.LiveBytes) }),
 	gauge("store_dead_bytes",
 		"Bytes of tables and log that hold deleted or overwritten data.",

@@ -198,8 +198,9 @@ func TestPacksProperty(t *testing.T) {
 				w.fs.CutAt(cut)
 			}
 			acked := w.commit(t)
-			w.fs.CutAt(0)             // what has not come about does not
-			if acked && !w.fs.Cut() { // background work may have met the cut
+			w.fs.CutAt(0) // what has not come about does not
+			// Background work may have met the cut before that.
+			if acked && !w.fs.Cut() {
 				w.tidy(t)
 				if err := holds(w.s, w.logs); err != nil && !w.fs.Cut() {
 					t.Fatal(err)

@@ -1,7 +1,6 @@
 package logdb
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 	"sync"
@@ -27,10 +26,9 @@ const (
 // few other writes it would keep them for ever. Deletions are counted for each group of keys, and a group is compacted
 // once they are a quarter of it. So the work follows what was deleted, not the size of the tree.
 type compactor struct {
-	db       *DB
-	busy     atomic.Bool
-	total    atomic.Int64    // of stale
-	requests chan util.Range // see CompactSoon
+	db    *DB
+	busy  atomic.Bool
+	total atomic.Int64 // of stale
 
 	mu      sync.Mutex
 	stale   map[uint64]int64 // estimated bytes of deleted rows, by prefix
@@ -80,21 +78,12 @@ func (c *compactor) counts() map[uint64]int64 {
 	return maps.Clone(c.stale)
 }
 
-// CompactSoon asks for the deleted rows in [start, limit) to be removed by the next pass, because they slow down
-// iterators. It does not block, and does nothing while another request waits.
-func (db *DB) CompactSoon(start, limit []byte) {
-	select {
-	case db.compactor.requests <- util.Range{Start: bytes.Clone(start), Limit: bytes.Clone(limit)}:
-	default:
-	}
-}
-
 // compactDue makes a pass, unless it is too early or there is no room for one.
 func (c *compactor) compactDue() error {
 	c.passing.Lock()
 	defer c.passing.Unlock()
 	db, began := c.db, time.Now()
-	if c.total.Load() < c.minGain() && len(c.requests) == 0 {
+	if c.total.Load() < c.minGain() {
 		return nil
 	}
 	free, size := db.o.Free(), db.treeSize()
@@ -117,13 +106,6 @@ func (c *compactor) minGain() int64 { return int64(c.db.o.BufferSize / 16) }
 
 // pass compacts the pieces that are due. A piece counts as at least minSize, since goleveldb rewrites whole tables.
 func (c *compactor) pass(minSize int64) error {
-	select {
-	case r := <-c.requests:
-		if err := c.compact(r, nil); err != nil {
-			return err
-		}
-	default:
-	}
 	counts := c.counts()
 	for prefixes := slices.Sorted(maps.Keys(counts)); len(prefixes) > 0; {
 		n, size, err := c.piece(prefixes)

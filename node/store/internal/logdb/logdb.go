@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/syndtr/goleveldb/leveldb"
-	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/store/internal/gaps"
@@ -103,12 +102,7 @@ func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 	}
 	db.ledger = ledger{db: db, segments: map[uint64]usage{}}
 	db.reclaimer = reclaimer{db: db, mover: mover{db: db, next: firstCopy}, failed: map[uint64]attempt{}}
-	db.compactor = compactor{
-		db:       db,
-		requests: make(chan util.Range, 1),
-		stale:    map[uint64]int64{},
-		changed:  map[uint64]bool{},
-	}
+	db.compactor = compactor{db: db, stale: map[uint64]int64{}, changed: map[uint64]bool{}}
 	o.Tree.OnFatal = db.fail
 	o.Tree.Pace = db.pace
 	o.Tree.Yielding = db.yielding

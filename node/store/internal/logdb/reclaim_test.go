@@ -134,20 +134,6 @@ func TestCompactionLeavesOtherGroupsAlone(t *testing.T) {
 	})
 }
 
-func TestCompactSoon(t *testing.T) {
-	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
-		fill(t, db, m, 1, value(1, 90))
-		must(t, db.Compact())
-		must(t, errors.Join(m.write(db, model{key(0): gone}), db.Reclaim()))
-		before := db.Stats().Tree.LevelRead.Sum()
-		db.CompactSoon([]byte(key(0)), []byte(key(3)))
-		time.Sleep(time.Minute)
-		if db.Stats().Tree.LevelRead.Sum() == before {
-			t.Error("nothing was compacted")
-		}
-	})
-}
-
 // A write between finding a value live and moving it must win, wherever the write is by then.
 func TestMoveLosesToAWrite(t *testing.T) {
 	for _, checkpoint := range []bool{false, true} {
