@@ -232,9 +232,13 @@ func TestReadsOfALookup(t *testing.T) {
 		db := open(t, d, Options{Memory: c.memory, OpenFiles: 1})
 		m.checkAll(t, db.Live(), keys)
 		d.reads.Store(0)
-		m.checkAll(t, db.Live(), keys)
+		for i := range keys {
+			clear(db.tables.runs[:]) // as if the keys came in random order
+			must(t, m.check(db.Live(), key(i)))
+		}
 		present := float64(d.reads.Swap(0)) / keys
 		for i := range keys {
+			clear(db.tables.runs[:])
 			must(t, m.check(db.Live(), key(i)+"x"))
 		}
 		absent := float64(d.reads.Load()) / keys
@@ -337,4 +341,16 @@ func FuzzBlock(f *testing.F) {
 			t.Errorf("got both %q and %v", found.value, err)
 		}
 	})
+}
+
+func TestNeighbouringKeysShareARead(t *testing.T) {
+	const keys = 1000
+	fs, m := compacted(t, keys, roomy)
+	d := watch(fs)
+	db := open(t, d, roomy)
+	defer db.Close()
+	m.checkAll(t, db.Live(), keys)
+	if n := d.reads.Load(); n > keys/3 {
+		t.Errorf("%d reads for %d keys in order", n, keys)
+	}
 }

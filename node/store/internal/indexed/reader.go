@@ -132,6 +132,11 @@ func (r *reader) findInBlock(block int, key []byte) (row, error) {
 	if block < 0 || block >= r.index.blocks {
 		return row{}, errIndex
 	}
+	id := blockIDOf(r.table, block)
+	if raw := r.tables.runs.get(id); raw != nil {
+		r.block.open(raw)
+		return r.block.find(key)
+	}
 	start := int64(r.word(r.index.offsetWord(block)))
 	end := int64(r.word(r.index.offsetWord(block + 1)))
 	if r.err != nil || start >= end || end > r.table.size {
@@ -141,5 +146,8 @@ func (r *reader) findInBlock(block int, key []byte) (row, error) {
 		return row{}, err
 	}
 	r.block.open(r.raw)
+	if r.block.err == nil {
+		r.tables.runs.noteRead(id, r.raw)
+	}
 	return r.block.find(key)
 }

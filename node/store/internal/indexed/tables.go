@@ -23,6 +23,7 @@ type tables struct {
 	open    *cache.Cache // of openFile, by table.id
 	current atomic.Pointer[version]
 	readers sync.Pool // of *reader
+	runs    runs
 
 	// Only follow uses the rest, and goleveldb commits one change at a time.
 	listed map[int64]*table // by number
