@@ -15,8 +15,8 @@ const (
 	// maxWorkers bounds the values that are compressed at once. Each takes about 1 MiB of tables and buffers.
 	maxWorkers = 4
 	windowSize = 128 << 10
-	// bytesPerWorker is about 0.2 ms of work. Less does not pay for waking another processor.
-	bytesPerWorker = 8 << 10
+	// bytesPerWorker is about 0.15 ms of work. Less does not pay for waking another processor.
+	bytesPerWorker = 4 << 10
 	// maxValueSize bounds what a bad frame can make Expand allocate.
 	maxValueSize = 1 << 30
 )
