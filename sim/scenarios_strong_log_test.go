@@ -74,7 +74,7 @@ var strongLogs = []scenario{
 	{name: "an append that does not follow", about: "entries whose predecessor does not match are refused", draw: strongly,
 		bugs: []plant.Bug{plant.StrongNoPrevCheck}, steps: func(s *script) {
 			s.tail(func(m *strong.Message) {
-				if len(m.Entries) > 1 {
+				if len(m.Entries) > 0 {
 					m.Prev, m.Entries = m.Entries[0].At(), m.Entries[1:]
 				}
 			})

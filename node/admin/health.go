@@ -66,7 +66,7 @@ const maxInactive = 64
 
 // StrongHealthOf summarises the strong partitions, or returns nil if there are none. serves reports whether a store
 // answers as a member, and name returns the name of its node.
-func StrongHealthOf(ring *hashring.Ring, serves func(hashring.SID) bool, name func(hashring.SID) string) *protocol.StrongHealth {
+func StrongHealthOf(ring *hashring.Ring, serves func(hashring.SID) bool, lags Lags, name func(hashring.SID) string) *protocol.StrongHealth {
 	if ring == nil {
 		return nil
 	}
@@ -77,7 +77,7 @@ func StrongHealthOf(ring *hashring.Ring, serves func(hashring.SID) bool, name fu
 			continue
 		}
 		health.Partitions++
-		why := whyInactive(partition, serves)
+		why := whyInactive(ring, uint32(p), serves, lags)
 		if why == "" {
 			health.Active++
 			continue
@@ -98,7 +98,8 @@ func StrongHealthOf(ring *hashring.Ring, serves func(hashring.SID) bool, name fu
 }
 
 // whyInactive returns why a partition's strong buckets are not served, or "" if they are.
-func whyInactive(partition *hashring.Partition, serves func(hashring.SID) bool) string {
+func whyInactive(ring *hashring.Ring, p uint32, serves func(hashring.SID) bool, lags Lags) string {
+	partition := &ring.Partitions[p]
 	for _, set := range partition.Strong.Sets {
 		serving := countWhere(set, serves)
 		need := hashring.Majority(len(set))
@@ -113,6 +114,14 @@ func whyInactive(partition *hashring.Partition, serves func(hashring.SID) bool) 
 		return "its primary is not reachable; a new one will be chosen"
 	case !partition.Strong.Activated:
 		return "its primary is taking over"
+	}
+	for _, set := range partition.Strong.Sets {
+		// If all members serve and most seem to lag, they have more likely all been paused for a moment.
+		oneIsAway := countWhere(set, serves) < len(set)
+		current := countWhere(set, func(sid hashring.SID) bool { return serves(sid) && !lags(p, sid) })
+		if need := hashring.Majority(len(set)); oneIsAway && current < need {
+			return fmt.Sprintf("%d of its %d members are reachable and have caught up; it needs %d", current, len(set), need)
+		}
 	}
 	return ""
 }

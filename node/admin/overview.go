@@ -112,7 +112,7 @@ func addHealth(layout *protocol.Layout, ring *hashring.Ring, p uint32, serves fu
 		layout.Lost = append(layout.Lost, p)
 	}
 	partition := &ring.Partitions[p]
-	if partition.Strong != nil && whyInactive(partition, serves) != "" {
+	if partition.Strong != nil && whyInactive(ring, p, serves, lags) != "" {
 		layout.Inactive = append(layout.Inactive, p)
 	}
 }

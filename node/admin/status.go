@@ -32,8 +32,9 @@ func (s *Status) surveyWithHealth(ctx context.Context) (*Survey, *hashring.Ring)
 	}
 	serves := survey.storesWhere(isServing)
 	name := func(sid hashring.SID) string { return s.self.NodeName(ring, sid) }
-	survey.Partitions = Health(ring, serves, survey.lags())
-	survey.Strong = StrongHealthOf(ring, serves, name)
+	lags := survey.lags()
+	survey.Partitions = Health(ring, serves, lags)
+	survey.Strong = StrongHealthOf(ring, serves, lags, name)
 	survey.PossibleLoss = PossibleLossOf(ring)
 	return survey, ring
 }

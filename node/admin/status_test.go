@@ -68,6 +68,12 @@ func TestALaggingMemberDegradesItsPartition(t *testing.T) {
 		t.Errorf("n3 lags in partition 5: got %+v and the degraded partitions %v", got, degraded())
 	}
 
+	c.survey.Nodes[1].State = protocol.NodeDown
+	if got := a.Status.Cluster(t.Context()).Strong; got.Active != 1 || got.Inactive[0].ID != 5 {
+		t.Errorf("n2 is down too, so writes to partition 5 wait for n3: got %+v", got)
+	}
+
+	c.report(func(*protocol.NodeStatus) {})
 	c.survey.Lagging = nil
 	c.survey.Nodes[2].Silent = true
 	if got := degraded(); !slices.Equal(got, []uint32{2, 5}) {

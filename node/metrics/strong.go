@@ -76,7 +76,7 @@ var strongMetrics = append([]metric{
 		func(s *step.StrongStats) float64 { return float64(s.LogBytes) }),
 	gauge("strong_partitions_inactive",
 		"Partitions without an active primary and a majority that this node can reach.",
-		func(s *Snapshot) float64 { return float64(inactiveCount(s.Ring, s.Answers)) }),
+		func(s *Snapshot) float64 { return float64(inactiveCount(s)) }),
 }, strongChangeMetrics()...)
 
 func strongCounter(name, help string, read func(*step.StrongStats) float64) metric {
@@ -88,8 +88,8 @@ func strongGauge(name, help string, read func(*step.StrongStats) float64) metric
 }
 
 // inactiveCount does not go by the ring alone: without Raft, that names a dead primary for ever.
-func inactiveCount(r *hashring.Ring, answers func(hashring.SID) bool) int {
-	health := admin.StrongHealthOf(r, answers, hashring.SID.Short)
+func inactiveCount(s *Snapshot) int {
+	health := admin.StrongHealthOf(s.Ring, s.Answers, s.Lags, hashring.SID.Short)
 	if health == nil {
 		return 0
 	}

@@ -25,7 +25,8 @@
 //	a store leads several hot partitions                   T1 (hot.go)
 //	the members differ from the replica list               learners, T2, then T3 or T4 (sets.go)
 //
-// A member that is far behind says so (strong.Lagging). It is made the primary only if no other member can be.
+// A member that is far behind says so (strong.Lagging). It is made the primary only if no other member can be, and
+// no set is formed whose majority would need it.
 //
 // # Safety
 //

@@ -29,6 +29,11 @@ func (e *evaluation) sets(h *partitionHistory, part *hashring.Partition) (decisi
 	if !ok {
 		return decision{}, false
 	}
+	keepsUp := func(s hashring.SID) bool { return !e.lags(h, s) }
+	if !everySet(&hashring.StrongConfig{Sets: [][]hashring.SID{next}}, keepsUp) {
+		e.wake(e.now + retryAfter) // writes would wait until they have caught up
+		return decision{}, false
+	}
 	return decision{hashring.StrongChange{Kind: hashring.StrongJoint, Stores: next}, toJoin}, true
 }
 

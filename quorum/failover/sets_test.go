@@ -274,3 +274,22 @@ func TestControllerKeepsSetsLong(t *testing.T) {
 		t.Errorf("once E is back, want one set of 5 members, with E and without e; got\n%s", b.st.Picture())
 	}
 }
+
+// A new set whose majority needs a lagging member would stop the writes until that has caught up.
+func TestControllerWaitsForLaggingMembers(t *testing.T) {
+	b := newFixture(t, 1, 5, "abcde")
+	b.lead("a")
+	b.replace("e", "E")
+	b.commit()
+	report := func(lagging string) {
+		b.wait(time.Minute)
+		for _, name := range lagging {
+			b.say(0, strong.Lagging, string(name), "")
+		}
+		b.say(0, strong.LearnerReady, "a", "E")
+	}
+	report("bcd")
+	b.want("three of the five lag", "")
+	report("bc")
+	b.want("two of them lag", "0:joint  "+namesOf(b.st.Partitions[0].Replicas))
+}

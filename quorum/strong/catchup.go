@@ -1,6 +1,11 @@
 package strong
 
-import "github.com/quoratedb/quorate/hashring"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/quoratedb/quorate/hashring"
+)
 
 // A store that lacks entries which the log has cut gets them from the history on disk, as ordinary Appends.
 //
@@ -94,6 +99,34 @@ func (r *Replica) historyInFlight() (bytes int) {
 		}
 	}
 	return bytes
+}
+
+// holdEarly keeps a batch of the history that has overtaken another, as a small one does. Otherwise the primary would wait
+// for a timeout, and then send its whole window again.
+func (r *Replica) holdEarly(m *Message) {
+	if !m.History {
+		return
+	}
+	bytes := 0
+	for _, held := range r.early {
+		bytes += held.Size()
+	}
+	at, known := slices.BinarySearchFunc(r.early, m, func(a, b *Message) int { return cmp.Compare(a.Prev.Index, b.Prev.Index) })
+	if !known && bytes < r.opts.FlightBytes {
+		r.early = slices.Insert(r.early, at, m)
+	}
+}
+
+// acceptEarly appends the held batches that now fit. It returns the index at which they end, or 0.
+func (r *Replica) acceptEarly() (end uint64) {
+	for len(r.early) > 0 && r.continuesLog(r.early[0]) {
+		m := r.early[0]
+		r.early = slices.Delete(r.early, 0, 1)
+		r.accept(m.Prev, m.Entries)
+		end = max(end, m.Prev.Index+uint64(len(m.Entries)))
+		r.raiseCommit(min(m.Commit, end))
+	}
+	return end
 }
 
 // pulled is a new primary's request that waits for the history.

@@ -65,6 +65,7 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	r.reportOffset(ack)
 	r.grantLease(m, ack)
 	if !r.continuesLog(m) {
+		r.holdEarly(m)
 		r.reject(m, ack)
 		r.sendAfter(from, ack)
 		return
@@ -76,6 +77,7 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	}
 	known := m.Prev.Index + uint64(len(m.Entries))
 	r.raiseCommit(min(m.Commit, known))
+	known = max(known, r.acceptEarly())
 	r.lag.note(r.now.Mono, m.Commit, r.hard.Commit)
 	if plant.Is(plant.StrongCommitUnmatched) {
 		r.raiseCommit(min(m.Commit, r.log.lastIndex()))

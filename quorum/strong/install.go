@@ -56,9 +56,11 @@ var (
 
 // askForSnapshot makes a follower whose values are wrong ask its primary for them.
 func (r *Replica) askForSnapshot() {
+	if !r.hard.Diverged || r.suspect || r.incoming != nil {
+		return
+	}
 	follows := r.cfg.Primary != r.self && r.cfg.Holds(r.self) && r.hard.Promised == r.cfg.Epoch
-	needsCopy := r.hard.Diverged && !r.suspect && r.incoming == nil
-	if follows && needsCopy && r.everyInterval(&r.trust.askedAt, r.retry()) {
+	if follows && r.everyInterval(&r.trust.askedAt, r.retry()) {
 		r.send(r.cfg.Primary, &Message{Kind: MsgSnapAsk, Epoch: r.cfg.Epoch})
 	}
 }
@@ -309,6 +311,7 @@ func (r *Replica) switchOver(at Position) {
 func (r *Replica) dropLog(base Position) {
 	r.write(Write{Kind: CutTail, Index: 0})
 	r.log = newLog(base)
+	r.early = nil
 	r.logSeq = r.seq
 	r.durable = 0
 	for i := range r.unsynced {

@@ -61,6 +61,7 @@ type Replica struct {
 	scrub scrub
 	id    uint64
 
+	early    []*Message // batches of the history that do not fit yet, in order
 	pulled   pulled
 	incoming *incoming
 	offered  bool   // a primary has offered a snapshot that this store needs
@@ -364,6 +365,7 @@ func (r *Replica) promise(epoch uint64) {
 		r.depose()
 	}
 	r.closeIncoming()
+	r.early = nil
 }
 
 // nak refuses a message from an epoch below the promised one.

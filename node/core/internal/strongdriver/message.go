@@ -2,7 +2,6 @@ package strongdriver
 
 import (
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -85,11 +84,11 @@ func (c *Driver) receive(p uint32, from hashring.SID, m *strong.Message) {
 
 // trimToFit returns the part of m that this store has capacity for (D3). With a full overlay it accepts
 // no entries or rows. Below the disk reserve it accepts only entries without values, such as deletes. The
-// primary resends whatever is not acked.
+// primary resends whatever is not acked. A snapshot gets no answer at all, so that it frees its slot at the sender.
 func (c *Driver) trimToFit(m *strong.Message) *strong.Message {
 	full := c.OverlayFull()
 	hasRoom := !full && !c.LowSpace()
-	needsRoom := len(m.Entries) > 0 || m.Copy != nil && m.Copy.Kind == bulk.Data
+	needsRoom := len(m.Entries) > 0 || m.Kind == strong.MsgSnapshot
 	if hasRoom || !needsRoom {
 		return m
 	}
