@@ -24,5 +24,5 @@
 //
 // goleveldb searches a table's list of blocks before it asks the table's filter, and must hold both for every open
 // table. One hash table of all keys takes four times the memory, and has to be rebuilt or logged.
-// docs/design/2026-12-26-lookups.md has the measurements.
+// docs/design/2026-12-26-lookups.md has the whole argument.
 package indexed
