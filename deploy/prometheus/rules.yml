@@ -190,7 +190,10 @@ groups:
             and on (job, instance) instance:quorate_expected:bool unless on (job, instance) up == 1)
         labels: {severity: warning}
         annotations:
-          summary: "The task {{ $labels.task }} at {{ $labels.instance }} has made no progress for 15 minutes."
+          summary: >-
+            The task {{ $labels.task }} at {{ $labels.instance }} has made no progress for 15 minutes.
+            {{- with printf "quorate_task_waiting{instance=%q,task=%q}" $labels.instance $labels.task | query }}
+            It waits for {{ . | first | label "waits_for" }}.{{ end }}
           runbook_url: https://github.com/quoratedb/quorate/blob/main/deploy/RUNBOOK.md#quoratetaskstalled
 
       - alert: QuorateNodeNotRemoved

@@ -27,7 +27,7 @@ func queueWorld(t *testing.T) *world {
 func TestAListAmongDeadKeysAdvancesAtItsDeadline(t *testing.T) {
 	w := queueWorld(t)
 	list := step.ListRequest{Limit: 1}
-	for pages := 1; pages < 10; pages++ {
+	for pages := 1; pages < 20; pages++ {
 		answered := false
 		w.fate = func(_, _ *wnode, m step.Message) fate {
 			if m.Kind() != step.MsgScanReply {

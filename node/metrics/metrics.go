@@ -104,6 +104,7 @@ func (c collector) Describe(ch chan<- *prometheus.Desc) {
 	}
 	ch <- lagEntries
 	ch <- lagSnapshots
+	ch <- taskWaiting
 }
 
 // Collect implements prometheus.Collector.
@@ -114,6 +115,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(m.desc, m.kind, m.read(s))
 	}
 	collectLags(ch, s.Ring, s.Shards.Strong.Lags)
+	collectWaits(ch, s)
 }
 
 // metric is one line of /metrics, computed at scrape time.

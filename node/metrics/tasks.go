@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/quoratedb/quorate/node/progress"
+	"github.com/quoratedb/quorate/node/status"
 )
 
 // taskMetrics returns the progress of each background task.
@@ -30,4 +31,19 @@ func taskMetrics() (out []metric) {
 		)
 	}
 	return out
+}
+
+var taskWaiting = prometheus.NewDesc("quorate_task_waiting",
+	"1 for the node that a stalled background task waits for.",
+	[]string{"task", "waits_for"}, nil)
+
+// collectWaits names the nodes that stalled tasks wait for.
+func collectWaits(ch chan<- prometheus.Metric, s *Snapshot) {
+	for task := range progress.TaskCount {
+		report := s.Tasks[task]
+		if report.Stalled() && !report.WaitsFor.IsZero() {
+			name := status.NodeName(s.Ring, report.WaitsFor)
+			ch <- prometheus.MustNewConstMetric(taskWaiting, prometheus.GaugeValue, 1, task.String(), name)
+		}
+	}
 }

@@ -41,7 +41,7 @@ type Listing struct {
 }
 
 // MaxDeadFor returns the MaxDead for a slice of so many rows. Passing a dead key costs far less than sending a row.
-func MaxDeadFor(rows int) int { return 8 * rows }
+func MaxDeadFor(rows int) int { return 4 * rows }
 
 // Selects reports whether a key is within the bounds.
 func (l Listing) Selects(key string) bool {

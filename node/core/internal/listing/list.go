@@ -49,6 +49,9 @@ type listOp struct {
 	slice      int  // rows in each partition's first slice
 	held       bool // some partitions wait until others have answered
 	deadline   time.Duration
+
+	askedAt    time.Duration // when the latest slices were asked for
+	deadBefore int           // dead at that time
 }
 
 type partition struct {
@@ -242,17 +245,29 @@ func (o *listOp) settle() {
 	for o.open == 0 || o.held {
 		if o.open == 0 {
 			finished := o.merge()
-			passedEnough := o.dead >= MaxDeadKeys && o.end() != nil
-			if finished || passedEnough {
+			if finished || o.passedEnough() {
 				o.finish()
 				return
 			}
+			o.askedAt = o.c.Mono()
+			o.deadBefore = o.dead
 		}
 		o.askShort()
 		if o.open > 0 {
 			return
 		}
 	}
+}
+
+// passedEnough reports whether a page should end among dead keys: it has passed many, or the next slices, which are longer,
+// would probably come too late and only delay the client's next request.
+func (o *listOp) passedEnough() bool {
+	if o.dead == o.deadBefore {
+		return false
+	}
+	nextTakes := sliceGrowth * (o.c.Mono() - o.askedAt)
+	tooLate := o.c.Mono()+nextTakes > o.deadline
+	return (tooLate || o.dead >= MaxDeadKeys) && o.end() != nil
 }
 
 // askShort asks the unfinished partitions that have no rows buffered.
