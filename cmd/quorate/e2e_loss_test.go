@@ -22,7 +22,7 @@ import (
 // damage cannot be mistaken for a crash.
 func flipJournal(t *testing.T, dir string) {
 	t.Helper()
-	logs, err := filepath.Glob(filepath.Join(dir, "data", "segments", "*.log"))
+	logs, err := filepath.Glob(filepath.Join(dir, "data", "segments", "0*.log")) // not those of the mover, which are never replayed
 	if err != nil || len(logs) == 0 {
 		t.Fatalf("got the journal files %v, %v; want at least one", logs, err)
 	}
