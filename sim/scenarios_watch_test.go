@@ -424,6 +424,27 @@ var watchScenarios = []scenario{
 		},
 	},
 	{
+		name:  "W19 the source dies beside a hot key",
+		about: "no routine exchange is complete, and yet the watcher goes on at another owner without a scan",
+		draw:  func(d *Draw) { d.History, d.NetDelay, d.PurgeEvery = 2500, 20*time.Millisecond, time.Hour },
+		steps: func(s *script) {
+			s.floods(s.a, "strict", 50)
+			x := s.watching(s.x, "strict")
+			for range 3000 {
+				s.ask(s.b, protocol.OpPut, "lww", s.value(), onKey("hot"))
+				s.run(20 * time.Millisecond)
+			}
+			before := x.events
+			s.down(s.a)
+			s.acked(s.b, "strict", "v1")
+			s.sees(x, "v1", 0)
+			s.run(5 * time.Second)
+			if x.events != before+1 {
+				s.fail("one change has caused %d events", x.events-before)
+			}
+		},
+	},
+	{
 		name:  "W19 the source dies while it lacks a write",
 		about: "the watcher goes on in another owner's history, from before that write, and without a scan",
 		bugs:  []plant.Bug{plant.WatchSpareTooNew},

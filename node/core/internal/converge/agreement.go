@@ -1,7 +1,9 @@
 package converge
 
 import (
+	"cmp"
 	"maps"
+	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -21,13 +23,22 @@ type agreement struct {
 	epoch  uint64
 	theirs step.HistoryPosition
 	ours   uint64
+	// movingSince is since when exchanges have left keys that were being written; 0: the last one has not.
+	movingSince time.Duration
 }
+
+// refreshAfter is how long busy keys may keep the exchanges of a watched partition from being complete.
+const refreshAfter = 30 * time.Second
 
 // noteAgreement records the result of an exchange, once that is durable.
 func (c *repairer) noteAgreement(l *lead, result *antientropy.Result) {
 	a := c.agreements[l.pair]
 	if result.Reason == antientropy.ReasonNone {
 		a.sent = l.ours
+		a.movingSince = cmp.Or(a.movingSince, max(c.Mono(), 1))
+		if result.Moving == 0 || result.Damaged > 0 {
+			a.movingSince = 0
+		}
 	}
 	if result.Complete || plant.Is(plant.WatchSpareTooNew) {
 		a.epoch = l.epoch
@@ -53,6 +64,20 @@ func (c *Converger) Received(p uint32, n int, peer hashring.SID) (theirs step.Hi
 		return step.HistoryPosition{}, 0
 	}
 	return a.theirs, a.ours
+}
+
+// Refresh implements eventual.Convergence. A routine exchange leaves a key alone while it is being written, so beside a hot
+// key none is ever complete. A thorough one is.
+func (c *Converger) Refresh(p uint32, n int, peer hashring.SID) {
+	r, pair := c.repair, antientropy.Pair{Partition: p, N: n, Peer: peer}
+	a := r.agreements[pair]
+	if a.movingSince == 0 || r.Mono() < a.movingSince+refreshAfter {
+		return
+	}
+	a.movingSince = 0
+	r.agreements[pair] = a
+	r.sched.Want(r.Mono(), pair)
+	r.due = true
 }
 
 // Sent returns a position in this store's history up to which peer has nearly all its changes of p, or zero if no exchange

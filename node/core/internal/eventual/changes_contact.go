@@ -182,6 +182,7 @@ func (c *Source) CheckContacts() {
 			}
 			c.hearOwners(bucket, p, c.Mono()) // only to ping them
 			c.fetchAroundCuts(bucket, p)
+			c.refreshSpares(bucket, p)
 			if !c.receivesWrites(c.hearOwners(bucket, p, c.Mono()-kernel.ContactFor)) || c.requests.convergence.IsBehind(p) {
 				c.Feeds.Wake(f)
 			}

@@ -166,6 +166,13 @@ func (c *Source) sparesAt(bucket *hashring.Bucket, p uint32, at step.Position) (
 	return spares
 }
 
+// refreshSpares sees to it that the spares of a watched bucket move on, so that the histories still reach back to them.
+func (c *Source) refreshSpares(bucket *hashring.Bucket, p uint32) {
+	for _, owner := range c.Ring().Filled(p, c.Ring().Counted(bucket, p)) {
+		c.requests.convergence.Refresh(p, c.Ring().Width(bucket, p), owner)
+	}
+}
+
 // firstSpares returns the spares of a watch that begins without a scan. It needs no change from before it began, so any
 // position that another owner has told of will do.
 func (c *Source) firstSpares(bucket *hashring.Bucket, p uint32, at step.Position) []step.Spare {

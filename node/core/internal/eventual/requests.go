@@ -23,6 +23,8 @@ type Convergence interface {
 	// Received returns a position in peer's history up to which this store has its changes, of the buckets with n owners in
 	// a partition. They are in this store's history up to the stamp ours. theirs is zero if that is not known.
 	Received(p uint32, n int, peer hashring.SID) (theirs step.HistoryPosition, ours uint64)
+	// Refresh keeps what Received returns from growing old. Call it about once a second while that matters.
+	Refresh(p uint32, n int, peer hashring.SID)
 	// SweepHints starts evicting hints, which have outgrown their budget.
 	SweepHints()
 }
