@@ -104,6 +104,9 @@ type ScrubRecordsQuery struct {
 	// Leaves, ascending, are those whose records are also compared with their leaf rows, at the cost of a lookup each.
 	Leaves []uint16
 	Values bool // read all values in the log, at the cost of a random read each
+	// DueMS, if not 0, has the entry in the purge index looked up for each record that a round could drop at this Unix
+	// millisecond. Those are few unless purging is blocked, and the others do not need their entries yet.
+	DueMS int64
 }
 
 // ScrubLeavesQuery looks up the record of each leaf row of some leaves, in antientropy.Pos order, and so finds records

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -87,6 +88,27 @@ func TestAnEntryFollowsItsRecord(t *testing.T) {
 		if got := entriesOf(t, s, step.PurgeIndexQuery{}); got != "" {
 			t.Errorf("busy %v: %q is left", busy, got)
 		}
+	}
+}
+
+// A record without its entry would never be purged. The scrub reports it once it is due.
+func TestTheScrubFindsAMissingEntry(t *testing.T) {
+	s := fresh(t)
+	lacking := []step.RecordWrite{
+		record(7, 1, "deleted", tombstone(1)),
+		record(7, 1, "expired", expiring(500)),
+		record(7, 1, "later", expiring(501)),
+	}
+	loss := &step.Batch{}
+	for _, w := range lacking {
+		loss.Stale = append(loss.Stale, step.StaleEntry{Partition: 7, PurgePos: step.PurgeSlotOf(w.Object).Pos(1, w.Key)})
+	}
+	intact := []step.RecordWrite{record(7, 1, "indexed", tombstone(2)), record(7, 1, "plain", object(1, "v"))}
+	commitAll(t, s, 0, &step.Batch{Records: lacking}, &step.Batch{Records: intact}, loss)
+
+	l := s.Load(step.Load{Partition: 7, Query: step.ScrubRecordsQuery{Names: map[hashring.BucketID]string{1: "b"}, DueMS: 500}})
+	if l.Err != nil || len(l.Rows) != 2 || string(l.Rows[0].Key) != "deleted" || string(l.Rows[1].Key) != "expired" {
+		t.Errorf("got %+v and the error %v, want the keys deleted and expired", l.Rows, l.Err)
 	}
 }
 

@@ -160,7 +160,7 @@ func (e *eventualCheck) differences(b hashring.BucketID, counted *step.Tally) (o
 }
 
 func (e *eventualCheck) readRecords(after antientropy.Pos, then func(*step.Loaded, []step.ScrubbedRecord)) {
-	query := step.ScrubRecordsQuery{After: after, Names: e.bucketNames(), Values: e.values}
+	query := step.ScrubRecordsQuery{After: after, Names: e.bucketNames(), Values: e.values, DueMS: e.c.Now().Cluster.EarliestMS}
 	e.check(query, func(l *step.Loaded) { then(l, l.Scrub.Records) })
 }
 
@@ -170,7 +170,10 @@ func (e *eventualCheck) check(q step.Query, then func(*step.Loaded)) {
 		e.charge(l.Scrub.Bytes)
 		e.c.Stats().Repair.Scrubbed += l.Scrub.Walked
 		for i := range l.Rows {
-			e.c.Quarantine.Add(e.partition.ID(), l.Rows[i].Bucket, l.Rows[i].Key)
+			row := &l.Rows[i]
+			if !e.c.Ring().Deleted(row.Bucket) { // the rows of a bucket that has just been deleted go in any order
+				e.c.Quarantine.Add(e.partition.ID(), row.Bucket, row.Key)
+			}
 		}
 		then(l)
 	})

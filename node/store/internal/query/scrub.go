@@ -130,7 +130,31 @@ func (s *scrubSlice) checkRecord(k *layout.Key, row []byte, q *step.ScrubRecords
 			return errMismatch
 		}
 	}
+	if err := s.checkEntry(k, step.PurgeSlotOf(o), q.DueMS); err != nil {
+		return err
+	}
 	s.out.Scrub.Records = append(s.out.Scrub.Records, record)
+	return nil
+}
+
+// errNoEntry means that no purge would find a record. Its repair writes the entry again.
+var errNoEntry = fmt.Errorf("%w: it has no entry in the purge index", step.ErrCorrupt)
+
+// checkEntry looks up a record's entry in the purge index, if a round could drop the record at dueMS.
+func (s *scrubSlice) checkEntry(k *layout.Key, slot step.PurgeSlot, dueMS int64) error {
+	at := slot.Pos(k.Bucket, k.Key)
+	notDue := dueMS <= 0 || at.Timed() && at.Rank > uint64(dueMS)
+	if slot.IsZero() || notDue {
+		return nil
+	}
+	s.buf = layout.AppendPurgeKey(s.buf[:0], k.Partition, at)
+	row, err := s.lookUp(s.buf)
+	if err != nil {
+		return err
+	}
+	if _, err := layout.DecodePurgeRow(row); err != nil {
+		return errNoEntry
+	}
 	return nil
 }
 
