@@ -76,12 +76,34 @@ func (w *World) verifyStrong() {
 			if n := w.holder(sid); n != nil && n.eng.parts[p].strong != nil {
 				w.sameAsLog(n, uint32(p), sp, n.eng.parts[p].strong)
 				w.expiriesIndexed(n, uint32(p))
+				w.valuesCounted(n, uint32(p))
 			}
 		}
 	}
 	w.appended()
 	if w.strong.bucket != 0 {
 		w.intruded()
+	}
+}
+
+// valuesCounted checks a replica's count of the strong bucket. After a drift it may be off until the next scrub.
+func (w *World) valuesCounted(n *node, p uint32) {
+	r := n.eng.parts[p].strong
+	var keys, bytes int64
+	for k, v := range r.values() { // order-free: sums
+		if k.bucket == w.strong.bucket && v.Live() {
+			keys++
+			bytes += int64(len(k.key) + len(v.Data))
+		}
+	}
+	count := r.hard.Buckets.Of(w.strong.bucket)
+	if w.probe.n[pDrifted] == 0 && (count.Keys != keys || count.Bytes != bytes) {
+		w.violate(Violation{
+			Check: "counters",
+			Kind:  "D5",
+			Detail: fmt.Sprintf("p%d: %s counts %d strong keys and %d bytes, but has %d and %d",
+				p, n.name, count.Keys, count.Bytes, keys, bytes),
+		})
 	}
 }
 

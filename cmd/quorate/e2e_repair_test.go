@@ -258,10 +258,10 @@ func TestE2EDamagedTable(t *testing.T) {
 	before := clusterNodes(t, nodes[0])[sick.name]
 	sick.kill()
 	flipTable(t, sick.dir)
+	sick.extra = append(sick.extra, "--scrub-every", "10s")
 	sick.start()
 	sick.ready()
-	// A scrub takes a day. Inspecting every key finds the damage immediately, unless startup already found
-	// it while reading counters.
+	// The scrub finds damage among the leaf rows too. Inspecting every key finds that of a record sooner.
 	crowd(t, nodes[:1], keys, func(c *http.Client, api, key string) error {
 		_, err := behind(c, api, "default", key)
 		return err

@@ -3,7 +3,6 @@ package core
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"testing"
 	"time"
 
@@ -120,7 +119,7 @@ func TestDeletingABucketWithUnsyncedWrites(t *testing.T) {
 }
 
 func TestBucketSizes(t *testing.T) {
-	w := newStrongWorld(t, "abc", 2)
+	w := newStrongWorld(t, "abc", 1)
 	w.active()
 	for _, bucket := range []string{"s", "strict"} {
 		w.put("a", bucket, "gone", "12345")
@@ -131,11 +130,12 @@ func TestBucketSizes(t *testing.T) {
 	w.run(5 * time.Second)
 	w.restart(w.node("b"))
 	w.run(5 * time.Second)
-	want := step.BucketSizes{w.ring.Buckets["s"].ID: {Keys: 1, Bytes: 11}, w.ring.Buckets["strict"].ID: {Keys: 1, Bytes: 7}}
 	for _, n := range w.nodes {
-		if got := n.core.Stats().Buckets; !maps.Equal(got, want) {
-			t.Errorf("%s: got the sizes %v, want %v", n.name, got, want)
-		}
+		eventual := n.core.kernel.Partition(0).Bucket(w.ring.Buckets["strict"].ID)
+		saved := n.disk.strongPart(0).hard.Buckets.Of(w.ring.Buckets["s"].ID)
+		w.expect(n.name+": eventual keys and bytes", fmt.Sprint(eventual.Keys, eventual.LiveBytes), "1 7")
+		w.expect(n.name+": strong keys and bytes", fmt.Sprint(saved.Keys, saved.Bytes), "1 11")
+		w.expect(n.name+": all bytes", fmt.Sprint(n.core.Stats().Bytes), fmt.Sprint(eventual.Bytes+11))
 	}
 }
 

@@ -18,7 +18,7 @@ func (c *Core) Stats() step.Stats {
 	s.Strong = c.strong.CurrentStats()
 	s.Repair.ScrubPass = c.scrub.PassTakes()
 	s.Keys += s.Strong.Keys
-	c.strong.AddSizes(&s)
+	s.Bytes += s.Strong.Bytes
 	s.Tasks = c.progress.Observe(c.kernel.Mono(), c.jobs())
 	return s
 }

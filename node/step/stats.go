@@ -33,26 +33,11 @@ type Stats struct {
 	Repair                           RepairStats
 	Keys, Tombstones, Bytes          uint64 // gauges, over this shard's partitions
 	Expiring                         uint64
-	Buckets                          BucketSizes // gauge: of both modes
 	Hints, HintBytes                 uint64
 	HintsByTarget                    map[hashring.SID]uint64
 	Marks                            uint64           // gauge
 	OldestHintMS                     int64            // wall clock; 0: there is none
 	Owed                             []PartitionHints // hints and marks by partition; shared, read only
-}
-
-// BucketSize is how much a store holds of a bucket.
-type BucketSize struct {
-	Keys  uint64 // with a live value; an expired one counts until it is dropped
-	Bytes uint64 // of those keys and their values, as clients wrote them
-}
-
-// BucketSizes holds the size of each bucket that has records.
-type BucketSizes map[hashring.BucketID]BucketSize
-
-// Add adds to the size of bucket b.
-func (s BucketSizes) Add(b hashring.BucketID, more BucketSize) {
-	s[b] = BucketSize{Keys: s[b].Keys + more.Keys, Bytes: s[b].Bytes + more.Bytes}
 }
 
 // PartitionHints are a partition's hint lines.
@@ -85,6 +70,7 @@ type StrongStats struct {
 	Diverged   int    // partitions with wrong values that are being fetched again
 	LogBytes   uint64 // of all logs
 	Keys       uint64 // live keys
+	Bytes      uint64 // of those keys and their values
 	// Lags holds each other store's lag behind the local primaries.
 	Lags map[hashring.SID]StrongLag
 }

@@ -5,7 +5,6 @@ import "github.com/quoratedb/quorate/hashring"
 // SumStats adds up the statistics of a node's shards. The sum leaves out the lists of hints owed and of hot keys.
 func SumStats(shards []*Stats) Stats {
 	sum := Stats{
-		Buckets:       BucketSizes{},
 		HintsByTarget: map[hashring.SID]uint64{},
 		Strong:        StrongStats{Lags: map[hashring.SID]StrongLag{}},
 	}
@@ -54,9 +53,6 @@ func (t *Stats) add(s *Stats) {
 	t.Keys += s.Keys
 	t.Tombstones += s.Tombstones
 	t.Bytes += s.Bytes
-	for b, size := range s.Buckets { // order-free: sums
-		t.Buckets.Add(b, size)
-	}
 	t.Hints += s.Hints
 	t.HintBytes += s.HintBytes
 	for target, hints := range s.HintsByTarget { // order-free: sums
@@ -85,6 +81,7 @@ func (t *StrongStats) add(s *StrongStats) {
 	t.Conflicts += s.Conflicts
 	t.Rebuilds += s.Rebuilds
 	t.LogBytes += s.LogBytes
+	t.Bytes += s.Bytes
 	t.Keys += s.Keys
 	for sid, lag := range s.Lags { // order-free: sums
 		sum := t.Lags[sid]

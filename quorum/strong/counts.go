@@ -35,6 +35,14 @@ func (c Counts) Keys() (keys uint64) {
 	return keys
 }
 
+// Bytes returns the size of the live values and their keys in all buckets.
+func (c Counts) Bytes() (bytes uint64) {
+	for i := range c {
+		bytes += uint64(max(c[i].Bytes, 0))
+	}
+	return bytes
+}
+
 // Add counts a key's value, if that is live.
 func (c *Counts) Add(b hashring.BucketID, key []byte, v *Value) { c.add(countOf(b, key, v)) }
 

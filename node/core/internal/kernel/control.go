@@ -92,15 +92,11 @@ func (c Control) CurrentStats() step.Stats {
 	s.Parked = len(c.k.parked)
 	s.Loads = len(c.k.loads)
 	s.Hot = c.k.Hot.stats
-	s.Buckets = step.BucketSizes{}
 	for _, p := range c.k.Partitions() {
 		s.Keys += p.totals.Keys
 		s.Tombstones += p.totals.Tombstones
 		s.Bytes += p.totals.Bytes
 		s.Expiring += p.totals.Expiring
-		for b, held := range p.buckets { // order-free: sums
-			s.Buckets.Add(b, step.BucketSize{Keys: held.Keys, Bytes: held.LiveBytes})
-		}
 	}
 	c.k.Hints.addStats(&s)
 	return s

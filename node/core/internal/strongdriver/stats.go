@@ -22,26 +22,13 @@ func (c *Driver) CurrentStats() step.StrongStats {
 		st := sp.replica.Status()
 		s.Rounds += sp.replica.Rounds()
 		s.Expired += sp.replica.Expired()
+		s.Bytes += sp.replica.Counts().Bytes()
 		addReplica(&s, &st)
 		if sp.replica.Config().Primary == c.Self() {
 			s.Led++
 		}
 	}
 	return s
-}
-
-// AddSizes adds the local replicas' values to the sizes of the store and of its buckets.
-func (c *Driver) AddSizes(s *step.Stats) {
-	for _, sp := range c.partitions { // order-free: sums
-		if sp.replica == nil {
-			continue
-		}
-		for _, count := range sp.replica.Counts() {
-			size := step.BucketSize{Keys: uint64(max(count.Keys, 0)), Bytes: uint64(max(count.Bytes, 0))}
-			s.Buckets.Add(count.Bucket, size)
-			s.Bytes += size.Bytes
-		}
-	}
 }
 
 func addReplica(s *step.StrongStats, st *strong.Status) {
