@@ -219,7 +219,12 @@ type Restore struct {
 	Incarnation uint64 `json:"incarnation"`
 	Merge       bool   `json:"merge,omitempty"` // deleted keys are restored too
 	Left        uint32 `json:"left"`            // partitions of the backup that are not restored yet
+	// Reached has, for the first few of those, how many of their records are restored already.
+	Reached [4]uint64 `json:"reached,omitzero"`
 }
+
+// Runs reports whether r is the restore with this incarnation, and has not finished.
+func (r *Restore) Runs(incarnation uint64) bool { return r.Incarnation == incarnation && r.Left > 0 }
 
 // Limits of a Restore. JSON numbers above MaxIncarnation lose precision in many languages.
 const (

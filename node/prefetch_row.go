@@ -39,7 +39,8 @@ func (p *prefetcher) rowOf(e step.Event) (rowRef, bool) {
 }
 
 func (p *prefetcher) rowOfRequest(r *step.Request) (rowRef, bool) {
-	if p.ring == nil || r.Op == protocol.OpList || r.Op == protocol.OpScan || r.Op == protocol.OpWatch {
+	manyKeys := r.Op == protocol.OpList || r.Op == protocol.OpScan || r.Op == protocol.OpWatch || r.Op == protocol.OpRestore
+	if p.ring == nil || manyKeys {
 		return rowRef{}, false
 	}
 	b, ok := p.ring.Bucket(r.Bucket)

@@ -41,6 +41,8 @@ type BucketRestore struct {
 	Incarnation uint64 `json:"incarnation"`     // identifies the restore; in microseconds, and never decreases
 	Merge       bool   `json:"merge,omitempty"` // deleted keys are restored too
 	Left        uint32 `json:"left"`            // partitions of the backup that are not restored yet
+	// Reached has, for the first few of those, how many of their records are restored already.
+	Reached [4]uint64 `json:"reached,omitzero"`
 }
 
 // BucketList is the response of GET /v1/buckets.

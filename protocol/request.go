@@ -72,9 +72,10 @@ const (
 	// OpExpire gives a key of a strong bucket the request's TTL, and a new version. The reply is KeyNotFound
 	// if the key has no value and the request no condition.
 	OpExpire
-	OpAtomic // all steps of a batch, or none
-	OpCheck  // a step that has only a condition
-	OpWatch  // the next changes of a watch; it never leaves the node
+	OpAtomic  // all steps of a batch, or none
+	OpCheck   // a step that has only a condition
+	OpWatch   // the next changes of a watch; it never leaves the node
+	OpRestore // records of a backup, of any partitions; it never leaves the node
 
 	// A node answers the remaining operations itself, or turns them into those above.
 	OpHead   // an OpGet whose reply omits the value
@@ -100,6 +101,7 @@ var opNames = [OpEnd]string{
 	OpAtomic:    "atomic",
 	OpCheck:     "check",
 	OpWatch:     "watch",
+	OpRestore:   "restore",
 	OpHead:      "head",
 	OpCount:     "count",
 	OpRing:      "ring",

@@ -12,6 +12,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,6 +36,8 @@ type operator struct {
 	resume func() (struct{}, bool)
 	done   bool
 	failed *step.Reply // the last failure of a call
+
+	followed int // the copies of eventual partitions that took changes from a history
 }
 
 // operate starts a cluster with clients and faults, and runs it until work has returned.
@@ -107,29 +110,18 @@ func (op *operator) send(n *node, r step.Request, then func(*step.Reply)) {
 
 // shards is the snapshot.Shards of node n.
 func (op *operator) shards(n *node) snapshot.Shards {
-	return func(reqs []*step.Request) (all []*step.Reply, failed *step.Reply) {
-		w, open := op.w, len(reqs)
-		all = make([]*step.Reply, len(reqs))
-		for i, r := range reqs {
-			if other := w.nodes[op.rand.IntN(len(w.nodes))]; r.Restore != nil && other.up && other.bucketKnown(r.Bucket) != nil {
-				op.send(other, *r, func(*step.Reply) {}) // an earlier attempt that is still under way
-			}
-			op.send(n, *r, func(reply *step.Reply) {
-				all[i], open = reply, open-1
-				if open == 0 {
-					w.do(0, func() { op.resume() })
-				}
-			})
+	return func(r *step.Request) *step.Reply {
+		w := op.w
+		if other := w.nodes[op.rand.IntN(len(w.nodes))]; r.Batch != nil && other.up && other.bucketKnown(r.Bucket) != nil {
+			op.send(other, *r, func(*step.Reply) {}) // an earlier attempt that is still under way
 		}
+		var answer *step.Reply
+		op.send(n, *r, func(reply *step.Reply) {
+			answer = reply
+			w.do(0, func() { op.resume() })
+		})
 		op.wait()
-		for _, r := range all {
-			if r == nil {
-				return nil, &step.Reply{Code: protocol.Internal}
-			} else if !r.Answered() {
-				return nil, r
-			}
-		}
-		return all, nil
+		return cmp.Or(answer, &step.Reply{Code: protocol.Internal})
 	}
 }
 
@@ -147,6 +139,7 @@ func (op *operator) caller(bucket string) func(snapshot.Call, *snapshot.Message)
 	return func(kind snapshot.Call, m *snapshot.Message) (*snapshot.Message, error) {
 		for {
 			n, b := op.through(bucket)
+			m.MaxBytes = op.rand.IntN(2) * op.rand.IntN(500) // so that histories and reads by key take several slices too
 			out, failed := snapshot.Serve(kind, b, m, op.shards(n))
 			switch {
 			case failed == nil:
@@ -177,10 +170,17 @@ func (op *operator) bucket(name string) snapshot.Bucket {
 	return snapshot.BucketOf(&b)
 }
 
-// copyOf returns a partition's copy, built on base.
-func (op *operator) copyOf(bucket string, p int, base image) (image, step.Cut) {
-	for {
-		im, known := maps.Clone(base), base.sorted()
+// partCopy is the copy of a partition.
+type partCopy struct {
+	image
+	at snapshot.Position
+}
+
+// copyOf returns a partition's copy, built on base: from the history if it can, as the command does.
+func (op *operator) copyOf(bucket string, p int, base partCopy) partCopy {
+	for follow := true; ; follow = false {
+		im := image{}
+		maps.Copy(im, base.image)
 		var log []snapshot.Record
 		c := snapshot.Copy{
 			Bucket:    op.bucket(bucket),
@@ -189,23 +189,39 @@ func (op *operator) copyOf(bucket string, p int, base image) (image, step.Cut) {
 			Limit:     1 + op.rand.IntN(12),
 			Row:       im.apply,
 			Log:       func(r snapshot.Record) error { log = append(log, r); return nil },
-			Base: func() (r *snapshot.Record, _ error) {
-				if len(known) > 0 {
-					r, known = &known[0], known[1:]
-				}
-				return r, nil
-			},
 		}
-		cut, err := c.Run()
-		if err == nil {
-			for _, r := range log {
-				_ = im.apply(r)
-			}
-			return im, cut
-		} else if !errors.Is(err, snapshot.ErrRestart) {
+		var at snapshot.Position
+		var err error
+		if follow {
+			at, err = c.Follow(base.at)
+		} else {
+			at, err = c.Walk(oneByOne(base.sorted()))
+		}
+		if errors.Is(err, snapshot.ErrRestart) {
+			continue
+		}
+		if err != nil {
 			op.fail("%s, p%d: %v", bucket, p, err)
 			op.wait()
 		}
+		if bucket != strongBucket && len(log) > 0 {
+			op.followed++
+		}
+		for _, r := range log {
+			_ = im.apply(r)
+		}
+		return partCopy{im, at}
+	}
+}
+
+func oneByOne(records []snapshot.Record) func() (*snapshot.Record, error) {
+	return func() (*snapshot.Record, error) {
+		if len(records) == 0 {
+			return nil, nil
+		}
+		next := &records[0]
+		records = records[1:]
+		return next, nil
 	}
 }
 
@@ -249,7 +265,7 @@ func (op *operator) writeOwn(own map[string]string, key string) {
 		r.Sum = crc32.Checksum(r.Value, castagnoli)
 	}
 	own[key] = string(r.Value)
-	if _, failed := op.shards(n)([]*step.Request{r}); failed != nil {
+	if !op.shards(n)(r).Answered() {
 		delete(own, key)
 	}
 }
@@ -270,7 +286,7 @@ var backupBuckets = []string{"strict", strongBucket, "sloppy", "lww"}
 
 // backUp makes incremental backups until the faults have ended, and returns the last.
 func (op *operator) backUp() map[string]image {
-	parts := map[string]image{}
+	parts := map[string]partCopy{}
 	own := map[string]string{}
 	keys := 0
 	for {
@@ -287,15 +303,17 @@ func (op *operator) backUp() map[string]image {
 			backup[b] = image{}
 			for p := range op.w.auth.state.Partitions {
 				name, before := fmt.Sprint(b, p), len(op.w.strong.part(uint32(p)).log)
-				if parts[name] == nil || op.rand.IntN(4) == 0 {
-					parts[name] = image{}
+				switch op.rand.IntN(8) {
+				case 0:
+					parts[name] = partCopy{}
+				case 1: // as if the history had been cut
+					parts[name] = partCopy{image: parts[name].image}
 				}
-				im, cut := op.copyOf(b, p, parts[name])
-				parts[name] = im
+				parts[name] = op.copyOf(b, p, parts[name])
 				if b == strongBucket {
-					op.checkCut(p, im, cut, before)
+					op.checkCut(p, parts[name].image, parts[name].at.Cut, before)
 				}
-				maps.Copy(backup[b], im)
+				maps.Copy(backup[b], parts[name].image)
 			}
 		}
 		op.checkOwn(own, backup["strict"])
@@ -312,25 +330,25 @@ func (op *operator) restore(backup map[string]image, merge bool) {
 		b := op.w.auth.state.Buckets[name]
 		b.ID = 0
 		b.Name = "new" + name
-		b.Restore = hashring.Restore{Incarnation: incarnation, Merge: merge}
+		b.Restore = hashring.Restore{Incarnation: incarnation, Merge: merge, Left: 1}
 		op.w.auth.must(hashring.Command{Kind: hashring.KindCreateBucket, CreateBucket: &b})
 	}
 	for again := true; again; again = !op.w.load.stopped {
 		for _, name := range backupBuckets {
-			for batch := range slices.Chunk(backup[name].sorted(), 3) {
-				_, _ = op.caller("new"+name)(snapshot.Restore, &snapshot.Message{
+			for rest := backup[name].sorted(); len(rest) > 0; {
+				reply, _ := op.caller("new"+name)(snapshot.Restore, &snapshot.Message{
 					Bucket:      op.bucket("new" + name).ID,
 					Incarnation: incarnation,
-					Records:     batch,
+					Records:     rest[:min(len(rest), 1+op.rand.IntN(8))],
 				})
+				rest = rest[reply.Restored:]
 			}
 		}
 	}
 	for _, name := range backupBuckets {
 		got := image{}
 		for p := range op.w.auth.state.Partitions {
-			im, _ := op.copyOf("new"+name, p, image{})
-			maps.Copy(got, im)
+			maps.Copy(got, op.copyOf("new"+name, p, partCopy{}).image)
 		}
 		for key, r := range backup[name] {
 			if _, there := got[key]; !there && r.Values[0].ExpiryMS != 0 {
@@ -354,11 +372,20 @@ func (op *operator) restore(backup map[string]image, merge bool) {
 }
 
 func TestBackupAndRestore(t *testing.T) {
+	var followed atomic.Int64
+	t.Cleanup(func() {
+		if followed.Load() == 0 && !t.Failed() {
+			t.Error("no copy of an eventual partition took changes from the history")
+		}
+	})
 	for seed := range uint64(*backupSeeds) {
 		t.Run(fmt.Sprint(seed+1), func(t *testing.T) {
 			t.Parallel()
 			var backup map[string]image
-			operate(t, Options{Seed: seed + 1, Nodes: 5, Duration: 40 * time.Second}, func(op *operator) { backup = op.backUp() })
+			operate(t, Options{Seed: seed + 1, Nodes: 5, Duration: 40 * time.Second}, func(op *operator) {
+				backup = op.backUp()
+				followed.Add(int64(op.followed))
+			})
 			if len(backup[strongBucket])+len(backup["sloppy"])+len(backup["lww"]) == 0 {
 				t.Error("the backup has none of the clients' keys")
 			}

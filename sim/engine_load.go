@@ -25,6 +25,8 @@ func (e *engine) load(l *step.Load) step.Loaded {
 		return e.history.Changes(l, q)
 	case step.EntriesQuery:
 		return e.history.Entries(l, q)
+	case step.ValuesQuery:
+		return r.loadStrongValues(l, q)
 	case step.HintsQuery:
 		return r.loadHints(l, q)
 	case step.LeafRowsQuery:

@@ -227,6 +227,30 @@ func (r *rows) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
 	return out
 }
 
+// loadStrongValues reads the values of given keys.
+func (r *rows) loadStrongValues(l *step.Load, q step.ValuesQuery) step.Loaded {
+	out := step.Loaded{Token: l.Token}
+	size := 0
+	for _, key := range q.Keys {
+		if isFull(l, len(out.Rows), size) {
+			out.More = true
+			break
+		}
+		row := step.Row{Bucket: q.Bucket, Key: key}
+		if r.strong != nil && r.strong.gens[q.Generation] != nil {
+			generation := r.strong.gens[q.Generation]
+			at := recordKey{bucket: q.Bucket, key: string(key)}
+			if generation.rotten[at] {
+				return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
+			}
+			row.Strong = generation.values[at]
+		}
+		size += len(key) + row.Size()
+		out.Rows = append(out.Rows, row)
+	}
+	return out
+}
+
 // loadStrongLive lists the live values of a bucket.
 func (r *rows) loadStrongLive(l *step.Load, q step.LiveValuesQuery) step.Loaded {
 	out := step.Loaded{Token: l.Token}

@@ -22,7 +22,7 @@ func (t *truth) delivered(n *node, m step.Message) {
 		t.w.probe.hitIf(old, pOldExchange)
 		t.w.probe.hitIf(t.w.load.boost > 1, pExchangeBusy)
 		return
-	case *step.Write, *step.Hint:
+	case *step.Write, *step.WriteRows, *step.Hint:
 		reply = step.MsgWriteAck
 	case *step.Read:
 		reply = step.MsgReadReply

@@ -51,7 +51,9 @@ be read, it copies the others, names what is missing and exits with code 1.
 					err = fmt.Errorf("backup %s lacks the following; the rest can be restored:%w", m.ID, err)
 				}
 				row := backupRowOf(m)
-				row.Keys, row.Traffic = new(j.Keys.Load()), j.Traffic.Load()
+				row.Keys = new(j.Keys.Load())
+				row.Traffic = j.Traffic.Load()
+				row.Compared = j.Compared.Load()
 				return cmp.Or(a.showBackups(row, row), err)
 			})
 		},
@@ -76,6 +78,8 @@ type backupRow struct {
 	// Only "backup create" knows these.
 	Keys    *int64 `json:"keys_copied,omitempty"`
 	Traffic int64  `json:"traffic_bytes,omitempty"`
+	// Compared counts the parts whose keys were all compared, because the history did not reach back to their last copy.
+	Compared int64 `json:"parts_compared,omitempty"`
 }
 
 func backupRowOf(m *backup.Manifest) backupRow {

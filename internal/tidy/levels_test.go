@@ -73,6 +73,7 @@ var table = []unit{
 	{dir: "node/core/internal/reclaim", level: 7, class: pure},
 	{dir: "node/core/internal/scrub", level: 7, class: pure},
 	{dir: "node/core/internal/replay", level: 7, class: pure},
+	{dir: "node/core/internal/restore", level: 7, class: pure},
 	{dir: "node/core/internal/sharing", level: 7, class: pure},
 	{dir: "node/core/internal/strongdriver", level: 7, class: pure},
 	{dir: "node/core/internal/transfer", level: 7, class: pure},

@@ -123,15 +123,15 @@ func TestTombstonesOfABatchAreDropped(t *testing.T) {
 	}
 }
 
-// A6: a slice whose log is full ends before a batch, not inside it.
+// A6: a slice whose log is full ends after a batch, not inside it.
 func TestSliceKeepsBatchesWhole(t *testing.T) {
-	const batches = 9
+	const batches = 3
 	w := newTaggedWorld(t, 1)
 	scan := func(since step.Cut) *step.Slice {
 		return w.do(w.node("c"), &step.Request{
 			Request: protocol.Request{Op: protocol.OpScan, Bucket: "s"},
 			Backup:  true,
-			Scan:    &step.ScanRequest{Since: since},
+			Scan:    &step.ScanRequest{Since: since, MaxBytes: 1},
 		}).Slice
 	}
 	s := scan(step.Cut{})
@@ -139,11 +139,11 @@ func TestSliceKeepsBatchesWhole(t *testing.T) {
 		w.atomic(onKeys(strong.MaxSteps, step.Request{Request: protocol.Request{Op: protocol.OpPut}})...)
 	}
 	var rows []int
-	for behind := true; behind; behind = s.Behind {
+	for behind := true; behind; behind = s.Cut.Index < s.Applied {
 		s = scan(s.Cut)
 		rows = append(rows, len(s.Log))
 	}
-	w.expect("rows", fmt.Sprint(rows), fmt.Sprint([]int{7 * strong.MaxSteps, 2 * strong.MaxSteps}))
+	w.expect("rows", fmt.Sprint(rows), fmt.Sprint([]int{strong.MaxSteps, strong.MaxSteps, strong.MaxSteps}))
 }
 
 // A node whose ring is behind must not serve a key in another partition than the sender meant.

@@ -10,6 +10,7 @@ import (
 	"github.com/quoratedb/quorate/node/core/internal/purge"
 	"github.com/quoratedb/quorate/node/core/internal/reclaim"
 	"github.com/quoratedb/quorate/node/core/internal/replay"
+	"github.com/quoratedb/quorate/node/core/internal/restore"
 	"github.com/quoratedb/quorate/node/core/internal/scrub"
 	"github.com/quoratedb/quorate/node/core/internal/sharing"
 	"github.com/quoratedb/quorate/node/core/internal/strongdriver"
@@ -38,6 +39,7 @@ type Core struct {
 	watches  *watch.Watches
 	reclaim  *reclaim.Reclaimer
 	scrub    *scrub.Scrubber
+	restores *restore.Restores
 }
 
 // New returns a shard that has no ring yet and is not confirmed as an owner.
@@ -58,6 +60,7 @@ func New(cfg step.Config, engine step.Engine) *Core {
 	c.watches = watch.New(k)
 	c.reclaim = reclaim.New(k, c.strong)
 	c.scrub = scrub.New(k, c.strong)
+	c.restores = restore.New(k, c.eventual, c.strong)
 	return c
 }
 

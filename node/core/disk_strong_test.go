@@ -131,6 +131,16 @@ func (d *disk) loadStrong(l step.Load, q step.StrongPartQuery) step.Loaded {
 	return out
 }
 
+// loadStrongValues reads the values of given keys.
+func (d *disk) loadStrongValues(l step.Load, q step.ValuesQuery) step.Loaded {
+	out := step.Loaded{Token: l.Token, More: len(q.Keys) > l.MaxRows}
+	for _, key := range q.Keys[:min(len(q.Keys), l.MaxRows)] {
+		value, _ := d.StrongValue(l.Partition, q.Generation, q.Bucket, key) // it has no damage
+		out.Rows = append(out.Rows, step.Row{Bucket: q.Bucket, Key: key, Strong: value})
+	}
+	return out
+}
+
 // loadStrongLive lists live values of a bucket.
 func (d *disk) loadStrongLive(l step.Load, q step.LiveValuesQuery) step.Loaded {
 	var rows []step.Row

@@ -159,6 +159,8 @@ func (d *disk) load(l step.Load) step.Loaded {
 		return d.history.Changes(&l, q)
 	case step.EntriesQuery:
 		return d.history.Entries(&l, q)
+	case step.ValuesQuery:
+		return d.loadStrongValues(l, q)
 	case step.HintsQuery:
 		return d.loadHints(l, q)
 	case step.LeafRowsQuery:

@@ -34,6 +34,7 @@
 //	purge         drops tombstones and expired values, once a round has shown that every owner has them
 //	listing       merges the partitions of a bucket into ordered pages
 //	watch         follows the partitions of a bucket for one client
+//	restore       takes the records of a backup to the stores that write them
 //	sharing       lets the reads of a hot key share one read
 //	reclaim       deletes the rows of deleted buckets
 //	scrub         reads everything once a day, to find damage

@@ -64,8 +64,8 @@ func (c *Core) admit(to kernel.Origin, r *step.Request) {
 	c.route(to, r)
 }
 
-// route passes a client's request to the component for its bucket's mode. Listings and scans work the same way
-// in both modes. A request that starts again comes here too, since its bucket may have another mode by then.
+// route passes a client's request to the component for its bucket's mode. Listings, scans and restores begin the same
+// way in both modes. A request that starts again comes here too, since its bucket may have another mode by then.
 func (c *Core) route(to kernel.Origin, r *step.Request) {
 	k := c.kernel
 	bucket, ok := k.Ring().Bucket(r.Bucket)
@@ -76,6 +76,8 @@ func (c *Core) route(to kernel.Origin, r *step.Request) {
 		c.listings.Begin(to, r, bucket)
 	case r.Op == protocol.OpScan:
 		c.eventual.BeginScan(to, r, bucket)
+	case r.Op == protocol.OpRestore:
+		c.restores.Begin(to, r, bucket)
 	case c.meantForAnotherBucket(r, bucket):
 		k.Refuse(to, r, 0, protocol.QuorumUnavailable, "this node is learning that the bucket was created or replaced")
 	case r.Op == protocol.OpAtomic:
@@ -95,6 +97,9 @@ func (c *Core) route(to kernel.Origin, r *step.Request) {
 // otherwise, or is strong.
 func (c *Core) meantForAnotherBucket(r *step.Request, bucket *hashring.Bucket) bool {
 	if bucket.Mode != hashring.Strong && !r.If.IsZero() {
+		return true
+	}
+	if bucket.Mode == hashring.Strong && r.Restore != nil {
 		return true
 	}
 	return protocol.Tag(r.Key) != nil && !c.kernel.InShard(c.kernel.Ring().Locate(r.Bucket, r.Key))
@@ -122,7 +127,7 @@ func (c *Core) meansSameBucket(m *step.Forward, bucket *hashring.Bucket) bool {
 	if kernel.PredatesBucket(m, bucket.ID) {
 		return false
 	}
-	if bucket.Mode == hashring.Strong && m.Repeat {
+	if bucket.Mode == hashring.Strong && (m.Repeat || r.Restore != nil) {
 		return false // it lacks its value, so it must not pass for a write
 	}
 	if r.Op == protocol.OpAtomic {
@@ -188,6 +193,10 @@ func (c *Core) dispatch(m step.Message) {
 		c.replayer.OnQuestion(m)
 	case *step.ReplayReply:
 		c.replayer.OnReply(m)
+	case *step.RestoreRows:
+		c.restores.OnRows(m)
+	case *step.WriteRows:
+		c.eventual.OnWriteRows(m)
 	case *step.Poll:
 		c.routePoll(m)
 	case *step.RoundAsk:

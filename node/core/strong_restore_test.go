@@ -19,22 +19,28 @@ func TestARestoringWriteWaitsForItsIncarnation(t *testing.T) {
 	restore := func() *step.Reply {
 		values := &version.Object{Siblings: []version.Sibling{{}}} // an empty value, whose checksum is 0
 		return w.do(w.primary(w.partition("s", "k")), &step.Request{
-			Request: protocol.Request{Op: protocol.OpPut, Bucket: "s", Key: []byte("k")},
-			Restore: &step.Restore{Incarnation: incarnation, Values: values},
+			Request: protocol.Request{Op: protocol.OpRestore, Bucket: "s"},
+			Batch:   &step.RestoreBatch{Incarnation: incarnation, Rows: []step.Row{{Key: []byte("k"), Object: values}}},
 		})
 	}
-	w.expect("before the ring has the restore", w.show(restore()), "starting not_applied")
+	if r := restore(); r.Code != protocol.QuorumUnavailable {
+		t.Fatalf("before the ring has the restore got %v, want quorum_unavailable", r.Code)
+	}
 
 	s := *w.ring.State
 	s.Version, s.Buckets = s.Version+1, maps.Clone(s.Buckets)
 	b := s.Buckets["s"]
-	b.Restore.Incarnation = incarnation
+	b.Restore = hashring.Restore{Incarnation: incarnation, Left: 1}
 	b.Incarnation = incarnation
 	s.Buckets["s"] = b
 	w.ring = hashring.NewRing(&s)
 	w.push()
 	w.run(100 * time.Millisecond)
-	if r := restore(); r.Code != protocol.OK || r.Strong.Version.Incarnation < incarnation {
-		t.Fatalf("once the primary knows of the restore got %v and %+v, want a version of its incarnation", r.Code, r.Strong)
+	if r := restore(); r.Restored != 1 {
+		t.Fatalf("once the primary knows of the restore got %v, want one restored row", r.Code)
+	}
+	get := &step.Request{Request: protocol.Request{Op: protocol.OpGet, Bucket: "s", Key: []byte("k")}}
+	if r := w.do(w.node("a"), get); r.Code != protocol.OK || r.Strong.Version.Incarnation < incarnation {
+		t.Fatalf("a read got %v and %+v, want a version of the restore's incarnation", r.Code, r.Strong)
 	}
 }

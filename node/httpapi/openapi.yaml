@@ -1403,7 +1403,7 @@ paths:
         '507': *e507
   /v1/snapshots/{bucket}/read:
     parameters: [{$ref: '#/components/parameters/bucketPath'}]
-    post: {<<: *snapshotCall, operationId: readSnapshot, summary: Read keys from a majority for a backup}
+    post: {<<: *snapshotCall, operationId: readSnapshot, summary: Read one key from a majority for a restore}
   /v1/snapshots/{bucket}/restore:
     parameters: [{$ref: '#/components/parameters/bucketPath'}]
     post: {<<: *snapshotCall, operationId: restoreSnapshot, summary: Write records of a backup}
@@ -1795,6 +1795,7 @@ components:
               incarnation: {type: integer, format: int64, minimum: 0, description: Identifies the restore and never decreases. The first number of a strong bucket's new ETags is more than 1000 times as high.}
               merge: {type: boolean, description: Restored values replace tombstones.}
               left: {type: integer, minimum: 0, description: Parts of the backup that are not restored yet.}
+              reached: {type: array, maxItems: 4, items: {type: integer, minimum: 0}, description: 'For the first of those parts, how many of their records are restored already.'}
         resizing: {type: integer, minimum: 1, description: Partitions in which a change of n is not complete. Absent if there are none.}
     NewBucket:
       type: object

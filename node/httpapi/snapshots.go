@@ -3,11 +3,11 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/quoratedb/quorate/node/batch"
 	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/httpapi/internal/web"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/snapshot"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -62,13 +62,10 @@ func (s *Server) serveSnapshot(c *web.Call, kind snapshot.Call) (*snapshot.Messa
 		return nil, fault
 	}
 
-	shards := batch.AllOrFailure(c.Context(), batch.Config{
-		Visit:     &c.Visit,
-		Now:       s.gate.Now,
-		RoundTrip: s.opts.RoundTrip(),
-		Started:   s.gate.Now(),
-		Timeout:   req.Timeout,
-	})
+	shards := func(r *step.Request) *step.Reply {
+		r.Timeout = req.Timeout
+		return c.Visit.Do(c.Context(), r)
+	}
 	response, failed := snapshot.Serve(kind, bucket, message, shards)
 	if failed != nil {
 		return nil, render.FromReply(failed)

@@ -78,43 +78,51 @@ func BucketOf(b *hashring.Bucket) Bucket {
 type Call string
 
 const (
-	// Scan reads a slice of a partition; see step.ScanRequest and step.Slice.
+	// Scan reads a slice of a partition; see step.ScanRequest and step.Slice. The Records of its request are the Keys.
 	Scan Call = "scan"
-	// Read reads the keys of Records from a majority. The response may have only the first of them.
+	// Read reads the one key in Records from a majority, whatever its partition.
 	Read Call = "read"
-	// Restore writes Records; see step.Restore.
+	// Restore writes the first of Records, which must be in key order; see step.RestoreBatch.
 	Restore Call = "restore"
 )
 
 // Limits of a Message.
 const (
-	MaxRecords = protocol.MaxListLimit // in each of its lists
-	MaxMessage = 32 << 20              // bytes
+	MaxRecords = step.MaxSliceKeys // in each of its lists
+	MaxMessage = 32 << 20          // bytes
 )
 
 // Message is the request or the response of a Call.
 type Message struct {
 	Bucket      hashring.BucketID `json:"bucket_id,omitempty"`   // requests: a name may be reused
 	Incarnation uint64            `json:"incarnation,omitempty"` // of a Restore
+	Restored    int               `json:"restored,omitempty"`    // its response: how many of the first Records; at least one
 
 	// The request of a Scan.
 	Partition uint32   `json:"partition,omitempty"`
+	MaxBytes  int      `json:"max_bytes,omitempty"`
 	After     []byte   `json:"after,omitempty"`
 	Limit     int      `json:"limit,omitempty"`
+	Changes   bool     `json:"changes,omitempty"`
 	Since     step.Cut `json:"since,omitzero"`
 	Known     []uint64 `json:"-"`
 
 	// Its response.
-	Missing []uint32 `json:"missing,omitempty"`
-	End     []byte   `json:"end,omitempty"`
-	More    bool     `json:"more,omitempty"`
-	Walked  int      `json:"walked,omitempty"`
-	Cut     step.Cut `json:"cut,omitzero"`
-	Behind  bool     `json:"behind,omitempty"`
-	Log     []Record `json:"-"`
+	Missing []uint32  `json:"missing,omitempty"`
+	End     []byte    `json:"end,omitempty"`
+	More    bool      `json:"more,omitempty"`
+	Walked  int       `json:"walked,omitempty"`
+	Live    step.Live `json:"live,omitzero"`
+	Cut     step.Cut  `json:"cut,omitzero"`
+	Applied uint64    `json:"applied,omitempty"`
+	Log     []Record  `json:"-"`
 
-	Records []Record `json:"-"`
+	Bookmarks []step.Bookmark `json:"bookmarks,omitempty"`
+	Records   []Record        `json:"-"`
 }
+
+// maxBookmarks is more than a read quorum of any partition.
+const maxBookmarks = 64
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -146,7 +154,8 @@ func Decode(b []byte) (*Message, error) {
 	if json.Unmarshal(line, m) != nil {
 		return nil, ErrMalformed
 	}
-	if m.Limit < 0 || m.Limit > MaxRecords || len(m.After) > protocol.MaxKey {
+	badLimit := m.Limit < 0 || m.Limit > MaxRecords || m.MaxBytes < 0 || m.MaxBytes > MaxMessage
+	if badLimit || len(m.After) > protocol.MaxKey || len(m.Bookmarks) > maxBookmarks {
 		return nil, ErrMalformed
 	}
 	d := decoder{b: rest}

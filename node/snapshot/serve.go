@@ -12,13 +12,8 @@ import (
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
-// Shards carries out requests concurrently. It returns their replies, or else one reply that is not Answered.
-type Shards func([]*step.Request) (all []*step.Reply, failed *step.Reply)
-
-const (
-	readWidth = 16      // keys that a Read reads at a time
-	readBytes = 4 << 20 // its response ends with the record that exceeds this
-)
+// Shards carries out a request, and returns its reply.
+type Shards func(*step.Request) *step.Reply
 
 // Serve carries out a call on bucket b. It returns the response, or else a reply that says why it failed.
 // Every call may be repeated.
@@ -32,8 +27,8 @@ func Serve(call Call, b *hashring.Bucket, m *Message, shards Shards) (*Message, 
 		return scan(b, m, shards)
 	case call == Read:
 		return read(b, m, shards)
-	case m.Incarnation == 0 || m.Incarnation != b.Restore.Incarnation:
-		return nil, &step.Reply{Code: protocol.Conflict, Detail: "this is not the bucket's newest restore"}
+	case !b.Restore.Runs(m.Incarnation):
+		return nil, &step.Reply{Code: protocol.Conflict, Detail: "this is not the bucket's newest restore, or that has finished"}
 	}
 	return restore(b, m, shards)
 }
@@ -41,30 +36,45 @@ func Serve(call Call, b *hashring.Bucket, m *Message, shards Shards) (*Message, 
 var damaged = &step.Reply{Code: protocol.Internal, Detail: "a value failed its checksum and was not returned"}
 
 func scan(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply) {
-	q := &step.ScanRequest{Partition: m.Partition, After: m.After, Limit: m.Limit, Known: m.Known, Since: m.Since}
-	all, failed := shards([]*step.Request{{
+	q := &step.ScanRequest{
+		Partition: m.Partition,
+		MaxBytes:  m.MaxBytes,
+		After:     m.After,
+		Limit:     m.Limit,
+		Known:     m.Known,
+		Changes:   m.Changes,
+		Bookmarks: m.Bookmarks,
+		Since:     m.Since,
+	}
+	for i := range m.Records {
+		q.Keys = append(q.Keys, m.Records[i].Key)
+	}
+	reply := shards(&step.Request{
 		Request: protocol.Request{Op: protocol.OpScan, Bucket: b.Name, Sloppy: strict(b)},
 		Scan:    q,
 		Backup:  true,
-	}})
-	if failed != nil {
-		return nil, failed
+	})
+	if !reply.Answered() {
+		return nil, reply
 	}
-	s := all[0].Slice
-	out := &Message{Missing: s.Missing, End: s.End, More: s.More, Walked: s.Walked, Cut: s.Cut, Behind: s.Behind}
-	for i, row := range slices.Concat(s.Rows, s.Log) {
-		r, intact := recordOf(&row, all[0].AtMS)
-		switch {
-		case !intact:
-			return nil, damaged
-		case i >= len(s.Rows):
-			out.Log = append(out.Log, r)
-		default: // if it has no value, or that has just expired, the caller reads the key
-			r.Fingerprint = row.Gen
-			out.Records = append(out.Records, r)
-		}
+	s := reply.Slice
+	records, rowsIntact := recordsOf(s.Rows, reply.AtMS)
+	log, logIntact := recordsOf(s.Log, reply.AtMS)
+	if !rowsIntact || !logIntact {
+		return nil, damaged
 	}
-	return out, nil
+	return &Message{
+		Missing:   s.Missing,
+		End:       s.End,
+		More:      s.More,
+		Walked:    s.Walked,
+		Live:      s.Live,
+		Cut:       s.Cut,
+		Applied:   s.Applied,
+		Log:       log,
+		Bookmarks: s.Bookmarks,
+		Records:   records,
+	}, nil
 }
 
 // strict returns the Sloppy of a request that only owners may answer.
@@ -76,36 +86,38 @@ func strict(b *hashring.Bucket) protocol.Tri {
 }
 
 func read(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply) {
-	out, size := &Message{}, 0
-	for keys := range slices.Chunk(m.Records, readWidth) {
-		reqs := make([]*step.Request, len(keys))
-		for i := range keys {
-			reqs[i] = &step.Request{
-				Request: protocol.Request{Op: protocol.OpGet, Bucket: b.Name, Key: keys[i].Key, Sloppy: strict(b)},
-				Backup:  true,
-			}
-		}
-		all, failed := shards(reqs)
-		if failed != nil {
-			return nil, failed
-		}
-		for i, rep := range all {
-			row := step.Row{Key: keys[i].Key, Object: rep.Object}
-			if rep.Strong != nil {
-				row.Strong = rep.Strong.Value
-			}
-			r, intact := recordOf(&row, rep.AtMS)
-			if !intact {
-				return nil, damaged
-			}
-			out.Records = append(out.Records, r)
-			size += r.Size()
-			if size > readBytes {
-				return out, nil
-			}
+	if len(m.Records) != 1 {
+		return nil, &step.Reply{Code: protocol.InvalidArgument, Detail: "a read must name one key"}
+	}
+	key := m.Records[0].Key
+	reply := shards(&step.Request{
+		Request: protocol.Request{Op: protocol.OpGet, Bucket: b.Name, Key: key, Sloppy: strict(b)},
+		Backup:  true,
+	})
+	if !reply.Answered() {
+		return nil, reply
+	}
+	row := step.Row{Key: key, Object: reply.Object}
+	if reply.Strong != nil {
+		row.Strong = reply.Strong.Value
+	}
+	r, intact := recordOf(&row, reply.AtMS)
+	if !intact {
+		return nil, damaged
+	}
+	return &Message{Records: []Record{r}}, nil
+}
+
+// recordsOf is recordOf for several rows.
+func recordsOf(rows []step.Row, nowMS int64) (records []Record, intact bool) {
+	records = make([]Record, len(rows))
+	for i := range rows {
+		records[i], intact = recordOf(&rows[i], nowMS)
+		if !intact {
+			return nil, false
 		}
 	}
-	return out, nil
+	return records, true
 }
 
 // recordOf returns what a client sees of a row at time nowMS, and whether the values match their checksums.
@@ -138,22 +150,24 @@ func recordOf(row *step.Row, nowMS int64) (r Record, intact bool) {
 }
 
 func restore(b *hashring.Bucket, m *Message, shards Shards) (*Message, *step.Reply) {
-	reqs := make([]*step.Request, len(m.Records))
+	invalid := &step.Reply{Code: protocol.InvalidArgument, Detail: "a restore needs records with values, in key order; nothing was written"}
+	if len(m.Records) == 0 {
+		return nil, invalid
+	}
+	batch := &step.RestoreBatch{Incarnation: m.Incarnation, Rows: make([]step.Row, len(m.Records))}
 	for i, r := range m.Records {
-		if len(r.Values) == 0 {
-			return nil, &step.Reply{Code: protocol.InvalidArgument, Detail: "a record has no value; nothing was written"}
+		if len(r.Values) == 0 || i > 0 && ByKey(m.Records[i-1], r) >= 0 {
+			return nil, invalid
 		}
-		reqs[i] = &step.Request{
-			Request: protocol.Request{Op: protocol.OpPut, Bucket: b.Name, Key: r.Key, Sloppy: strict(b)},
-			Restore: &step.Restore{Incarnation: m.Incarnation, Merge: b.Restore.Merge, Values: objectOf(r.Values, m.Incarnation)},
-		}
+		batch.Rows[i] = step.Row{Key: r.Key, Object: objectOf(r.Values, m.Incarnation)}
 	}
-	if _, failed := shards(reqs); failed != nil {
-		whole := *failed
-		whole.Outcome = protocol.Unknown // other records may have been written
-		return nil, &whole
+	reply := shards(&step.Request{Request: protocol.Request{Op: protocol.OpRestore, Bucket: b.Name}, Batch: batch})
+	if !reply.Answered() {
+		failed := *reply
+		failed.Outcome = protocol.Unknown // records of other partitions may have been written
+		return nil, &failed
 	}
-	return &Message{}, nil
+	return &Message{Restored: reply.Restored}, nil
 }
 
 // objectOf returns values in the form of step.Restore.Values.

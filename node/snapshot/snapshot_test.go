@@ -91,10 +91,10 @@ func TestRestoredCounterJoinsToItsSum(t *testing.T) {
 }
 
 func TestServeRefuses(t *testing.T) {
-	b := &hashring.Bucket{ID: 7, Name: "b", Mode: hashring.Strong, Restore: hashring.Restore{Incarnation: 5}}
+	b := &hashring.Bucket{ID: 7, Name: "b", Mode: hashring.Strong, Restore: hashring.Restore{Incarnation: 5, Left: 1}}
 	rotten := &strong.Value{Data: []byte("value"), Sum: 1}
-	shards := func([]*step.Request) ([]*step.Reply, *step.Reply) {
-		return []*step.Reply{{Strong: &step.StrongReply{Value: rotten}, Slice: &step.Slice{Log: []step.Row{{Strong: rotten}}}}}, nil
+	shards := func(*step.Request) *step.Reply {
+		return &step.Reply{Strong: &step.StrongReply{Value: rotten}, Slice: &step.Slice{Log: []step.Row{{Strong: rotten}}}}
 	}
 	for name, c := range map[string]struct {
 		call Call
@@ -107,6 +107,7 @@ func TestServeRefuses(t *testing.T) {
 		"a damaged value in a read":      {Read, Message{Bucket: 7, Records: []Record{sample}}, protocol.Internal},
 		"an earlier restore":             {Restore, Message{Bucket: 7, Incarnation: 4}, protocol.Conflict},
 		"a later restore":                {Restore, Message{Bucket: 7, Incarnation: 6}, protocol.Starting},
+		"a key twice":                    {Restore, Message{Bucket: 7, Incarnation: 5, Records: []Record{sample, sample}}, protocol.InvalidArgument},
 		"a record without values": {Restore, Message{
 			Bucket:      7,
 			Incarnation: 5,

@@ -67,6 +67,14 @@ type LiveValuesQuery struct {
 	Generation uint64 // of the partition's data; installing a snapshot begins a new one
 }
 
+// ValuesQuery reads the values of given keys of a strong bucket. There is one row for each, in order, with Bucket, Key
+// and Strong, which is nil or a tombstone if the key is absent. A damaged value ends the slice with ErrCorrupt.
+type ValuesQuery struct {
+	Bucket     hashring.BucketID
+	Generation uint64 // as in LiveValuesQuery
+	Keys       [][]byte
+}
+
 // HintsQuery reads the hints kept for one store, in (bucket, key) order. Rows have Bucket, Key, Target and Cursor, and
 // either Object and Gen, or Damaged.
 type HintsQuery struct {
@@ -131,6 +139,7 @@ type StrongPartQuery struct {
 
 func (RecordsQuery) isQuery()      {}
 func (LiveValuesQuery) isQuery()   {}
+func (ValuesQuery) isQuery()       {}
 func (HintsQuery) isQuery()        {}
 func (LeafRowsQuery) isQuery()     {}
 func (ObjectsQuery) isQuery()      {}

@@ -71,7 +71,10 @@ const (
 	MsgCopy        Kind = 25
 	MsgReplay      Kind = 26
 	MsgReplayReply Kind = 27
-	KindCount      Kind = 28
+	MsgRestore     Kind = 28
+	MsgRestored    Kind = 29
+	MsgWriteRows   Kind = 30
+	KindCount      Kind = 31
 )
 
 var kindNames = [KindCount]string{
@@ -102,6 +105,9 @@ var kindNames = [KindCount]string{
 	MsgCopy:        "copy",
 	MsgReplay:      "replay",
 	MsgReplayReply: "replay_reply",
+	MsgRestore:     "restore",
+	MsgRestored:    "restored",
+	MsgWriteRows:   "write_rows",
 }
 
 func (k Kind) String() string {
@@ -115,7 +121,7 @@ func (k Kind) String() string {
 // routed by partition.
 func (k Kind) IsReply() bool {
 	switch k {
-	case MsgWriteAck, MsgReadReply, MsgForwarded, MsgScanReply, MsgHintPage, MsgSliceReply, MsgPollReply:
+	case MsgWriteAck, MsgReadReply, MsgForwarded, MsgScanReply, MsgHintPage, MsgSliceReply, MsgRestored, MsgPollReply:
 		return true
 	}
 	return false
@@ -186,6 +192,15 @@ func (*SliceRead) Kind() Kind { return MsgSlice }
 
 // Kind returns MsgSliceReply.
 func (*SliceReply) Kind() Kind { return MsgSliceReply }
+
+// Kind returns MsgRestore.
+func (*RestoreRows) Kind() Kind { return MsgRestore }
+
+// Kind returns MsgRestored.
+func (*RestoreReply) Kind() Kind { return MsgRestored }
+
+// Kind returns MsgWriteRows.
+func (*WriteRows) Kind() Kind { return MsgWriteRows }
 
 // Kind returns MsgPoll.
 func (*Poll) Kind() Kind { return MsgPoll }

@@ -24,6 +24,8 @@ func RefusalOf(m Message) quorum.Reason {
 		return m.Reason
 	case *HintPage:
 		return m.Reason
+	case *RestoreReply:
+		return m.Reason
 	case *SliceReply:
 		return m.Reason
 	case *PollReply:
@@ -42,6 +44,10 @@ func BucketOf(m Message) hashring.BucketID {
 	case *Read:
 		return m.Bucket
 	case *Scan:
+		return m.Bucket
+	case *RestoreRows:
+		return m.Bucket
+	case *WriteRows:
 		return m.Bucket
 	case *SliceRead:
 		return m.Bucket

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -221,7 +222,31 @@ type SliceRead struct {
 type SliceReply struct {
 	Header
 	Reason quorum.Reason
-	Slice  *Slice // nil with Reason, or if the strong log no longer reaches back to the backup's cut
+	Slice  *Slice // nil with Reason, or if the store's history does not reach back to the backup's position
+}
+
+// RestoreRows asks an owner, or the primary, to restore rows of one partition. A RestoreReply answers it.
+type RestoreRows struct {
+	Header
+	Bucket  hashring.BucketID
+	Batch   RestoreBatch // of at least one row, and at most MaxListLimit
+	Timeout time.Duration
+}
+
+// RestoreReply says how far a RestoreRows has got.
+type RestoreReply struct {
+	Header
+	Reason   quorum.Reason // nothing was written, and another owner may be asked
+	Code     protocol.Code // if it is not OK, any of the rows may have been written
+	Detail   string
+	Restored int // the number of rows at the start that a quorum has
+}
+
+// WriteRows is a Write of several new records of one bucket. One WriteAck answers it, when all are synced.
+type WriteRows struct {
+	Header
+	Bucket hashring.BucketID
+	Rows   []Row // in key order, with Key and Object
 }
 
 // Poll asks a store what has changed in a partition, for a watch. A PollReply answers it. Pings and pongs, by which

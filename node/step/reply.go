@@ -45,6 +45,8 @@ type Reply struct {
 	List    *ListPage
 	Slice   *Slice   // it does not leave the node
 	Changes *Changes // nor does this
+	// Restored is the number of rows at the start of a RestoreBatch that are restored. It does not leave the node.
+	Restored int
 
 	Strong *StrongReply // strong buckets only; may be nil
 }

@@ -47,6 +47,7 @@ type Request struct {
 	Scan    *ScanRequest  // OpScan
 	Watch   *WatchRequest // OpWatch
 	Restore *Restore      // OpPut: instead of Value
+	Batch   *RestoreBatch // OpRestore
 
 	// Hops counts forwards; a request is forwarded once and never bounces.
 	Hops uint8

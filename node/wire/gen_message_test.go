@@ -136,10 +136,14 @@ func genBody(t *rapid.T, k step.Kind) step.Message {
 		return m
 	case step.MsgSlice:
 		return &step.SliceRead{Bucket: bucket, Values: flag("values"), Scan: &step.ScanRequest{
-			After: bytesOf(t, "after", 0, 20),
-			Limit: rapid.IntRange(0, protocol.MaxListLimit).Draw(t, "limit"),
-			Known: append([]uint64(nil), rapid.SliceOfN(rapid.Uint64(), 0, 5).Draw(t, "known")...),
-			Since: rapid.Make[step.Cut]().Draw(t, "since"),
+			After:     bytesOf(t, "after", 0, 20),
+			Limit:     rapid.IntRange(0, step.MaxSliceKeys).Draw(t, "limit"),
+			MaxBytes:  rapid.IntRange(0, 1<<30).Draw(t, "bytes"),
+			Keys:      [][]byte{key},
+			Changes:   flag("changes"),
+			Bookmarks: genBookmarks(t),
+			Known:     append([]uint64(nil), rapid.SliceOfN(rapid.Uint64(), 0, 5).Draw(t, "known")...),
+			Since:     rapid.Make[step.Cut]().Draw(t, "since"),
 		}}
 	case step.MsgSliceReply:
 		m := &step.SliceReply{Reason: genReason(t)}
@@ -147,6 +151,16 @@ func genBody(t *rapid.T, k step.Kind) step.Message {
 			m.Slice = genSlice(t)
 		}
 		return m
+	case step.MsgRestore:
+		return &step.RestoreRows{
+			Bucket:  bucket,
+			Batch:   step.RestoreBatch{Incarnation: number("incarnation"), Rows: []step.Row{{Key: key, Object: sample(3)}}},
+			Timeout: time.Duration(rapid.Int64().Draw(t, "timeout")),
+		}
+	case step.MsgRestored:
+		return &step.RestoreReply{Reason: genReason(t), Code: protocol.Overloaded, Detail: string(key), Restored: int(limit)}
+	case step.MsgWriteRows:
+		return &step.WriteRows{Bucket: bucket, Rows: []step.Row{{Key: key, Object: sample(3)}}}
 	case step.MsgPoll:
 		return &step.Poll{
 			Purpose:  step.PollKind(rapid.ByteMax(byte(step.PollPongLowSpace)).Draw(t, "purpose")),
@@ -178,15 +192,21 @@ func genStrongMessages(t *rapid.T) (all []*strong.Message) {
 	return all
 }
 
+func genBookmarks(t *rapid.T) []step.Bookmark {
+	return append([]step.Bookmark(nil), rapid.SliceOfN(rapid.Make[step.Bookmark](), 0, 3).Draw(t, "bookmarks")...)
+}
+
 func genSlice(t *rapid.T) *step.Slice {
 	return &step.Slice{
-		Rows:    genRows(t, true),
-		End:     bytesOf(t, "end", 0, 20),
-		More:    rapid.Bool().Draw(t, "more"),
-		Behind:  rapid.Bool().Draw(t, "behind"),
-		Missing: append([]uint32(nil), rapid.SliceOfN(rapid.Uint32Max(protocol.MaxListLimit-1), 0, 5).Draw(t, "missing")...),
-		Cut:     rapid.Make[step.Cut]().Draw(t, "cut"),
-		Walked:  rapid.IntRange(0, protocol.MaxListLimit).Draw(t, "walked"),
-		Log:     []step.Row{{Key: []byte("k"), Strong: genStrongValue(t)}},
+		Rows:      genRows(t, true),
+		End:       bytesOf(t, "end", 0, 20),
+		More:      rapid.Bool().Draw(t, "more"),
+		Applied:   rapid.Uint64().Draw(t, "applied"),
+		Live:      rapid.Make[step.Live]().Draw(t, "live"),
+		Bookmarks: genBookmarks(t),
+		Missing:   append([]uint32(nil), rapid.SliceOfN(rapid.Uint32Max(protocol.MaxListLimit-1), 0, 5).Draw(t, "missing")...),
+		Cut:       rapid.Make[step.Cut]().Draw(t, "cut"),
+		Walked:    rapid.IntRange(0, protocol.MaxListLimit).Draw(t, "walked"),
+		Log:       []step.Row{{Key: []byte("k"), Strong: genStrongValue(t)}},
 	}
 }

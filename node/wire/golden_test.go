@@ -187,9 +187,29 @@ func goldenOfEachKind(sid func(byte) hashring.SID) []step.Message {
 		Scan:   step.ScanChanged,
 		After:  []byte("after"),
 	}
-	scan := &step.ScanRequest{After: []byte("after"), Limit: 300, Known: []uint64{7, 0xfeed}, Since: step.Cut{Incarnation: 2, Index: 300}}
-	slice := &step.Slice{Rows: rows, Missing: []uint32{1, 300}, End: []byte("end"), More: true, Walked: 300, Cut: scan.Since, Behind: true,
-		Log: []step.Row{{Key: []byte("row"), Strong: goldenEntry(300).Value}}}
+	scan := &step.ScanRequest{
+		MaxBytes:  1000,
+		After:     []byte("after"),
+		Limit:     300,
+		Known:     []uint64{7, 0xfeed},
+		Keys:      [][]byte{key},
+		Changes:   true,
+		Bookmarks: []step.Bookmark{{Store: sid(1), Epoch: 2, Purges: 3, Sum: 4, Run: 5, Stamp: 6, End: 7}},
+		Since:     step.Cut{Incarnation: 2, Index: 300, Sum: 9},
+	}
+	slice := &step.Slice{
+		Rows:      rows,
+		Missing:   []uint32{1, 300},
+		End:       []byte("end"),
+		More:      true,
+		Walked:    300,
+		Live:      step.Live{Keys: 5, Bytes: 600},
+		Bookmarks: scan.Bookmarks,
+		Log:       []step.Row{{Key: []byte("row"), Strong: goldenEntry(300).Value}},
+		Cut:       scan.Since,
+		Applied:   301,
+	}
+	restored := []step.Row{{Key: key, Object: sample(3)}}
 	return []step.Message{
 		&step.Write{Header: h, Bucket: 12, Key: key, Hash: hash, Object: sample(3), Timeout: timeout},
 		&step.Hint{Header: h, Bucket: 12, Key: key, Hash: hash, Object: sample(3), Target: sid(1)},
@@ -228,6 +248,9 @@ func goldenOfEachKind(sid func(byte) hashring.SID) []step.Message {
 		&step.Copy{Header: h, Body: copyOf("row", "rows").Body},
 		&step.Replay{Header: h, After: history, Sum: 0xfeed, Keys: []step.Row{{Bucket: 12, Key: key}}},
 		&step.ReplayReply{Header: h, Reason: why, Rows: rows, Next: history, End: 400, Behind: true},
+		&step.RestoreRows{Header: h, Bucket: 12, Batch: step.RestoreBatch{Incarnation: 300, Rows: restored}, Timeout: timeout},
+		&step.RestoreReply{Header: h, Reason: why, Code: protocol.Overloaded, Detail: "why", Restored: 300},
+		&step.WriteRows{Header: h, Bucket: 12, Rows: restored},
 	}
 }
 

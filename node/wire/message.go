@@ -96,6 +96,13 @@ func (sp *splitter) appendBody(dst []byte, m step.Message) []byte {
 		return appendSliceRead(dst, m)
 	case *step.SliceReply:
 		return sp.appendSlice(dst, m.Slice)
+	case *step.RestoreRows:
+		return sp.appendRestoreRows(dst, m)
+	case *step.RestoreReply:
+		return appendRestoreReply(dst, m)
+	case *step.WriteRows:
+		dst = binary.AppendUvarint(dst, uint64(m.Bucket))
+		return sp.appendRows(dst, m.Rows, true)
 	case *step.Poll:
 		return appendPoll(dst, m)
 	case *step.PollReply:
@@ -194,6 +201,12 @@ func readBody(d *decoder, kind step.Kind, h step.Header) step.Message {
 		return readSliceRequest(d, h)
 	case step.MsgSliceReply:
 		return &step.SliceReply{Header: h, Reason: readReason(d), Slice: readSlice(d)}
+	case step.MsgRestore:
+		return readRestoreRows(d, h)
+	case step.MsgRestored:
+		return readRestoreReply(d, h)
+	case step.MsgWriteRows:
+		return &step.WriteRows{Header: h, Bucket: hashring.BucketID(d.uvarint()), Rows: readRowsWithValues(d)}
 	case step.MsgPoll:
 		return readPoll(d, h)
 	case step.MsgPollReply:

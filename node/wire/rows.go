@@ -46,8 +46,10 @@ func (sp *splitter) appendRows(dst []byte, rows []step.Row, objects bool) []byte
 }
 
 // readRows reads rows. values holds those of rowObject and rowStrong that they may have.
-func readRows(d *decoder, values byte) []step.Row {
-	n := d.count(MaxRows, minRow)
+func readRows(d *decoder, values byte) []step.Row { return readRowsUpTo(d, MaxRows, values) }
+
+func readRowsUpTo(d *decoder, most int, values byte) []step.Row {
+	n := d.count(most, minRow)
 	if n == 0 {
 		return nil
 	}

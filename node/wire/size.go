@@ -54,9 +54,15 @@ func bodySize(m step.Message) int {
 	case *step.Beats:
 		return strongSize(m.Messages)
 	case *step.SliceRead:
-		return 32 + len(m.Scan.After) + 8*len(m.Scan.Known)
+		return scanSize(m.Scan)
 	case *step.SliceReply:
 		return sliceSize(m.Slice)
+	case *step.RestoreRows:
+		return rowsSize(m.Batch.Rows)
+	case *step.RestoreReply:
+		return len(m.Detail)
+	case *step.WriteRows:
+		return rowsSize(m.Rows)
 	case *step.Poll:
 		return len(m.Prefix) + positionSize(m.Position)
 	case *step.PollReply:
@@ -108,11 +114,22 @@ func strongSize(messages []*strong.Message) (n int) {
 	return n
 }
 
+// positionBytes is a generous size of a cut or a bookmark.
+const positionBytes = 80
+
+func scanSize(q *step.ScanRequest) int {
+	n := positionBytes*(1+len(q.Bookmarks)) + len(q.After) + 8*len(q.Known)
+	for _, key := range q.Keys {
+		n += 2 + len(key)
+	}
+	return n
+}
+
 func sliceSize(s *step.Slice) int {
 	if s == nil {
 		return 0
 	}
-	return 32 + len(s.End) + 2*len(s.Missing) + rowsSize(s.Rows) + rowsSize(s.Log)
+	return positionBytes*(1+len(s.Bookmarks)) + len(s.End) + 2*len(s.Missing) + rowsSize(s.Rows) + rowsSize(s.Log)
 }
 
 func positionSize(p *step.Position) int {

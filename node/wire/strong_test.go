@@ -438,13 +438,15 @@ func TestFieldsAreKnown(t *testing.T) {
 		{strong.Row{}, 4},
 		{strong.Hard{}, 12},
 		{strong.Condition{}, 4},
-		{step.ScanRequest{}, 5},
-		{step.Slice{}, 8},
+		{step.ScanRequest{}, 9},
+		{step.Slice{}, 10},
+		{step.Cut{}, 5},
+		{step.Bookmark{}, 7},
 		{step.Restore{}, 3},
 		{step.Position{}, 9},
 		{protocol.Request{}, 22},
-		{step.Request{}, 22},
-		{step.Reply{}, 22},
+		{step.Request{}, 23},
+		{step.Reply{}, 23},
 		{step.StrongReply{}, 9},
 		{step.InspectRow{}, 9},
 		{step.ListRow{}, 3},
@@ -459,7 +461,7 @@ func TestFieldsAreKnown(t *testing.T) {
 	for _, m := range goldenOfEachKind(func(byte) hashring.SID { return hashring.SID{} }) {
 		fields += reflect.TypeOf(m).Elem().NumField() - 1 // without the header
 	}
-	if want := 87; fields != want {
+	if want := 96; fields != want {
 		t.Errorf("the messages have %d fields together, the codec was made for %d", fields, want)
 	}
 }

@@ -105,13 +105,6 @@ func (r *Replica) compact() {
 		r.safe = max(r.safe, r.lead.leastApplied(r))
 	}
 	to, n := min(r.safe, r.snapshotsPassed()), int(last-base)
-	over := n > pinFactor*o.LogEntries || r.log.bytes > pinFactor*o.LogBytes
-	if r.now.Mono < r.keepUntil { // a backup is reading the partition
-		if !over {
-			return
-		}
-		to = base
-	}
 	tooLong := n > o.LogEntries || r.log.bytes > o.LogBytes
 	if tooLong {
 		half := base + uint64(n+1)/2

@@ -379,26 +379,3 @@ func TestLargeEntriesAreCut(t *testing.T) {
 		}
 	}
 }
-
-// R2: the log stays while a backup reads the partition, and is cut afterwards.
-func TestKeepLog(t *testing.T) {
-	st := &stage{t: t, out: new(strings.Builder), links: map[string]string{}, now: time.Second, wall: 1_000_000, quiet: true}
-	st.stores([]string{"a", "b", "c"})
-	st.config([]string{"1", "a", "a,b,c"})
-	st.settle()
-	r := st.at("a").r
-	since := r.Applied()
-	r.KeepLog()
-	for range 5 {
-		st.submit(OpPut, []string{"a", "k", strings.Repeat("v", cutBytes)})
-		st.settle()
-	}
-	st.pass([]string{"5s"})
-	if entries, ok := r.AppliedAfter(since); !ok || entries[0].Index != since+1 {
-		t.Errorf("the log begins after %v", r.log.base)
-	}
-	st.pass([]string{"10s"})
-	if _, ok := r.AppliedAfter(since); ok {
-		t.Error("the log was not cut")
-	}
-}

@@ -19,9 +19,6 @@ func (r *Replica) Base() uint64 { return r.log.base.Index }
 // before it.
 func (r *Replica) EpochAt(index uint64) uint64 { return r.log.epochAt(index) }
 
-// KeepLog delays cutting the log for pinFor, unless it exceeds pinFactor times its limits.
-func (r *Replica) KeepLog() { r.keepUntil = r.now.Mono + pinFor }
-
 // AppliedAfter returns the applied entries that follow index, about Options.AppendBytes of them. ok is
 // false if the log does not have them.
 func (r *Replica) AppliedAfter(index uint64) (entries []*Entry, ok bool) {

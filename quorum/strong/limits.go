@@ -94,10 +94,6 @@ const (
 	// stampAhead is how far a request id's stamp may be ahead of the known clocks. Ids from the far future
 	// would never expire.
 	stampAhead = time.Hour
-	// pinFor is how long a backup holds back compaction after its last request.
-	pinFor = 10 * time.Second
-	// A log over pinFactor times its limits is cut even if a backup must then start over.
-	pinFactor = 4
 	// A learner is ready after caughtUpRuns consecutive heartbeats at which it had everything that was
 	// committed at the previous one (3.5).
 	caughtUpRuns = 2

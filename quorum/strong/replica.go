@@ -49,7 +49,6 @@ type Replica struct {
 	safe       uint64        // every store that holds the log has applied this much
 	cutSoon    uint64        // see CutSoon
 	postponed  bool          // see PostponeCut
-	keepUntil  time.Duration // see KeepLog
 
 	grantedUntil time.Duration // in Now.Mono; no later epoch is promised until then (S11)
 	lendSeq      uint64        // batch that makes Hard.Lease durable

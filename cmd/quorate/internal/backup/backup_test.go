@@ -196,21 +196,20 @@ func TestIncrementalBackups(t *testing.T) {
 	r.want("2", "k2", "changed")
 
 	var last *Manifest
-	for i := range fullAtLayers {
+	const backups = 2 * fewLayers
+	for i := range backups {
 		r.each("PUT", "k2", fmt.Sprint(i))
-		var err error
-		last, err = r.job().Create(r.ctx, buckets, false)
-		r.must(err)
+		last = r.create(2) // many layers are no reason to copy more
 	}
 	for _, p := range last.Buckets[0].Parts {
-		if len(p.Layers) > fullAtLayers {
+		if len(p.Layers) > fewLayers {
 			t.Errorf("a part has %d layers", len(p.Layers))
 		}
 	}
 	removed, err := r.job().Prune(r.ctx, 2, 0)
 	r.must(err)
-	if len(removed) != fullAtLayers+1 || !r.equal(last, "") {
-		t.Errorf("pruning removed %v; want %d backups removed and the last one equal to the cluster", removed, fullAtLayers+1)
+	if len(removed) != backups+1 || !r.equal(last, "") {
+		t.Errorf("pruning removed %v; want %d backups removed and the last one equal to the cluster", removed, backups+1)
 	}
 	if _, _, err := Find(r.ctx, r.store, first.ID); err == nil {
 		t.Error("a pruned backup was found")
@@ -331,7 +330,7 @@ func (r *rig) restoreOf(bucket string) string {
 // R5, whatever the clock says.
 func TestNewIncarnation(t *testing.T) {
 	now := time.Now()
-	b := &Bucket{Parts: []*Part{{Cut: step.Cut{Incarnation: 3}}}}
+	b := &Bucket{Parts: []*Part{{Position: snapshot.Position{Cut: step.Cut{Incarnation: 3}}}}}
 	first := newIncarnation(b, 0, now)
 	if second := newIncarnation(b, 0, now.Add(time.Millisecond)); first < incarnationGap || second < first+1000 {
 		t.Errorf("got the incarnation %d, then %d; want at least incarnationGap, then at least 1000 more", first, second)
@@ -370,7 +369,7 @@ func TestDamagedFiles(t *testing.T) {
 			return bytes.Replace(b, []byte(`"n":3`), []byte(`"n":2`), 1)
 		}, ErrDamaged, "fails its checksum"},
 		{manifest, cut, ErrDamaged, "truncated"},
-		{manifest, func([]byte) []byte { return []byte(`{"format":2,"sha256":[]}`) }, ErrNewer, "format 2"},
+		{manifest, func([]byte) []byte { return []byte(`{"format":3,"sha256":[]}`) }, ErrNewer, "format 3"},
 		{manifest, nil, ErrIncomplete, manifestName},
 	} {
 		intact, err := r.store.Get(r.ctx, c.file)

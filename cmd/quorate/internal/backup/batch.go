@@ -8,7 +8,7 @@ import (
 
 // A call has at most batchRecords records and batchBytes of them, unless a single record is larger.
 const (
-	batchRecords = 500
+	batchRecords = snapshot.MaxRecords
 	batchBytes   = 1 << 20
 )
 
@@ -25,10 +25,17 @@ type batchSize struct {
 const (
 	halvingsMax = 8
 	// growAfter is the number of successful calls after which one halving is undone.
-	growAfter = 200
+	growAfter = 50
 )
 
-// take returns as many of the first records as one call should have, and at least one.
+// responseBytes returns the size that a slice should have.
+func (s *batchSize) responseBytes() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return batchBytes >> s.halvings
+}
+
+// take returns as many of the first records as one call should have, and at least one if there is any.
 func (s *batchSize) take(records []snapshot.Record) []snapshot.Record {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -187,7 +187,7 @@ func (j *Job) eachRecord(
 				return reply, err
 			},
 		}
-		_, err := c.Run()
+		_, err := c.Walk(nil)
 		return err
 	})
 	return found.Load(), err

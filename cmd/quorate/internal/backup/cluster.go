@@ -48,6 +48,7 @@ type Job struct {
 
 	Parts, Done atomic.Int64 // parts to do, and done
 	Keys        atomic.Int64 // records stored, restored or checked
+	Compared    atomic.Int64 // parts whose history did not reach back to their last copy
 	Traffic     atomic.Int64 // bytes exchanged with the cluster
 
 	reached atomic.Bool               // a node has answered
@@ -144,31 +145,21 @@ func (j *Job) updateBucket(ctx context.Context, name string, settings protocol.B
 // caller returns the snapshot.Copy.Call for a bucket.
 func (j *Job) caller(ctx context.Context, bucket string) func(snapshot.Call, *snapshot.Message) (*snapshot.Message, error) {
 	return func(call snapshot.Call, m *snapshot.Message) (*snapshot.Message, error) {
-		if call != snapshot.Scan {
-			reply, _, err := j.callWithRecords(ctx, bucket, call, *m) // the response to a Read may have only the first keys
-			return reply, err
-		}
-		var body []byte
-		err := j.retry(ctx, func() (err error) {
-			body, err = j.call(ctx, bucket, call, m)
-			return err
-		})
-		if connect.Status(err) == http.StatusConflict {
+		reply, err := j.callWithRecords(ctx, bucket, call, *m)
+		if call == snapshot.Scan && connect.Status(err) == http.StatusConflict {
 			return nil, snapshot.ErrRestart
 		}
-		if err != nil {
-			return nil, err
-		}
-		return snapshot.Decode(body)
+		return reply, err
 	}
 }
 
-// callWithRecords makes a call with as many of m's first records as get through, and returns their number. It fails
-// with status 413 only if the first record alone is too large.
-func (j *Job) callWithRecords(ctx context.Context, bucket string, call snapshot.Call, m snapshot.Message) (*snapshot.Message, int, error) {
+// callWithRecords makes a call with as many of m's first records as get through, if it has any. It fails with status 413
+// only if the first record alone is too large.
+func (j *Job) callWithRecords(ctx context.Context, bucket string, call snapshot.Call, m snapshot.Message) (*snapshot.Message, error) {
 	var body []byte
 	attempt := func() (err error) {
 		m.Records = j.batch.take(m.Records)
+		m.MaxBytes = j.batch.responseBytes()
 		began := time.Now()
 		body, err = j.call(ctx, bucket, call, &m)
 		// Some proxies close the connection in place of a 413, so a lost reply counts however soon it is lost.
@@ -187,10 +178,9 @@ func (j *Job) callWithRecords(ctx context.Context, bucket string, call snapshot.
 		err = j.retry(ctx, attempt)
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	reply, err := snapshot.Decode(body)
-	return reply, len(m.Records), err
+	return snapshot.Decode(body)
 }
 
 // eachPart calls do for the parts from to to-1 of a bucket, several at a time, until one fails.

@@ -16,13 +16,6 @@ import (
 )
 
 const (
-	// A part with fullAtLayers layers is copied in full again.
-	fullAtLayers = 16
-	// A strong partition's log becomes a layer whenever it has logBytes. More than maxLogLayers fail the backup.
-	logBytes     = 32 << 20
-	maxLogLayers = 48
-	// restarts is how often a part begins again after snapshot.ErrRestart.
-	restarts = 8
 	// lookBack is the number of earlier backups that are searched for parts to build on.
 	lookBack = 64
 	// claimAttempts is the number of ids that a backup tries.
@@ -159,7 +152,7 @@ func (c *creation) copyOnto(ctx context.Context, b snapshot.Bucket, p int, base 
 		chunks++
 		return fmt.Sprintf("%s/%s.%04d.%04d", c.m.ID, b.Name, p, chunks)
 	}
-	if base == nil || len(base.Layers) >= fullAtLayers {
+	if base == nil {
 		return c.copyPart(ctx, name, b, p, &Part{})
 	}
 	var part *Part
@@ -334,10 +327,22 @@ func (j *Job) claimBase(ctx context.Context, m *Manifest, ids []string) (*Manife
 	if err != nil {
 		return nil, err
 	}
-	if err := j.Store.Put(ctx, path.Join(m.ID, baseName), base.encode()); err != nil {
+	if err := j.Store.Put(ctx, path.Join(m.ID, baseName), outlineOf(m, base).encode()); err != nil {
 		return nil, err
 	}
 	return base, j.checkKept(ctx, sources...)
+}
+
+// outlineOf returns what base.json holds: m, which has no parts yet, and the directories of base's files. Naming the
+// files themselves would make it as long as a manifest, and it is read several times.
+func outlineOf(m, base *Manifest) *Manifest {
+	dirs := map[string]bool{}
+	for _, b := range base.Buckets {
+		for _, c := range b.Chunks() {
+			dirs[path.Dir(c.Name)] = true
+		}
+	}
+	return &Manifest{ID: m.ID, Cluster: m.Cluster, Buckets: m.Buckets, BuildsOn: slices.Sorted(maps.Keys(dirs))}
 }
 
 // findBase returns m with the newest earlier copy of each part, or nil where there is none, and the backups
@@ -384,66 +389,4 @@ func (m *Manifest) takeParts(old *Manifest) (taken int) {
 		}
 	}
 	return taken
-}
-
-// copyPart copies what differs between one partition and base. name returns the name of the next chunk.
-func (j *Job) copyPart(ctx context.Context, name func() string, b snapshot.Bucket, p int, base *Part) (*Part, error) {
-	for attempt := 0; ; attempt++ {
-		rows := &layerWriter{store: j.Store, name: name}
-		log := &logWriter{store: j.Store, name: name, newest: map[string]snapshot.Record{}}
-		known := readPart(j.Store, base, keysSuffix)
-		c := snapshot.Copy{
-			Bucket:    b,
-			Partition: uint32(p),
-			Call:      j.caller(ctx, b.Name),
-			Base:      func() (*snapshot.Record, error) { return known.next(ctx) },
-			Row:       func(r snapshot.Record) error { j.Keys.Add(1); return rows.add(ctx, r) },
-			Log:       func(r snapshot.Record) error { return log.add(ctx, r) },
-		}
-		cut, err := c.Run()
-		if errors.Is(err, snapshot.ErrRestart) && attempt < restarts {
-			continue
-		} else if err != nil {
-			return nil, err
-		}
-		if err := errors.Join(rows.flush(ctx), log.flush(ctx)); err != nil {
-			return nil, err
-		}
-		layers := slices.Concat(base.Layers, [][]Chunk{rows.chunks}, log.layers)
-		return &Part{cut, slices.DeleteFunc(layers, func(l []Chunk) bool { return len(l) == 0 })}, nil
-	}
-}
-
-// logWriter turns the writes of a strong partition into layers.
-type logWriter struct {
-	store  Store
-	name   func() string
-	newest map[string]snapshot.Record
-	bytes  int // of all records since the last layer, which keep their responses in memory
-	layers [][]Chunk
-}
-
-func (w *logWriter) add(ctx context.Context, r snapshot.Record) error {
-	w.newest[string(r.Key)] = r
-	w.bytes += r.Size()
-	if w.bytes < logBytes {
-		return nil
-	}
-	if len(w.layers) >= maxLogLayers {
-		return fmt.Errorf("more than %d MiB were written to the partition while it was being copied", maxLogLayers*logBytes>>20)
-	}
-	return w.flush(ctx)
-}
-
-func (w *logWriter) flush(ctx context.Context) error {
-	layer := &layerWriter{store: w.store, name: w.name}
-	for _, r := range slices.SortedFunc(maps.Values(w.newest), snapshot.ByKey) {
-		if err := layer.add(ctx, r); err != nil {
-			return err
-		}
-	}
-	err := layer.flush(ctx)
-	w.layers, w.bytes = append(w.layers, layer.chunks), 0
-	clear(w.newest)
-	return err
 }

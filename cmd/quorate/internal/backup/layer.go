@@ -37,12 +37,17 @@ type layerWriter struct {
 	store      Store
 	name       func() string // of the next chunk
 	data, keys []byte
+	next       Chunk // what data has so far
 	chunks     []Chunk
 }
 
 func (w *layerWriter) add(ctx context.Context, r snapshot.Record) error {
 	w.data = snapshot.AppendRecord(w.data, &r)
 	w.keys = snapshot.AppendRecord(w.keys, &snapshot.Record{Key: r.Key, Fingerprint: r.Fingerprint})
+	w.next.Records++
+	for i := range r.Values {
+		w.next.ValueBytes += uint64(len(r.Values[i].Data))
+	}
 	if len(w.data) < chunkBytes {
 		return nil
 	}
@@ -54,7 +59,11 @@ func (w *layerWriter) flush(ctx context.Context) error {
 		return nil
 	}
 	data, keys := compressor().EncodeAll(w.data, nil), compressor().EncodeAll(w.keys, nil)
-	c := Chunk{w.name(), fileOf(data), fileOf(keys)}
+	c := w.next
+	c.Name = w.name()
+	c.Data = fileOf(data)
+	c.Keys = fileOf(keys)
+	w.next = Chunk{}
 	w.data = w.data[:0]
 	w.keys = w.keys[:0]
 	w.chunks = append(w.chunks, c)
@@ -99,6 +108,8 @@ type partReader struct {
 	// so that no older layer's value takes their place. damage then has the errors of such files.
 	skipDamage bool
 	damage     faults
+	// With keepDeleted, the records of deleted keys count as live.
+	keepDeleted bool
 }
 
 type layerReader struct {
@@ -140,7 +151,7 @@ func (r *partReader) next(ctx context.Context) (*snapshot.Record, error) {
 			l.taken = l.taken || bytes.Equal(l.head.Key, least.Key)
 		}
 		lost := r.suffix == dataSuffix && len(least.Values) == 0
-		if least.Fingerprint != 0 && !lost {
+		if least.Fingerprint != 0 && !lost || r.keepDeleted {
 			return &least, nil
 		}
 	}

@@ -13,12 +13,11 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/snapshot"
-	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
 
-// format is the version of a backup's files.
-const format = 1
+// format is the version of a backup's files. In format 1, a base lists parts instead of BuildsOn.
+const format = 2
 
 // A backup is a directory, named by the time in UTC at which it began. It is finished once it has a
 // manifest, which is written last. It is then complete, or else partial: it lacks parts that could not be copied.
@@ -26,7 +25,7 @@ const (
 	idLayout     = "20060102-150405.000"
 	manifestName = "manifest.json"
 	progressName = "progress.json" // the manifest so far
-	// baseName is the manifest of the earlier parts that the backup builds on. It is written once, before
+	// baseName is a manifest that names the directories that the backup builds on. It is written once, before
 	// anything else, and Prune removes it before anything else (R7).
 	baseName = "base.json"
 	// claimPrefix begins the name of a file by which one run of Create claims the directory.
@@ -49,6 +48,8 @@ type Manifest struct {
 	Cluster  hashring.ClusterID `json:"cluster"`
 	Finished time.Time          `json:"finished,omitzero"`
 	Buckets  []Bucket           `json:"buckets"`
+	// BuildsOn, in a base, names the earlier backups whose directories hold files that this one may need.
+	BuildsOn []string `json:"builds_on,omitempty"`
 }
 
 // Bucket is one bucket of a backup.
@@ -60,7 +61,7 @@ type Bucket struct {
 
 // Part is the copy of one partition.
 type Part struct {
-	Cut step.Cut `json:"cut,omitzero"` // in a strong bucket
+	snapshot.Position
 	// Layers are oldest first, and a key's record in the newest one counts. Each is in key order.
 	Layers [][]Chunk `json:"layers"`
 }
@@ -70,6 +71,9 @@ type Chunk struct {
 	Name string `json:"name"` // BACKUP/FILE, without the suffix; the backup may be an earlier one
 	Data File   `json:"data"`
 	Keys File   `json:"keys"`
+	// Records counts its records, and ValueBytes the data of their values. Format 1 has neither.
+	Records    uint64 `json:"records,omitempty"`
+	ValueBytes uint64 `json:"value_bytes,omitempty"`
 }
 
 // File describes a compressed file.
@@ -154,7 +158,7 @@ func decodeManifest(data []byte) (*Manifest, error) {
 	switch err := json.Unmarshal(data, &e); {
 	case e.Format > format:
 		return nil, fmt.Errorf("%w: it has format %d, and this build reads up to %d", ErrNewer, e.Format, format)
-	case err != nil || e.Format != format:
+	case err != nil || e.Format < 1:
 		return nil, fmt.Errorf("%w: the file is truncated, or is not a manifest", ErrDamaged)
 	case fileOf(e.Backup).SHA256 != e.SHA256:
 		return nil, fmt.Errorf("%w: the file fails its checksum", ErrDamaged)

@@ -33,7 +33,7 @@ type pruning struct {
 	newest string          // the newest finished backup
 	old    []*Manifest     // the backups to remove, newest first, without their buckets
 	kept   map[string]bool // the backups to keep; true for those that are finished
-	needed map[string]bool // the names of the chunks that must stay
+	needed map[string]bool // the names of the chunks that must stay, and of the directories whose chunks all must
 }
 
 // Prune removes each backup whose buckets all have keep newer whole copies in their series (R6), except for the
@@ -155,6 +155,9 @@ func (p *pruning) givenUp(r rank) bool {
 }
 
 func (p *pruning) need(m *Manifest) {
+	for _, id := range m.BuildsOn {
+		p.needed[id] = true
+	}
 	for _, b := range m.Buckets {
 		for _, c := range b.Chunks() {
 			p.needed[c.Name] = true
@@ -280,6 +283,7 @@ func (p *pruning) removeFiles(ctx context.Context, id string, listing Listing) e
 		switch {
 		case !own:
 			foreign = append(foreign, name)
+		case p.needed[id] && chunk != name:
 		case !p.needed[path.Join(id, chunk)]:
 			if err := remove(ctx, p.Store, path.Join(id, name)); err != nil {
 				return err

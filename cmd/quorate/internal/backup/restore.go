@@ -6,12 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/quoratedb/quorate/cmd/quorate/internal/connect"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/snapshot"
 	"github.com/quoratedb/quorate/node/step"
@@ -106,7 +103,7 @@ func (j *Job) restoreBucket(ctx context.Context, t Target, state hashring.Restor
 		return !step.IsStripe(r.Key) && !striped, nil
 	}
 	more, err := j.everyPart(ctx, b.Name, 0, len(t.From.Parts), func(ctx context.Context, p int) error {
-		return j.restorePart(ctx, b, t.From.Parts[p], state.Incarnation, unstriped)
+		return j.restorePart(ctx, b, t.From.Parts[p], state.Incarnation, unstriped, fromTheStart)
 	})
 	if len(more) > 0 { // the same files were read again
 		gaps = more
@@ -286,111 +283,6 @@ func (j *Job) mergeStripes(ctx context.Context, b *snapshot.Bucket, from *Bucket
 		return err == nil && len(m.Records[0].Values) == 0, err
 	}
 	return j.everyPart(ctx, b.Name, 0, len(from.Parts), func(ctx context.Context, p int) error {
-		return j.restorePart(ctx, b, from.Parts[p], incarnation, lacked)
+		return j.restorePart(ctx, b, from.Parts[p], incarnation, lacked, fromTheStart)
 	})
-}
-
-// fill writes the parts that are left, and records its progress in the bucket. The progress stops at the first part
-// that fails, so the next attempt begins there.
-func (j *Job) fill(ctx context.Context, b *snapshot.Bucket, from *Bucket, state hashring.Restore, wanted filter) (Gaps, error) {
-	n := len(from.Parts)
-	var mu sync.Mutex // guards state, done and progress
-	done, progress := make([]bool, n), j.newSaver()
-	save := func() error {
-		// The request names the bucket, and must not mark another one that has taken the name.
-		if _, err := j.bucketOf(ctx, b.Name, state); err != nil {
-			return err
-		}
-		return j.updateBucket(ctx, b.Name, protocol.BucketSettings{Restore: restoreDocument(state)})
-	}
-	gaps, err := j.everyPart(ctx, b.Name, n-int(state.Left), n, func(ctx context.Context, p int) error {
-		if err := j.restorePart(ctx, b, from.Parts[p], state.Incarnation, wanted); err != nil {
-			return err
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		done[p] = true
-		for state.Left > 0 && done[n-int(state.Left)] {
-			state.Left--
-		}
-		if state.Left == 0 {
-			return nil
-		}
-		return progress.maybe(save)
-	})
-	if err != nil {
-		return gaps, err
-	}
-	return gaps, save()
-}
-
-// tooLargeShown limits the keys of one part that are named as too large.
-const tooLargeShown = 100
-
-// restorePart restores all wanted records of a part that can be read and sent. part may be nil.
-func (j *Job) restorePart(ctx context.Context, b *snapshot.Bucket, part *Part, incarnation uint64, wanted filter) error {
-	if part == nil {
-		return errNotCopied
-	}
-	w := &recordWriter{job: j, bucket: b, incarnation: incarnation}
-	reader := readPart(j.Store, part, dataSuffix)
-	reader.skipDamage = true
-	err := reader.each(ctx, func(r snapshot.Record) error {
-		if ok, err := wanted(ctx, r); !ok {
-			return err
-		}
-		return w.add(ctx, r)
-	})
-	if err == nil || errors.Is(err, ErrDamaged) { // what was read before the damage is intact
-		err = cmp.Or(w.flush(ctx), err)
-	}
-	return slices.Concat(faults{err}, reader.damage, w.tooLarge).orNil()
-}
-
-// recordWriter restores records in batches.
-type recordWriter struct {
-	job         *Job
-	bucket      *snapshot.Bucket
-	incarnation uint64
-
-	pending  []snapshot.Record
-	bytes    int    // of pending
-	tooLarge faults // the records that were refused even on their own
-}
-
-func (w *recordWriter) add(ctx context.Context, r snapshot.Record) error {
-	if len(w.pending) == batchRecords || w.bytes+r.Size() > batchBytes {
-		if err := w.flush(ctx); err != nil {
-			return err
-		}
-	}
-	w.pending = append(w.pending, r)
-	w.bytes += r.Size()
-	return nil
-}
-
-func (w *recordWriter) flush(ctx context.Context) error {
-	for rest := w.pending; len(rest) > 0; {
-		m := snapshot.Message{Bucket: w.bucket.ID, Incarnation: w.incarnation, Records: rest}
-		_, sent, err := w.job.callWithRecords(ctx, w.bucket.Name, snapshot.Restore, m)
-		switch {
-		case connect.Status(err) == http.StatusRequestEntityTooLarge:
-			if len(w.tooLarge) < tooLargeShown {
-				w.tooLarge = append(w.tooLarge, fmt.Errorf("key %q needs a request of about %d bytes; raise the proxy's limit, "+
-					"or give the address of a node: %w", rest[0].Key, rest[0].Size(), err))
-			}
-			rest = rest[1:]
-		case connect.Status(err) == http.StatusConflict:
-			return fmt.Errorf("%w: %w", errSuperseded, err)
-		case err != nil:
-			return err
-		default:
-			w.job.Keys.Add(int64(sent))
-			rest = rest[sent:]
-		}
-	}
-	clear(w.pending)
-	w.pending = w.pending[:0]
-	w.bytes = 0
-	return nil
 }

@@ -10,6 +10,12 @@ import (
 
 // OnWrite merges a coordinator's object into the record and acks once it is synced.
 func (c *Requests) OnWrite(m *step.Write) {
+	seq, why := c.takeWrite(m)
+	c.ack(&m.Header, hashring.SID{}, seq, why)
+}
+
+// takeWrite merges a write, and returns the batch that must be durable before it is acked.
+func (c *Requests) takeWrite(m *step.Write) (seq uint64, why quorum.Reason) {
 	bucket, why := c.admit(&m.Header, m.Bucket, false)
 	if why == quorum.ReasonNone && !c.Confirmed() && !plant.Is(plant.UnconfirmedOwner) {
 		why = quorum.ReasonStarting // not confirmed yet (D6); the coordinator uses a fallback
@@ -17,11 +23,10 @@ func (c *Requests) OnWrite(m *step.Write) {
 	if why == quorum.ReasonNone {
 		why = c.checkSkew(m, bucket)
 	}
-	var seq uint64
-	if why == quorum.ReasonNone {
-		seq, why = c.Records.Merge(m.Partition, bucket, m.Key, m.Hash, m.Object)
+	if why != quorum.ReasonNone {
+		return 0, why
 	}
-	c.ack(&m.Header, hashring.SID{}, seq, why)
+	return c.Records.Merge(m.Partition, bucket, m.Key, m.Hash, m.Object)
 }
 
 // ack answers a write or hint once seq is durable. An ID of 0 requests no ack.

@@ -10,6 +10,7 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum"
+	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // scanOp asks a read quorum of an eventual partition (R1), or the primary of a strong one (R2).
@@ -18,7 +19,8 @@ type scanOp struct {
 	id      uint64
 	origin  kernel.Origin
 	req     *step.Request
-	bucket  hashring.BucketID
+	bucket  *hashring.Bucket
+	epoch   uint64 // of the plan; 0 in a strong bucket
 	joint   quorum.Joint
 	untried []hashring.SID
 	asked   []hashring.SID // they have not replied yet
@@ -33,7 +35,8 @@ func (c *Requests) BeginScan(to kernel.Origin, r *step.Request, b *hashring.Buck
 		c.Refuse(to, r, 0, protocol.InvalidArgument, "there is no such partition")
 		return
 	}
-	o, need := &scanOp{c: c, origin: to, req: r, bucket: b.ID}, 1
+	o := &scanOp{c: c, origin: to, req: r, bucket: b}
+	need := 1
 	if b.Mode == hashring.Strong {
 		o.untried = []hashring.SID{c.Ring().StrongPrimary(p)}
 	} else {
@@ -43,7 +46,8 @@ func (c *Requests) BeginScan(to kernel.Origin, r *step.Request, b *hashring.Buck
 			c.impossible(to, r, &pl, err)
 			return
 		}
-		o.untried = slices.Clone(c.readOrder(&pl))
+		o.untried = bookmarkedFirst(c.readOrder(&pl), r.Scan.Bookmarks)
+		o.epoch = pl.epoch
 		o.joint = pl.joint
 		need = policy.Need
 	}
@@ -51,6 +55,19 @@ func (c *Requests) BeginScan(to kernel.Origin, r *step.Request, b *hashring.Buck
 	c.SetTimer(c.DeadlineOf(r), o.id, kernel.TimerDeadline)
 	for i := 0; i < need && o.askNext(); i++ {
 	}
+}
+
+// bookmarkedFirst returns a copy of order that begins with the stores that the backup has read so far.
+func bookmarkedFirst(order []hashring.SID, bookmarks []step.Bookmark) []hashring.SID {
+	var first, rest []hashring.SID
+	for _, s := range order {
+		if bookmarkOf(s, bookmarks) != nil {
+			first = append(first, s)
+		} else {
+			rest = append(rest, s)
+		}
+	}
+	return append(first, rest...)
 }
 
 // askNext asks one more place, or fails the request and returns false.
@@ -81,7 +98,7 @@ func (o *scanOp) ask(s hashring.SID) {
 	o.asked = append(o.asked, s)
 	o.c.Send(&step.SliceRead{
 		Header: step.Header{To: s, ID: o.id, Partition: q.Partition},
-		Bucket: o.bucket,
+		Bucket: o.bucket.ID,
 		Scan:   q,
 		Values: s == o.sender && len(q.Known) == 0,
 	})
@@ -99,12 +116,12 @@ func (o *scanOp) OnMessage(message step.Message) {
 	case m.Slice == nil:
 		o.finish(&step.Reply{
 			Code:   protocol.Conflict,
-			Detail: "the partition's log no longer reaches back to the previous slice; begin the partition again",
+			Detail: "the partition's history does not reach back to the backup's position; compare its keys instead",
 		})
 	default:
 		o.replies = append(o.replies, m.Slice)
 		if len(o.asked) == 0 {
-			o.finish(&step.Reply{Slice: agreed(o.replies)})
+			o.finish(o.combined())
 		}
 	}
 }
@@ -147,12 +164,62 @@ func (o *scanOp) finish(r *step.Reply) {
 	o.c.Answer(o.origin, r)
 }
 
+// combined returns the answer that the replies give together.
+func (o *scanOp) combined() *step.Reply {
+	if o.bucket.Mode == hashring.Strong {
+		return &step.Reply{Slice: o.replies[0]}
+	}
+	var out *step.Slice
+	switch q := o.req.Scan; {
+	case q.Changes:
+		out = &step.Slice{}
+		for _, s := range o.replies {
+			out.Rows = append(out.Rows, s.Rows...)
+		}
+	case len(q.Keys) > 0:
+		out = o.joined()
+	default:
+		out = agreed(o.replies)
+	}
+	if out == nil || o.c.Ring().Partitions[o.req.Scan.Partition].PlanEpoch() != o.epoch {
+		return &step.Reply{
+			Code:       protocol.QuorumUnavailable,
+			Detail:     "the partition was purged or changed its owners while they were being read",
+			RetryAfter: kernel.RetryAfter,
+		}
+	}
+	for _, s := range o.replies {
+		out.Bookmarks = append(out.Bookmarks, s.Bookmarks...)
+		out.Live.Keys = max(out.Live.Keys, s.Live.Keys)
+		out.Live.Bytes = max(out.Live.Bytes, s.Live.Bytes)
+	}
+	return &step.Reply{Slice: out}
+}
+
+// joined joins the owners' records of the keys that all of them have read. It returns nil if records differ across a
+// purge round: the earlier reply may hold a deleted value, of which the later one no longer has the tombstone (E6).
+func (o *scanOp) joined() *step.Slice {
+	first := o.replies[0]
+	rows := slices.Clone(first.Rows)
+	for _, s := range o.replies[1:] {
+		rows = rows[:min(len(rows), len(s.Rows))]
+		samePurges := slices.EqualFunc(first.Bookmarks, s.Bookmarks, func(a, b step.Bookmark) bool { return a.Purges == b.Purges })
+		for i := range rows {
+			if version.Same(rows[i].Object, s.Rows[i].Object) {
+				continue
+			}
+			if !samePurges {
+				return nil
+			}
+			rows[i].Object = o.c.Records.Resolve(o.bucket, version.Join(rows[i].Object, s.Rows[i].Object))
+		}
+	}
+	return &step.Slice{Rows: rows}
+}
+
 // agreed combines the replies up to the key at which the first of them ends. A row keeps its value only if
 // all replies have it in the same version.
 func agreed(replies []*step.Slice) *step.Slice {
-	if len(replies) == 1 {
-		return replies[0]
-	}
 	out := &step.Slice{}
 	for _, s := range replies {
 		if s.More && (!out.More || bytes.Compare(s.End, out.End) < 0) {
@@ -202,31 +269,6 @@ func takeLeast(lists [][]step.Row) (row step.Row, ok bool) {
 		row.Object = nil
 	}
 	return row, ok
-}
-
-// OnSlice reads a slice as a full owner.
-func (c *Requests) OnSlice(m *step.SliceRead) {
-	s := c.ReadSlice(m)
-	owner := func() bool {
-		bucket, why := c.admit(&m.Header, m.Bucket, false)
-		if why == quorum.ReasonNone {
-			why = c.checkOwner(m.Partition, bucket)
-		}
-		if why != quorum.ReasonNone {
-			s.Reply(nil, why)
-		}
-		return why == quorum.ReasonNone
-	}
-	s.Paced(func() {
-		if !owner() {
-			return
-		}
-		s.Load(step.RecordsQuery{Listing: s.Listing()}, func(slice *step.Slice) {
-			if owner() { // a store that has lost its place meanwhile is dropping its records (V10)
-				s.Reply(slice, quorum.ReasonNone)
-			}
-		})
-	})
 }
 
 // OnScan replies with one slice of the partition's live keys.

@@ -1,34 +1,68 @@
 package kernel
 
 import (
-	"github.com/quoratedb/quorate/antientropy"
+	"slices"
+
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 )
 
-// scanRowCost is the pacer's surcharge in bytes for each key that a slice examines. Reading in key
-// order costs less than the point reads and merges that RowCost stands for.
-const scanRowCost = step.RowCost / 2
-
 // SliceRead is a backup's request for a slice, at a store that holds the partition. It has what both modes share.
 type SliceRead struct {
-	k *Kernel
-	m *step.SliceRead
+	k         *Kernel
+	m         *step.SliceRead
+	allowance Allowance
 }
 
-// ReadSlice returns the read that m asks for.
-func (k *Kernel) ReadSlice(m *step.SliceRead) SliceRead { return SliceRead{k: k, m: m} }
-
-// Reply sends the slice, or why there is none.
-func (s SliceRead) Reply(slice *step.Slice, why quorum.Reason) {
-	s.k.Send(&step.SliceReply{Header: s.m.ReplyHeader(), Slice: slice, Reason: why})
+// ReadSlice calls do with the read that m asks for, when the pacer allows it. The rows are charged afterwards: many
+// slices are empty, and a refund would not wake those that wait.
+func (k *Kernel) ReadSlice(m *step.SliceRead, do func(SliceRead)) {
+	k.Allow(step.ScanCost, func(a Allowance) { do(SliceRead{k: k, m: m, allowance: a}) })
 }
 
-// Paced calls do when the pacer allows it. The rows are charged afterwards: many slices are empty, and a
-// refund would not wake those that wait.
-func (s SliceRead) Paced(do func()) { s.k.Pacer.Pay(antientropy.ClassBackup, scanRowCost, do) }
+// Reply sends the slice, and charges it to the pacer. A nil slice means that the history does not reach back far enough.
+func (s SliceRead) Reply(slice *step.Slice) {
+	if slice != nil {
+		rows := max(slice.Walked, len(slice.Rows))
+		s.allowance.Spent(rows*s.rowCost() + len(slice.Log)*step.ScanCost + bytesOf(slice.Rows) + bytesOf(slice.Log))
+	}
+	s.k.Send(&step.SliceReply{Header: s.m.ReplyHeader(), Slice: slice})
+}
 
-// Listing returns the keys that the slice is read from.
+func bytesOf(rows []step.Row) (n int) {
+	for i := range rows {
+		n += len(rows[i].Key) + rows[i].Size()
+	}
+	return n
+}
+
+// Refuse sends why there is no slice.
+func (s SliceRead) Refuse(why quorum.Reason) {
+	s.k.Send(&step.SliceReply{Header: s.m.ReplyHeader(), Reason: why})
+}
+
+func (s SliceRead) rowCost() int {
+	if len(s.m.Scan.Keys) > 0 {
+		return step.LookupCost
+	}
+	return step.ScanCost
+}
+
+// Bounded returns a load of query, within the bounds of one slice.
+func (s SliceRead) Bounded(query step.Query) step.Load {
+	load := step.Load{
+		Partition: s.m.Partition,
+		MaxRows:   min(max(s.allowance.Bytes/s.rowCost(), 1), step.MaxSliceKeys),
+		MaxBytes:  s.allowance.Bytes,
+		Query:     query,
+	}
+	if asked := s.m.Scan.MaxBytes; asked > 0 {
+		load.MaxBytes = min(load.MaxBytes, asked)
+	}
+	return load
+}
+
+// Listing returns the keys that a slice without Keys is read from.
 func (s SliceRead) Listing() step.Listing {
 	listing := step.Listing{Bucket: s.m.Bucket, Brief: !s.m.Values}
 	if len(s.m.Scan.After) > 0 {
@@ -37,24 +71,31 @@ func (s SliceRead) Listing() step.Listing {
 	return listing
 }
 
-// Load reads the slice with a query for its Listing. It calls then if that succeeds, and replies otherwise.
+// Load reads the slice's rows, with a query for its Keys or else for its Listing. It calls then if that succeeds, and
+// refuses otherwise.
 func (s SliceRead) Load(query step.Query, then func(*step.Slice)) {
-	scan := s.m.Scan
+	byKey := len(s.m.Scan.Keys) > 0
 	switch {
-	case scan.Limit == 0:
+	case !byKey && s.m.Scan.Limit == 0:
 		then(&step.Slice{})
 		return
 	case s.k.LoadsFull():
-		s.Reply(nil, quorum.ReasonOverloaded)
+		s.Refuse(quorum.ReasonOverloaded)
 		return
 	}
-	load := step.Load{Partition: s.m.Partition, MaxRows: scan.Limit, MaxBytes: step.LoadSliceBytes, Query: query}
+	load := s.Bounded(query)
+	if !byKey {
+		load.MaxRows = min(load.MaxRows, s.m.Scan.Limit)
+	}
 	s.k.Load(load, func(l *step.Loaded) {
-		if l.Err != nil {
-			s.Reply(nil, quorum.ReasonCorrupt)
-			return
+		switch {
+		case l.Err != nil, slices.ContainsFunc(l.Rows, func(r step.Row) bool { return r.Damaged }):
+			s.Refuse(quorum.ReasonCorrupt)
+		case byKey:
+			then(&step.Slice{Rows: l.Rows})
+		default:
+			then(s.compare(l))
 		}
-		then(s.compare(l))
 	})
 }
 
@@ -66,7 +107,6 @@ func (s SliceRead) compare(l *step.Loaded) *step.Slice {
 		found[fingerprint] = false
 	}
 	out := &step.Slice{More: l.More, Walked: len(l.Rows)}
-	cost := len(l.Rows) * scanRowCost
 	for i := range l.Rows {
 		row := &l.Rows[i]
 		out.End = row.Key
@@ -80,7 +120,6 @@ func (s SliceRead) compare(l *step.Loaded) *step.Slice {
 			found[fingerprint] = true
 		case s.m.Values:
 			out.Rows = append(out.Rows, step.Row{Key: row.Key, Gen: fingerprint, Object: row.Object, Strong: row.Strong})
-			cost += row.Size()
 		default:
 			out.Rows = append(out.Rows, step.Row{Key: row.Key, Gen: fingerprint})
 		}
@@ -90,6 +129,5 @@ func (s SliceRead) compare(l *step.Loaded) *step.Slice {
 			out.Missing = append(out.Missing, uint32(i))
 		}
 	}
-	s.k.Pacer.Charge(antientropy.ClassBackup, int64(cost))
 	return out
 }

@@ -182,8 +182,6 @@ func (o *clientOp) outcome(r *strong.Reply) *step.Reply {
 	switch {
 	case !o.req.IsWrite():
 		return o.readOutcome(out, r)
-	case o.req.Restore != nil && r.Code == strong.PreconditionFailed:
-		return &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Epoch: r.Epoch}
 	case o.req.Op == protocol.OpExpire && o.req.If.IsZero() && r.Code == strong.PreconditionFailed:
 		out.Code = protocol.KeyNotFound
 		out.Outcome = protocol.NotApplied

@@ -77,8 +77,6 @@ func (c *Driver) Begin(to kernel.Origin, r *step.Request, bucket *hashring.Bucke
 		c.Refuse(to, r, p, protocol.InvalidArgument, "a strong bucket has no contexts: its versions are ETags")
 	case r.R != 0 || r.W != 0 || r.PW != 0 || r.Sloppy != protocol.Unset:
 		c.Refuse(to, r, p, protocol.InvalidArgument, "r, w, pw and sloppy have no meaning in a strong bucket")
-	case restoredExpiryMS(r.Restore) != 0 && restoredExpiryMS(r.Restore) <= c.Now().Cluster.EarliestMS:
-		c.Answer(to, &step.Reply{Outcome: protocol.Applied, NothingWritten: true, Partition: p})
 	case sp == nil:
 		c.Refuse(to, r, p, protocol.PrimaryUnavailable, "the partition has no strong configuration yet")
 	case r.OwnerOnly && !c.servesLocally(sp, r):
@@ -152,13 +150,11 @@ func (o *clientOp) needsPrimary() bool {
 }
 
 // checkWrite returns why this store cannot take a write, or OK.
-func (c *Driver) checkWrite(r *step.Request, b *hashring.Bucket) (protocol.Code, string) {
-	if r.IsWrite() {
-		if code, why := c.CheckRoom(needsSpace(r)); code != protocol.OK {
-			return code, why
-		}
+func (c *Driver) checkWrite(r *step.Request) (protocol.Code, string) {
+	if !r.IsWrite() {
+		return protocol.OK, ""
 	}
-	return checkRestore(r.Restore, b)
+	return c.CheckRoom(needsSpace(r))
 }
 
 func kindOf(op protocol.Op) strong.OpKind {
@@ -274,7 +270,7 @@ func (o *clientOp) tryMember() {
 // submit gives the request to the replica of this store.
 func (o *clientOp) submit() {
 	bucket, _ := o.c.Ring().BucketByID(o.bucket) // try has found it
-	if code, why := o.c.checkWrite(o.req, bucket); code != protocol.OK {
+	if code, why := o.c.checkWrite(o.req); code != protocol.OK {
 		o.c.Stats().Refused++
 		o.end(kernel.Refusal(o.req, o.sp.id, code, why))
 		return
@@ -290,9 +286,6 @@ func (o *clientOp) submit() {
 		op.Incarnation = bucket.Incarnation
 		op.Deadline = o.deadline
 		op.Waiter = o
-		if r.Restore != nil {
-			fillRestore(r.Restore, &op)
-		}
 		o.sp.replica.Submit(&op)
 		return
 	}

@@ -1,46 +1,83 @@
 package strongdriver
 
 import (
+	"slices"
+
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
+	"github.com/quoratedb/quorate/quorum"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
-// checkRestore returns why a strong partition cannot take a restoring write, or OK.
-func checkRestore(r *step.Restore, b *hashring.Bucket) (protocol.Code, string) {
+// Restore writes rows of one partition as the primary (R3), and calls done once. Each row is an entry. They are appended
+// in one step, so they share their messages and syncs.
+func (c *Driver) Restore(m *step.RestoreRows, rows []step.Row, done func(step.RestoreReply)) {
+	sp := c.partitions[m.Partition]
+	b, exists := c.Ring().BucketByID(m.Bucket)
+	unfit := func(r step.Row) bool { return len(r.Object.Siblings) != 1 || !r.Object.Counter().Sum().Fits() }
+	code, why := c.CheckRoom(true)
 	switch {
-	case r == nil:
-	case len(r.Values.Siblings) != 1 || !r.Values.Counter().Sum().Fits():
-		return protocol.InvalidArgument, "a key of a strong bucket holds one value, which, as a counter, fits 64 bits"
-	case b.Restore.Incarnation < r.Incarnation: // its versions could repeat old ones (R5)
-		return protocol.Starting, "the primary does not know of the restore yet"
+	case !exists || !b.Restore.Runs(m.Batch.Incarnation): // before it knows of the restore, its versions could repeat old ones (R5)
+		done(step.RestoreReply{Reason: quorum.ReasonStaleEpoch})
+	case sp == nil || sp.replica == nil || !sp.replica.Leads():
+		done(step.RestoreReply{Reason: quorum.ReasonNotOwner})
+	case slices.ContainsFunc(rows, unfit):
+		const detail = "a key of a strong bucket holds one value, which, as a counter, fits 64 bits"
+		done(step.RestoreReply{Code: protocol.InvalidArgument, Detail: detail})
+	case code != protocol.OK:
+		done(step.RestoreReply{Code: code, Detail: why})
+	default:
+		c.beginStep(sp)
+		waiter := &restoreWaiter{open: len(rows), done: done}
+		for i := range rows {
+			op := restoring(b, &rows[i])
+			op.Deadline = c.Mono() + m.Timeout
+			op.Waiter = waiter
+			sp.replica.Submit(&op)
+		}
 	}
-	return protocol.OK, ""
 }
 
-// restoredExpiryMS returns the expiry of a restoring write's only value, or 0. r may be nil.
-func restoredExpiryMS(r *step.Restore) int64 {
-	if r == nil || len(r.Values.Siblings) != 1 {
-		return 0
+// restoring returns the write that restores a row.
+func restoring(b *hashring.Bucket, row *step.Row) strong.Op {
+	s := &row.Object.Siblings[0]
+	op := strong.Op{
+		Kind:        strong.OpPut,
+		Bucket:      b.ID,
+		Incarnation: b.Incarnation,
+		Key:         row.Key,
+		If:          strong.Condition{IfNoneMatch: true},
+		IfNew:       !b.Restore.Merge,
+		TTL:         step.Forever,
+		ExpiryMS:    s.ExpiryMS,
 	}
-	return r.Values.Siblings[0].ExpiryMS
-}
-
-// fillRestore turns op into the restoring write.
-func fillRestore(r *step.Restore, op *strong.Op) {
-	s := &r.Values.Siblings[0]
-	op.If.IfNoneMatch = true
-	op.IfNew = !r.Merge
-	op.TTL = step.Forever
-	op.ExpiryMS = s.ExpiryMS
 	if s.Counter != nil {
 		op.Kind = strong.OpIncrement
 		op.Delta = s.Counter.Sum().Low
 		op.Stripes = s.Counter.Stripes
-		return
+		return op
 	}
 	op.Data = s.Value
 	op.ContentType = s.ContentType
 	op.Sum = s.Sum
+	return op
+}
+
+// restoreWaiter collects the replies to the writes of one Restore.
+type restoreWaiter struct {
+	open   int
+	result step.RestoreReply
+	done   func(step.RestoreReply)
+}
+
+func (w *restoreWaiter) replied(r *strong.Reply) {
+	keyExists := r.Code == strong.PreconditionFailed
+	if r.Code != strong.Done && !keyExists {
+		w.result = step.RestoreReply{Code: verdicts[r.Code].code, Detail: verdicts[r.Code].detail}
+	}
+	w.open--
+	if w.open == 0 {
+		w.done(w.result)
+	}
 }

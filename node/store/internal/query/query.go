@@ -47,6 +47,8 @@ func (s *Source) Load(l step.Load) step.Loaded {
 		return s.History.Changes(&l, q)
 	case step.EntriesQuery:
 		return s.History.Entries(&l, q)
+	case step.ValuesQuery:
+		return s.loadStrongValues(&l, q)
 	case step.HintsQuery:
 		return s.loadHints(&l, q)
 	case step.LeafRowsQuery:

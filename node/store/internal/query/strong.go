@@ -52,6 +52,30 @@ func (s *Source) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
 	return out
 }
 
+// loadStrongValues reads the values of given keys, past the row cache.
+func (s *Source) loadStrongValues(l *step.Load, q step.ValuesQuery) step.Loaded {
+	out := step.Loaded{Token: l.Token}
+	size := 0
+	for _, key := range q.Keys {
+		if len(out.Rows) >= l.MaxRows || size >= l.MaxBytes {
+			out.More = true
+			break
+		}
+		row := step.Row{Bucket: q.Bucket, Key: key}
+		stored, err := s.DB.Get(layout.AppendValueKey(nil, l.Partition, q.Generation, q.Bucket, key))
+		if err == nil && stored != nil {
+			row.Strong, err = wire.DecodeStrongValue(stored)
+		}
+		if err != nil {
+			out.Err = layout.ReadError(err)
+			break
+		}
+		size += len(key) + row.Strong.Size()
+		out.Rows = append(out.Rows, row)
+	}
+	return out
+}
+
 func strongRow(key, value []byte) (strong.Row, error) {
 	k, err := layout.DecodeKey(key)
 	if err != nil {
