@@ -41,7 +41,7 @@ type Config struct {
 	MaxInFlight     int           `koanf:"max-in-flight" doc:"Maximum number of concurrent client requests on all ports together; further ones are refused as overloaded." default:"4096"`
 	MaxWatches      int           `koanf:"max-watches" doc:"Maximum number of open watches; further ones get 503." default:"1024"`
 	HintBytesMax    int64         `koanf:"hint-bytes-max" doc:"Maximum bytes of hints kept for unreachable stores. Above it the oldest hints are dropped, as with hint-age; at one eighth above it new hints are refused." default:"1073741824"`
-	HintAge         time.Duration `koanf:"hint-age" doc:"Drop older hints once the other owners have their data, and compare the partition in full instead; 0s disables it." default:"3h"`
+	HintAge         time.Duration `koanf:"hint-age" doc:"Drop older hints once the other owners have their data, and let their store catch up from the history or by comparing instead; 0s disables it." default:"3h"`
 	History         time.Duration `koanf:"history" doc:"How long the store keeps its history of changes, at least 1s. Within it, replicas catch up, watches resume and incremental backups run at the cost of what has changed." default:"1h"`
 	HistorySize     memory.Size   `koanf:"history-size" doc:"Maximum disk space of the history of changes; auto is a tenth of the disk. It never takes more than half of the space that it could have." default:"auto"`
 	RepairTarget    time.Duration `koanf:"repair-p99-target" doc:"Repair, hand-off and refill slow down while the p99 latency of client requests exceeds this, or is a third higher than without them." default:"25ms"`

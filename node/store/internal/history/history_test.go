@@ -22,7 +22,7 @@ import (
 // rig plays the store's log for a History.
 type rig struct {
 	*History
-	t     *testing.T
+	t     testing.TB
 	fs    *crashfs.FS
 	limit Options
 	now   time.Time
@@ -33,7 +33,7 @@ type rig struct {
 	notes [][]byte // after it
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t testing.TB) *rig {
 	r := &rig{t: t, fs: crashfs.New(1), now: time.Unix(1_800_000_000, 0), room: 1 << 40}
 	r.limit = Options{
 		Keep:      time.Hour,
@@ -311,5 +311,23 @@ func TestReadingCostsWhatHasChanged(t *testing.T) {
 	got := r.Changes(&step.Load{MaxRows: 2000, MaxBytes: 1 << 20}, step.ChangesQuery{After: start, Bucket: 1})
 	if most := 11 * keyBlockBytes; len(got.Rows) != 100 || r.read > most {
 		t.Errorf("got %d changes for %d bytes, want 100 for at most %d", len(got.Rows), r.read, most)
+	}
+}
+
+// BenchmarkChange is what one change adds to a commit of ten, with its share of the checkpoints.
+func BenchmarkChange(b *testing.B) {
+	r := newRig(b)
+	var n Note
+	key := make([]byte, 20)
+	for i := 0; b.Loop(); i++ {
+		n.Change(uint32(i%150), 1, key)
+		if i%10 == 9 {
+			r.Note(n.Bytes())
+			r.Publish()
+			n.Reset()
+		}
+		if i%50_000 == 49_999 {
+			r.checkpoint()
+		}
 	}
 }
