@@ -162,6 +162,39 @@ var repairScenarios = []scenario{
 			}
 			s.expect(s.get(s.c, "sloppy", rOf(3)), "v1 v3")
 		}},
+	{name: "a power cut during a copy", about: "the copy goes on where it was, and brings what lies below the purge clock (E19, E6b)",
+		bugs: []plant.Bug{plant.StreamGuarded}, draw: func(d *Draw) { d.BatchRows = 1 }, steps: func(s *script) {
+			const keys = 30
+			for i := range keys {
+				s.acked(s.a, "sloppy", fmt.Sprint("v", i), wOf(3), onKey(fmt.Sprint("k", i)))
+			}
+			s.expect(s.del(s.a, "sloppy", wOf(3), onKey("k0")), "applied")
+			if !s.purged(time.Minute) {
+				s.fail("no purge")
+			}
+			sent := 0
+			s.w.onSend = func(_, _ *node, m step.Message) verdict {
+				if c, ok := m.(*step.Copy); ok {
+					sent += len(c.Body.Batch.Rows)
+				}
+				return deliver
+			}
+			s.b.loseStore("wiped")
+			s.b.start()
+			s.w.runUntil(s.w.now+time.Minute, func() bool { return sent >= keys/2 })
+			if sent != keys/2 {
+				s.fail("the power is cut after %d records, want %d", sent, keys/2)
+			}
+			s.cutPower(s.b)
+			s.b.start()
+			if !s.full(s.b, time.Minute) {
+				s.fail("it is not full a minute later")
+			}
+			// The last window may be repeated to the dead node, and is then sent by the new stream.
+			if window := s.w.draw.bulkLimits().Window; sent < keys-1 || sent > keys+2*window {
+				s.fail("%d records were sent for %d keys, with a window of %d", sent, keys, window)
+			}
+		}},
 	{name: "a replica that missed writes", about: "it gets them without reads or hints (E12)", steps: func(s *script) {
 		undo := s.block(s.a, s.c, step.MsgWrite, step.MsgHintPage)
 		also := s.block(s.b, s.c, step.MsgWrite, step.MsgHintPage)
