@@ -14,10 +14,11 @@ import (
 const (
 	// compactBytes is the size up to which neighbouring groups are compacted together.
 	compactBytes = 32 << 20
-	// A pass also rewrites goleveldb's upper levels, which have about upperBytes. So the next one waits idlePerByte for
-	// each of those: 2 s for each MiB.
-	upperBytes  = 128 << 20
-	idlePerByte = 2 * time.Microsecond
+	// A pass also rewrites goleveldb's upper levels, which hold about upperMemtables, or upperBytes if that is more. So the
+	// next one waits idlePerByte for each of their bytes: 2 s for each MiB.
+	upperMemtables = 32
+	upperBytes     = 128 << 20
+	idlePerByte    = 2 * time.Microsecond
 	// idleFactor is the ratio of pause to work for a pass that finds nothing to compact.
 	idleFactor = 100
 )
@@ -95,7 +96,8 @@ func (c *compactor) compactDue() error {
 	err := c.pass(min(size, free, int64(db.o.Tree.DB.GetCompactionTableSize(1))))
 	pause := idleFactor * time.Since(began)
 	if c.busy.Load() {
-		pause = time.Duration(min(size, upperBytes)) * idlePerByte
+		upper := max(upperMemtables*int64(db.o.Tree.DB.GetWriteBuffer()), upperBytes)
+		pause = time.Duration(min(size, upper)) * idlePerByte
 	}
 	c.nextAt = time.Now().Add(pause)
 	return err
