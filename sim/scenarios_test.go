@@ -490,6 +490,9 @@ var basicScenarios = []scenario{
 		bugs: []plant.Bug{plant.PurgeForgetsRetries}, steps: func(s *script) {
 			s.acked(s.a, "sloppy", "v1", idOf(7), idempotent, wOf(3))
 			s.expect(s.del(s.a, "sloppy", wOf(3)), "applied")
+			otherKey := func(r *step.Request) { r.Key = []byte("other") } // its tombstone is the reason for a round
+			s.expect(s.put(s.a, "sloppy", "v", otherKey, wOf(3)), "applied")
+			s.expect(s.del(s.a, "sloppy", otherKey, wOf(3)), "applied")
 			s.w.runUntil(s.w.now+retryWindow/2, func() bool { return s.w.auth.purge(0).generation > 0 })
 			if s.w.auth.purge(0).generation == 0 {
 				s.fail("no purge round within half of the retry window")
