@@ -182,8 +182,10 @@ func (n *node) kill(power bool) {
 			w.probe.hit(pTornCommit)
 		}
 		for _, b := range s.inFlight[:k] {
-			n.eng.apply(b)
-			w.truth.synced(n, b)
+			if !s.onDisk { // or it is there already, and its tallies would count twice
+				n.eng.apply(b)
+				w.truth.synced(n, b)
+			}
 		}
 		if k < len(s.inFlight)+len(s.pending) {
 			w.probe.hit(pLostBatches)
