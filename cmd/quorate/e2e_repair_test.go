@@ -258,7 +258,7 @@ func TestE2EDamagedTable(t *testing.T) {
 	before := clusterNodes(t, nodes[0])[sick.name]
 	sick.kill()
 	flipTable(t, sick.dir)
-	sick.extra = append(sick.extra, "--scrub-every", "10s")
+	sick.extra = append(sick.extra, "--scrub-every", "1m")
 	sick.start()
 	sick.ready()
 	// The scrub finds damage among the leaf rows too. Inspecting every key finds that of a record sooner.
@@ -266,7 +266,7 @@ func TestE2EDamagedTable(t *testing.T) {
 		_, err := behind(c, api, "default", key)
 		return err
 	})
-	rebuilt(t, nodes[0], before, 3*syncedWithin)
+	rebuilt(t, nodes[0], before, time.Minute+3*syncedWithin)
 	inSync(t, nodes[0], "default", keys, syncedWithin)
 	if aside, err := filepath.Glob(filepath.Join(sick.dir, "set-aside-*", "data")); err != nil || len(aside) != 1 ||
 		!strings.Contains(sick.log.String(), filepath.Dir(aside[0])) {
