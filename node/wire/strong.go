@@ -51,6 +51,7 @@ const (
 	smHasSum
 	smHasAsked  = smHasValue // reuses the bit in kinds that have no value
 	smScrubbing = smGone     // and this one in acks
+	smUrgent    = smOpen     // and this one in snapshots
 )
 
 // strongKinds lists the fields of each kind; see strong/message.go. A kind without flags has no flags
@@ -75,7 +76,7 @@ var strongKinds = [strong.MessageKindCount]struct {
 	strong.MsgPeek:           {smID | smKey, 0},
 	strong.MsgPeekReply:      {smLast | smCommit | smPromised | smID | smValue, smLogIntact | smOpen | smHasValue},
 	strong.MsgSnapAsk:        {},
-	strong.MsgSnapshot:       {smPrev | smCopy, 0},
+	strong.MsgSnapshot:       {smPrev | smCopy, smUrgent},
 	strong.MsgSnapshotAck:    {smCopy, smDiffers},
 	strong.MsgRelease:        {},
 }
@@ -109,6 +110,7 @@ func (sp *splitter) appendStrongMessage(dst []byte, m *strong.Message) []byte {
 			bitIf(m.History, smHistory) |
 			bitIf(m.Gone, smGone) |
 			bitIf(m.Scrubbing, smScrubbing) |
+			bitIf(m.Urgent, smUrgent) |
 			bitIf(has(smValue) && m.Value != nil, smHasValue) |
 			bitIf(has(smAsked) && m.Asked != 0, smHasAsked) |
 			bitIf(m.Differs, smDiffers) |
@@ -195,7 +197,8 @@ func readStrongMessage(d *decoder, m *strong.Message) {
 	}
 	m.LogIntact = f&smLogIntact != 0
 	m.Reject = f&smReject != 0
-	m.Open = f&smOpen != 0
+	m.Open = f&smOpen != 0 && m.Kind != strong.MsgSnapshot
+	m.Urgent = f&smUrgent != 0 && m.Kind == strong.MsgSnapshot
 	m.History = f&smHistory != 0
 	m.Gone = f&smGone != 0 && m.Kind != strong.MsgAppendAck
 	m.Scrubbing = f&smScrubbing != 0 && m.Kind == strong.MsgAppendAck

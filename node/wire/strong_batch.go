@@ -173,7 +173,7 @@ func readStrongEntries(d *decoder, after uint64) []*strong.Entry {
 // Flags of a snapshot's batch.
 const (
 	snapshotFirst byte = 1 << iota
-	snapshotUrgent
+	snapshotUnpaced
 	snapshotEntries // the index before them follows, and then they
 )
 
@@ -184,7 +184,7 @@ func (sp *splitter) appendSnapshot(dst []byte, m *bulk.Message[strong.Slice]) []
 		return dst
 	}
 	s := &m.Batch.Rows
-	dst = append(dst, bitIf(s.First, snapshotFirst)|bitIf(s.Urgent, snapshotUrgent)|bitIf(len(s.Entries) > 0, snapshotEntries))
+	dst = append(dst, bitIf(s.First, snapshotFirst)|bitIf(s.Unpaced, snapshotUnpaced)|bitIf(len(s.Entries) > 0, snapshotEntries))
 	dst = binary.AppendVarint(dst, s.LogTimeMS)
 	dst = binary.BigEndian.AppendUint64(dst, s.Sum)
 	if len(s.Entries) == 0 {
@@ -200,9 +200,9 @@ func readSnapshot(d *decoder) *bulk.Message[strong.Slice] {
 		return m
 	}
 	s := &m.Batch.Rows
-	flags := d.flags(snapshotFirst | snapshotUrgent | snapshotEntries)
+	flags := d.flags(snapshotFirst | snapshotUnpaced | snapshotEntries)
 	s.First = flags&snapshotFirst != 0
-	s.Urgent = flags&snapshotUrgent != 0
+	s.Unpaced = flags&snapshotUnpaced != 0
 	s.LogTimeMS = d.varint()
 	s.Sum = d.u64()
 	if flags&snapshotEntries == 0 {

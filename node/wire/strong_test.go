@@ -193,6 +193,7 @@ func genStrong(t *rapid.T, k strong.MessageKind) *strong.Message {
 		}
 	case strong.MsgSnapshot:
 		m.Prev, m.Copy = low, genSnapshot(t, low.Index)
+		m.Urgent = yes("urgent")
 	case strong.MsgSnapshotAck:
 		m.Copy = &bulk.Message[strong.Slice]{Kind: bulk.Ack, Stream: n.Draw(t, "stream"), Seq: n.Draw(t, "seq")}
 		m.Differs = yes("differs")
@@ -207,7 +208,7 @@ func genSnapshot(t *rapid.T, after uint64) *bulk.Message[strong.Slice] {
 		LogTimeMS: rapid.Int64().Draw(t, "log time"),
 		Sum:       rapid.Uint64().Draw(t, "sum"),
 		First:     rapid.Bool().Draw(t, "first"),
-		Urgent:    rapid.Bool().Draw(t, "urgent"),
+		Unpaced:   rapid.Bool().Draw(t, "unpaced"),
 	}
 	if len(slice.Entries) == 0 {
 		slice.Rows = genStrongRows(t)
@@ -428,7 +429,7 @@ func TestFieldsAreKnown(t *testing.T) {
 		of     any
 		fields int
 	}{
-		{strong.Message{}, 30},
+		{strong.Message{}, 31},
 		{strong.Slice{}, 6},
 		{strong.Install{}, 6},
 		{strong.Entry{}, 12},
@@ -609,6 +610,7 @@ func goldenStrong() (all []*strong.Message) {
 			Open:      true,
 			History:   true,
 			Scrubbing: true,
+			Urgent:    true,
 			Gone:      true,
 		})
 	}

@@ -16,7 +16,7 @@ func (v values) Stage(w Write) {
 		v[string(w.Row.Key)] = w.Row.Value
 	}
 }
-func (v values) Take(Direction) bool          { return true }
+func (v values) Take(Direction, bool) bool    { return true }
 func (v values) Release(Direction)            {}
 func (v values) Entry(uint64) (*Entry, error) { return nil, nil }
 func (v values) Value(_ uint64, _ hashring.BucketID, key []byte) (*Value, error) {

@@ -22,7 +22,10 @@ func (t *trust) noteCorrection(off uint64) {
 // wait is bounded because they may be dead, unless one is heard to be scrubbing.
 func (r *Replica) correctionPending() bool {
 	l := r.lead
-	scrubs := func(p *peer) bool { return p.scrubbing && l.heardSince(p.sid, r.now.Mono-r.opts.Silence) }
+	scrubs := func(p *peer) bool {
+		// The receiver of a snapshot cannot finish a scrub before that ends.
+		return p.scrubbing && p.snapshot == nil && l.heardSince(p.sid, r.now.Mono-r.opts.Silence)
+	}
 	inDoubt := r.now.Mono < max(l.began, l.disputedAt)+2*r.opts.Doubt
 	return r.trust.correction != 0 && (inDoubt || slices.ContainsFunc(l.peers, scrubs))
 }

@@ -138,14 +138,15 @@ type view struct {
 	held   []Write // lazy, and not in a batch yet
 	cut    func()  // before the log's front goes
 	slots  [2]int  // taken, by Direction
-	busy   bool    // other partitions have all slots
+	busy   bool    // other partitions' paced transfers have all slots
 }
 
-func (v *view) Take(d Direction) bool {
-	if !v.busy {
-		v.slots[d]++
+func (v *view) Take(d Direction, urgent bool) bool {
+	if v.busy && !urgent {
+		return false
 	}
-	return !v.busy
+	v.slots[d]++
+	return true
 }
 
 func (v *view) Release(d Direction) { v.slots[d]-- }

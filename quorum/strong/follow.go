@@ -72,12 +72,12 @@ func (r *Replica) onAppend(from hashring.SID, m *Message) {
 	}
 	before := r.log.last()
 	r.accept(m.Prev, m.Entries)
-	if r.log.last() != before && r.awaitsSnapshot() && !r.hard.Diverged {
-		r.dropInstall() // this primary can do without a snapshot
-	}
 	known := m.Prev.Index + uint64(len(m.Entries))
 	r.raiseCommit(min(m.Commit, known))
 	known = max(known, r.acceptEarly())
+	if r.log.last() != before && r.awaitsSnapshot() && !r.hard.Diverged {
+		r.dropInstall() // this primary can do without a snapshot
+	}
 	r.lag.note(r.now.Mono, m.Commit, r.hard.Commit)
 	if plant.Is(plant.StrongCommitUnmatched) {
 		r.raiseCommit(min(m.Commit, r.log.lastIndex()))

@@ -90,7 +90,7 @@ func (r *Replica) openIncoming(from hashring.SID, m *Message) {
 	}
 	r.offered = true
 	r.closeIncoming()
-	if !r.store.Take(Receiving) {
+	if !r.store.Take(Receiving, m.Urgent) {
 		return
 	}
 	var position []byte
@@ -158,7 +158,7 @@ func (r *Replica) receiveSnapshot() {
 
 // chargeInstall pays for storing a batch's rows, and returns the token, if any.
 func (r *Replica) chargeInstall(s *Slice) uint64 {
-	if len(s.Rows) == 0 || s.Urgent {
+	if len(s.Rows) == 0 || s.Unpaced {
 		return 0
 	}
 	return r.askPacer(Charge{Bytes: s.Size(), Written: len(s.Rows)})

@@ -33,7 +33,7 @@ const (
 	MsgPeek           MessageKind = 12 // quorum read: ID, Bucket, Key
 	MsgPeekReply      MessageKind = 13 // ID, LogIntact, Promised, Last, Commit, Value: the key's newest, Open: not known to be committed
 	MsgSnapAsk        MessageKind = 14 // my values are wrong: send a snapshot
-	MsgSnapshot       MessageKind = 15 // primary: Copy; Prev: the base of my log
+	MsgSnapshot       MessageKind = 15 // primary: Copy; Prev: the base of my log; Urgent
 	MsgSnapshotAck    MessageKind = 16 // Copy; Differs: it does not match its sum
 	MsgRelease        MessageKind = 17 // primary: the lease of my epoch is over
 	MessageKindCount  MessageKind = 18
@@ -110,6 +110,7 @@ type Message struct {
 	Scrubbing bool // the sender is scrubbing to find out why its sum differs
 	History   bool // Prev has no epoch: the entries fit a log that is committed up to Prev.Index
 	Gone      bool
+	Urgent    bool // writes wait for this snapshot
 	// Idle marks an idle heartbeat or its ack. No request waits for it, so the driver may batch it with
 	// those of other partitions, and then sets Partition.
 	Idle      bool

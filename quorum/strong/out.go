@@ -15,8 +15,9 @@ type Storage interface {
 	Entry(index uint64) (*Entry, error)
 	Value(generation uint64, b hashring.BucketID, key []byte) (*Value, error)
 	Completion(generation uint64, id RequestID) (*Completion, error)
-	// Take reports whether the store has room for one more snapshot. If so, Release follows when that ends.
-	Take(d Direction) bool
+	// Take reports whether the store has room for one more snapshot. If so, Release follows when that ends. An urgent
+	// one, which writes wait for, must not have to wait for paced transfers.
+	Take(d Direction, urgent bool) bool
 	Release(d Direction)
 }
 

@@ -15,10 +15,34 @@ type pace struct {
 // earn credits a new entry to the peers that cannot take it yet.
 func (r *Replica) earn(e *Entry) {
 	for _, p := range r.lead.peers {
-		if r.behind(p) || p.snapshot != nil {
+		switch {
+		case r.behind(p) || p.snapshot != nil:
 			p.pace.credit += e.Size()
+		case r.keepsUp(p):
+			p.pace.credit = 0 // or its next backlog would be free
 		}
 	}
+}
+
+// moment is an applied index, and the log's time there.
+type moment struct {
+	index  uint64
+	timeMS int64
+}
+
+// precedesMost reports whether most of the rows were written after m. A snapshot that began then does not pay for them.
+// Completion records and the keys of a queue are added at the end of the order, so a paced copy might never reach it.
+func (m moment) precedesMost(rows []Row) bool {
+	newer := 0
+	for _, row := range rows {
+		switch {
+		case row.Done != nil && row.Done.ID.StampMS > m.timeMS:
+			newer++
+		case row.Done == nil && row.Value.Version.Index > m.index:
+			newer++
+		}
+	}
+	return 2*newer > len(rows)
 }
 
 // urgent reports whether writes wait for p, because the members that keep up are no majority. It is then not paced.
@@ -29,7 +53,7 @@ func (r *Replica) urgent(p *peer) bool {
 			return true
 		}
 		q := l.peer(s)
-		return q != nil && q.logIntact && !r.behind(q) && l.heardSince(s, r.now.Mono-r.opts.Silence)
+		return q != nil && q.logIntact && r.keepsUp(q) && l.heardSince(s, r.now.Mono-r.opts.Silence)
 	}
 	return p.member && r.behind(p) && !r.cfg.majority(keepsUp)
 }

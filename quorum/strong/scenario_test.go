@@ -138,6 +138,7 @@ func init() {
 		"history":  (*stage).history,
 		"fill":     (*stage).fill,
 		"stingy":   func(st *stage, w []string) { st.at(w[0]).stingy = true },
+		"busy":     func(st *stage, w []string) { st.at(w[0]).view.busy = true },
 		"grant":    func(st *stage, w []string) { st.at(w[0]).grant() },
 		"quiet":    func(st *stage, w []string) { st.quiet = w[0] == "on" },
 	}

@@ -33,7 +33,7 @@ type Slice struct {
 	LogTimeMS int64  // the sender's Hard.LogTimeMS
 	Sum       uint64 // in the last batch: the sender's Hard.Sum
 	First     bool   // the snapshot begins here; whatever the receiver had of another one is void
-	Urgent    bool   // writes wait for the receiver, so it should not pace itself
+	Unpaced   bool   // it is no background work (pace.go), so the receiver should not wait for its pacer either
 }
 
 // Size returns the approximate encoded size in bytes.
@@ -104,6 +104,7 @@ func decodeBookmark(data []byte) (b bookmark, ok bool) {
 type snapshot struct {
 	sender  *bulk.Sender[Slice]
 	hasSlot bool
+	began   moment // when it got the slot
 
 	// The next batch.
 	wanted bool // the stream has room for it
@@ -151,11 +152,11 @@ func (r *Replica) sendSnapshot(p *peer) {
 	if s == nil {
 		return
 	}
-	for r.wantsBatch(s) && r.makeBatch(p) {
+	for r.wantsBatch(p) && r.makeBatch(p) {
 	}
 	messages, wake := s.sender.Poll(r.now.Mono)
 	for _, m := range messages {
-		r.send(p.sid, &Message{Kind: MsgSnapshot, Epoch: r.lead.epoch, Prev: r.log.base, Copy: m})
+		r.send(p.sid, &Message{Kind: MsgSnapshot, Epoch: r.lead.epoch, Prev: r.log.base, Copy: m, Urgent: r.urgent(p)})
 	}
 	if !s.sender.Done() && s.sender.Err() == nil {
 		r.wake(wake)
@@ -178,7 +179,8 @@ func (r *Replica) endSnapshot(p *peer) {
 
 // wantsBatch reports whether the stream can take a batch that is not being loaded yet. A stream asks for its slot only once
 // the receiver has given it one, so that two stores never wait for each other.
-func (r *Replica) wantsBatch(s *snapshot) bool {
+func (r *Replica) wantsBatch(p *peer) bool {
+	s := p.snapshot
 	if !s.wanted {
 		position, ok := s.sender.NextRead()
 		if !ok {
@@ -187,7 +189,10 @@ func (r *Replica) wantsBatch(s *snapshot) bool {
 		s.wanted = true
 		r.continueAt(s, position)
 	}
-	s.hasSlot = s.hasSlot || r.store.Take(Sending)
+	if !s.hasSlot {
+		s.hasSlot = r.store.Take(Sending, r.urgent(p))
+		s.began = moment{r.hard.Applied, r.hard.LogTimeMS}
+	}
 	return s.hasSlot && s.token == 0
 }
 
@@ -290,15 +295,17 @@ func (r *Replica) addRows(p *peer, rows []Row, cursor []byte, more bool) {
 		next.part++
 		next.cursor = nil
 	}
-	bytes := r.addBatch(p, Slice{Rows: rows}, next, false)
-	r.charge(p, Charge{Bytes: bytes, Read: len(rows)})
+	unpaced := r.urgent(p) || s.began.precedesMost(rows)
+	bytes := r.addBatch(p, Slice{Rows: rows, Unpaced: unpaced}, next, false)
+	if !unpaced {
+		r.charge(p, Charge{Bytes: bytes, Read: len(rows)})
+	}
 }
 
 // addBatch passes a batch to the stream, and returns its size.
 func (r *Replica) addBatch(p *peer, slice Slice, next bookmark, last bool) (bytes int) {
 	s := p.snapshot
 	slice.First = s.first
-	slice.Urgent = r.urgent(p)
 	slice.LogTimeMS = r.hard.LogTimeMS
 	if last {
 		slice.Sum = r.hard.Sum

@@ -45,8 +45,14 @@ type Slots struct {
 }
 
 // Take reports whether another transfer may begin. If so, the caller must call Release when it ends.
-func (s *Slots) Take() bool {
-	if s.taken == s.limit {
+func (s *Slots) Take() bool { return s.takeBelow(s.limit) }
+
+// TakeUrgent is Take for a transfer that clients wait for. Those have as many slots again, since a paced transfer may keep
+// its own for hours.
+func (s *Slots) TakeUrgent() bool { return s.takeBelow(2 * s.limit) }
+
+func (s *Slots) takeBelow(limit int) bool {
+	if s.taken >= limit {
 		return false
 	}
 	s.taken++

@@ -63,8 +63,14 @@ func (c *Driver) pay(sp *partition, charges []strong.Charge) {
 }
 
 // Take and Release share the shard's slots for transfers with the fills of eventual buckets.
-func (sp *partition) Take(d strong.Direction) bool { return sp.slots(d).Take() }
-func (sp *partition) Release(d strong.Direction)   { sp.slots(d).Release() }
+func (sp *partition) Take(d strong.Direction, urgent bool) bool {
+	if urgent {
+		return sp.slots(d).TakeUrgent()
+	}
+	return sp.slots(d).Take()
+}
+
+func (sp *partition) Release(d strong.Direction) { sp.slots(d).Release() }
 
 func (sp *partition) slots(d strong.Direction) *kernel.Slots {
 	if d == strong.Sending {
