@@ -67,7 +67,11 @@ type pairState struct {
 	turns     uint32 // routine turns so far
 	postponed bool   // the last exchange did not begin, because one end was busy
 	work      work
+	wanted    work // the part of it that was done for a ticket
 }
+
+// runsForTicket reports whether the running exchange is one that Want has requested.
+func (p *pairState) runsForTicket() bool { return p.serves > p.met }
 
 // work measures how far a pair's exchanges have come, in keys. Keys that are compared again after a failure do not count.
 type work struct {
@@ -324,6 +328,9 @@ func (s *Schedule) End(now Duration, pair Pair, r Result) {
 	}
 	s.release(p)
 	p.work.end(&r)
+	if p.runsForTicket() {
+		p.wanted.end(&r)
+	}
 	p.retry = r.Reason != ReasonNone
 	p.postponed = r.Reason == ReasonBusy || r.Reason == ReasonYielded || r.Reason == ReasonRebuilding
 	switch {
@@ -468,15 +475,16 @@ func (s *Schedule) Debts(now Duration) (out []Debt) {
 // PairDebt is like Debt, for one pair.
 type PairDebt struct {
 	Pair
-	Keys        uint64
-	Behind      Duration
-	Never       bool
-	Running     bool
-	Dirty       bool
-	Unreachable bool
-	Failures    int    // consecutive failed exchanges
-	Postponed   bool   // one end is busy with another exchange, or is not ready
-	Worked      uint64 // keys compared or shipped; it grows whenever an exchange gets further than the earlier ones
+	Keys         uint64
+	Behind       Duration
+	Never        bool
+	Running      bool
+	Dirty        bool
+	Unreachable  bool
+	Failures     int    // consecutive failed exchanges
+	Postponed    bool   // one end is busy with another exchange, or is not ready
+	Worked       uint64 // keys compared or shipped; it grows whenever an exchange gets further than the earlier ones
+	WorkedWanted uint64 // like Worked, without the routine exchanges
 }
 
 // Pairs returns the debt of every pair, in order.
@@ -484,16 +492,17 @@ func (s *Schedule) Pairs(now Duration) []PairDebt {
 	out := make([]PairDebt, len(s.pairs))
 	for i, p := range s.pairs {
 		out[i] = PairDebt{
-			Pair:        p.Pair,
-			Keys:        p.differed,
-			Behind:      now - p.equal,
-			Never:       !p.everEqual,
-			Running:     p.running,
-			Dirty:       p.urgent > p.met,
-			Unreachable: s.down[p.Peer],
-			Failures:    p.failures,
-			Postponed:   !p.running && (p.postponed || s.serves(now, p.Partition)),
-			Worked:      p.work.total(),
+			Pair:         p.Pair,
+			Keys:         p.differed,
+			Behind:       now - p.equal,
+			Never:        !p.everEqual,
+			Running:      p.running,
+			Dirty:        p.urgent > p.met,
+			Unreachable:  s.down[p.Peer],
+			Failures:     p.failures,
+			Postponed:    !p.running && (p.postponed || s.serves(now, p.Partition)),
+			Worked:       p.work.total(),
+			WorkedWanted: p.wanted.total(),
 		}
 	}
 	return out
@@ -501,8 +510,13 @@ func (s *Schedule) Pairs(now Duration) []PairDebt {
 
 // Progress records how many keys a running exchange knows to differ, and its result so far.
 func (s *Schedule) Progress(pair Pair, keys uint64, r Result) {
-	if p := s.find(pair); p != nil && p.running {
-		p.differed = keys
-		p.work.advance(&r)
+	p := s.find(pair)
+	if p == nil || !p.running {
+		return
+	}
+	p.differed = keys
+	p.work.advance(&r)
+	if p.runsForTicket() {
+		p.wanted.advance(&r)
 	}
 }

@@ -238,6 +238,25 @@ func TestAFillReportsItsProgress(t *testing.T) {
 	}
 }
 
+// Under load the full owners always find something to compare. That is no progress of the fill.
+func TestRoutineExchangesDoNotHideAStalledFill(t *testing.T) {
+	w := newCopyWorld(newMoveWorld(t), "strict", "abc")
+	w.step(w.node("d"), step.DiskLow)
+	w.place(hashring.PlaceCopy, "a", "d")
+	w.run(time.Minute) // the owners compare after their restart
+	var report progress.Report
+	for i := range uint64(12) {
+		for _, at := range []string{"b", "c"} {
+			w.late(at, "strict", w.keys[0], valueOf(7, copiedKeys+1+i, "newer"))
+		}
+		w.run(progress.StalledAfter / 10)
+		report = w.node("a").core.Stats().Tasks[progress.Fill]
+	}
+	if w.exchanged == 0 || !report.Stalled() {
+		t.Errorf("got %+v of a copy to a full disk, after %d records in exchanges", report, w.exchanged)
+	}
+}
+
 // E3: the holder's pacer takes longer for one slice than the target waits for an answer.
 func TestASlowHandOffIsNotTimedOut(t *testing.T) {
 	w := newFillWorld(t, "abcd", 1, 3)

@@ -1,10 +1,6 @@
 package converge
 
-import (
-	"slices"
-
-	"github.com/quoratedb/quorate/hashring"
-)
+import "github.com/quoratedb/quorate/hashring"
 
 // Compare requests new, thorough exchanges of p with peer. The function that it returns reports whether all of them are
 // complete. That function also renews a request which a change of the ring or of liveness has voided.
@@ -20,9 +16,7 @@ func (c *Converger) Compare(p uint32, peer hashring.SID) (complete func() bool) 
 }
 
 // Comparing reports whether this store is leading an exchange of p now.
-func (c *Converger) Comparing(p uint32) bool {
-	return slices.ContainsFunc(c.repair.leads, func(l *lead) bool { return l.pair.Partition == p })
-}
+func (c *Converger) Comparing(p uint32) bool { return c.repair.leadsIn(p) }
 
 // AfterEachExchange has ended called whenever an exchange that this shard leads has ended.
 func (c *Converger) AfterEachExchange(ended func(p uint32)) { c.afterExchange = ended }

@@ -73,7 +73,7 @@ func (c *filler) jobs(pairs []antientropy.PairDebt) (jobs []progress.Job) {
 	}
 	exchanged := map[uint32]uint64{}
 	for _, d := range pairs {
-		exchanged[d.Partition] += d.Worked
+		exchanged[d.Partition] += d.WorkedWanted // under load, routine exchanges find work even if the fill stands still
 	}
 	for _, p := range c.todo {
 		r := c.running[p]
