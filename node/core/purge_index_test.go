@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -155,5 +156,44 @@ func TestAStalledPurgeNamesTheStore(t *testing.T) {
 		if task := w.node(reporter).core.Stats().Tasks[progress.Purge]; !task.Stalled() || task.WaitsFor != sidOf(silent) {
 			t.Errorf("%s reports %+v, want a stalled task that waits for %s", reporter, task, silent)
 		}
+	}
+}
+
+// A purge that cannot read its index does not know what is due. That must not pass for having nothing to do.
+func TestAPurgeThatCannotReadIsStalled(t *testing.T) {
+	w := purgeWorldWith(t, 1, nthTombstone, func(w *purgeWorld) {
+		w.failsLoad = func(_ *wnode, l *step.Load) bool {
+			_, ok := l.Query.(step.PurgeIndexQuery)
+			return ok
+		}
+	})
+	lead := w.node("a").core
+	w.run(5 * time.Second)
+	lead.Stats()
+	w.run(progress.StalledAfter)
+	if task := lead.Stats().Tasks[progress.Purge]; !task.Stalled() {
+		t.Errorf("got %+v, want a stalled task", task)
+	}
+}
+
+// A round drops nothing if its key is deleted anew meanwhile, as a lock is. The last tombstone must not wait for that.
+func TestOvertakenRoundsDoNotDelayTheNext(t *testing.T) {
+	w := purgeWorldWith(t, 1, nthTombstone, func(w *purgeWorld) {
+		w.ringDelay = func() time.Duration { return 200 * time.Millisecond }
+	})
+	for round := 1; round <= 4; round++ {
+		w.until("the proposal", func() bool { return strings.HasPrefix(w.status("a"), "commit") })
+		for _, at := range []string{"a", "b", "c"} {
+			w.late(at, "sloppy", "kept-0", nthTombstone(round))
+		}
+		w.run(time.Second)
+	}
+	if dropped := w.node("a").core.Stats().Purge.Dropped; dropped > 0 {
+		t.Fatalf("%d rounds were not overtaken", dropped)
+	}
+	began := w.now
+	w.purged("the last tombstone is dropped")
+	if took := w.now - began; took > 4*w.purgeEvery {
+		t.Errorf("it took %v, with a round every %v", took, w.purgeEvery)
 	}
 }

@@ -69,7 +69,6 @@ type partition struct {
 
 // Begin starts a client's request for one page.
 func (c *Listings) Begin(to kernel.Origin, r *step.Request, bucket *hashring.Bucket) {
-
 	o := &listOp{c: c, origin: to, req: r, bucket: bucket, complete: true, deadline: c.DeadlineOf(r)}
 	n := len(c.Ring().Partitions)
 	o.partitions = make([]partition, n)
@@ -421,6 +420,6 @@ func (o *listOp) Activity() string { return "listings" }
 
 func (o *listOp) OnDurable() {}
 
-// ScanTimeout returns how long an owner has to answer a listing. TCP needs several round trips for a large
+// scanTimeout returns how long an owner has to answer a listing. TCP needs several round trips for a large
 // reply on a connection that was idle.
 func (c *Listings) scanTimeout() time.Duration { return c.Stretch(ScanTimeout, 7) }

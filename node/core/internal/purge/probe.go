@@ -31,23 +31,33 @@ func (o *probe) visit(entries []step.PurgeEntry, next func()) {
 }
 
 func (o *probe) finish(err error) {
-	p := o.partition
+	c, p := o.c, o.partition
 	p.probing = false
-	if err != nil {
+	p.probeFailed = err != nil
+	if p.probeFailed {
 		return // the next wave tries again
 	}
-	before := p.first
-	p.first = o.found
-	if p.first == nil {
+	c.noteFirst(p, o.found)
+	if p.first != nil && p.due <= c.Mono() {
+		c.tryRound(p)
+	}
+	if p.stale {
+		c.beginWalks() // otherwise the next probe may come first, again and again
+	}
+}
+
+// noteFirst records the first entry that a round could drop now, or nil if there is none.
+func (c *Purger) noteFirst(p *partition, first *step.PurgePos) {
+	stays := p.first != nil && first != nil && p.first.Compare(*first) == 0
+	p.first = first
+	if first == nil {
 		p.block = antientropy.Block{}
+	}
+	if stays || p.idle == 0 || p.block.Why != antientropy.NotBlocked {
 		return
 	}
-	// Where clients write deleted keys again at once, rounds find nothing to drop and yet are not stuck.
-	overtaken := before != nil && before.Compare(*p.first) != 0
-	if overtaken && p.idle > 0 && p.block.Why == antientropy.NotBlocked {
-		p.done++
-	}
-	if p.due <= o.c.Mono() {
-		o.c.tryRound(p)
-	}
+	// The last round dropped nothing because a client wrote its key again. So it was not stuck, and needs no backoff.
+	p.done++
+	p.idle = 0
+	p.due = min(p.due, p.last+c.Config().PurgeEvery)
 }

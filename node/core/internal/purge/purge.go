@@ -64,13 +64,14 @@ type partition struct {
 	first  *step.PurgePos // what the last probe found to drop; nil: nothing
 	done   uint64         // keys dropped or converted
 
-	lanesKnown bool // the heads also cover the entries from before the start
-	stale      bool // a walk should look for stale entries
-	probing    bool
-	survey     *survey
-	walk       *walk
-	walked     uint64        // the last generation whose walk is complete
-	retry      time.Duration // earliest retry of a failed walk
+	lanesKnown  bool // the heads also cover the entries from before the start
+	stale       bool // a walk should look for stale entries
+	probing     bool
+	probeFailed bool // so it is not known what is due
+	survey      *survey
+	walk        *walk
+	walked      uint64        // the last generation whose walk is complete
+	retry       time.Duration // earliest retry of a failed walk
 }
 
 // mayHavePurgeable reports whether the partition has tombstones, or values that will become ones.
@@ -129,8 +130,8 @@ func (c *Purger) beginWave() {
 		p.stale = c.mayHaveStale(p)
 		switch {
 		case !c.leads(p.ID()) || !p.mayHavePurgeable():
-			p.block = antientropy.Block{}
-			p.first = nil
+			p.probeFailed = false
+			c.noteFirst(p, nil)
 		case !c.needsWalk(p):
 			led = append(led, p)
 		}

@@ -76,6 +76,7 @@ func (c *Purger) Jobs() (jobs []progress.Job) {
 		case p.first != nil:
 			job.WaitsFor = p.block.Store
 			job.Queued = p.block.Why == antientropy.NotBlocked && p.due <= c.Mono()
+		case p.probeFailed: // it stands still, and waits for no other store
 		case job.Left > 0 && c.isFullOwner(p) && !c.Peers.Reachable(lead): // it cannot say so itself
 			job.WaitsFor = lead
 		default:

@@ -69,7 +69,7 @@ func (c *Purger) noteCommits(old *hashring.Ring) {
 			continue
 		}
 		p := c.partitionOf(id)
-		if c.wasFilling(id, old) {
+		if old != nil && old.AwaitsCopy(id, c.Self()) {
 			// The fill may have brought tombstones that the other owners have since dropped.
 			p.walked = 0
 			if p.walk != nil {
@@ -81,15 +81,6 @@ func (c *Purger) noteCommits(old *hashring.Ring) {
 			p.PurgingUntil = c.Mono() + c.Config().PurgeEvery/2
 		}
 	}
-}
-
-// wasFilling reports whether this store was being filled with a bucket of the partition under the old ring.
-func (c *Purger) wasFilling(id uint32, old *hashring.Ring) bool {
-	if old == nil || old.Resizing == 0 {
-		return false
-	}
-	bucket, _ := old.BucketByID(old.Resizing)
-	return old.Filling(bucket, id, c.Self())
 }
 
 // beginWalks starts the walks that are due. The partitions take turns.
