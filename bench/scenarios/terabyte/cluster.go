@@ -28,8 +28,8 @@ const (
 	waitMax   = 2 * time.Hour // for any one task
 	settleMax = 10 * time.Minute
 
-	// noScrub keeps the scrub, which does read everything, out of the other tasks' figures.
-	noScrub = "QUORATE_SCRUB_EVERY=87600h"
+	// noScrub is the slowest scrub. It reads everything, and would show in the figures of the other tasks.
+	noScrub = "QUORATE_SCRUB_EVERY=2160h"
 	mb      = 1e6
 	mib     = 1 << 20
 )

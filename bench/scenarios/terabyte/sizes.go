@@ -292,7 +292,7 @@ func (tb *testbed) scrubs(ctx context.Context, s sizes) error {
 // for each key.
 func (c *cluster) scrub(ctx context.Context) (cost, error) {
 	const rowsPerKey = 2
-	err := c.restart(ctx, lastNode, "QUORATE_SCRUB_EVERY=1s", "QUORATE_REPAIR_FLOOR=1000000000", "QUORATE_REPAIR_CEILING=1000000000")
+	err := c.restart(ctx, lastNode, "QUORATE_SCRUB_EVERY=1m", "QUORATE_REPAIR_FLOOR=1000000000", "QUORATE_REPAIR_CEILING=1000000000")
 	if err != nil {
 		return cost{}, err
 	}
