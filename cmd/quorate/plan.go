@@ -27,7 +27,7 @@ const capacityHelp = `quorate plan --data 1TB --ops 20k --nodes 5 --n 3
 shows what 1 TB and 20,000 operations a second need from each of five nodes: on
 average, at the peak, and at the peak with one node lost and being rebuilt. It
 names the resource that limits, and the smallest cluster that is enough. Here
-five nodes are too few: their 2 TB disks cannot hold a lost node's replicas.
+five nodes are just enough: after a loss, the others' 2 TB disks are 93% full.
 
 Costs are built in, and were measured on one small machine. --measure measures
 them on this one instead: it starts five nodes, loads them for about a minute

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/quoratedb/quorate/internal/capacity"
+	"github.com/quoratedb/quorate/internal/memory"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 func planOf(t *testing.T, args string) capacity.Plan {
@@ -42,9 +44,45 @@ func TestGoldenPlans(t *testing.T) {
 	}
 	golden(t, "plan.golden", b.String())
 	// The help says so.
-	if p := planOf(t, strings.TrimPrefix(first,
-		"quorate plan")); p.Fits || !p.Peak.Limit.Fits() || p.Degraded.Limit.Resource != capacity.DiskSpace {
-		t.Errorf("five nodes do not run out of disk space only when one is lost: %+v", p)
+	p := planOf(t, strings.TrimPrefix(first, "quorate plan"))
+	full := fmt.Sprintf("%.0f%% full", 100*p.Degraded.Limit.Share)
+	if p.Smallest != 5 || p.Degraded.Limit.Resource != capacity.DiskSpace || !strings.Contains(capacityHelp, full) {
+		t.Errorf("five nodes are not just enough, or their disks are not %s: %+v", full, p)
+	}
+}
+
+// The page quotes the plan, so neither can change without the other.
+func TestThePageOnATerabyteAgreesWithThePlan(t *testing.T) {
+	page, err := os.ReadFile("../../docs/TERABYTE.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := planOf(t, "--data 1TB --ops 20k --nodes 5")
+	for _, figure := range []string{
+		countText(math.Round(p.Average.Keys)) + " keys",
+		decimalBytes(p.Average.Memory),
+		decimalBytes(p.Average.Disk.History),
+		decimalBytes(p.Average.Disk.Dead),
+		decimalBytes(p.Degraded.Disk.Total),
+		decimalBytes(p.Rebuild.Bytes),
+		secondsText(p.Rebuild.Slowest),
+		secondsText(p.Rebuild.Fastest),
+		secondsText(p.Background.Scrub),
+	} {
+		if !strings.Contains(string(page), "**"+figure+"**") {
+			t.Errorf("the page lacks the plan's **%s**", figure)
+		}
+	}
+}
+
+func TestThePlanHasTheConstantsOfANode(t *testing.T) {
+	if capacity.ScanCost != step.ScanCost || capacity.WriteCost != step.WriteCost {
+		t.Error("the plan charges rows otherwise than the pacer")
+	}
+	const keys = 600e6
+	indexes := memory.Split(memory.Size(capacity.MemoryFor(keys))).Indexes
+	if math.Abs(float64(indexes)-keys*capacity.IndexBytes) > 1000 {
+		t.Errorf("the plan's --memory leaves %d bytes for the indexes of %g keys", indexes, keys)
 	}
 }
 

@@ -33,6 +33,8 @@ func capacityText(d capacityDoc) string {
 		s += paragraph("", fmt.Sprintf("A rebuild copies %s to each node. It takes from %s at --repair-ceiling to %s at --repair-floor.",
 			decimalBytes(r.Bytes), secondsText(r.Fastest), secondsText(r.Slowest)))
 	}
+	s += paragraph("", fmt.Sprintf("The history of changes reaches back %s. A scrub takes %s at --repair-floor.",
+		secondsText(p.Background.History), secondsText(p.Background.Scrub)))
 	s += paragraph("", growthText(p))
 	for _, list := range []struct {
 		title string
@@ -128,11 +130,12 @@ func usageCells(u *capacity.Usage) [][2]string {
 		{"  index", size(d.Index)},
 		{"  tombstones", size(d.Tombstones)},
 		{"  journal", size(d.Journal + d.StrongLogs)},
+		{"  history", size(d.History)},
 		{"  awaiting compaction", size(d.Dead)},
 		{"  hints and reserve", size(d.Reserve)},
 		{"cores needed", countText(u.Cores) + share[capacity.Processor]},
 		{"  used if available", countText(u.CoresUsed) + none},
-		{"memory", decimalBytes(u.Memory) + share[capacity.Memory]},
+		{"memory (--memory)", decimalBytes(u.Memory) + share[capacity.Memory]},
 		{"disk IOPS", count(u.Syncs+u.DiskReads) + share[capacity.DiskIOPS]},
 		{"  fsyncs", count(u.Syncs) + none},
 		{"disk bandwidth", rate(u.LogWrites+u.BackgroundWrites+u.ReadBytes) + share[capacity.DiskBandwidth]},

@@ -75,7 +75,7 @@ func TestEachResourceCanLimit(t *testing.T) {
 		Memory:        func(m *Machine) { m.Memory = 100e6 },
 		DiskIOPS:      func(m *Machine) { m.IOPS = 3000 },
 		DiskBandwidth: func(m *Machine) { m.DiskBandwidth = 125e6 },
-		Network:       func(m *Machine) { m.Network = 12.5e6 },
+		Network:       func(m *Machine) { m.Network = 31.25e6 },
 	} {
 		w, c := example()
 		c.Machine.Disk = 4e12

@@ -18,15 +18,9 @@ const (
 	reserveBytes   = 256 << 20    // --disk-reserve-bytes
 	hintBytes      = 1 << 30      // --hint-bytes-max
 	fillMax        = 0.9          // moves stop at this share of the disk
-	memoryBytes    = 300 << 20    // resident, with a full row cache
-
-	repairFloor   = 4 << 20   // --repair-floor
-	repairCeiling = 128 << 20 // --repair-ceiling
-	repairRow     = 2 << 10   // what the pacer charges for a record, beside its size
 
 	day          = 24 * 60 * 60
-	purgeTime    = 60 * 60  // how long a tombstone stays
-	countPerKey  = 60 / 2e6 // the pause between two counts of dead bytes, for each key of a store
+	purgeTime    = 60 * 60 // how long a tombstone stays
 	daysMax      = 36500
 	busyMax      = 0.7 // the share of processor, disk and network time that a plan may use
 	nodesTested  = 40

@@ -35,6 +35,10 @@ func (m model) warnings(p *Plan) []string {
 		{p.Rebuild != nil && unit == "zone", "A lost zone is rebuilt only after you remove its nodes. The plan keeps room for that."},
 		{p.Rebuild != nil && p.Rebuild.Slowest > day,
 			"A rebuild can take more than a day while clients are busy. Raise --repair-floor, or use more and smaller nodes."},
+		{p.Background.Scrub > day,
+			"A scrub can take more than a day while clients are busy. Raise --repair-floor or --scrub-every."},
+		{p.Background.History < historyTime/2,
+			"The history is short, so a node that is away for long is sent whole partitions. Raise --history-size."},
 		{m.share(p.Cluster.Nodes) > 1.1*float64(n)/float64(p.Cluster.Nodes),
 			"The busiest node holds over a tenth more than the average. Create the cluster with more --partitions."},
 	})
@@ -50,7 +54,8 @@ func (m model) unknown(p *Plan) []string {
 				coresTested)},
 		{p.Peak.Keys > keysMeasured,
 			"No node with more than 2 million keys has been measured. " +
-				"Compaction and disk reads are extrapolated, and their processor time and the memory for table indexes are left out."},
+				"Compaction and disk reads are extrapolated, and their processor time is left out."},
+		{m.w.large(), "Values are taken not to compress."},
 		{p.Cluster.Nodes > nodesTested, fmt.Sprintf("No cluster of more than %d nodes has been tested.", nodesTested)},
 	})
 }

@@ -18,6 +18,8 @@ type Plan struct {
 	Degraded *Usage   `json:"degraded"`
 	Rebuild  *Rebuild `json:"rebuild"` // nil if too few nodes are left
 
+	Background Background `json:"background"`
+
 	Fits bool `json:"fits"` // in all three situations
 	// Smallest is the fewest nodes that fit, or 0 if no number does. SmallestLimit is what one step fewer runs
 	// out of, or what even the largest cluster does. It is empty if the replicas or zones allow no fewer.
@@ -65,6 +67,7 @@ func New(w Workload, c Cluster, k Costs) (*Plan, error) {
 	if s := m.degraded(c.Nodes); s.nodes > 0 {
 		p.Degraded, p.Rebuild = new(m.usage(s)), m.rebuild(c.Nodes)
 	}
+	p.Background = m.background(c.Nodes)
 	p.Fits = m.limit(c.Nodes).Fits()
 	p.FitsDays = today.daysUntil(func(m model) bool { return !m.limit(c.Nodes).Fits() })
 	p.FullDays = today.daysUntil(func(m model) bool { return m.disk(c.Nodes).least() > c.Machine.Disk })
@@ -121,8 +124,8 @@ func (m model) rebuild(nodes int) *Rebuild {
 	paced := records * m.paced()
 	return &Rebuild{
 		Bytes:   records * (m.w.KeyBytes + m.w.ValueBytes + RecordBytes),
-		Slowest: paced / repairFloor,
-		Fastest: paced / repairCeiling,
+		Slowest: paced / m.repairFloor(),
+		Fastest: paced / m.repairCeiling(),
 	}
 }
 

@@ -25,7 +25,7 @@ type Usage struct {
 	// batches.
 	Cores     float64 `json:"cores"`
 	CoresUsed float64 `json:"cores_used"`
-	Memory    float64 `json:"memory_bytes"`
+	Memory    float64 `json:"memory_bytes"` // the least --memory that holds the indexes of all keys
 	Syncs     float64 `json:"fsyncs_per_s"`
 	DiskReads float64 `json:"disk_reads_per_s"` // that miss the page cache
 	// LogWrites is what commits write, and BackgroundWrites what checkpoints, compaction and reclaiming add.
@@ -51,6 +51,7 @@ type Disk struct {
 	Tombstones float64 `json:"tombstones"`
 	Journal    float64 `json:"journal"`
 	StrongLogs float64 `json:"strong_logs"`
+	History    float64 `json:"history"`
 	Dead       float64 `json:"dead"`    // overwritten and deleted data that awaits compaction or reclaiming
 	Reserve    float64 `json:"reserve"` // hints, the reserve, and the share that moves leave free
 	Total      float64 `json:"total"`
@@ -103,11 +104,13 @@ func (m model) rebuilt(s situation) float64 {
 	if !s.rebuilding {
 		return 0
 	}
-	return repairFloor / m.paced()
+	return m.repairFloor() / m.paced()
 }
 
 // paced returns what the pacer charges a node for sending one record and receiving another.
-func (m model) paced() float64 { return 2 * (m.w.KeyBytes + m.w.ValueBytes + RecordBytes + repairRow) }
+func (m model) paced() float64 {
+	return 2*(m.w.KeyBytes+m.w.ValueBytes+RecordBytes) + ScanCost + WriteCost
+}
 
 // overwrites returns the share of the writes that do not add a key.
 func (m model) overwrites() float64 {
@@ -119,7 +122,8 @@ func (m model) overwrites() float64 {
 }
 
 func (m model) usage(s situation) Usage {
-	u := Usage{Nodes: s.nodes, Rate: s.rate, Keys: m.w.Keys * m.share(s.nodes), Disk: m.disk(s.nodes), Memory: memoryBytes}
+	u := Usage{Nodes: s.nodes, Rate: s.rate, Keys: m.w.Keys * m.share(s.nodes), Disk: m.disk(s.nodes)}
+	u.Memory = MemoryFor(u.Keys)
 	m.addProcessor(&u, s)
 	m.addDiskWrites(&u, s)
 	m.addDiskReads(&u, s)
@@ -165,6 +169,7 @@ func (m model) disk(nodes int) Disk {
 		Index:      keys * w.indexRow(),
 		Tombstones: writes * w.Deletes * purgeTime * w.indexRow(),
 		Journal:    journalBytes,
+		History:    m.historyBytes(nodes),
 	}
 	if w.Mode == Strong {
 		d.StrongLogs = float64(m.c.Partitions) * m.share(nodes) * strongLogBytes
@@ -175,12 +180,11 @@ func (m model) disk(nodes int) Disk {
 	if w.large() {
 		logged := w.logged(m.k.of(w.Mode))
 		d.Records = keys * logged / w.logCopies()
-		// A segment is rewritten once half of it is known to be dead, and dead bytes are counted only now and then.
 		if m.overwrites() > 0 || w.Mode == Strong {
-			d.Dead += d.Records + min(d.Records, writes*m.overwrites()*logged*keys*countPerKey)
+			d.Dead += deadShare*d.Records + min(d.Records, writes*m.overwrites()*logged*countDelay)
 		}
 	}
-	used := d.Records + d.Index + d.Tombstones + d.Journal + d.StrongLogs + d.Dead
+	used := d.Records + d.Index + d.Tombstones + d.Journal + d.StrongLogs + d.History + d.Dead
 	d.Total = (used+hintBytes)/fillMax + reserveBytes
 	d.Reserve = d.Total - used
 	return d
@@ -218,9 +222,9 @@ func (m model) addDiskWrites(u *Usage, s situation) {
 	rows := writes + m.rebuilt(s)
 	u.LogWrites = rows*m.w.logged(k) + u.Syncs*pageBytes
 	u.BackgroundWrites = rows * m.w.treeRow() * treeWrites(u.Keys*m.w.treeRow())
-	if m.w.large() { // reclaiming copies at most one byte for each byte that it frees
+	if m.w.large() { // reclaiming copies the live part of each segment that it frees
 		kept := (1 - m.overwrites()) / m.w.logCopies()
-		u.BackgroundWrites += writes * m.w.logged(k) * (1 - kept)
+		u.BackgroundWrites += writes * m.w.logged(k) * (1 - kept) / deadShare
 	}
 }
 
