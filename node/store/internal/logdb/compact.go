@@ -35,8 +35,14 @@ type compactor struct {
 	stale   map[uint64]int64 // estimated bytes of deleted rows, by prefix
 	changed map[uint64]bool  // prefixes whose count is not durable yet
 
-	passing sync.Mutex // one pass at a time; guards nextAt
-	nextAt  time.Time
+	passing   sync.Mutex // one pass at a time; guards nextAt and fruitless
+	nextAt    time.Time
+	fruitless passInput // of the last pass, if it found nothing to compact
+}
+
+// passInput is what decides whether a pass finds something to compact, in bytes.
+type passInput struct {
+	stale, treeSize, minSize int64
 }
 
 // deletedSize estimates what a deletion leaves in the tree: its marker and the old row.
@@ -92,8 +98,17 @@ func (c *compactor) compactDue() error {
 	if early || free < min(size+2*int64(db.o.BufferSize), 3*compactBytes) {
 		return nil
 	}
+	minSize := min(size, free, int64(db.o.Tree.DB.GetCompactionTableSize(1)))
+	input := passInput{stale: c.total.Load(), treeSize: size, minSize: minSize}
+	if input == c.fruitless {
+		return nil // even a pass that compacts nothing reads megabytes, to measure its pieces
+	}
 	defer c.busy.Store(false)
-	err := c.pass(min(size, free, int64(db.o.Tree.DB.GetCompactionTableSize(1))))
+	err := c.pass(minSize)
+	c.fruitless = passInput{}
+	if err == nil && !c.busy.Load() {
+		c.fruitless = input
+	}
 	pause := idleFactor * time.Since(began)
 	if c.busy.Load() {
 		upper := max(upperMemtables*int64(db.o.Tree.DB.GetWriteBuffer()), upperBytes)
