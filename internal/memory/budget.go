@@ -4,7 +4,7 @@
 // collector is told the rest, so that it runs more often rather than let garbage pass the limit. No file is mapped
 // into memory, so the page cache never counts as the node's.
 //
-// The caches and indexes stay full, and take half of the setting at most. The queues are empty unless a client, a
+// The caches and indexes stay full, and take about half of the setting. The queues are empty unless a client, a
 // peer or the disk is slow, and one fault seldom fills several, so their shares overlap.
 package memory
 

@@ -21,7 +21,7 @@ func (s *Store) Jobs() (jobs []progress.Job) {
 		jobs = append(jobs, progress.Job{
 			Task:      progress.Compaction,
 			Partition: progress.WholeStore,
-			Done:      uint64(stats.Tree.LevelWrite.Sum()),
+			Done:      uint64(stats.Disk.TableBytes), // goleveldb counts a compaction only at its end, which may take minutes
 		})
 	}
 	if deleted, running := s.sweeper.progress(); running {

@@ -3,6 +3,7 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
+
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 )

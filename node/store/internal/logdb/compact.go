@@ -54,6 +54,15 @@ func (db *DB) treeSize() int64 {
 	return s.LevelSizes.Sum()
 }
 
+// roomToCompact returns the free space that a pass needs. It may rewrite levels 0 and 1 in one piece, and the old tables
+// go only when the new ones are complete.
+func (db *DB) roomToCompact() int64 {
+	var s leveldb.DBStats
+	_ = db.tree.Stats(&s) // zero once it is closed
+	upper := s.LevelSizes[:min(2, len(s.LevelSizes))].Sum()
+	return min(s.LevelSizes.Sum()+2*int64(db.o.BufferSize), max(upper+compactBytes, 3*compactBytes))
+}
+
 // add changes the counts in memory. The next write makes them durable.
 func (c *compactor) add(prefix uint64, n int64) {
 	c.mu.Lock()
@@ -95,7 +104,7 @@ func (c *compactor) compactDue() error {
 	}
 	free, size := db.o.Free(), db.treeSize()
 	early := began.Before(c.nextAt) && c.total.Load() < free/4
-	if early || free < min(size+2*int64(db.o.BufferSize), 3*compactBytes) {
+	if early || free < db.roomToCompact() {
 		return nil
 	}
 	minSize := min(size, free, int64(db.o.Tree.DB.GetCompactionTableSize(1)))

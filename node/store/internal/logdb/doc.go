@@ -31,5 +31,5 @@
 // Without a ledger, what is live must be found by a walk over all keys, which grows with the store, or by a lookup for
 // each value, which reads more than a small value frees.
 //
-// docs/design/2026-12-25-value-log.md has the whole crash argument and the measurements.
+// docs/design/2026-12-25-value-log.md and 2026-12-26-reclaiming.md have the whole crash argument and the measurements.
 package logdb

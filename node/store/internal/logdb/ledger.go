@@ -259,10 +259,14 @@ func contains(sorted []uint32, offset uint32) bool {
 }
 
 // remove forgets a segment that no current row points into, and then removes its file.
-func (l *ledger) remove(segment uint64) error {
+//
+// It records the number of the mover's next segment, so that no start uses a number again. After damage to the last frame
+// the tree may keep a pointer into a removed segment, and its death would be taken for that of a value in the new one.
+func (l *ledger) remove(segment, nextCopy uint64) error {
 	l.updating.Lock()
 	defer l.updating.Unlock()
 	var b leveldb.Batch
+	b.Put([]byte(keyNextCopy), appendUvarints(nil, nextCopy))
 	b.Delete(numberedKey(keySegment, segment))
 	it := l.db.tree.Live().NewIterator(util.BytesPrefix(entriesPrefix(segment)))
 	for it.Next() {

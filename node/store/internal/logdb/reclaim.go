@@ -104,7 +104,7 @@ func (r *reclaimer) empty(number uint64) error {
 	if err != nil || !emptied {
 		return err
 	}
-	if err := r.db.ledger.remove(number); err != nil {
+	if err := r.db.ledger.remove(number, r.mover.next); err != nil {
 		return err
 	}
 	delete(r.failed, number)

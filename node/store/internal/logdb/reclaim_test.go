@@ -365,3 +365,27 @@ func TestRemovedSegmentsAreClosed(t *testing.T) {
 		}
 	})
 }
+
+// A pointer into a removed segment must never come to name another value.
+func TestMoverUsesNoNumberTwice(t *testing.T) {
+	fs := crashfs.New(1)
+	var unused uint64
+	bubble(t, fs, small(), func(t *testing.T, db *DB, m model) {
+		fill(t, db, m, 8, value(1, 1000))
+		fill(t, db, m, 16, gone)
+		time.Sleep(betweenTicks)
+		fill(t, db, m, 8, gone)
+		time.Sleep(betweenTicks)
+		db.reclaimer.mu.Lock()
+		defer db.reclaimer.mu.Unlock()
+		unused = db.reclaimer.mover.next
+		if unused == firstCopy || !db.ledger.empty() {
+			t.Fatalf("the mover's next segment is %d, and %v are left", unused, usages(db))
+		}
+	})
+	bubble(t, fs.Reboot(), small(), func(t *testing.T, db *DB, _ model) {
+		if next := db.reclaimer.mover.next; next != unused {
+			t.Errorf("after a restart the mover's next segment is %d, want %d", next, unused)
+		}
+	})
+}

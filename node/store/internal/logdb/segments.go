@@ -19,6 +19,7 @@ const (
 	keyStale      = reserved + "d" // followed by a prefix: the bytes of its deleted rows
 	keyDictionary = reserved + "i" // followed by its number: a dictionary of package compression
 	keyMisses     = reserved + "m" // ledger.misses
+	keyNextCopy   = reserved + "o" // no segment of the mover that was removed has this number, or a higher one
 	keySegment    = reserved + "s" // followed by its number: size, live
 	keyEntry      = reserved + "z" // followed by a segment's number and an entryID: born, died. A start does not read these.
 )
@@ -62,6 +63,8 @@ func (db *DB) loadState() (s state, err error) {
 			d.bad = number != uint64(len(s.dictionaries))
 		case keyMisses:
 			db.ledger.misses = d.uvarint()
+		case keyNextCopy:
+			db.reclaimer.mover.next = d.uvarint()
 		case keySegment:
 			db.ledger.set(number, usage{size: int64(d.uvarint()), live: int64(d.uvarint())})
 		}

@@ -31,6 +31,7 @@ func (db *DB) Stats() (s Stats) {
 		Syncs:        tree.Syncs + log.Syncs,
 		DirSyncs:     tree.DirSyncs + log.DirSyncs,
 		BytesWritten: tree.BytesWritten + log.BytesWritten,
+		TableBytes:   tree.TableBytes,
 		SyncTime:     tree.SyncTime + log.SyncTime,
 	}
 	s.Moving = db.reclaimer.busy.Load()
