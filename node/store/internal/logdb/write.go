@@ -125,9 +125,10 @@ func (db *DB) append(b *leveldb.Batch, compressed []compression.Value, p *public
 	return db.apply(db.active, f, compressed, false)
 }
 
-// fill returns how full a buffer or its segment is, from 0 to about 1.
+// fill returns how full a buffer, its notes or its segment is, from 0 to about 1.
 func (db *DB) fill(b *buffer) float64 {
-	return max(float64(b.view().end)/float64(db.o.BufferSize), float64(b.logged.Load())/float64(db.o.SegmentSize))
+	inMemory := max(int64(b.view().end), b.noted.Load())
+	return max(float64(inMemory)/float64(db.o.BufferSize), float64(b.logged.Load())/float64(db.o.SegmentSize))
 }
 
 // apply puts the rows of a durable frame into a buffer. compressed saves it from expanding the frame's values, and may
@@ -137,6 +138,7 @@ func (db *DB) apply(b *buffer, f frame, compressed []compression.Value, verify b
 	defer b.mu.Unlock()
 	return f.each(func(c change) {
 		if c.isNote() {
+			b.noted.Add(int64(len(c.value)))
 			db.o.Follower.Note(c.value)
 			return
 		}
