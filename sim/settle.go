@@ -154,6 +154,7 @@ func (w *World) watch(s *shard) {
 	st := s.core.Stats()
 	w.probe.n[pGuarded] += st.Guarded
 	w.probe.n[pRepaired] += st.Repair.Repaired
+	w.probe.n[pReplayed] += st.Repair.Replayed
 	w.probe.hitIf(st.Purge.Waits() > 0 || st.Purge.Begun > st.Purge.Committed+uint64(st.Purge.Running), pPurgeWaits)
 	if damaged := w.probe.n[pFlipped] +
 		w.probe.n[pLeafRot]; damaged == 0 && st.Repair.Recounted+st.Repair.Drift+st.Repair.Mismatched+st.Repair.Damaged > 0 {

@@ -109,6 +109,12 @@ func TestAReplicaCatchesUpFromAHistory(t *testing.T) {
 			w.fate = all(cut(drop, "a", "c", step.MsgReplayReply), w.count)
 			w.bringBack()
 		},
+		"although the first owner's history does not answer": func(w *replayWorld) {
+			w.missWhileDown()
+			w.hangsLoad = func(n *wnode, l *step.Load) bool { return n.name == "a" && readsHistory(l) }
+			w.bringBack()
+			w.run(time.Minute)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newReplayWorld(t)

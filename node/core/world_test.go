@@ -50,6 +50,8 @@ type world struct {
 	onReport func(n *wnode, report strong.Report)
 	// failsLoad says which loads end with an error; nil: none.
 	failsLoad func(n *wnode, l *step.Load) bool
+	// hangsLoad says which loads never end; nil: none.
+	hangsLoad func(n *wnode, l *step.Load) bool
 	// converges is set if the stores run exchanges and purge rounds. Without them, a test sees only what
 	// requests, read repair and hints achieve.
 	converges bool
@@ -325,6 +327,9 @@ func (w *world) step(n *wnode, events ...step.Event) {
 	}
 	boot := n.boot
 	for _, l := range r.Loads {
+		if w.hangsLoad != nil && w.hangsLoad(n, &l) {
+			continue
+		}
 		w.at(w.now+w.delay(), func() {
 			if n.core != nil && n.boot == boot {
 				loaded := n.disk.load(l)

@@ -82,10 +82,10 @@ func (c *Source) continuePoll(q *kernel.Poll) *hashring.Bucket {
 		c.Feeds.Reset(q)
 	case at.Scan&step.ScanChanged != 0 && c.scanMissesDeletes(q):
 		c.Feeds.Reset(q)
-	case at.Store == c.Self() || c.takeOver(at):
+	case at.Store == c.Self() || c.takeOver(q, bucket):
 		return bucket
 	default:
-		c.skipGap(q)
+		c.skipGap(q, bucket)
 	}
 	return nil
 }
@@ -110,13 +110,13 @@ func (c *Source) scanMissesDeletes(q *kernel.Poll) bool {
 }
 
 // skipGap answers a poll whose position this store's history does not continue. A scan must find what has changed since.
-func (c *Source) skipGap(q *kernel.Poll) {
+func (c *Source) skipGap(q *kernel.Poll, bucket *hashring.Bucket) {
 	if c.scanMissesDeletes(q) {
 		c.Feeds.Reset(q)
 		return
 	}
 	here := c.positionAtEnd(q)
-	here.Spares = c.sparesAfterLeaving(&q.At)
+	here.Spares = c.sparesAfterLeaving(q, bucket)
 	if !plant.Is(plant.WatchSkipsGap) {
 		here.Scan |= step.ScanChanged
 	}
@@ -181,8 +181,8 @@ func (c *Source) scanned(q *kernel.Poll, l *step.Loaded) (keys []changedKey, end
 	for i := range l.Rows {
 		row := &l.Rows[i]
 		live := end.Scan&step.ScanLive != 0 && row.Object.IsLive(c.Now().Cluster.EarliestMS)
-		if changed := end.Scan&step.ScanChanged != 0 &&
-			!clock.Dominates(row.Object.Context); (live || changed) && q.Wants(q.Bucket, row.Key) {
+		changed := end.Scan&step.ScanChanged != 0 && !clock.Dominates(row.Object.Context)
+		if (live || changed) && q.Wants(q.Bucket, row.Key) {
 			keys = append(keys, changedKey{row.Key, end})
 		}
 		end.After = row.Key

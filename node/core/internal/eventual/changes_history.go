@@ -2,7 +2,6 @@ package eventual
 
 import (
 	"errors"
-	"slices"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
@@ -83,7 +82,7 @@ func (c *Source) historyLoaded(r *historyRead, l *step.Loaded) {
 		case l.Err != nil && q.At.InHistory() != r.after: // it has shared a read that began before its own position
 			c.Feeds.Repeat(q)
 		case errors.Is(l.Err, step.ErrHistoryGone):
-			c.skipGap(q)
+			c.skipGap(q, bucket)
 		case l.Err != nil:
 			c.Feeds.Refuse(q, quorum.ReasonCorrupt)
 		default:
@@ -106,9 +105,8 @@ func (c *Source) reportChanges(q *kernel.Poll, bucket *hashring.Bucket, r *histo
 		c.readChanged(q, bucket, keys, changesEnd{end, l.More}, reads)
 	case l.More:
 		c.Feeds.Answer(q, nil, end, true)
-	case q.Kind == step.PollWait && c.Feeds.KeepBucket(q.Partition, q.Bucket).Changes() != r.changes:
-		q.At = end // the change that would have woken it came during the read
-		c.Feeds.Repeat(q)
+	case c.Feeds.KeepBucket(q.Partition, q.Bucket).Changes() != r.changes: // one came during the read
+		c.Feeds.LookAgain(q, end)
 	default:
 		c.Feeds.NothingNew(q, end)
 	}
@@ -185,12 +183,13 @@ func (c *Source) firstSpares(bucket *hashring.Bucket, p uint32, at step.Position
 }
 
 // takeOver makes this store the source of a position that another one has given. It reports whether that has a spare here.
-func (c *Source) takeOver(at *step.Position) bool {
+func (c *Source) takeOver(q *kernel.Poll, bucket *hashring.Bucket) bool {
+	at := &q.At
 	spare, ok := at.SpareAt(c.Self())
 	if !ok {
 		return false
 	}
-	at.Spares = c.sparesAfterLeaving(at)
+	at.Spares = c.sparesAfterLeaving(q, bucket)
 	at.Store = c.Self()
 	at.Run = spare.Run
 	at.Index = spare.Stamp
@@ -198,12 +197,18 @@ func (c *Source) takeOver(at *step.Position) bool {
 	return true
 }
 
-// sparesAfterLeaving returns the spares of a position when this store becomes its source. The old source's own position
-// becomes one, unless it relies on a scan that will now read other records.
-func (c *Source) sparesAfterLeaving(at *step.Position) []step.Spare {
-	spares := slices.DeleteFunc(slices.Clone(at.Spares), func(s step.Spare) bool { return s.Store == c.Self() })
-	if at.Store != c.Self() && at.Scan == 0 {
-		spares = append(spares, step.Spare{Store: at.Store, At: at.InHistory()})
+// sparesAfterLeaving returns the spares of a poll's position when this store becomes its source. The old source's own
+// position becomes one, unless it relies on a scan that will now read other records. It goes by the ring's owners, since
+// an edited cursor may have so many spares that one more would not fit a message.
+func (c *Source) sparesAfterLeaving(q *kernel.Poll, bucket *hashring.Bucket) (spares []step.Spare) {
+	for _, owner := range c.Ring().Filled(q.Partition, c.Ring().Counted(bucket, q.Partition)) {
+		spare, ok := q.At.SpareAt(owner)
+		if owner == q.At.Store {
+			spare, ok = q.At.InHistory(), q.At.Scan == 0
+		}
+		if ok && owner != c.Self() {
+			spares = append(spares, step.Spare{Store: owner, At: spare})
+		}
 	}
 	return spares
 }

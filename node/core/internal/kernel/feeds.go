@@ -204,13 +204,28 @@ func (fs *Feeds) release(q *Poll) {
 // Repeat makes a poll due again that has not waited.
 func (fs *Feeds) Repeat(q *Poll) { fs.due = append(fs.due, q) }
 
-// NothingNew handles a poll for which nothing has changed up to position to. It lets the poll wait if it may.
-func (fs *Feeds) NothingNew(q *Poll, to step.Position) {
+// mustAnswer reports whether a poll that has found nothing up to position to is answered all the same.
+func (fs *Feeds) mustAnswer(q *Poll, to step.Position) bool {
 	mayWait := q.Kind == step.PollWait && !q.Behind && fs.k.now.Mono < q.until
 	passedMany := to.Store.IsZero() && to.Index-q.asked >= pollSkips
 	// These decide whether the watch can go on at another source, so it must have them before this one fails.
 	saferNow := to.Purged != q.At.Purged || len(to.Spares) > len(q.At.Spares)
-	if !mayWait || passedMany || saferNow {
+	return !mayWait || passedMany || saferNow
+}
+
+// LookAgain is NothingNew for a poll that has missed the change that would have woken it. It is due again at once.
+func (fs *Feeds) LookAgain(q *Poll, to step.Position) {
+	if fs.mustAnswer(q, to) {
+		fs.Answer(q, nil, to, false)
+		return
+	}
+	q.At = to
+	fs.Repeat(q)
+}
+
+// NothingNew handles a poll for which nothing has changed up to position to. It lets the poll wait if it may.
+func (fs *Feeds) NothingNew(q *Poll, to step.Position) {
+	if fs.mustAnswer(q, to) {
 		fs.Answer(q, nil, to, false)
 		return
 	}

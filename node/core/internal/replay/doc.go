@@ -16,7 +16,7 @@
 //  1. A replay proves nothing, and merges through the purge guard. If it begins too late, ends early or does not take place,
 //     that costs time in step 4, and never data.
 //  2. It ends at the change that was the owner's last when it began, however fast clients write meanwhile.
-//  3. Only silence ends it early. An owner that waits for its pacer says so.
+//  3. It is never timed out while it advances. An owner that waits for its pacer says so; one whose read hangs refuses.
 //
 // # The design that lost
 //

@@ -19,7 +19,7 @@ type replay struct {
 	owners    []hashring.SID // those that are yet to be asked
 	done      func()
 	started   bool
-	compared  uint64 // keys
+	worked    uint64 // keys compared, and records received
 
 	peer   hashring.SID
 	until  uint64            // the stamp at which peer's history ended at its first answer
@@ -103,7 +103,7 @@ func (r *replay) awaits(m *step.ReplayReply) bool {
 func (r *replay) onReply(m *step.ReplayReply) {
 	r.heard = r.c.Mono()
 	switch {
-	case m.Reason == quorum.ReasonOverloaded: // it is working on the question, or will when that is repeated
+	case m.Reason == quorum.ReasonOverloaded: // it is working on this question or an earlier one
 	case m.Reason != quorum.ReasonNone:
 		r.turnToNextOwner()
 	case len(r.question.Keys) == 0:
@@ -132,7 +132,7 @@ func (r *replay) compare(page *step.ReplayReply) {
 					r.wanted = append(r.wanted, step.Row{Bucket: row.Bucket, Key: row.Key})
 				}
 			}
-			r.compared += uint64(len(page.Rows))
+			r.worked += uint64(len(page.Rows))
 			c.Stats().Repair.Replayed += uint64(len(page.Rows))
 			r.goOn()
 		})
@@ -157,6 +157,7 @@ func (r *replay) merge(rows []step.Row) {
 	c, size := r.c, kernel.SizeOf(rows)
 	r.question = nil
 	r.wanted = r.wanted[len(rows):]
+	r.worked += uint64(len(rows)) // one page of large values may take many minutes
 	c.Stats().Repair.InBytes += uint64(size)
 	c.Pacer.Pay(antientropy.ClassExchange, size+int64(len(rows))*step.WriteCost, func() {
 		for i := range rows {

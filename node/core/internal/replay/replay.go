@@ -3,6 +3,7 @@ package replay
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/bulk"
@@ -17,6 +18,8 @@ const (
 	// leastPages is the size of the smallest partition that is worth a replay, in pages. With the default page, that is one
 	// key for each leaf, so that an exchange reads hardly more than what differs.
 	leastPages = 4
+	// hungAfter is how long one read may take before the store that waits for it is sent to another owner.
+	hungAfter = time.Minute
 )
 
 // Exchanges is what a replay needs to know of the shard's exchanges.
@@ -38,7 +41,8 @@ type Replayer struct {
 	replays []*replay // in the order in which they were asked for; the first maxRunning run
 	// reached has where the last replay from each owner has ended. That owner learns it only from the next exchange.
 	reached map[pair]step.HistoryPosition
-	serving map[pair]bool // a question of that store is being answered
+	// serving has the stores whose questions are being answered, and when the running read began; 0: it waits for the pacer.
+	serving map[pair]time.Duration
 }
 
 // pair is a partition and its other owner.
@@ -54,7 +58,7 @@ func New(k *kernel.Kernel, exchanges Exchanges) *Replayer {
 		exchanges: exchanges,
 		limits:    k.Transfers.Limits(),
 		reached:   map[pair]step.HistoryPosition{},
-		serving:   map[pair]bool{},
+		serving:   map[pair]time.Duration{},
 	}
 }
 
@@ -117,7 +121,7 @@ func (c *Replayer) Jobs() (jobs []progress.Job) {
 			Task:      progress.Repair,
 			Partition: int(r.partition),
 			Peer:      c.Self(), // the others are taken by the exchanges
-			Done:      r.compared,
+			Done:      r.worked,
 			Queued:    !r.started,
 			WaitsFor:  r.peer,
 		})

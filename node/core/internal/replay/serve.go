@@ -15,13 +15,17 @@ func (c *Replayer) OnQuestion(m *step.Replay) {
 	asker := pair{m.Partition, m.From}
 	role, owns := c.Ring().Role(m.Partition, c.Self())
 	_, askerOwns := c.Ring().Role(m.Partition, m.From)
+	readSince, serving := c.serving[asker]
 	switch {
 	case !owns || role != hashring.Filled || !askerOwns || !c.Confirmed() || c.Excluded():
 		c.Send(&step.ReplayReply{Header: m.ReplyHeader(), Reason: quorum.ReasonNotOwner})
-	case c.serving[asker] || c.LoadsFull():
+	case readSince != 0 && c.Mono() >= readSince+hungAfter:
+		c.Send(&step.ReplayReply{Header: m.ReplyHeader(), Reason: quorum.ReasonUnreachable})
+	case serving:
 		c.Send(&step.ReplayReply{Header: m.ReplyHeader(), Reason: quorum.ReasonOverloaded})
+	case c.LoadsFull(): // the question is repeated; if this lasts, the silence sends it to another owner
 	default:
-		c.serving[asker] = true
+		c.serving[asker] = 0
 		// What the answer costs is known only afterwards, and delays the next grant.
 		c.Pacer.Pay(antientropy.ClassExchange, step.LookupCost, func() {
 			if len(m.Keys) == 0 {
@@ -93,6 +97,7 @@ func (c *Replayer) sendRecords(m *step.Replay) {
 // load reads one slice for a question. If that fails, as when the history is gone, it refuses the question instead.
 func (c *Replayer) load(m *step.Replay, q step.Query, then func(*step.Loaded)) {
 	l := step.Load{Partition: m.Partition, MaxRows: c.limits.BatchRows, MaxBytes: c.limits.BatchBytes, Query: q}
+	c.serving[pair{m.Partition, m.From}] = max(c.Mono(), 1)
 	c.Load(l, func(l *step.Loaded) {
 		if l.Err != nil {
 			c.answer(m, &step.ReplayReply{Reason: quorum.ReasonCorrupt})
