@@ -68,3 +68,12 @@ func TestFollowEndsWhileWritesGoOn(t *testing.T) {
 		t.Errorf("got %+v and the error %v, want the first position after 25", at, err)
 	}
 }
+
+// The copy may have a write that only the third store had. Nobody would tell that it is gone.
+func TestFollowNeedsAllItsOwners(t *testing.T) {
+	own := []step.Bookmark{{Store: hashring.SID{1}}, {Store: hashring.SID{2}}, {Store: hashring.SID{3}}}
+	_, err := answering(Message{Bookmarks: own[:2]}).Follow(Position{Bookmarks: own})
+	if !errors.Is(err, ErrRestart) {
+		t.Errorf("got %v, want ErrRestart", err)
+	}
+}

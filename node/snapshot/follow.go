@@ -31,11 +31,15 @@ func (c *Copy) Follow(from Position) (Position, error) {
 // call.
 func (c *Copy) followOwners() error {
 	changed := changedKeys{keys: map[string]bool{}}
+	owners := len(c.at.Bookmarks)
 	var goals []step.Bookmark
 	for {
 		s, err := c.scan(&Message{Changes: true})
 		if err != nil {
 			return err
+		}
+		if len(s.Bookmarks) != owners { // a quorum has shrunk, and nobody speaks for the store that was left out
+			return ErrRestart
 		}
 		if goals == nil {
 			goals = s.Bookmarks

@@ -54,7 +54,7 @@ type Bookmark struct {
 	Epoch uint64 `json:"epoch"`
 	// Purges counts the partition's purge rounds.
 	Purges uint64 `json:"purges,omitempty"`
-	// Sum is the hash of the store's records of the bucket, or 0 if they changed while they were read.
+	// Sum is a hash of the store's versions and live bytes of the bucket, or 0 if they changed while they were read.
 	Sum uint64 `json:"sum,omitempty"`
 
 	// Only a slice of Changes has the following. Run and Stamp are a HistoryPosition.

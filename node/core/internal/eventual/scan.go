@@ -217,8 +217,8 @@ func (o *scanOp) joined() *step.Slice {
 	return &step.Slice{Rows: rows}
 }
 
-// agreed combines the replies up to the key at which the first of them ends. A row keeps its value only if
-// all replies have it in the same version.
+// agreed combines the replies up to the key at which the first of them ends, or until it has step.MaxSliceKeys rows. A row
+// keeps its value only if all replies have it in the same version.
 func agreed(replies []*step.Slice) *step.Slice {
 	out := &step.Slice{}
 	for _, s := range replies {
@@ -240,6 +240,11 @@ func agreed(replies []*step.Slice) *step.Slice {
 	for {
 		row, ok := takeLeast(rest)
 		if !ok || out.More && bytes.Compare(row.Key, out.End) > 0 {
+			return out
+		}
+		if len(out.Rows) == step.MaxSliceKeys { // owners that have missed different writes have more keys than any one
+			out.End = out.Rows[len(out.Rows)-1].Key
+			out.More = true
 			return out
 		}
 		out.Rows = append(out.Rows, row)

@@ -42,11 +42,13 @@ func (s *ownerSlice) owns() bool {
 func (s *ownerSlice) state() (step.Bookmark, step.Live) {
 	p := s.m.Partition
 	counted := s.c.Partition(p).Bucket(s.m.Bucket)
+	// A value that expires becomes a tombstone of the same version (E8), which only the totals show.
+	sum := counted.Root.Sum + counted.Totals.LiveBytes
 	at := step.Bookmark{
 		Store:  s.c.Self(),
 		Epoch:  s.c.Ring().Partitions[p].PlanEpoch(),
 		Purges: s.c.Ring().Purge(p).Generation,
-		Sum:    max(counted.Root.Sum, 1), // that of an empty bucket is known too
+		Sum:    max(sum, 1), // that of an empty bucket is known too
 	}
 	return at, step.Live{Keys: counted.Totals.Keys, Bytes: counted.Totals.LiveBytes}
 }
