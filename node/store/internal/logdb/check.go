@@ -61,10 +61,22 @@ func (db *DB) CheckLog(from LogPosition, maxBytes int) (LogCheck, error) {
 		return c, nil
 	}
 	live, err := db.ledger.liveOffsets(from.Segment)
-	if slices.ContainsFunc(bad, func(b span) bool { return b.holdsAny(live) }) {
+	mayBeLive := err != nil || slices.ContainsFunc(bad, func(b span) bool { return b.holdsAny(live) })
+	if mayBeLive {
 		c.Suspect = []uint64{from.Segment}
 	}
 	return c, err
+}
+
+// Unchecked reports whether the current value lies in a segment that CheckLog does not visit. That has had no checkpoint
+// yet, or it is gone: damage to the log's last frame can leave a pointer into a segment that was removed.
+func (it *Iterator) Unchecked() bool {
+	segment := it.Segment()
+	if segment == 0 {
+		return false
+	}
+	_, known := it.db.ledger.usageOf(segment)
+	return !known
 }
 
 // advance moves a position on to the next segment of its pass, unless it is in one.

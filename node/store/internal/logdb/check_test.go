@@ -67,3 +67,27 @@ func TestCheckLogEndsOnABusyStore(t *testing.T) {
 		}
 	})
 }
+
+func TestValuesInARemovedSegmentAreUnchecked(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, m model) {
+		must(t, errors.Join(m.write(db, model{key(1): value(1, 500), key(2): value(2, 1)}), db.Checkpoint()))
+		unchecked := func() (keys []string) {
+			it := db.NewIterator(nil)
+			defer it.Release()
+			for it.Next() {
+				if it.Unchecked() {
+					keys = append(keys, string(it.Key()))
+				}
+			}
+			return keys
+		}
+		if got := unchecked(); got != nil {
+			t.Errorf("%q are unchecked although their segment is there", got)
+		}
+		must(t, db.ledger.remove(1, firstCopy))
+		if got := unchecked(); !slices.Equal(got, []string{key(1)}) {
+			t.Errorf("%q are unchecked, want the key whose value was in the log", got)
+		}
+		must(t, errors.Join(m.write(db, model{key(1): gone}), db.Checkpoint()))
+	})
+}

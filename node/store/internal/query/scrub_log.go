@@ -103,10 +103,10 @@ func (s *LogScrub) publish() {
 	s.suspects.Store(&suspects)
 }
 
-// doubts reports whether the iterator's value lies in a suspect segment.
+// doubts reports whether the iterator's value lies in a suspect segment, or in one for which the check cannot vouch.
 func (s *LogScrub) doubts(it *logdb.Iterator) bool {
 	suspects := *s.suspects.Load()
-	return len(suspects) > 0 && suspects[it.Segment()]
+	return it.Unchecked() || len(suspects) > 0 && suspects[it.Segment()]
 }
 
 // save writes the position and all suspect segments, durably.
