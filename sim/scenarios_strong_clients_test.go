@@ -197,13 +197,14 @@ var strongClients = []scenario{
 			s.run(300 * time.Millisecond) // all have applied it
 			s.moved(s.follow()[0])        // and all promise the next epoch
 			s.run(200 * time.Millisecond)
+			primary := s.lead()
 			for _, n := range s.w.nodes {
 				n.kill(true)
 			}
 			for _, n := range s.w.nodes {
 				n.start()
 			}
-			s.served()
+			s.failsOver(primary, 10*time.Second) // until then the ring calls the old epoch active, but nobody serves it
 			s.shows(s.away(), "v2")
 		},
 	},
