@@ -61,7 +61,7 @@ func TestGoldenValues(t *testing.T) {
 	}{
 		{"counters", AppendCounters(nil, &c),
 			"01" + "ac02" + "01" + "01000000000000000000000000000000" + "03" + "28" + "ac02" +
-				"808040" + "daebd8b3"},
+				"808040" + "00" + "daebd8b3"},
 		{"bound", AppendBound(nil, 0x0102), "01" + "0000000000000102" + "bd42566b"},
 	} {
 		if got := hex.EncodeToString(v.got); got != v.want {
