@@ -174,13 +174,13 @@ func (q *Quorate) Env(env ...string) { q.env = env }
 // Data returns the data directory of node i.
 func (q *Quorate) Data(i int) string { return filepath.Join(q.dir, "n"+strconv.Itoa(i+1)) }
 
-// DataBytes returns the size of the files in the data directory of node i.
+// DataBytes returns the size of the files in the data directory of node i, without the space reserved for a full disk.
 func (q *Quorate) DataBytes(i int) (sum int64, err error) {
 	err = filepath.Walk(q.Data(i), func(_ string, info fs.FileInfo, err error) error {
 		if errors.Is(err, fs.ErrNotExist) { // the node removed it meanwhile
 			return nil
 		}
-		if err == nil && !info.IsDir() {
+		if err == nil && !info.IsDir() && info.Name() != "spare" {
 			sum += info.Size()
 		}
 		return err

@@ -15,7 +15,7 @@ import (
 const (
 	undisturbed = 30 * time.Second // of load before the deletes
 	p99Window   = 3 * time.Second
-	// quietPolls without reclaiming end the measurement. A pause between two segments is shorter.
+	// quietPolls without reclaiming end the measurement. They last longer than the 30 s for which deaths wait to be counted.
 	quietPolls = 20
 )
 

@@ -55,7 +55,7 @@ func Run(ctx context.Context, args []string) error {
 	fs.IntVar(&tb.small, "small", 1_000_000, "keys of the small cluster")
 	fs.IntVar(&tb.large, "large", 30_000_000, "keys of the large cluster; 30 million take about 18 GB")
 	fs.IntVar(&tb.largeValues, "documents", 1_000_000, "values of 1 KiB for compression; lookups take twice as many, reclaim three times")
-	fs.IntVar(&tb.memoryMiB, "memory", 1024, "--memory of each node, in MiB")
+	fs.IntVar(&tb.memoryMiB, "memory", 4096, "--memory of each node, in MiB")
 	fs.DurationVar(&tb.away, "away", 10*time.Minute, "how long the member of a strong partition is away")
 	only := fs.String("only", strings.Join(names, ","), "the parts to run")
 	err := harness.Parse(fs, args)

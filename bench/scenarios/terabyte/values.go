@@ -80,15 +80,11 @@ func (tb *testbed) diskForDocuments(ctx context.Context, bin string) (float64, e
 		return 0, err
 	}
 	defer tb.discard(c)
-	empty, err := c.DataBytes(0) // mostly the space that is reserved for a full disk
-	if err != nil {
-		return 0, err
-	}
 	bulk := c.bulk(c.keyspace())
 	bulk.Value = order
 	if _, err := c.load(ctx, bulk); err != nil {
 		return 0, err
 	}
-	full, err := c.DataBytes(0)
-	return float64(full - empty), err
+	size, err := c.DataBytes(0)
+	return float64(size), err
 }
