@@ -25,7 +25,8 @@ var overloadScenarios = []scenario{
 			}
 			from := s.epochs()
 			s.press(40*time.Second, 10*time.Millisecond)
-			if n := s.epochs() - from; n > 4*s.w.draw.Partitions {
+			// With the back-off a partition changes about twice, and without it four times or more.
+			if n := s.epochs() - from; n > 3*s.w.draw.Partitions {
 				s.fail("%d changes of %d partitions in 40 s", n, s.w.draw.Partitions)
 			}
 			for _, n := range s.w.nodes {

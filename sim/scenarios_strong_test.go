@@ -68,12 +68,15 @@ var strongScenarios = []scenario{
 	},
 	{name: "F05 only a lagging store looks alive", about: "a lagging store leads only after it has every acked write", draw: strongly,
 		bugs: []plant.Bug{plant.StrongNoPull, plant.StrongNoBarrier}, steps: func(s *script) {
-			old, lag := s.lead(), s.follow()[1]
+			old, current, lag := s.lead(), s.follow()[0], s.follow()[1]
 			s.activateOnly()
 			s.cut(lag, s.w.nodes...)
-			for _, v := range values(5) {
+			for _, v := range values(4) {
 				s.made(old, v)
 			}
+			// A pull carries its source's commit index. No survivor learns that w4 is committed, so it takes a barrier.
+			s.strongLostAfter(old, current)
+			s.made(old, "w4")
 			s.reconnect(lag, s.w.nodes...)
 			old.kill(true)
 			s.name(lag)
