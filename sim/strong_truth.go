@@ -179,6 +179,7 @@ func (t *strongTruth) stepped(n *node, c *core.Core, b *step.Batch) {
 
 func (t *strongTruth) staged(n *node, p uint32, list []step.StrongWrite) {
 	v := t.view(n, p)
+	generation := v.hard.Generation
 	hard, had := false, uint64(0)
 	for i := range list {
 		switch w := &list[i].Write; w.Kind {
@@ -225,10 +226,25 @@ func (t *strongTruth) staged(n *node, p uint32, list []step.StrongWrite) {
 	if hard {
 		t.committed(n, p, v)
 	}
+	if v.hard.Generation == generation {
+		t.checkNoValueAhead(n, p, &v.hard, list)
+	}
 	for i := range list { // last, because this step may have committed the entries it removes
 		if w := &list[i].Write; w.Kind == strong.CutHead {
 			maps.DeleteFunc(v.entries, func(i uint64, _ *strong.Entry) bool { return i <= w.Index }) // order-free: entries are independent
 			t.w.probe.hit(pLogCut)
+		}
+	}
+}
+
+// checkNoValueAhead checks that values are written together with their applied index. Otherwise a read at that index could
+// return a later value after a crash.
+func (t *strongTruth) checkNoValueAhead(n *node, p uint32, hard *strong.Hard, list []step.StrongWrite) {
+	for i := range list {
+		w := &list[i].Write
+		isCurrentValue := w.Kind == strong.PutValue && w.Generation == hard.Generation
+		if isCurrentValue && w.Row.Value.Version.Index > hard.Applied {
+			t.wrong(p, "S12", "%s writes the value of entry %d with the applied index %d", n.name, w.Row.Value.Version.Index, hard.Applied)
 		}
 	}
 }
