@@ -107,6 +107,8 @@ const (
 	pGuarded
 	pRepaired
 	pReplayed
+	pCopied
+	pFromHistory
 	pFilledAfterPurge
 	pReadMidPurge
 	pLeafRot
@@ -198,7 +200,7 @@ var probeNames = [probeCount]string{"crash", "crash_after_ack", "kill_all", "tor
 	"replaced", "last_full", "suspect", "wiped", "flipped", "filled", "purged", "proposal_lost", "proposal_refused",
 	"proposal_stale", "proposal_unknown", "hint_after_purge", "hint_dropped",
 	"orphan_merged", "marked", "expiry_purged", "purge_waits", "old_exchange", "exchange_busy", "guarded", "mended", "replayed",
-	"filled_after_purge", "read_mid_purge", "leaf_rot", "ghost",
+	"copied", "from_history", "filled_after_purge", "read_mid_purge", "leaf_rot", "ghost",
 	"snapshot", "log_cut", "failover", "done_before", "mismatch", "id_expired", "strong_resent", "read_leader",
 	"read_quorum", "read_replica", "read_stale", "read_lease", "strong_in_outage", "locked", "strong_expired",
 	"leader_change", "two_controllers", "change_lost", "change_stale", "change_refused", "primary_moved", "joint",

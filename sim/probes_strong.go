@@ -56,6 +56,7 @@ func (p *probes) comes(n *node, m step.Message) {
 		}
 		r := n.eng.parts[id].strong
 		p.hitIf(s.Kind == strong.MsgAppend && r != nil && s.Epoch < r.hard.Promised, pLateAppend)
+		p.hitIf(s.History && len(s.Entries) > 0, pFromHistory)
 	}
 }
 

@@ -5,11 +5,13 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/progress"
+	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
 // Once faults and clients stop, the cluster must settle without the help of reads: all requests answered,
-// hints delivered, marks cleared, stores full, replicas equal and tombstones purged.
+// hints delivered, marks cleared, stores full, replicas equal, tombstones purged and background jobs ended.
 
 // pending describes the work that remains, or returns "" if the cluster has settled. The expensive checks
 // run last.
@@ -69,11 +71,29 @@ func (n *node) pendingWork() (out []string) {
 		out = append(out, n.name+": "+err.Error())
 	}
 	for _, s := range n.shards {
-		if st := s.core.Stats(); st.Ops+st.Parked > 0 {
+		st := s.core.Stats()
+		if st.Ops+st.Parked > 0 {
 			out = append(out, fmt.Sprintf("%s/%d: %s", n.name, s.idx, s.core.Pending()))
+		}
+		for task := range progress.TaskCount {
+			if jobs := owedJobs(&st, task); jobs > 0 {
+				out = append(out, fmt.Sprintf("%s/%d: %d %v jobs", n.name, s.idx, jobs, task))
+			}
 		}
 	}
 	return out
+}
+
+// owedJobs counts a task's unfinished jobs, without those that go on in a cluster at rest: the scrub, and the routine
+// exchanges that happen to be running.
+func owedJobs(st *step.Stats, task progress.Task) int {
+	switch task {
+	case progress.Scrub:
+		return 0
+	case progress.Repair:
+		return max(st.Tasks[task].Jobs-st.Repair.Running, 0)
+	}
+	return st.Tasks[task].Jobs
 }
 
 // divergent describes keys that differ between owners, and unpurged tombstones. It ignores a value that

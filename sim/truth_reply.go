@@ -22,6 +22,9 @@ func (t *truth) delivered(n *node, m step.Message) {
 		t.w.probe.hitIf(old, pOldExchange)
 		t.w.probe.hitIf(t.w.load.boost > 1, pExchangeBusy)
 		return
+	case *step.Copy:
+		t.w.probe.hitIf(len(m.Body.Batch.Rows) > 0, pCopied)
+		return
 	case *step.Write, *step.WriteRows, *step.Hint:
 		reply = step.MsgWriteAck
 	case *step.Read:

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +21,9 @@ func TestWipedStoreIsReplaced(t *testing.T) {
 	r := s.w.auth.ringAt(s.w.auth.state.Version)
 	if successor, ok := r.Successor(old); !ok || successor != s.b.sid || !s.b.confirmed || len(r.Filled(0, 3)) != 2 {
 		t.Errorf("the heir of %v is %v, confirmed %v, full are %v", old.Short(), successor.Short(), s.b.confirmed, r.Filled(0, 3))
+	}
+	if pending := s.w.pending(); !strings.Contains(pending, "1 fill jobs") {
+		t.Errorf("the fill is not among the pending work: %s", pending)
 	}
 	allowFill() // lifts both blocks
 	if !s.full(s.b, time.Minute) || !s.same("sloppy", "k") {
