@@ -12,9 +12,9 @@ func order(r *rand.Rand) []byte {
 	doc := fmt.Appendf(nil, `{"id":"%s","created_at":"%s","status":"%s","customer":{"id":"%s","name":"%s","email":"%s@%s.example"},`,
 		uuid(r), timestamp(r), oneOf(r, "open", "paid", "shipped", "returned"), uuid(r), words(r, 2), words(r, 1), words(r, 1))
 	doc = fmt.Appendf(doc, `"address":{"street":"%s %d","city":"%s","postal_code":"%05d","country":"%s"},"note":"%s","items":[`,
-		words(r, 2), r.IntN(200), words(r, 1), r.IntN(100_000), oneOf(r, "DE", "FR", "JP", "US", "BR"), words(r, 8))
+		words(r, 2), r.IntN(200), words(r, 1), r.IntN(100_000), oneOf(r, "DE", "FR", "JP", "US", "BR"), words(r, 1+r.IntN(20)))
 	const itemBytes = 130
-	for len(doc) < largeValue-itemBytes/4 {
+	for len(doc) < largeValue-itemBytes/2 {
 		doc = fmt.Appendf(doc, `{"sku":"%08X","title":"%s","quantity":%d,"unit_price_cents":%d,"currency":"EUR","in_stock":%t},`,
 			r.Uint32(), words(r, 3), 1+r.IntN(5), r.IntN(50_000), r.IntN(9) > 0)
 	}
