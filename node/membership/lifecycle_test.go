@@ -271,9 +271,9 @@ func TestLifeConfirmedByPeersWithoutRaft(t *testing.T) {
 	again.stop()
 	again.start()
 	lifeEventually(t, "confirmed by its peers", again.life.Confirmed)
-	if !strings.Contains(again.logs.String(), "majority of the ring's other stores") {
-		t.Fatal("confirmed by what?")
-	}
+	lifeEventually(t, "the log says that its peers confirmed it", func() bool { // the line follows the flag
+		return strings.Contains(again.logs.String(), "majority of the ring's other stores")
+	})
 	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
 	defer cancel()
 	if _, err := again.life.Propose(ctx, makeBucket("x")); err == nil || errors.Is(err, hashring.ErrSame) {
