@@ -43,7 +43,8 @@ func TestStrongCatchUp(t *testing.T) {
 		w.start(c, true)
 		w.run(10 * time.Second)
 		if got := c.disk.strongPart(0).hard.Generation != generation; got != wantSnapshot || !lagged {
-			t.Errorf("with a history of %d entries: got snapshot %v, want %v; c has reported its lag: %v", history, got, wantSnapshot, lagged)
+			t.Errorf("with a history of %d entries: got snapshot %v, want %v; c has reported its lag: %v",
+				history, got, wantSnapshot, lagged)
 		}
 		w.expect("there", strongShow(w.get("c", "s", "k5", at(protocol.LevelStale))), "v65")
 		w.expect("not there", strongShow(w.get("c", "s", "k7", at(protocol.LevelStale))), "key_not_found")

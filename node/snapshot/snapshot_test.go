@@ -107,7 +107,11 @@ func TestServeRefuses(t *testing.T) {
 		"a damaged value in a read":      {Read, Message{Bucket: 7, Records: []Record{sample}}, protocol.Internal},
 		"an earlier restore":             {Restore, Message{Bucket: 7, Incarnation: 4}, protocol.Conflict},
 		"a later restore":                {Restore, Message{Bucket: 7, Incarnation: 6}, protocol.Starting},
-		"a key twice":                    {Restore, Message{Bucket: 7, Incarnation: 5, Records: []Record{sample, sample}}, protocol.InvalidArgument},
+		"a key twice": {
+			Restore,
+			Message{Bucket: 7, Incarnation: 5, Records: []Record{sample, sample}},
+			protocol.InvalidArgument,
+		},
 		"a record without values": {Restore, Message{
 			Bucket:      7,
 			Incarnation: 5,

@@ -162,7 +162,8 @@ func strongRows(rows map[string]string, w *step.StrongWrite) {
 	case strong.CutHead:
 		cut(layout.KindEntry, 0, func(k layout.Key) bool { return k.Index <= w.Index })
 	case strong.PutValue:
-		rows[string(layout.AppendValueKey(nil, p, w.Generation, w.Row.Bucket, w.Row.Key))] = string(wire.AppendStrongValue(nil, w.Row.Value))
+		key := layout.AppendValueKey(nil, p, w.Generation, w.Row.Bucket, w.Row.Key)
+		rows[string(key)] = string(wire.AppendStrongValue(nil, w.Row.Value))
 	case strong.DropValue:
 		delete(rows, string(layout.AppendValueKey(nil, p, w.Generation, w.Row.Bucket, w.Row.Key)))
 	case strong.PutCompletion:
@@ -237,7 +238,8 @@ func (w *world) checkSwept(s *Store) error {
 			continue
 		}
 		if hard := w.shards[k.Partition/2].strongPart(k.Partition).hard; !hard.Keeps(k.Generation) {
-			return wrong("a row of generation %d of strong partition %d is left, generation %d counts", k.Generation, k.Partition, hard.Generation)
+			return wrong("a row of generation %d of strong partition %d is left, generation %d counts",
+				k.Generation, k.Partition, hard.Generation)
 		}
 	}
 	return nil

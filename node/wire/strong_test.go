@@ -291,8 +291,12 @@ func TestEntriesTravelCompactly(t *testing.T) {
 		hasIDs bool
 		most   float64
 	}{
-		"numbered keys":                {func(i int) []byte { return fmt.Appendf(nil, "key-%016d", i*7919%1_000_000) }, false, 1.1},
-		"random keys with request ids": {func(i int) []byte { return fmt.Appendf(nil, "%x", md5.Sum(fmt.Append(nil, i)))[:keyBytes] }, true, 1.45},
+		"numbered keys": {func(i int) []byte { return fmt.Appendf(nil, "key-%016d", i*7919%1_000_000) }, false, 1.1},
+		"random keys with request ids": {
+			func(i int) []byte { return fmt.Appendf(nil, "%x", md5.Sum(fmt.Append(nil, i)))[:keyBytes] },
+			true,
+			1.45,
+		},
 	} {
 		m := &strong.Message{Kind: strong.MsgAppend, Epoch: 9, History: true}
 		for i := range count {
@@ -567,7 +571,12 @@ func goldenStrong() (all []*strong.Message) {
 		LogTimeMS: 1_700_000_000_005,
 		First:     true,
 	}
-	snapshot := &bulk.Message[strong.Slice]{Kind: bulk.Data, Stream: 7, Seq: 1, Batch: bulk.Batch[strong.Slice]{Rows: slice, Next: []byte("next")}}
+	snapshot := &bulk.Message[strong.Slice]{
+		Kind:   bulk.Data,
+		Stream: 7,
+		Seq:    1,
+		Batch:  bulk.Batch[strong.Slice]{Rows: slice, Next: []byte("next")},
+	}
 	for k := strong.MessageKind(1); k < strong.MessageKindCount; k++ {
 		all = append(all, &strong.Message{
 			Kind:      k,

@@ -72,7 +72,13 @@ func busyPositions(partitions, stores int) []step.Position {
 	for i := range all {
 		owners := rng.Perm(stores)[:3]
 		p := &all[i]
-		*p = step.Position{Open: true, Index: now + rng.Uint64N(20e6), Store: hashring.SID{1, byte(owners[0])}, Run: 1 << 63, Purged: 1 << 20}
+		*p = step.Position{
+			Open:   true,
+			Index:  now + rng.Uint64N(20e6),
+			Store:  hashring.SID{1, byte(owners[0])},
+			Run:    1 << 63,
+			Purged: 1 << 20,
+		}
 		for _, owner := range owners[1:] {
 			p.Spares = append(p.Spares, step.Spare{Store: hashring.SID{1, byte(owner)}, At: step.HistoryPosition{Run: 1 << 63, Stamp: now}})
 		}

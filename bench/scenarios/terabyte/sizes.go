@@ -226,7 +226,13 @@ func (tb *testbed) restarts(ctx context.Context, s sizes) error {
 		return err
 	}
 	read := used(c.Pids()[lastNode]).read
-	tb.add(harness.Row{Name: "bytes read from a restart until all partitions are compared", Value: 100 * read / float64(size), Unit: "%", Most: 2},
+	row := harness.Row{
+		Name:  "bytes read from a restart until all partitions are compared",
+		Value: 100 * read / float64(size),
+		Unit:  "%",
+		Most:  2,
+	}
+	tb.add(row,
 		"%.1f of %.0f MB in %.0f s, after kill -9", read/mb, float64(size)/mb, time.Since(killed).Seconds())
 	return nil
 }

@@ -57,7 +57,12 @@ func (tb *testbed) strongCatchUp(ctx context.Context) error {
 	toEachOther := sentMeanwhile / float64(missed.Ops) * float64(later.Ops)
 	writes := float64(missed.Ops + later.Ops)
 	missedBytes := writes * (keyBytes + smallValue)
-	row := harness.Row{Name: "bytes sent to a strong replica for each byte it missed", Value: (sent - toEachOther) / missedBytes, Unit: "x", Most: 1.5}
+	row := harness.Row{
+		Name:  "bytes sent to a strong replica for each byte it missed",
+		Value: (sent - toEachOther) / missedBytes,
+		Unit:  "x",
+		Most:  1.5,
+	}
 	tb.add(row, "%d keys; %v away; %.0f writes, %.1f MB of keys and values; it caught up in %.0f s under the same load",
 		c.keys, tb.away, writes, missedBytes/mb, time.Since(returned).Seconds())
 	return nil

@@ -43,7 +43,13 @@ func (tb *testbed) lookups(ctx context.Context) error {
 	now, old := figures.Median(rates[0]), figures.Median(rates[1])
 	tb.add(harness.Row{Name: "uniform GETs a second, against the earlier build", Value: now / old, Unit: "x", Least: 1.6},
 		"%.0f and %.0f; %d values of 1 KiB; medians of %d rounds", now, old, keys, getRounds)
-	tb.add(harness.Row{Name: "CPU to load random values, against the earlier build", Value: loads[0].cpu / loads[1].cpu, Unit: "x", Most: 1.03},
+	row := harness.Row{
+		Name:  "CPU to load random values, against the earlier build",
+		Value: loads[0].cpu / loads[1].cpu,
+		Unit:  "x",
+		Most:  1.03,
+	}
+	tb.add(row,
 		"%.1f and %.1f us for each key on all nodes", 1e6*loads[0].cpu/float64(keys), 1e6*loads[1].cpu/float64(keys))
 	return nil
 }

@@ -166,7 +166,12 @@ func (s primaryPoll) scan() {
 		MaxRows:   protocol.MaxListLimit,
 		MaxBytes:  s.Limit,
 		Query: step.LiveValuesQuery{
-			Listing:    step.Listing{Bucket: s.Bucket, Prefix: s.Prefix, After: s.At.After, MaxDead: step.MaxDeadFor(protocol.MaxListLimit)},
+			Listing: step.Listing{
+				Bucket:  s.Bucket,
+				Prefix:  s.Prefix,
+				After:   s.At.After,
+				MaxDead: step.MaxDeadFor(protocol.MaxListLimit),
+			},
 			Generation: generation,
 		},
 	}

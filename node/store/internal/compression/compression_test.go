@@ -21,7 +21,8 @@ func order(rng *rand.Rand) []byte {
 	b := fmt.Appendf(nil, `{"id":"%016x","customer":%d,"items":[`, rng.Uint64(), rng.IntN(1e7))
 	for len(b) < 1000 {
 		colour := []string{"dark green", "light blue", "orange", "violet"}[rng.IntN(4)]
-		b = fmt.Appendf(b, `{"article":%d,"colour":%q,"quantity":%d,"warehouse":"north-%d"},`, rng.IntN(1e6), colour, rng.IntN(9), rng.IntN(9))
+		b = fmt.Appendf(b, `{"article":%d,"colour":%q,"quantity":%d,"warehouse":"north-%d"},`,
+			rng.IntN(1e6), colour, rng.IntN(9), rng.IntN(9))
 	}
 	return append(b, "{}]}"...)
 }

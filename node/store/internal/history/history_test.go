@@ -197,7 +197,8 @@ func TestHistoryAgreesWithPlainLists(t *testing.T) {
 		got, want := r.Entries(l, entries), model.Entries(l, entries)
 		sameEntry := func(a, b *strong.Entry) bool { return a.Index == b.Index && a.Epoch == b.Epoch }
 		if !errors.Is(got.Err, want.Err) || !slices.EqualFunc(got.Entries, want.Entries, sameEntry) {
-			t.Fatalf("step %d, %+v: got %d entries and %v, want %d and %v", i, entries, len(got.Entries), got.Err, len(want.Entries), want.Err)
+			t.Fatalf("step %d, %+v: got %d entries and %v, want %d and %v",
+				i, entries, len(got.Entries), got.Err, len(want.Entries), want.Err)
 		}
 	}
 }
