@@ -31,11 +31,10 @@ type Stats struct {
 	Flushes     int // memtables written to a table
 	Compactions int
 
-	Syncs     int64 // of files
-	SyncTime  time.Duration
-	DirSyncs  int64
-	Written   int64  // bytes, compaction included
-	ReadBytes uint64 // by reads and compaction
+	Syncs    int64 // of files
+	SyncTime time.Duration
+	DirSyncs int64
+	Written  int64 // bytes, compaction included
 }
 
 // Stats returns the current metrics, or zero values once the store is closed.
@@ -69,7 +68,6 @@ func (s *Store) Stats() (out Stats) {
 		SyncTime:         d.SyncTime,
 		DirSyncs:         d.DirSyncs,
 		Written:          d.BytesWritten,
-		ReadBytes:        db.IORead,
 	}
 	history := s.history.Stats()
 	out.HistoryBytes = history.Bytes

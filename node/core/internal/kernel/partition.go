@@ -28,7 +28,6 @@ type Partition struct {
 	saved        step.Counters // as last put into a batch
 	touched      bool          // the counters may have changed in this step
 	hintsChanged bool          // the hint lines have changed in this step
-	changes      uint64
 
 	actors      []actor // they mint this store's dots in the partition
 	wasFallback bool    // it has minted as a fallback since the actors were drawn (E1b)
@@ -75,9 +74,6 @@ func (k *Kernel) Partitions() []*Partition {
 
 // ID returns the partition's number.
 func (p *Partition) ID() uint32 { return p.id }
-
-// Changes returns how many records have been staged in the partition since the process started.
-func (p *Partition) Changes() uint64 { return p.changes }
 
 // Counters returns the partition's counters, staged writes included.
 func (p *Partition) Counters() step.Counters { return p.counters }

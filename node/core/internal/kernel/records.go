@@ -185,7 +185,6 @@ func (r *Records) put(p *Partition, w *step.RecordWrite, mayShare bool) uint64 {
 	if slot := step.PurgeSlotOf(w.Object); !slot.IsZero() {
 		p.PurgeHeads.Note(slot.Pos(w.Bucket, w.Key))
 	}
-	p.changes++
 	for _, search := range p.searches {
 		search.strike(w.Bucket, w.Key)
 	}

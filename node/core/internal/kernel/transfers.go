@@ -64,6 +64,3 @@ func (s *Slots) Release() {
 	assert.That(s.taken > 0, "E19", "a transfer has ended that was never admitted")
 	s.taken--
 }
-
-// Taken returns how many transfers are running.
-func (s *Slots) Taken() int { return s.taken }
