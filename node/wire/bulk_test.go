@@ -57,3 +57,10 @@ func TestACopysRowsMustAscend(t *testing.T) {
 		}
 	}
 }
+
+// The two limits are set apart, and a batch above this one would be refused by every receiver.
+func TestAFullBatchFitsAMessage(t *testing.T) {
+	if rows := bulk.DefaultLimits.BatchRows; rows > MaxRows {
+		t.Errorf("a batch has up to %d rows, but a message at most %d", rows, MaxRows)
+	}
+}

@@ -117,6 +117,10 @@ func (k Key) encode() []byte {
 		return AppendPurgeKey(nil, k.Partition, k.Slot.Pos(k.Bucket, k.Key))
 	case KindPack:
 		return AppendPackKey(nil, k.Index)
+	case KindTally:
+		return append(AppendHead(nil, k.Partition, KindTally), k.Meta...)
+	case KindTallyChanges:
+		return AppendTallyChangesKey(nil, k.Index)
 	case KindExpiry:
 		return AppendExpiryKey(nil, k.Partition, k.Generation, k.ExpiryMS, k.Bucket, k.Key)
 	}
@@ -160,6 +164,8 @@ func FuzzDecodeKey(f *testing.F) {
 	f.Add(AppendEntryKey(nil, 7, 1))
 	f.Add(AppendHardKey(nil, 7))
 	f.Add(AppendPackKey(nil, 7))
+	f.Add(AppendTallyKey(nil, 7, 9))
+	f.Add(AppendTallyChangesKey(nil, 7))
 	f.Add(AppendValueKey(nil, 7, 1, 9, []byte("k")))
 	f.Add(AppendDoneKey(nil, 7, 1, strong.RequestID{StampMS: 1}))
 	f.Add(AppendExpiryKey(nil, 7, 1, 1000, 9, []byte("k")))
