@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -274,5 +275,20 @@ func TestASlowHandOffIsNotTimedOut(t *testing.T) {
 	}
 	if left := len(w.node("d").disk.hints); left > 0 || w.node("c").core.Stats().HintsDelivered < 300 {
 		t.Errorf("%d hints are left after %v", left, w.now)
+	}
+}
+
+// D14: copied records stay out of the history, so a position from the middle of a fill would miss the later ones.
+func TestAPositionFromTheMiddleOfAFillIsRefused(t *testing.T) {
+	w := newCopyWorld(newMoveWorld(t), "strict", "abc")
+	w.place(hashring.PlaceCopy, "a", "d")
+	w.untilHalf()
+	middle := w.node("d").disk.history.End()
+	w.expectCopied("d", "strict", 0)
+
+	load := step.Load{MaxRows: copiedKeys, MaxBytes: step.LoadSliceBytes}
+	got := w.node("d").disk.history.Changes(&load, step.ChangesQuery{After: middle})
+	if !errors.Is(got.Err, step.ErrHistoryGone) {
+		t.Errorf("got %d changes and the error %v, want the position to be refused", len(got.Rows), got.Err)
 	}
 }
