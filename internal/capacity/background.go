@@ -2,7 +2,8 @@ package capacity
 
 import "math"
 
-// Background work, as docs/TERABYTE.md describes it. A test of the command holds these constants to the node's.
+// Background work, as docs/TERABYTE.md describes it. These are copies of the node's constants. A test of the command
+// compares the pacer's prices and the indexes' share of memory with the originals; nothing checks the others.
 
 // What the pacer charges for a row, beside its bytes.
 const (
@@ -14,6 +15,10 @@ const (
 	shardFloor   = 4 << 20  // the default of --repair-floor, for each shard
 	shardCeiling = 64 << 20 // and that of --repair-ceiling
 	ceilingMax   = 512 << 20
+
+	// copyCPU is the processor time, in seconds, to send one small record in bulk and to receive another: the higher of two
+	// runs with 300,000 and 400,000 keys.
+	copyCPU = 25e-6
 
 	historyTime  = 60 * 60 // --history
 	historyShare = 0.1     // of the disk

@@ -195,7 +195,7 @@ func (m model) addProcessor(u *Usage, s situation) {
 	reads, writes := m.rates(s)
 	readBatched, readAlone := k.Read.cpu(readPath(m.w, s.nodes), m.w.ValueBytes)
 	writeBatched, writeAlone := k.Write.cpu(writePath(m.w, s.nodes), m.w.ValueBytes)
-	copied, _ := k.Write.cpu(path{visits: 2, copies: 1, stores: 1}, m.w.ValueBytes)
+	copied := copyCPU + k.Write.PerByte*m.w.ValueBytes*path{copies: 1, stores: 1}.handled()
 	u.Cores = m.k.Idle + reads*readBatched + writes*writeBatched + m.rebuilt(s)*copied
 	u.CoresUsed = u.Cores + spent(reads*(readAlone-readBatched)+writes*(writeAlone-writeBatched), m.c.Machine.Cores-u.Cores)
 }
