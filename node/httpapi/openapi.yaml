@@ -2303,6 +2303,21 @@ components:
                   problem: {type: string, description: Why the files on disk are not in use.}
               reclaiming: {type: boolean, description: The store is rewriting data to give space back.}
               repair_rate_bytes: {type: integer, description: Bytes per second currently allowed for moves and repair.}
+              tasks:
+                type: array
+                description: Its background tasks that have unfinished work.
+                items:
+                  type: object
+                  required: [name, jobs, done, left, still_ms]
+                  properties:
+                    name: {type: string}
+                    jobs: {type: integer, description: Due and unfinished.}
+                    done: {type: integer, description: 'Since the node started, in keys, log entries or bytes.'}
+                    left: {type: integer, description: 'An estimate, in the same unit.'}
+                    still_ms: {type: integer, description: The longest time for which one of the jobs has made no progress.}
+                    stalled: {type: boolean, description: That is five minutes or more.}
+                    partition: {type: integer, description: The partition of that job.}
+                    waits_for: {type: string, description: 'The node that holds it up, if known.'}
               note: {type: string}
               testing: {type: array, items: {type: string}, description: Test-only options enabled on this node. Must be empty in production.}
         testing: {type: array, items: {type: string}, description: 'Test-only options of all nodes, prefixed by node name, such as `n1 peer-via`.'}

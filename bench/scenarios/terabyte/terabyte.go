@@ -3,7 +3,7 @@
 // A node of a full cluster has 3.8 million keys in each partition. Three nodes with 8 partitions and 30 million keys
 // have partitions of that size. Each task runs there and on 1 million keys, and the figure is the ratio. Other
 // figures compare with an earlier build. Nearly all are counts, such as bytes read and processor time, which a busy
-// machine hardly changes. docs/TERABYTE.md has the results.
+// machine hardly changes. docs/TERABYTE.md explains the mechanisms.
 package terabyte
 
 import (
