@@ -50,6 +50,7 @@ type shape struct {
 	keys       int
 	valueBytes int
 	strong     bool
+	grown      bool   // one node is loaded and fills the others, which takes half the processor time
 	dir        string // "": a new one
 }
 
@@ -68,11 +69,15 @@ func (tb *testbed) start(ctx context.Context, s shape) (c *cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Quorate, err = servers.StartQuorate(ctx, s.bin, c.dir, s.nodes, false, c.env...)
+	first := s.nodes
+	if s.grown && !c.isLoaded() {
+		first = 1
+	}
+	c.Quorate, err = servers.StartQuorate(ctx, s.bin, c.dir, first, false, c.env...)
 	if err != nil {
 		return nil, err
 	}
-	settings := protocol.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: s.nodes, R: s.nodes/2 + 1, W: s.nodes/2 + 1}
+	settings := protocol.Bucket{Name: bucket, Mode: "eventual", Conflict: "lww", N: nodes}
 	if s.strong {
 		settings = protocol.Bucket{Name: bucket, Mode: "strong"}
 	}
@@ -89,19 +94,43 @@ func (tb *testbed) startLoaded(ctx context.Context, s shape) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	done := filepath.Join(c.dir, "loaded")
-	if _, err := os.Stat(done); err == nil {
+	if c.isLoaded() {
 		return c, nil
 	}
 	_, err = c.load(ctx, c.bulk(c.keyspace()))
+	for err == nil && len(c.Addrs()) < s.nodes {
+		err = c.grow(ctx)
+	}
 	if err == nil {
-		err = os.WriteFile(done, nil, 0o644)
+		err = os.WriteFile(c.loadedMark(), nil, 0o644)
 	}
 	if err != nil {
 		c.Stop()
 		return nil, err
 	}
 	return c, nil
+}
+
+func (c *cluster) loadedMark() string { return filepath.Join(c.dir, "loaded") }
+
+func (c *cluster) isLoaded() bool {
+	_, err := os.Stat(c.loadedMark())
+	return err == nil
+}
+
+// grow adds a node, and returns once it has all keys.
+func (c *cluster) grow(ctx context.Context) error {
+	before := used(c.Pids()...)
+	if err := c.Add(ctx); err != nil {
+		return err
+	}
+	if err := c.awaitFull(ctx); err != nil {
+		return err
+	}
+	err := c.settle(ctx)
+	spent := used(c.Pids()...).minus(before)
+	logf("a node was added in %.0f s: %.1f us for each key", spent.seconds, 1e6*spent.cpu/float64(c.keys))
+	return err
 }
 
 // discard stops the cluster and frees its disk for the next one.

@@ -13,6 +13,7 @@ import (
 	"github.com/quoratedb/quorate/bench/figures"
 	"github.com/quoratedb/quorate/bench/harness"
 	"github.com/quoratedb/quorate/bench/load"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -48,12 +49,12 @@ func (tb *testbed) compareSizes(ctx context.Context) (err error) {
 		return nil
 	}
 	var s sizes
-	s.small, err = tb.startLoaded(ctx, tb.keptShape(tb.small))
+	s.small, err = tb.startLoaded(ctx, tb.keptShape(tb.small, protocol.ModeEventual))
 	if err != nil {
 		return err
 	}
 	defer tb.discard(s.small)
-	s.large, err = tb.startLoaded(ctx, tb.keptShape(tb.large))
+	s.large, err = tb.startLoaded(ctx, tb.keptShape(tb.large, protocol.ModeEventual))
 	if err != nil {
 		return err
 	}
@@ -74,10 +75,11 @@ func (tb *testbed) compareSizes(ctx context.Context) (err error) {
 	return nil
 }
 
-func (tb *testbed) keptShape(keys int) shape {
-	s := shape{bin: tb.Bin, nodes: nodes, keys: keys, valueBytes: smallValue}
+// keptShape describes a cluster of small values that stays in the directory of -data, if there is one.
+func (tb *testbed) keptShape(keys int, mode string) shape {
+	s := shape{bin: tb.Bin, nodes: nodes, keys: keys, valueBytes: smallValue, strong: mode == protocol.ModeStrong, grown: true}
 	if tb.data != "" {
-		s.dir = filepath.Join(tb.data, fmt.Sprint(keys))
+		s.dir = filepath.Join(tb.data, fmt.Sprint(mode, "-", keys))
 	}
 	return s
 }

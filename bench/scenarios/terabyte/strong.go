@@ -9,6 +9,7 @@ import (
 
 	"github.com/quoratedb/quorate/bench/harness"
 	"github.com/quoratedb/quorate/bench/load"
+	"github.com/quoratedb/quorate/protocol"
 )
 
 const (
@@ -18,7 +19,7 @@ const (
 
 // strongCatchUp takes a member away while clients write, and counts what it is sent once it is back.
 func (tb *testbed) strongCatchUp(ctx context.Context) error {
-	c, err := tb.startLoaded(ctx, shape{bin: tb.Bin, nodes: nodes, keys: tb.large, valueBytes: smallValue, strong: true})
+	c, err := tb.startLoaded(ctx, tb.keptShape(tb.large, protocol.ModeStrong))
 	if err != nil {
 		return err
 	}
