@@ -119,22 +119,23 @@ func (n *node) start() {
 	w.mix(uint64(n.idx)<<32 | n.eng.boots)
 	for i := range w.draw.Shards {
 		cfg := step.Config{
-			Self:        n.sid,
-			Shard:       i,
-			Shards:      w.draw.Shards,
-			Rand:        rand.New(rand.NewPCG(w.coreRand.Uint64(), w.coreRand.Uint64())),
-			HLCBound:    n.eng.bound,
-			HintBytes:   w.draw.HintBytes / int64(w.draw.Shards),
-			Starts:      n.eng.boots,
-			Nonce:       n.nonce,
-			PurgeRows:   2, // so that a few tombstones take several slices
-			PurgeEvery:  w.draw.PurgeEvery,
-			RetryWindow: retryWindow,
-			ScrubEvery:  w.draw.ScrubEvery,
-			Strong:      w.draw.Strong.options(),
-			KeyWrites:   w.draw.KeyWrites,
-			HotRate:     w.draw.HotRate,
-			Bulk:        w.draw.bulkLimits(),
+			Self:          n.sid,
+			Shard:         i,
+			Shards:        w.draw.Shards,
+			Rand:          rand.New(rand.NewPCG(w.coreRand.Uint64(), w.coreRand.Uint64())),
+			HLCBound:      n.eng.bound,
+			HintBytes:     w.draw.HintBytes / int64(w.draw.Shards),
+			Starts:        n.eng.boots,
+			Nonce:         n.nonce,
+			PurgeRows:     2, // so that a few tombstones take several slices
+			PurgeSortRows: 4,
+			PurgeEvery:    w.draw.PurgeEvery,
+			RetryWindow:   retryWindow,
+			ScrubEvery:    w.draw.ScrubEvery,
+			Strong:        w.draw.Strong.options(),
+			KeyWrites:     w.draw.KeyWrites,
+			HotRate:       w.draw.HotRate,
+			Bulk:          w.draw.bulkLimits(),
 		}
 		n.shards = append(n.shards, &shard{n: n, idx: i, core: core.New(cfg, n.eng), lines: map[uint32][]antientropy.HintLine{}})
 	}

@@ -88,6 +88,7 @@ var table = []unit{
 		},
 	},
 	{dir: "node/store/internal/compression", level: 8, class: adapter},
+	{dir: "node/store/internal/fields", level: 8, class: adapter},
 	{dir: "node/store/internal/gaps", level: 8, class: adapter},
 	{dir: "node/core", level: 8, class: pure, only: []string{"node", "sim"}},
 	{dir: "node/store/internal/indexed", level: 8, class: adapter},

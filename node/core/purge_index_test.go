@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,25 @@ func TestPurgeDoesNotReadWhereItHasDropped(t *testing.T) {
 		w.late(at, "sloppy", "later", nthTombstone(20))
 	}
 	w.purged("the second round")
+}
+
+// The index has the order of the deletes. Lookups in that order would each read a block of their own.
+func TestPurgeLooksRecordsUpInKeyOrder(t *testing.T) {
+	const tombstones = 35 // two reads of the index, and twelve slices of lookups
+	w := purgeWorldWith(t, tombstones, nthTombstone, func(*purgeWorld) {})
+	var keys []string
+	w.failsLoad = func(n *wnode, l *step.Load) bool {
+		if q, ok := l.Query.(step.ObjectsQuery); ok && q.Summaries && n.name == "a" {
+			for _, row := range q.Keys {
+				keys = append(keys, string(row.Key))
+			}
+		}
+		return false
+	}
+	w.purged("the round")
+	if len(keys) != tombstones || !slices.IsSorted(keys) {
+		t.Errorf("looked up %v", keys)
+	}
 }
 
 // The pace is so slow that a whole survey would take longer than a lead waits. The rounds succeed all the same, and

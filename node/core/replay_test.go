@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/internal/bulk"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -147,5 +148,41 @@ func TestAReplicaThatHasMissedNothingStopsAtOnce(t *testing.T) {
 	w.expectCaughtUp()
 	if w.listed > 0 {
 		t.Errorf("%d changed keys were listed, although the trees were equal", w.listed)
+	}
+}
+
+// More partitions are behind than a shard replays at a time.
+func TestQueuedReplaysPassOverAnOwnerThatWasSilent(t *testing.T) {
+	const partitions = 64
+	base := newFillWorld(t, "abc", partitions, 3)
+	base.bulk = bulk.DefaultLimits
+	base.bulk.BatchRows = 1 // so that a replay pays from five keys on
+	for i := range 20 * partitions {
+		for _, name := range "abc" {
+			base.keep(base.node(string(name)), "strict", fmt.Sprint("key-", i), valueOf(7, uint64(i+1), "v"))
+		}
+	}
+	for _, n := range base.nodes {
+		base.recount(n)
+		base.again(n.name)
+	}
+	base.run(30 * time.Second)
+
+	asked := map[uint32]bool{} // the partitions for which c has asked a
+	began := base.now
+	base.fate = func(_, to *wnode, m step.Message) fate {
+		if question, ok := m.(*step.Replay); ok && to.name == "a" {
+			if !asked[question.Partition] && base.now > began+base.bulk.Silence+5*time.Second {
+				t.Errorf("a has been silent, and is asked for partition %d", question.Partition)
+			}
+			asked[question.Partition] = true
+			return drop
+		}
+		return deliver
+	}
+	base.again("c")
+	base.run(2 * time.Minute)
+	if len(asked) == 0 {
+		t.Error("a was never asked")
 	}
 }

@@ -209,6 +209,7 @@ func (w *world) start(n *wnode, confirmed bool) {
 		HintBytes:     n.hintBytes,
 		HintAge:       n.hintAge,
 		PurgeRows:     3,
+		PurgeSortRows: 40,
 		PurgeEvery:    w.purgeEvery,
 		ScrubEvery:    w.scrubEvery,
 		RepairFloor:   w.repairFloor,

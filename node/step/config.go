@@ -35,6 +35,8 @@ type Config struct {
 	PurgeEvery time.Duration
 	// PurgeRows is how many keys a purge drops in one step. 0: 128.
 	PurgeRows int
+	// PurgeSortRows is about how many keys a purge sorts before it looks their records up. 0: 32,768.
+	PurgeSortRows int
 	// RetryWindow is how long an eventual bucket remembers a write with an Idempotency-Key (E16b). 0: RetryWindow.
 	RetryWindow time.Duration
 

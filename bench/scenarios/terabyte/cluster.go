@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/quoratedb/quorate/bench/load"
@@ -271,20 +272,44 @@ func (c *cluster) restart(ctx context.Context, i int, env ...string) error {
 	return c.Restart(ctx, i)
 }
 
-// cacheFiles reads the files of node i, so that the system has them in memory if they fit.
-func (c *cluster) cacheFiles(i int) error {
-	return filepath.WalkDir(c.Data(i), func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
+// cacheFiles brings the files of the first n nodes into memory. If the process may lock that much, they stay there until
+// release is called; some systems drop pages that have not been used for a few seconds.
+func (c *cluster) cacheFiles(n int) (release func(), err error) {
+	var mapped [][]byte
+	release = func() {
+		for _, pages := range mapped {
+			_ = syscall.Munmap(pages) // fails only for a bad argument
+		}
+	}
+	for i := 0; i < n && err == nil; i++ {
+		err = filepath.WalkDir(c.Data(i), func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() || entry.Name() == "spare" {
+				return err
+			}
+			pages, err := cacheFile(path)
+			mapped = append(mapped, pages)
 			return err
-		}
-		file, err := os.Open(path)
-		if err != nil {
-			return nil // the node has removed it meanwhile
-		}
-		defer file.Close()
-		_, err = io.Copy(io.Discard, file)
-		return err
-	})
+		})
+	}
+	return release, err
+}
+
+// cacheFile returns the mapping that locks a file in memory, or nil if it could only be read.
+func cacheFile(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, nil // the node has removed it meanwhile
+	}
+	defer file.Close()
+	size, err := io.Copy(io.Discard, file)
+	if err != nil || size == 0 {
+		return nil, err
+	}
+	pages, err := syscall.Mmap(int(file.Fd()), 0, int(size), syscall.PROT_READ, syscall.MAP_SHARED)
+	if err == nil {
+		_ = syscall.Mlock(pages) // the rows' notes say how many reads have waited for the disk
+	}
+	return pages, err
 }
 
 // phase runs load through the given nodes, and fails if a request does. query is appended to the path of reads.

@@ -86,15 +86,19 @@ func (tb *testbed) keptShape(keys int, mode string) shape {
 
 // gets reads from the first node alone. The two clusters take turns, so that both meet the same noise.
 func (tb *testbed) gets(ctx context.Context, s sizes) error {
+	for _, c := range []*cluster{s.small, s.large} {
+		release, err := c.cacheFiles(1)
+		defer release()
+		if err != nil {
+			return err
+		}
+	}
 	cpu := map[*cluster][]float64{}
 	for round := range getRounds {
 		for _, c := range []*cluster{s.small, s.large} {
 			options := load.Options{Warm: time.Second, Dur: 3 * time.Second, Pids: c.Pids()[:1]}
 			if round == 0 {
 				options.Warm = 10 * time.Second
-				if err := c.cacheFiles(0); err != nil {
-					return err
-				}
 			}
 			result, err := c.phase(ctx, c.Addrs()[:1], c.keyspace(), fmt.Sprintf("get:64:%d:uniform", smallValue), "?r=1", options)
 			if err != nil {
@@ -103,9 +107,13 @@ func (tb *testbed) gets(ctx context.Context, s sizes) error {
 			cpu[c] = append(cpu[c], result.ServerCPU)
 		}
 	}
+	uncached, err := s.large.totalOfFirst(ctx, 1, "prefetches_total")
+	if err != nil {
+		return err
+	}
 	small, large := figures.Median(cpu[s.small]), figures.Median(cpu[s.large])
 	tb.add(harness.Row{Name: "CPU of a uniform GET on one node, large against small", Value: large / small, Unit: "x", Most: 1.3},
-		"%.1f and %.1f us; medians of %d rounds", large, small, getRounds)
+		"%.1f and %.1f us; medians of %d rounds; %.0f reads were expected to wait for the disk", large, small, getRounds, uncached)
 	return nil
 }
 

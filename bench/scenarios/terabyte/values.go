@@ -30,10 +30,17 @@ func (tb *testbed) lookups(ctx context.Context) error {
 		clusters = append(clusters, c)
 		loads = append(loads, spent)
 	}
+	for _, c := range clusters {
+		release, err := c.cacheFiles(nodes)
+		defer release()
+		if err != nil {
+			return err
+		}
+	}
 	rates := make([][]float64, len(clusters))
-	for round := range getRounds {
+	for range getRounds {
 		for i, c := range clusters {
-			rate, err := c.readRate(ctx, round == 0)
+			rate, err := c.readRate(ctx)
 			if err != nil {
 				return err
 			}
@@ -54,12 +61,7 @@ func (tb *testbed) lookups(ctx context.Context) error {
 	return nil
 }
 
-func (c *cluster) readRate(ctx context.Context, cacheFirst bool) (float64, error) {
-	for i := 0; cacheFirst && i < nodes; i++ {
-		if err := c.cacheFiles(i); err != nil {
-			return 0, err
-		}
-	}
+func (c *cluster) readRate(ctx context.Context) (float64, error) {
 	spec := fmt.Sprintf("get:64:%d:uniform", largeValue)
 	result, err := c.phase(ctx, c.Addrs(), c.keyspace(), spec, "", load.Options{Warm: time.Second, Dur: 4 * time.Second})
 	return result.Good, err

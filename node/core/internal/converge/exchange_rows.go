@@ -1,15 +1,11 @@
 package converge
 
 import (
-	"errors"
-
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum"
 )
-
-var errTooManyLoads = errors.New("too many slices are being read")
 
 // exchangeLoad reads rows for either side of an exchange.
 //
@@ -29,7 +25,7 @@ func (c *repairer) exchangeLoad(
 			return
 		}
 		if c.LoadsFull() {
-			then(&antientropy.Loaded{Err: errTooManyLoads})
+			then(&antientropy.Loaded{Err: kernel.ErrLoadsFull})
 			return
 		}
 		if l.Kind == antientropy.LoadObjects {

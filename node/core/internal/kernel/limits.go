@@ -33,6 +33,7 @@ const (
 	defaultScrubEvery = 24 * time.Hour
 	defaultPurgeEvery = time.Minute
 	defaultPurgeRows  = 128
+	defaultPurgeSort  = 32 << 10
 	defaultWaitCount  = 1 << 10
 	defaultWatchBytes = 64 << 20
 	defaultWaitBytes  = 64 << 20
@@ -62,6 +63,7 @@ func withDefaults(cfg step.Config) step.Config {
 	cfg.ScrubEvery = cmp.Or(cfg.ScrubEvery, defaultScrubEvery)
 	cfg.PurgeEvery = cmp.Or(cfg.PurgeEvery, defaultPurgeEvery)
 	cfg.PurgeRows = cmp.Or(cfg.PurgeRows, defaultPurgeRows)
+	cfg.PurgeSortRows = cmp.Or(cfg.PurgeSortRows, defaultPurgeSort)
 	cfg.RetryWindow = cmp.Or(cfg.RetryWindow, step.RetryWindow)
 	cfg.RepairTarget = cmp.Or(cfg.RepairTarget, defaultRepairTarget)
 	shards := int64(max(cfg.Shards, 1))

@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"errors"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -11,6 +12,9 @@ func (k *Kernel) Load(l step.Load, then func(*step.Loaded)) {
 	k.loads[l.Token] = then
 	k.ready.Loads = append(k.ready.Loads, l)
 }
+
+// ErrLoadsFull is the error of work that has given up because of LoadsFull.
+var ErrLoadsFull = errors.New("too many loads are running")
 
 // LoadsFull reports whether so many loads are running that no further one may begin.
 func (k *Kernel) LoadsFull() bool { return len(k.loads) >= MaxLoads }

@@ -14,7 +14,7 @@ type probe struct {
 
 func (c *Purger) beginProbe(p *partition) {
 	o := &probe{}
-	o.scan = scan{c: c, partition: p, visitor: o, rows: 1, raises: true}
+	o.scan = scan{c: c, partition: p, visitor: o, gather: 1, raises: true}
 	p.probing = true
 	o.begin()
 }

@@ -16,7 +16,7 @@ const (
 	waves           = 8               // per PurgeEvery; rounds that start together can share one ring command
 	maxIdleBackoff  = 4               // maximum doublings of the delay after rounds that purged nothing
 	maxAbortBackoff = 4               // the same after failed rounds
-	surveySlices    = 8               // a survey looks up no record, so it reads so many slices of a walk at once
+	indexSlices     = 8               // an entry is cheaper than its record, so a read of the index takes so many PurgeRows
 	passTimeout     = 2 * time.Minute // delay before requesting an unfinished exchange again
 )
 

@@ -1,14 +1,15 @@
 package purge
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/quoratedb/quorate/antientropy"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 )
 
-var errTooManyLoads = errors.New("too many slices are being read")
+// maxGatheredBytes bounds the keys that a scan holds, if they are long.
+const maxGatheredBytes = 1 << 20
 
 // visitor is what a scan reads the index for.
 type visitor interface {
@@ -25,7 +26,7 @@ type scan struct {
 	c         *Purger
 	partition *partition
 	visitor   visitor
-	rows      int // in a slice
+	gather    int // entries to read before they are visited; 0: those of one slice
 	// raises is set if the scan moves the heads past the entries that do not stay. A partition has one such scan at most.
 	raises  bool
 	stopped bool // set by the visitor, to end the scan at its next step
@@ -33,6 +34,9 @@ type scan struct {
 	lanes  []step.PurgeLane // the first is being read
 	upto   uint64           // its limit
 	lowest uint64           // the least rank that stays in it
+
+	gathered      []step.PurgeEntry // read from it, and not visited yet
+	gatheredBytes int               // of their keys
 }
 
 func (s *scan) begin() {
@@ -81,14 +85,14 @@ func (s *scan) beginLane() {
 	s.end(nil)
 }
 
-// read visits one slice. An actor's lane is read beyond its limit, so that the lanes of dead actors are found empty and
+// read reads one slice. An actor's lane is read beyond its limit, so that the lanes of dead actors are found empty and
 // forgotten. A timed one is not: the markers of values that were overwritten before their time lie there.
 func (s *scan) read(from step.PurgePos) {
 	q := step.PurgeIndexQuery{From: from, UptoRank: step.LastRank}
 	if from.Timed() {
 		q.UptoRank = s.upto
 	}
-	s.load(q, s.rows, func(l *step.Loaded) {
+	s.load(q, s.sliceRows(), func(l *step.Loaded) {
 		entries, more := l.Purge, l.More
 		rest := min(q.UptoRank, step.LastRank-1) + 1 // the least rank of the entries after these
 		beyond := slices.IndexFunc(entries, func(e step.PurgeEntry) bool { return e.Rank > s.upto })
@@ -103,8 +107,32 @@ func (s *scan) read(from step.PurgePos) {
 			from.Rank = last.Rank
 			from.Key = append(slices.Clip(last.Key), 0)
 		}
+		if enough := s.add(entries); more && !enough {
+			s.read(from)
+			return
+		}
+		entries = s.gathered
+		s.gathered = nil
+		s.gatheredBytes = 0
 		s.visitor.visit(entries, func() { s.advance(from, rest, more) })
 	})
+}
+
+func (s *scan) sliceRows() int {
+	rows := indexSlices * s.c.Config().PurgeRows
+	if s.gather > 0 {
+		return min(rows, s.gather)
+	}
+	return rows
+}
+
+// add gathers entries, and reports whether there are enough for a visit.
+func (s *scan) add(entries []step.PurgeEntry) (enough bool) {
+	s.gathered = append(s.gathered, entries...)
+	for i := range entries {
+		s.gatheredBytes += len(entries[i].Key)
+	}
+	return len(s.gathered) >= s.gather || s.gatheredBytes >= maxGatheredBytes
 }
 
 // stays records that a visited entry is still in the index.
@@ -134,7 +162,7 @@ func (s *scan) end(err error) {
 func (s *scan) load(q step.PurgeIndexQuery, rows int, then func(*step.Loaded)) {
 	s.c.Pacer.Pay(antientropy.ClassPurge, step.LookupCost, func() {
 		if s.c.LoadsFull() {
-			s.end(errTooManyLoads)
+			s.end(kernel.ErrLoadsFull)
 			return
 		}
 		s.c.Load(step.Load{Partition: s.partition.ID(), MaxRows: rows, Query: q}, func(l *step.Loaded) {

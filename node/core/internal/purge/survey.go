@@ -31,7 +31,7 @@ func (c *Purger) surveyFor(m *step.RoundAsk) {
 		running.stopped = true
 	}
 	s := &survey{lead: m.From, ask: ask, seen: version.Vector{}}
-	s.scan = scan{c: c, partition: p, visitor: s, rows: surveySlices * c.Config().PurgeRows}
+	s.scan = scan{c: c, partition: p, visitor: s}
 	p.survey = s
 	c.surveys++
 	s.begin()

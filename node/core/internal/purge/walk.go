@@ -1,6 +1,7 @@
 package purge
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
@@ -102,7 +103,7 @@ func (c *Purger) beginWalks() {
 
 func (c *Purger) beginWalk(p *partition) {
 	w := &walk{}
-	w.scan = scan{c: c, partition: p, visitor: w, rows: c.Config().PurgeRows, raises: true}
+	w.scan = scan{c: c, partition: p, visitor: w, gather: c.Config().PurgeSortRows, raises: true}
 	if c.needsWalk(p) {
 		w.generation = c.Ring().Purge(p.ID()).Generation
 	}
@@ -135,12 +136,24 @@ func (w *walk) expiredBy() int64 {
 	return w.c.Ring().Purge(w.partition.ID()).TimeMS
 }
 
-// visit looks up the entries' records in the background, settles them in one batch, and goes on once that is durable.
+// visit settles the entries in the order of their keys. After many deletes, neighbours then share the read of a block,
+// which is larger than most values that they free.
 func (w *walk) visit(entries []step.PurgeEntry, next func()) {
+	slices.SortFunc(entries, func(a, b step.PurgeEntry) int { return bytes.Compare(a.Key, b.Key) })
+	w.settleAll(entries, next)
+}
+
+func (w *walk) settleAll(entries []step.PurgeEntry, next func()) {
 	if len(entries) == 0 {
 		next()
 		return
 	}
+	n := min(len(entries), w.c.Config().PurgeRows)
+	w.settleSlice(entries[:n], func() { w.settleAll(entries[n:], next) })
+}
+
+// settleSlice looks up the entries' records in the background, settles them in one batch, and goes on once that is durable.
+func (w *walk) settleSlice(entries []step.PurgeEntry, next func()) {
 	var keys []step.Row
 	for i := range entries {
 		if e := &entries[i]; !w.c.Ring().Deleted(e.Bucket) {

@@ -90,6 +90,7 @@ func (r *replay) tick() {
 	switch now := r.c.Mono(); {
 	case r.question == nil:
 	case now >= r.heard+r.c.limits.Silence:
+		r.c.askLast(r.peer)
 		r.turnToNextOwner()
 	case now >= r.repeatAt:
 		r.send()

@@ -99,9 +99,19 @@ func (c *Replayer) OnReply(m *step.ReplayReply) {
 
 // OnDown turns away from a store whose connection was lost.
 func (c *Replayer) OnDown(store hashring.SID) {
+	c.askLast(store)
 	for _, r := range slices.Clone(c.running()) {
 		if r.question != nil && r.peer == store {
 			r.turnToNextOwner()
+		}
+	}
+}
+
+// askLast moves a silent owner to the end of every replay's list, so that those in the queue do not each wait for it.
+func (c *Replayer) askLast(silent hashring.SID) {
+	for _, r := range c.replays {
+		if i := slices.Index(r.owners, silent); i >= 0 {
+			r.owners = slices.Concat(r.owners[:i], r.owners[i+1:], r.owners[i:i+1])
 		}
 	}
 }

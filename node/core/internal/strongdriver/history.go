@@ -1,9 +1,8 @@
 package strongdriver
 
 import (
-	"errors"
-
 	"github.com/quoratedb/quorate/internal/plant"
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -40,8 +39,6 @@ func follows(r *strong.Replica, era uint64, next *strong.Entry) bool {
 	return nextEra == era || next.Kind == strong.Barrier && nextEra > era
 }
 
-var errLoadsFull = errors.New("too many loads are running")
-
 // appliedAfter calls then with the next applied entries after a position, about step.LoadSliceBytes of them, or none if
 // there are no newer ones. It does so at once if the log has them, and otherwise in a later step, by which time the replica
 // may have stopped leading. The replica's step must have begun.
@@ -62,7 +59,7 @@ func (c *Driver) appliedAfter(sp *partition, index, era uint64, then func([]*str
 		then(entries, nil)
 		return
 	case c.LoadsFull():
-		then(nil, errLoadsFull)
+		then(nil, kernel.ErrLoadsFull)
 		return
 	}
 	load := step.Load{

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/syndtr/goleveldb/leveldb/storage"
+
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 // The state that a checkpoint records is uvarints: the number of the next file, the last stamp, the number of runs, id
@@ -32,13 +34,13 @@ func (h *History) Seal() (save func() (state []byte)) {
 }
 
 func (h *History) state() []byte {
-	out := appendUvarints(nil, h.open.number, h.stamp, uint64(len(h.runs)))
+	out := fields.AppendUvarints(nil, h.open.number, h.stamp, uint64(len(h.runs)))
 	for _, r := range h.runs {
-		out = appendUvarints(out, r.id, r.after)
+		out = fields.AppendUvarints(out, r.id, r.after)
 	}
 	for id, s := range h.streams {
 		if !id.strong() {
-			out = appendUvarints(out, uint64(id), s.last)
+			out = fields.AppendUvarints(out, uint64(id), s.last)
 		}
 	}
 	return out
@@ -71,18 +73,18 @@ func (h *History) save(f *file) {
 // and deletes the files that it cannot use. It fails only if the state cannot be decoded.
 func (h *History) Resume(state []byte) error {
 	if len(state) > 0 {
-		d := decoder{rest: state}
-		h.open.number = d.uvarint()
-		h.stamp = d.uvarint()
-		for range min(d.uvarint(), maxRuns) {
-			h.runs = append(h.runs, run{id: d.uvarint(), after: d.uvarint()})
+		d := fields.Read(state)
+		h.open.number = d.Uvarint()
+		h.stamp = d.Uvarint()
+		for range min(d.Uvarint(), maxRuns) {
+			h.runs = append(h.runs, run{id: d.Uvarint(), after: d.Uvarint()})
 		}
 		h.loadFiles()
-		for d.more() {
-			id := streamID(d.uvarint())
-			h.stream(id).last = d.uvarint()
+		for d.More() {
+			id := streamID(d.Uvarint())
+			h.stream(id).last = d.Uvarint()
 		}
-		if d.bad || h.open.number == 0 {
+		if d.Bad() || h.open.number == 0 {
 			return errors.New("cannot decode the state of the history")
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/syndtr/goleveldb/leveldb/storage"
+
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 // A file has the blocks of one checkpoint. Each part ends with its CRC-32C, in 4 bytes, big-endian.
@@ -77,11 +79,11 @@ func readChecked(r io.ReaderAt, from, to int64) ([]byte, error) {
 
 // layOut returns the ends of a sealed file's blocks, and what follows them in the file.
 func (f *file) layOut() (ends []uint32, tail []byte) {
-	tail = appendUvarints(nil, fileFormat, f.number, uint64(f.sealed.UnixMilli()))
+	tail = fields.AppendUvarints(nil, fileFormat, f.number, uint64(f.sealed.UnixMilli()))
 	end := 0
 	for i := range f.drafts {
 		d := &f.drafts[i]
-		tail = appendUvarints(tail, uint64(d.stream), d.after, max(d.last, d.after)-d.after, uint64(d.buckets), uint64(len(d.body)))
+		tail = fields.AppendUvarints(tail, uint64(d.stream), d.after, max(d.last, d.after)-d.after, uint64(d.buckets), uint64(len(d.body)))
 		end += len(d.body) + crc32.Size
 		ends = append(ends, uint32(end))
 	}
@@ -130,25 +132,25 @@ func (h *History) readIndex(number uint64) (*file, []indexed, error) {
 }
 
 func decodeIndex(index []byte, f *file) (*file, []indexed, error) {
-	d := decoder{rest: index}
-	if d.uvarint() != fileFormat || d.uvarint() != f.number {
+	d := fields.Read(index)
+	if d.Uvarint() != fileFormat || d.Uvarint() != f.number {
 		return nil, nil, errDamaged
 	}
-	f.sealed = time.UnixMilli(int64(d.uvarint()))
+	f.sealed = time.UnixMilli(int64(d.Uvarint()))
 	var lines []indexed
 	end := uint64(0)
-	for d.more() {
-		line := indexed{stream: streamID(d.uvarint())}
-		line.after = d.uvarint()
-		line.last = line.after + d.uvarint()
-		line.buckets = bucketSet(d.uvarint())
-		size := d.uvarint()
+	for d.More() {
+		line := indexed{stream: streamID(d.Uvarint())}
+		line.after = d.Uvarint()
+		line.last = line.after + d.Uvarint()
+		line.buckets = bucketSet(d.Uvarint())
+		size := d.Uvarint()
 		line.isCut = size == 0
 		lines = append(lines, line)
 		end += size + crc32.Size
 		f.ends = append(f.ends, uint32(end))
 	}
-	if d.bad || end > uint64(f.size) {
+	if d.Bad() || end > uint64(f.size) {
 		return nil, nil, errDamaged
 	}
 	return f, lines, nil

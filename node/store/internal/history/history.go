@@ -10,6 +10,7 @@ import (
 	"github.com/quoratedb/quorate/internal/assert"
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 // Options configures a History. All fields are required.
@@ -67,10 +68,10 @@ func New(dir leveldisk.Base, o Options) *History {
 func (h *History) Note(note []byte) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	d := decoder{rest: note}
+	d := fields.Read(note)
 	timeMS := int64(0)
-	for d.more() {
-		kind, field := byte(d.uvarint()), d.uvarint()
+	for d.More() {
+		kind, field := byte(d.Uvarint()), d.Uvarint()
 		switch kind {
 		case eventRun:
 			h.beginRun(field)
@@ -78,19 +79,19 @@ func (h *History) Note(note []byte) {
 			timeMS = int64(field)
 		case eventChange:
 			h.stamp = step.NextStamp(h.stamp, timeMS)
-			h.add(eventualStream(field), h.stamp, hashring.BucketID(d.uvarint()), d.bytes())
+			h.add(eventualStream(field), h.stamp, hashring.BucketID(d.Uvarint()), d.Bytes())
 		case eventBreak:
 			h.stamp = step.NextStamp(h.stamp, timeMS)
 			h.cutFrom(eventualStream(field), 0).last = h.stamp
 		case eventEntry:
-			h.addEntry(strongStream(field), d.uvarint(), d.bytes())
+			h.addEntry(strongStream(field), d.Uvarint(), d.Bytes())
 		case eventCutTail:
-			h.cutFrom(strongStream(field), d.uvarint())
+			h.cutFrom(strongStream(field), d.Uvarint())
 		default:
-			d.bad = true
+			d.Fail()
 		}
 	}
-	assert.That(!d.bad, "D14", "a note that has passed its checksum must decode")
+	assert.That(!d.Bad(), "D14", "a note that has passed its checksum must decode")
 }
 
 // Publish lets readers see the eventual changes noted so far. The caller makes their records readable first.
@@ -164,7 +165,7 @@ func (h *History) add(id streamID, number uint64, bucket hashring.BucketID, item
 	d.span = b.span
 	d.body = binary.AppendUvarint(d.body, number-s.last)
 	d.body = binary.AppendUvarint(d.body, uint64(bucket))
-	d.body = appendBytes(d.body, item)
+	d.body = fields.AppendBytes(d.body, item)
 	s.last = number
 	s.open = len(d.body) < id.blockBytes()
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 // A note is a sequence of events. Each is its kind (1 byte) and the fields named here. Numbers are uvarints, and byte
@@ -41,7 +42,7 @@ func (n *Note) Change(p uint32, b hashring.BucketID, key []byte) {
 	n.noteTime()
 	n.begin(eventChange, uint64(p))
 	n.bytes = binary.AppendUvarint(n.bytes, uint64(b))
-	n.bytes = appendBytes(n.bytes, key)
+	n.bytes = fields.AppendBytes(n.bytes, key)
 }
 
 // Break notes that changes of a partition's eventual buckets are left out, so that no earlier position is valid.
@@ -54,7 +55,7 @@ func (n *Note) Break(p uint32) {
 func (n *Note) Entry(p uint32, index uint64, encoded []byte) {
 	n.begin(eventEntry, uint64(p))
 	n.bytes = binary.AppendUvarint(n.bytes, index)
-	n.bytes = appendBytes(n.bytes, encoded)
+	n.bytes = fields.AppendBytes(n.bytes, encoded)
 }
 
 // CutTail notes that a strong log has dropped its entries from an index on.
@@ -72,44 +73,4 @@ func (n *Note) noteTime() {
 
 func (n *Note) begin(kind byte, firstField uint64) {
 	n.bytes = binary.AppendUvarint(append(n.bytes, kind), firstField)
-}
-
-func appendBytes(dst, b []byte) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
-}
-
-func appendUvarints(dst []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	return dst
-}
-
-// decoder reads fields, and remembers whether one was missing.
-type decoder struct {
-	rest []byte
-	bad  bool
-}
-
-func (d *decoder) more() bool { return len(d.rest) > 0 && !d.bad }
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	if n <= 0 {
-		d.bad = true
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-func (d *decoder) bytes() []byte {
-	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
-		d.bad = true
-		return nil
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 	"github.com/quoratedb/quorate/node/wire"
 )
 
@@ -84,12 +85,12 @@ func (h *History) walk(
 			return 0, false
 		}
 		read += len(body)
-		d := decoder{rest: body}
+		d := fields.Read(body)
 		for number := b.after; number < b.last; {
-			number += d.uvarint()
-			it := item{number: number, bucket: hashring.BucketID(d.uvarint()), bytes: d.bytes()}
+			number += d.Uvarint()
+			it := item{number: number, bucket: hashring.BucketID(d.Uvarint()), bytes: d.Bytes()}
 			switch {
-			case d.bad:
+			case d.Bad():
 				return 0, false
 			case number > upto:
 				return upto, true

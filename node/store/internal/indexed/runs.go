@@ -12,7 +12,7 @@ const (
 )
 
 // runs keeps the blocks that lookups of neighbouring keys read again and again, as checkpoints and purge rounds do.
-// A block is kept only when it is read a second time, so that lookups of random keys copy nothing.
+// A block is kept only if it or the one before it has just been read, so that lookups of random keys copy nothing.
 type runs [runSlots]struct {
 	seen atomic.Uint64 // the blockID that was last read
 	kept atomic.Pointer[keptBlock]
@@ -41,8 +41,9 @@ func (r *runs) get(id blockID) []byte {
 // noteRead is called with each intact block that a lookup has read.
 func (r *runs) noteRead(id blockID, raw []byte) {
 	s := &r[id.slot()]
-	before := s.seen.Swap(uint64(id))
-	if before == uint64(id) && len(raw) <= maxRunBlock {
+	again := s.seen.Swap(uint64(id)) == uint64(id)
+	follows := r[(id-1).slot()].seen.Load() == uint64(id-1)
+	if (again || follows) && len(raw) <= maxRunBlock {
 		s.kept.Store(&keptBlock{id, bytes.Clone(raw)})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 	"github.com/quoratedb/quorate/quorum/version"
 )
 
@@ -34,12 +35,12 @@ func DecodePurgeRow(b []byte) (context version.Vector, err error) {
 	if err != nil {
 		return nil, err
 	}
-	d := fields{b: body}
-	for len(d.b) > 0 {
-		actor := version.Actor(d.uvarint())
-		context = append(context, version.Dot{Actor: actor, Counter: d.uvarint()})
+	d := fields.Read(body)
+	for d.More() {
+		actor := version.Actor(d.Uvarint())
+		context = append(context, version.Dot{Actor: actor, Counter: d.Uvarint()})
 	}
-	if d.bad || !context.Valid() {
+	if d.Bad() || !context.Valid() {
 		return nil, fmt.Errorf("%w: an entry of the purge index has no valid context", step.ErrCorrupt)
 	}
 	return context, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 	"github.com/quoratedb/quorate/node/wire"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -96,33 +97,33 @@ func DecodeCounters(b []byte) (step.Counters, error) {
 	if err != nil {
 		return step.Counters{}, err
 	}
-	d := fields{b: body}
-	c := step.Counters{ScrubbedMS: int64(d.uvarint())}
-	n := d.uvarint()
-	if n > uint64(len(d.b)/minHintLine) {
-		d.bad = true
+	d := fields.Read(body)
+	c := step.Counters{ScrubbedMS: int64(d.Uvarint())}
+	n := d.Uvarint()
+	if n > uint64(d.Left()/minHintLine) {
+		d.Fail()
 	}
-	if !d.bad && n > 0 {
+	if !d.Bad() && n > 0 {
 		c.Hints = make([]antientropy.HintLine, n)
 		for i := range c.Hints {
-			c.Hints[i] = d.hintLine()
+			c.Hints[i] = readHintLine(&d)
 		}
 	}
-	c.CopiedTo = d.text()
-	if d.bad || len(d.b) != 0 {
+	c.CopiedTo = string(d.Bytes())
+	if !d.Done() {
 		return step.Counters{}, fmt.Errorf("%w: counters do not decode", step.ErrCorrupt)
 	}
 	return c, nil
 }
 
-func (d *fields) hintLine() antientropy.HintLine {
-	l := antientropy.HintLine{Target: d.sid(), Hints: d.uvarint(), Bytes: d.uvarint()}
-	oldest := d.uvarint()
+func readHintLine(d *fields.Reader) antientropy.HintLine {
+	l := antientropy.HintLine{Target: readSID(d), Hints: d.Uvarint(), Bytes: d.Uvarint()}
+	oldest := d.Uvarint()
 	if oldest > math.MaxInt64 {
-		d.bad = true
+		d.Fail()
 	}
 	l.OldestMS = int64(oldest)
-	l.Dirty = d.uvarint()
+	l.Dirty = d.Uvarint()
 	return l
 }
 
@@ -139,9 +140,9 @@ func DecodeOwner(b []byte) (sid hashring.SID, boot uint64, err error) {
 	if err != nil {
 		return sid, 0, err
 	}
-	d := fields{b: body}
-	sid, boot = d.sid(), d.uvarint()
-	if d.bad || len(d.b) != 0 {
+	d := fields.Read(body)
+	sid, boot = readSID(&d), d.Uvarint()
+	if !d.Done() {
 		return sid, 0, fmt.Errorf("%w: owner row does not decode", step.ErrCorrupt)
 	}
 	return sid, boot, nil
@@ -162,37 +163,4 @@ func DecodeBound(b []byte) (version.HLC, error) {
 	return version.HLC(binary.BigEndian.Uint64(body)), nil
 }
 
-type fields struct {
-	b   []byte
-	bad bool
-}
-
-func (d *fields) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 {
-		d.bad, d.b = true, nil
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-func (d *fields) sid() (s hashring.SID) {
-	if len(d.b) < len(s) {
-		d.bad, d.b = true, nil
-		return s
-	}
-	d.b = d.b[copy(s[:], d.b):]
-	return s
-}
-
-func (d *fields) text() string {
-	n := d.uvarint()
-	if n > uint64(len(d.b)) {
-		d.bad, d.b = true, nil
-		return ""
-	}
-	s := string(d.b[:n])
-	d.b = d.b[n:]
-	return s
-}
+func readSID(d *fields.Reader) hashring.SID { return hashring.SID(d.Fixed(len(hashring.SID{}))) }

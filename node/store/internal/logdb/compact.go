@@ -9,6 +9,8 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
+
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 const (
@@ -78,7 +80,7 @@ func (c *compactor) write(b *leveldb.Batch) error {
 	defer c.mu.Unlock()
 	for _, prefix := range slices.Sorted(maps.Keys(c.changed)) {
 		if n := c.stale[prefix]; n > 0 {
-			b.Put(numberedKey(keyStale, prefix), appendUvarints(nil, uint64(n)))
+			b.Put(numberedKey(keyStale, prefix), fields.AppendUvarints(nil, uint64(n)))
 		} else {
 			b.Delete(numberedKey(keyStale, prefix))
 			delete(c.stale, prefix)

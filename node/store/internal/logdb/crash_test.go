@@ -15,6 +15,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/internal/testing/crashfs"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 // survive writes and reclaims through a number of power cuts. After each one the database
@@ -175,7 +176,7 @@ func TestLostFiles(t *testing.T) {
 		}
 		// As if the second checkpoint had not begun.
 		var b leveldb.Batch
-		b.Put([]byte(keyCovered), appendUvarints(nil, 1, uint64(db.log.id.salt)))
+		b.Put([]byte(keyCovered), fields.AppendUvarints(nil, 1, uint64(db.log.id.salt)))
 		b.Delete([]byte(keySegment + "\x00\x00\x00\x00\x00\x00\x00\x02"))
 		must(t, db.tree.Write(&b))
 		must(t, db.Close())

@@ -9,6 +9,8 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
+
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 // ledger knows which values of the log the tree points to (D9). A value is born when a checkpoint writes a pointer to
@@ -169,14 +171,14 @@ func (l *ledger) record(id entryID, set *entrySet, b *leveldb.Batch, write func(
 		u.size = max(u.size+u.uncounted, e.end)
 		u.live = max(0, u.live+e.live)
 		changed[number] = u
-		b.Put(numberedKey(keySegment, number), appendUvarints(nil, uint64(u.size), uint64(u.live)))
+		b.Put(numberedKey(keySegment, number), fields.AppendUvarints(nil, uint64(u.size), uint64(u.live)))
 		if len(e.born)+len(e.died) > 0 {
 			key := binary.BigEndian.AppendUint64(entriesPrefix(number), uint64(id))
 			b.Put(key, appendOffsets(appendOffsets(nil, e.born), e.died))
 		}
 	}
 	if set.misses > 0 {
-		b.Put([]byte(keyMisses), appendUvarints(nil, l.missCount()+set.misses))
+		b.Put([]byte(keyMisses), fields.AppendUvarints(nil, l.missCount()+set.misses))
 	}
 	if err := write(b); err != nil {
 		return err
@@ -266,7 +268,7 @@ func (l *ledger) remove(segment, nextCopy uint64) error {
 	l.updating.Lock()
 	defer l.updating.Unlock()
 	var b leveldb.Batch
-	b.Put([]byte(keyNextCopy), appendUvarints(nil, nextCopy))
+	b.Put([]byte(keyNextCopy), fields.AppendUvarints(nil, nextCopy))
 	b.Delete(numberedKey(keySegment, segment))
 	it := l.db.tree.Live().NewIterator(util.BytesPrefix(entriesPrefix(segment)))
 	for it.Next() {

@@ -30,7 +30,7 @@ type group struct {
 	keys   []ref // in order of arrival; guarded by the buffer's lock
 
 	sorting sync.Mutex
-	sorted  []ref // the first len(sorted) of keys; replaced, never changed
+	sorted  []ref // the first len(sorted) of keys; replaced or appended to, never changed
 }
 
 // groupIndex returns the index of the first group at or after prefix. The caller holds mu.
@@ -88,37 +88,69 @@ func (b *buffer) sort(g *group) ([]ref, entries) {
 		return g.sorted, e
 	}
 	e.sort(added)
-	old, merged := g.sorted, make([]ref, 0, len(g.sorted)+len(added))
-	for _, r := range added {
-		i := e.search(old, e.at(r))
-		merged, old = append(append(merged, old[:i]...), r), old[i:]
-	}
-	g.sorted = append(merged, old...)
+	g.sorted = e.merge(g.sorted, added)
 	return g.sorted, e
 }
 
-// sort orders keys of one group. It compares their next eight bytes first, from a copy: the keys themselves are spread
-// over the buffer, so each look at one misses the processor's cache.
+// merge joins two sorted lists, of which added is not empty. It may append to old, but changes none of its elements.
+func (e entries) merge(old, added []ref) []ref {
+	if len(old) == 0 || e.compare(old[len(old)-1], added[0]) < 0 { // as in a fill
+		return append(old, added...)
+	}
+	merged := make([]ref, 0, len(old)+len(added))
+	for _, r := range added {
+		i := e.search(old, e.at(r))
+		merged = append(append(merged, old[:i]...), r)
+		old = old[i:]
+	}
+	return append(merged, old...)
+}
+
+func (e entries) compare(a, b ref) int { return bytes.Compare(e.at(a), e.at(b)) }
+
+// headed is a key with a copy of the first eight bytes in which it may differ from the others.
+type headed struct {
+	head uint64
+	key  ref
+}
+
+// sort orders keys by their heads, and only those with equal heads by themselves: the keys are spread over the buffer,
+// so each look at one misses the processor's cache.
 func (e entries) sort(keys []ref) {
-	type headed struct {
-		head uint64
-		key  ref
+	if slices.IsSortedFunc(keys, e.compare) {
+		return
 	}
-	all := make([]headed, len(keys))
-	for i, key := range keys {
-		var start [PrefixSize + 8]byte
-		copy(start[:], e.at(key))
-		all[i] = headed{binary.BigEndian.Uint64(start[PrefixSize:]), key}
-	}
+	all := e.heads(keys)
 	slices.SortFunc(all, func(x, y headed) int {
 		if x.head != y.head {
 			return cmp.Compare(x.head, y.head)
 		}
-		return bytes.Compare(e.at(x.key), e.at(y.key))
+		return cmp.Compare(x.key, y.key) // the order of arrival, which is often the right one
 	})
+	tiedFrom := 0
 	for i := range all {
 		keys[i] = all[i].key
+		if last := i+1 == len(all) || all[i+1].head != all[i].head; last {
+			slices.SortFunc(keys[tiedFrom:i+1], e.compare)
+			tiedFrom = i + 1
+		}
 	}
+}
+
+func (e entries) heads(keys []ref) []headed {
+	shared := e.at(keys[0])
+	for _, key := range keys {
+		for !bytes.HasPrefix(e.at(key), shared) {
+			shared = shared[:len(shared)-1]
+		}
+	}
+	all := make([]headed, len(keys))
+	for i, key := range keys {
+		var head [8]byte
+		copy(head[:], e.at(key)[len(shared):])
+		all[i] = headed{binary.BigEndian.Uint64(head[:]), key}
+	}
+	return all
 }
 
 // search returns the index of the first sorted entry at or after key.

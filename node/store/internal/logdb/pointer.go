@@ -12,6 +12,7 @@ import (
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/store/internal/compression"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 // pointer is the location and checksum of a value in the log. It is encoded as pointerTag, three uvarints,
@@ -27,14 +28,7 @@ const pointerTag = compression.Tag
 func isPointer(row []byte) bool { return len(row) > 0 && row[0] == pointerTag }
 
 func (p pointer) appendTo(dst []byte) []byte {
-	return binary.BigEndian.AppendUint32(appendUvarints(append(dst, pointerTag), p.segment, p.offset, p.size), p.sum)
-}
-
-func appendUvarints(dst []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	return dst
+	return binary.BigEndian.AppendUint32(fields.AppendUvarints(append(dst, pointerTag), p.segment, p.offset, p.size), p.sum)
 }
 
 // footprint estimates the space of the value and its row in a segment. It includes the key, or a segment

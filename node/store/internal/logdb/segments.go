@@ -9,6 +9,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/internal/leveldisk"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 )
 
 // The tree describes the log in rows whose keys sort after all others. Numbers in keys have 8 bytes, and those in
@@ -78,7 +79,7 @@ func (db *DB) loadState() (s state, err error) {
 // cover completes a checkpoint: together with b, it records that segments up to id need no replay.
 func (db *DB) cover(id segmentID, b *leveldb.Batch, saveFollower func() []byte) error {
 	b.Put([]byte(keyFollower), saveFollower())
-	b.Put([]byte(keyCovered), appendUvarints(nil, id.number, uint64(id.salt)))
+	b.Put([]byte(keyCovered), fields.AppendUvarints(nil, id.number, uint64(id.salt)))
 	if err := db.compactor.write(b); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/node/store/internal/logdb"
 )
@@ -97,8 +98,8 @@ func (b *Book) read(a *account, s *sheet) error {
 	if s.through > a.through { // the commit in progress has folded them in, and has yet to say so
 		return nil
 	}
-	changes := decoder{b: a.waiting}
-	for len(changes.b) > 0 {
+	changes := decoder{fields.Read(a.waiting)}
+	for changes.More() {
 		var w step.TallyWrite
 		changes.change(&w)
 		s.apply(&w)

@@ -7,6 +7,7 @@ import (
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
+	"github.com/quoratedb/quorate/node/store/internal/fields"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 )
 
@@ -58,12 +59,12 @@ func (s *sheet) decode(row []byte) error {
 		return nil
 	}
 	d := unseal(row)
-	s.through = d.uvarint()
+	s.through = d.Uvarint()
 	d.totals(&s.totals)
-	for next := uint64(0); len(d.b) > 0; {
-		skipped := d.uvarint()
+	for next := uint64(0); d.More(); {
+		skipped := d.Uvarint()
 		if skipped >= step.Leaves-next {
-			d.fail()
+			d.Fail()
 			break
 		}
 		s.leaves[next+skipped] = d.digest()
@@ -89,10 +90,10 @@ func appendJournalRow(dst []byte, batches []*step.Batch) []byte {
 func eachChange(row []byte, visit func(*step.TallyWrite)) error {
 	d := unseal(row)
 	var w step.TallyWrite
-	for len(d.b) > 0 {
-		w = step.TallyWrite{Partition: uint32(d.uvarint()), Bucket: hashring.BucketID(d.uvarint())}
+	for d.More() {
+		w = step.TallyWrite{Partition: uint32(d.Uvarint()), Bucket: hashring.BucketID(d.Uvarint())}
 		d.change(&w)
-		if !d.bad {
+		if !d.Bad() {
 			visit(&w)
 		}
 	}
@@ -133,80 +134,48 @@ func appendFirst(dst []byte, number uint64) []byte {
 
 func decodeFirst(row []byte) (uint64, error) {
 	d := unseal(row)
-	number := d.uvarint()
+	number := d.Uvarint()
 	return number, d.err("the start of the tallies' journal")
 }
 
 // decoder reads fields and remembers whether one was missing.
-type decoder struct {
-	b   []byte
-	bad bool
-}
+type decoder struct{ fields.Reader }
 
 func unseal(row []byte) decoder {
 	body, err := layout.Unseal(row)
-	return decoder{b: body, bad: err != nil}
+	d := decoder{fields.Read(body)}
+	if err != nil {
+		d.Fail()
+	}
+	return d
 }
-
-func (d *decoder) fail() { d.b, d.bad = nil, true }
 
 // err returns step.ErrCorrupt unless the whole row has been read.
 func (d *decoder) err(what string) error {
-	if d.bad || len(d.b) > 0 {
+	if !d.Done() {
 		return fmt.Errorf("%w: %s", step.ErrCorrupt, what)
 	}
 	return nil
 }
 
-func (d *decoder) take(n int) []byte {
-	if n > len(d.b) {
-		d.fail()
-		return make([]byte, n)
-	}
-	field := d.b[:n]
-	d.b = d.b[n:]
-	return field
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b)
-	d.skip(n)
-	return v
-}
-
-func (d *decoder) varint() int64 {
-	v, n := binary.Varint(d.b)
-	d.skip(n)
-	return v
-}
-
-// skip passes over a varint, given the size that encoding/binary has returned for it.
-func (d *decoder) skip(size int) {
-	if size <= 0 {
-		d.fail()
-		return
-	}
-	d.b = d.b[size:]
-}
-
 func (d *decoder) digest() antientropy.Digest {
-	return antientropy.Digest{Sum: binary.BigEndian.Uint64(d.take(8)), Keys: uint32(d.varint())}
+	return antientropy.Digest{Sum: binary.BigEndian.Uint64(d.Fixed(8)), Keys: uint32(d.Varint())}
 }
 
 func (d *decoder) totals(t *step.Totals) {
-	bits := d.take(1)[0]
+	bits := d.Fixed(1)[0]
 	for i, n := range numbersOf(t) {
 		if bits&(1<<i) != 0 {
-			*n = uint64(d.varint())
+			*n = uint64(d.Varint())
 		}
 	}
 }
 
 // change reads what appendChange wrote into w, whose other fields must be zero.
 func (d *decoder) change(w *step.TallyWrite) {
-	switch leaf := d.uvarint(); {
+	switch leaf := d.Uvarint(); {
 	case leaf > clearTally:
-		d.fail()
+		d.Fail()
 	case leaf == clearTally:
 		w.Clear = true
 	default:
