@@ -245,6 +245,23 @@ func TestWhatTheCacheAnswers(t *testing.T) {
 	}
 }
 
+// The ports judge a reply's values at its time, so its code must be true at that time too.
+func TestTheCacheForgetsAnExpiryWhenTimeGoesBack(t *testing.T) {
+	w := newWorld(t, "abcd", 1)
+	w.allowCache("sloppy", 5*time.Second, 0)
+	w.put("a", "sloppy", "k", "v", wOf(protocol.All), ttl(time.Hour))
+	w.heat("d", "sloppy", "k")
+	w.node("d").skewMS = time.Hour.Milliseconds()
+	w.get("d", "sloppy", "k", rOf(1))
+	if r := w.get("d", "sloppy", "k", rOf(1)); r.Code != protocol.KeyNotFound || r.Receipt.AgeMS == 0 {
+		t.Fatalf("after the expiry: got %v with %v, want key_not_found from the cache", r.Code, r.Receipt)
+	}
+	w.node("d").skewMS = 0
+	if r := w.get("d", "sloppy", "k", rOf(1)); r.Code != protocol.OK {
+		t.Errorf("before the expiry again: got %v with %v, want the value", r.Code, r.Receipt)
+	}
+}
+
 func TestWhichBucketsCache(t *testing.T) {
 	for _, c := range []struct {
 		bucket string

@@ -2,7 +2,6 @@ package sharing
 
 import (
 	"cmp"
-	"math"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -28,10 +27,9 @@ type cacheBasis struct {
 
 type cachedRead struct {
 	cacheBasis
-	kind     readKind
-	reply    step.Reply
-	maxAge   time.Duration
-	expiryMS int64 // cluster time at which the first live sibling expires
+	kind   readKind
+	reply  step.Reply
+	maxAge time.Duration
 }
 
 // Written drops the cached read, and keeps the rounds in progress from replacing it.
@@ -57,22 +55,21 @@ func (s *Sharer) cache(o *round, r *step.Reply) {
 		kind:       o.kind,
 		reply:      *r,
 		maxAge:     bucket.Cache,
-		expiryMS:   nextExpiryMS(r.Object, s.Now().Cluster.EarliestMS),
 	}
 }
 
-// nextExpiryMS returns when the first of o's values that are live at nowMS expires, or the greatest int64.
-func nextExpiryMS(o *version.Object, nowMS int64) int64 {
-	next := int64(math.MaxInt64)
+// expiresBetween reports whether one of o's values is live at only one of two times. Cluster time can go back, so
+// either may be the earlier one.
+func expiresBetween(o *version.Object, aMS, bMS int64) bool {
 	if o == nil {
-		return next
+		return false
 	}
 	for i := range o.Siblings {
-		if at := o.Siblings[i].ExpiryMS; at > nowMS {
-			next = min(next, at)
+		if at := o.Siblings[i].ExpiryMS; min(aMS, bMS) < at && at <= max(aMS, bMS) {
+			return true
 		}
 	}
-	return next
+	return false
 }
 
 // cacheable reports whether a read asked for one replica and was promised no freshness. A strict read is
@@ -101,7 +98,8 @@ func (s *Sharer) answerFromCache(to kernel.Origin, kind readKind) bool {
 		return false
 	}
 	age := s.Mono() - c.began
-	if age > c.maxAge || c.ring != s.Ring().Version || s.Now().Cluster.EarliestMS >= c.expiryMS {
+	otherValuesLive := expiresBetween(c.reply.Object, c.reply.AtMS, s.Now().Cluster.EarliestMS)
+	if age > c.maxAge || c.ring != s.Ring().Version || otherValuesLive {
 		kind.key.cached = nil
 		return false
 	}
