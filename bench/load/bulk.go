@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	batchKeys      = 500
-	batchesPerNode = 3 // in flight
-	batchAttempts  = 60
-	batchPause     = time.Second // after a failed attempt
+	batchKeys     = 500
+	batchesAtOnce = 48 // a node runs 32 operations of each at a time, and many must share a sync
+	batchAttempts = 60
+	batchPause    = time.Second // after a failed attempt
 )
 
 // Bulk writes or deletes every key of a key space by HTTP batches, in scattered order and as fast as the cluster
@@ -45,7 +45,7 @@ type batchOperation struct {
 // Run sends all batches. It fails if one keeps failing for about a minute.
 func (b Bulk) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(batchesPerNode * len(b.Addrs))
+	group.SetLimit(batchesAtOnce)
 	for first := 0; first < b.Keys.n && ctx.Err() == nil; first += batchKeys {
 		addr := b.Addrs[first/batchKeys%len(b.Addrs)]
 		group.Go(func() error {
