@@ -178,51 +178,90 @@ func (e *engine) StrongCompletion(p uint32, generation uint64, id strong.Request
 	return nil, nil
 }
 
+// placedRow is a row with the key that orders it in a store.
+type placedRow struct {
+	at  []byte
+	row strong.Row
+}
+
+// firstRows keeps the first rows after a position. Sorting all rows for each slice would make a snapshot quadratic.
+type firstRows struct {
+	after []byte
+	limit int // 0 for all
+	rows  []placedRow
+}
+
+// offer considers a row. It copies at, of which the last keyBytes are the row's key.
+func (f *firstRows) offer(at []byte, keyBytes int, row strong.Row) {
+	full := f.limit > 0 && len(f.rows) == f.limit
+	if bytes.Compare(at, f.after) <= 0 || full && bytes.Compare(at, f.rows[f.limit-1].at) > 0 {
+		return
+	}
+	if full {
+		f.rows = f.rows[:f.limit-1]
+	}
+	at = bytes.Clone(at)
+	if keyBytes > 0 {
+		row.Key = at[len(at)-keyBytes:]
+	}
+	i, _ := slices.BinarySearchFunc(f.rows, at, func(r placedRow, at []byte) int { return bytes.Compare(r.at, at) })
+	f.rows = slices.Insert(f.rows, i, placedRow{at, row})
+}
+
+// firstOf returns the first rows that a query selects, or with a limit of 0 all of them.
+func (s *strongState) firstOf(q step.StrongPartQuery, limit int) []placedRow {
+	first := firstRows{after: q.After, limit: limit}
+	var at []byte
+	switch q.Part {
+	case strong.PartValues:
+		for k, v := range s.values { // order-free: first sorts them
+			at = binary.BigEndian.AppendUint64(at[:0], uint64(k.bucket))
+			at = append(at, k.key...)
+			first.offer(at, len(k.key), strong.Row{Bucket: k.bucket, Value: v})
+		}
+	case strong.PartExpiries:
+		for k := range s.expiries { // order-free: first sorts them
+			at = binary.BigEndian.AppendUint64(at[:0], uint64(k.atMS))
+			at = binary.BigEndian.AppendUint64(at, uint64(k.bucket))
+			at = append(at, k.key...)
+			first.offer(at, len(k.key), strong.Row{Bucket: k.bucket, Value: &strong.Value{ExpiryMS: k.atMS}})
+		}
+	default:
+		for id, c := range s.done { // order-free: first sorts them
+			at = binary.BigEndian.AppendUint64(at[:0], uint64(id.StampMS))
+			at = append(at, id.Nonce[:]...)
+			first.offer(at, 0, strong.Row{Done: c})
+		}
+	}
+	return first.rows
+}
+
 // loadStrong reads a slice of a snapshot: values by bucket and key, completions by timestamp, or keys by expiry.
 func (r *rows) loadStrong(l *step.Load, q step.StrongPartQuery) step.Loaded {
-	type place struct {
-		at  []byte
-		row strong.Row
-	}
 	out := step.Loaded{Token: l.Token}
 	if r.strong == nil || r.strong.gens[q.Generation] == nil {
 		return out
 	}
 	s := r.strong.gens[q.Generation]
-	var all []place
-	if q.Part == strong.PartValues {
-		for k, v := range s.values { // order-free: sorted below
-			at := append(binary.BigEndian.AppendUint64(nil, uint64(k.bucket)), k.key...)
-			all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[8:], Value: v}})
-		}
-	} else if q.Part == strong.PartExpiries {
-		for k := range s.expiries { // order-free: sorted below
-			at := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(k.atMS)), uint64(k.bucket)), k.key...)
-			all = append(all, place{at, strong.Row{Bucket: k.bucket, Key: at[16:], Value: &strong.Value{ExpiryMS: k.atMS}}})
-		}
-	} else {
-		for id, c := range s.done { // order-free: sorted below
-			all = append(all, place{append(binary.BigEndian.AppendUint64(nil, uint64(id.StampMS)), id.Nonce[:]...), strong.Row{Done: c}})
-		}
+	limit := l.MaxRows
+	if limit > 0 {
+		limit++ // to learn whether there are more
 	}
-	slices.SortFunc(all, func(a, b place) int { return bytes.Compare(a.at, b.at) })
 	size := 0
-	for i := range all {
-		if q.After != nil && bytes.Compare(all[i].at, q.After) <= 0 {
-			continue
-		}
+	for _, next := range s.firstOf(q, limit) {
 		if isFull(l, len(out.Strong.Rows), size) {
 			out.More = true
 			break
 		}
-		if v := all[i].row.Value; q.Part == strong.PartValues {
-			size += len(v.Data)
-			if s.rotten[recordKey{all[i].row.Bucket, string(all[i].row.Key)}] {
+		if q.Part == strong.PartValues {
+			size += len(next.row.Value.Data)
+			if s.rotten[recordKey{next.row.Bucket, string(next.row.Key)}] {
 				return step.Loaded{Token: l.Token, Err: step.ErrCorrupt}
 			}
 		}
-		size += len(all[i].at)
-		out.Strong.Rows, out.Strong.Next = append(out.Strong.Rows, all[i].row), all[i].at
+		size += len(next.at)
+		out.Strong.Rows = append(out.Strong.Rows, next.row)
+		out.Strong.Next = next.at
 	}
 	return out
 }

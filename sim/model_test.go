@@ -256,7 +256,12 @@ func TestShrink(t *testing.T) {
 	if err != nil || r.OK() {
 		t.Fatalf("got violations %v, error %v; want a seed up to 20 that finds a violation to shrink", r.Violations, err)
 	}
-	s := Shrink(o, r, 30)
+	interrupted, interrupt := context.WithCancel(t.Context())
+	interrupt()
+	if s := Shrink(interrupted, o, r, 30); s.Tries != 0 || s.Result.TraceHash != r.TraceHash {
+		t.Errorf("after an interrupt: got %d runs, want none and the first result", s.Tries)
+	}
+	s := Shrink(t.Context(), o, r, 30)
 	if s.Result.OK() || s.Result.Violations[0].Kind != r.Violations[0].Kind || s.Result.Faults > r.Faults ||
 		s.Result.Operations > r.Operations || s.Tries > 30 {
 		t.Fatalf("%d faults and %d operations became %d and %d: %v",

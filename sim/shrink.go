@@ -1,6 +1,9 @@
 package sim
 
-import "slices"
+import (
+	"context"
+	"slices"
+)
 
 // Shrunk is a smaller run that fails in the same way.
 type Shrunk struct {
@@ -10,9 +13,9 @@ type Shrunk struct {
 }
 
 // Shrink searches for a smaller run with the same kind of violation. It applies delta debugging to the
-// faults, then bisects the number of operations, using at most tries runs.
-func Shrink(o Options, r Result, tries int) Shrunk {
-	s := shrinking{kind: r.Violations[0].Kind, best: Shrunk{Options: o, Result: r}, most: tries}
+// faults, then bisects the number of operations, using at most tries runs. Once ctx ends, it returns what it has.
+func Shrink(ctx context.Context, o Options, r Result, tries int) Shrunk {
+	s := shrinking{ctx: ctx, kind: r.Violations[0].Kind, best: Shrunk{Options: o, Result: r}, most: tries}
 	ids := make([]int, len(r.FaultList))
 	for i := range r.FaultList {
 		ids[i] = r.FaultList[i].ID
@@ -30,6 +33,7 @@ func Shrink(o Options, r Result, tries int) Shrunk {
 }
 
 type shrinking struct {
+	ctx         context.Context
 	kind        string
 	best        Shrunk
 	tried, most int
@@ -37,7 +41,7 @@ type shrinking struct {
 
 // fails runs a candidate and keeps it if it has the same kind of violation.
 func (s *shrinking) fails(o Options) bool {
-	if s.tried >= s.most {
+	if s.tried >= s.most || s.ctx.Err() != nil {
 		return false
 	}
 	s.tried++

@@ -23,8 +23,7 @@ const (
 	batchPause    = time.Second // after a failed attempt
 )
 
-// Bulk writes or deletes every key of a key space by HTTP batches, in scattered order and as fast as the cluster
-// takes them.
+// Bulk writes or deletes every key of a key space by HTTP batches, as fast as the cluster takes them.
 type Bulk struct {
 	Addrs      []string // the batches go to these nodes in turn
 	Bucket     string
@@ -33,6 +32,7 @@ type Bulk struct {
 	Value      func(r *rand.Rand) []byte // nil: the key, followed by random bytes
 	TTL        time.Duration             // 0: the values do not expire
 	Delete     bool
+	Ascending  bool // otherwise the keys come in scattered order
 }
 
 type batchOperation struct {
@@ -62,7 +62,11 @@ func (b Bulk) Run(ctx context.Context) error {
 func (b Bulk) operations(first int) (operations []batchOperation) {
 	r := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
 	for i := first; i < min(b.Keys.n, first+batchKeys); i++ {
-		key := b.Keys.Key(b.Keys.scatter(i), b.ValueBytes)
+		n := i
+		if !b.Ascending {
+			n = b.Keys.scatter(i)
+		}
+		key := b.Keys.Key(n, b.ValueBytes)
 		if b.Delete {
 			operations = append(operations, batchOperation{Op: "delete", Key: string(key)})
 			continue

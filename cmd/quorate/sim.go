@@ -104,7 +104,8 @@ func (a *app) sim(ctx context.Context, o *simFlags) (err error) {
 	defer cancel()
 	debug.SetGCPercent(400) // the live heap is only about 10 MB, and collecting less often saves a third of the time
 	sum := simSum{app: a, o: o, reached: map[string]int{}}
-	if err := sim.Campaign(ctx, o.Options, o.seeds, sum.add); err != nil {
+	add := func(r sim.Result) bool { return sum.add(ctx, r) }
+	if err := sim.Campaign(ctx, o.Options, o.seeds, add); err != nil {
 		var usage *sim.UsageError
 		if errors.As(err, &usage) {
 			return &usageError{err}
@@ -129,7 +130,7 @@ type simSum struct {
 }
 
 // add records the result of one seed and reports whether to continue.
-func (s *simSum) add(r sim.Result) bool {
+func (s *simSum) add(ctx context.Context, r sim.Result) bool {
 	s.seeds++
 	s.ops += r.Operations
 	s.faults += r.Faults
@@ -141,7 +142,7 @@ func (s *simSum) add(r sim.Result) bool {
 	if r.OK() {
 		s.err = s.app.showRun(&r, nil, s.o.seeds)
 	} else {
-		s.err = s.failed(r)
+		s.err = s.failed(ctx, r)
 	}
 	if s.seeds%50 == 0 && s.seeds < s.o.seeds {
 		_, _ = fmt.Fprintf(s.app.stderr, "%d of %d seeds, %d with violations\n", s.seeds, s.o.seeds, s.bad)
@@ -150,14 +151,14 @@ func (s *simSum) add(r sim.Result) bool {
 }
 
 // failed prints a failing seed and writes its HTML report. It shrinks the first failure.
-func (s *simSum) failed(r sim.Result) error {
+func (s *simSum) failed(ctx context.Context, r sim.Result) error {
 	s.bad++
 	o := s.o.Options
 	o.Seed = r.Seed
 	var smaller *sim.Shrunk
 	if s.bad == 1 && s.o.shrink > 0 && s.o.story == "" {
 		_, _ = fmt.Fprintf(s.app.stderr, "seed %d: %s; looking for a smaller run\n", r.Seed, r.Violations[0].Kind)
-		small := sim.Shrink(o, r, s.o.shrink)
+		small := sim.Shrink(ctx, o, r, s.o.shrink)
 		smaller, o = &small, small.Options
 	}
 	if err := s.app.showRun(&r, smaller, s.o.seeds); err != nil || s.o.report == "" || s.bad > maxReports {

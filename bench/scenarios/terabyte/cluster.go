@@ -3,6 +3,7 @@ package terabyte
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -42,6 +43,7 @@ type cluster struct {
 	env        []string
 	keys       int
 	valueBytes int
+	lastFill   cost // of the node that this run has added last, if any
 }
 
 // shape says what a cluster holds.
@@ -71,8 +73,9 @@ func (tb *testbed) start(ctx context.Context, s shape) (c *cluster, err error) {
 		return nil, err
 	}
 	first := s.nodes
-	if s.grown && !c.isLoaded() {
-		first = 1
+	if s.grown {
+		kept, _ := filepath.Glob(filepath.Join(c.dir, "n*", "identity")) // the pattern is valid
+		first = max(1, len(kept))
 	}
 	c.Quorate, err = servers.StartQuorate(ctx, s.bin, c.dir, first, false, c.env...)
 	if err != nil {
@@ -95,15 +98,11 @@ func (tb *testbed) startLoaded(ctx context.Context, s shape) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.isLoaded() {
-		return c, nil
-	}
-	_, err = c.load(ctx, c.bulk(c.keyspace()))
+	bulk := c.bulk(c.keyspace())
+	bulk.Ascending = s.strong // which loads faster; the bytes that a member is sent do not depend on it
+	err = c.loadOnce(ctx, bulk)
 	for err == nil && len(c.Addrs()) < s.nodes {
 		err = c.grow(ctx)
-	}
-	if err == nil {
-		err = os.WriteFile(c.loadedMark(), nil, 0o644)
 	}
 	if err != nil {
 		c.Stop()
@@ -112,11 +111,15 @@ func (tb *testbed) startLoaded(ctx context.Context, s shape) (*cluster, error) {
 	return c, nil
 }
 
-func (c *cluster) loadedMark() string { return filepath.Join(c.dir, "loaded") }
-
-func (c *cluster) isLoaded() bool {
-	_, err := os.Stat(c.loadedMark())
-	return err == nil
+func (c *cluster) loadOnce(ctx context.Context, bulk load.Bulk) error {
+	mark := filepath.Join(c.dir, "loaded")
+	if _, err := os.Stat(mark); err == nil {
+		return errors.Join(c.awaitFull(ctx), c.settle(ctx))
+	}
+	if _, err := c.load(ctx, bulk); err != nil {
+		return err
+	}
+	return os.WriteFile(mark, nil, 0o644)
 }
 
 // grow adds a node, and returns once it has all keys.
@@ -129,8 +132,8 @@ func (c *cluster) grow(ctx context.Context) error {
 		return err
 	}
 	err := c.settle(ctx)
-	spent := used(c.Pids()...).minus(before)
-	logf("a node was added in %.0f s: %.1f us for each key", spent.seconds, 1e6*spent.cpu/float64(c.keys))
+	c.lastFill = used(c.Pids()...).minus(before)
+	logf("a node was added in %.0f s: %.1f us for each key", c.lastFill.seconds, 1e6*c.lastFill.cpu/float64(c.keys))
 	return err
 }
 

@@ -2,6 +2,7 @@ package terabyte
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 	"github.com/quoratedb/quorate/bench/figures"
 	"github.com/quoratedb/quorate/bench/harness"
 	"github.com/quoratedb/quorate/bench/load"
+	"github.com/quoratedb/quorate/internal/memory"
 	"github.com/quoratedb/quorate/protocol"
 )
 
@@ -37,8 +39,9 @@ var sizeParts = []sizePart{
 	{"get", false, (*testbed).gets},
 	{"purge", false, (*testbed).purges},
 	{"backup", false, (*testbed).backups},
-	{"memory", false, (*testbed).memory},
 	{"restart", false, (*testbed).restarts},
+	{"memory", false, (*testbed).memory},
+	{"nightly", false, (*testbed).nightlyBackup},
 	{"fill", true, (*testbed).fills},
 	{"scrub", true, (*testbed).scrubs},
 }
@@ -62,7 +65,7 @@ func (tb *testbed) compareSizes(ctx context.Context) (err error) {
 
 	for _, p := range parts {
 		if p.needsOld && s.old == nil {
-			s.old, err = tb.startLoaded(ctx, shape{bin: tb.old, nodes: nodes, keys: tb.small, valueBytes: smallValue})
+			s.old, err = tb.startLoaded(ctx, tb.oldShape())
 			if err != nil {
 				return err
 			}
@@ -80,6 +83,16 @@ func (tb *testbed) keptShape(keys int, mode string) shape {
 	s := shape{bin: tb.Bin, nodes: nodes, keys: keys, valueBytes: smallValue, strong: mode == protocol.ModeStrong, grown: true}
 	if tb.data != "" {
 		s.dir = filepath.Join(tb.data, fmt.Sprint(mode, "-", keys))
+	}
+	return s
+}
+
+// oldShape describes the small cluster of the earlier build.
+func (tb *testbed) oldShape() shape {
+	s := tb.keptShape(tb.small, protocol.ModeEventual)
+	s.bin = tb.old
+	if s.dir != "" {
+		s.dir += "-old"
 	}
 	return s
 }
@@ -175,8 +188,7 @@ func (c *cluster) purgeAfter(ctx context.Context, writes load.Bulk) (cost, error
 
 func (tb *testbed) backups(ctx context.Context, s sizes) error {
 	return tb.compareTask(s, "for an incremental backup of 1,000 changes", func(c *cluster) (cost, error) {
-		location := filepath.Join(tb.Dir, "backups")
-		defer os.RemoveAll(location)
+		location := tb.backupsOf(c)
 		full, err := c.backUp(ctx, location)
 		if err != nil {
 			return cost{}, err
@@ -189,6 +201,51 @@ func (tb *testbed) backups(ctx context.Context, s sizes) error {
 		}
 		return c.backUp(ctx, location)
 	})
+}
+
+func (tb *testbed) backupsOf(c *cluster) string {
+	return filepath.Join(tb.Dir, fmt.Sprint("backups-", c.keys))
+}
+
+// nightlyBackup measures a backup whose predecessor is older than the history.
+func (tb *testbed) nightlyBackup(ctx context.Context, s sizes) error {
+	c := s.large
+	location := tb.backupsOf(c)
+	defer os.RemoveAll(location)
+	if _, err := c.backUp(ctx, location); err != nil {
+		return err
+	}
+	if err := c.bulk(c.spreadKeys(changes)).Run(ctx); err != nil {
+		return err
+	}
+	if err := c.dropHistories(ctx); err != nil {
+		return err
+	}
+	spent, err := c.backUp(ctx, location)
+	if err != nil {
+		return err
+	}
+	keys := float64(c.keys)
+	tb.add(harness.Row{Name: "backup of 1,000 changes beyond the history", Value: 1e6 * spent.cpu / keys, Unit: "us a key"},
+		"%d keys; %.0f s, %.0f bytes read for each key; nodes and command together", c.keys, spent.seconds, spent.read/keys)
+	return nil
+}
+
+// dropHistories saves waiting for an hour. The first restart of a node moves its latest changes to the history's files.
+func (c *cluster) dropHistories(ctx context.Context) error {
+	for i := range c.Addrs() {
+		if err := c.restart(ctx, i); err != nil {
+			return err
+		}
+		c.Kill(i)
+		if err := os.RemoveAll(filepath.Join(c.Data(i), "data", "history")); err != nil {
+			return err
+		}
+		if err := c.Restart(ctx, i); err != nil {
+			return err
+		}
+	}
+	return errors.Join(c.awaitFull(ctx), c.settle(ctx))
 }
 
 // backUp returns what the nodes and the command use for one backup.
@@ -211,15 +268,30 @@ func (c *cluster) backUp(ctx context.Context, location string) (cost, error) {
 	return spent.plus(command), nil
 }
 
-func (tb *testbed) memory(_ context.Context, s sizes) error {
+// memory reports the peak so far. That is far below the default of -memory, so it also loads a node that has the least
+// setting, into which its indexes do not fit.
+func (tb *testbed) memory(ctx context.Context, s sizes) error {
+	c := s.large
 	peak := int64(0)
-	for _, pid := range s.large.Pids() {
+	for _, pid := range c.Pids() {
 		peak = max(peak, load.PeakRSS(pid))
 	}
-	share := float64(peak) / float64(tb.memoryMiB*mib)
-	tb.add(harness.Row{Name: "resident memory, against --memory", Value: share, Unit: "x", Most: 1.1},
-		"%d of %d MiB; the peak of any node of the large cluster in the parts above", peak/mib, tb.memoryMiB)
-	return nil
+	tb.addMemory(peak, memory.Size(tb.memoryMiB*mib), "any node of the large cluster in the parts above")
+
+	if err := c.restart(ctx, lastNode, fmt.Sprint("QUORATE_MEMORY=", memory.Least)); err != nil {
+		return err
+	}
+	spec := fmt.Sprintf("mix:256:%d:uniform", smallValue)
+	if _, err := c.phase(ctx, c.Addrs()[lastNode:], c.keyspace(), spec, "", load.Options{Dur: time.Minute}); err != nil {
+		return err
+	}
+	tb.addMemory(load.PeakRSS(c.Pids()[lastNode]), memory.Least, "one of them while 256 clients read and write")
+	return c.restart(ctx, lastNode)
+}
+
+func (tb *testbed) addMemory(peak int64, setting memory.Size, of string) {
+	name := fmt.Sprint("resident memory, against --memory ", setting)
+	tb.add(harness.Row{Name: name, Value: float64(peak) / float64(setting), Unit: "x", Most: 1.1}, "%d MiB, the peak of %s", peak/mib, of)
 }
 
 func (tb *testbed) restarts(ctx context.Context, s sizes) error {
@@ -248,13 +320,13 @@ func (tb *testbed) restarts(ctx context.Context, s sizes) error {
 }
 
 func (tb *testbed) fills(ctx context.Context, s sizes) error {
-	old, err := s.old.refill(ctx)
+	old, err := s.old.fillCost(ctx)
 	if err != nil {
 		return err
 	}
 	oldPerKey := old.cpu / float64(s.old.keys)
 	for _, c := range []*cluster{s.small, s.large} {
-		spent, err := c.refill(ctx)
+		spent, err := c.fillCost(ctx)
 		if err != nil {
 			return err
 		}
@@ -267,8 +339,12 @@ func (tb *testbed) fills(ctx context.Context, s sizes) error {
 	return nil
 }
 
-// refill replaces the last node's disk, and returns the cost up to the end of the compactions that follow.
-func (c *cluster) refill(ctx context.Context) (cost, error) {
+// fillCost returns what filling the last node costs, up to the end of the compactions that follow. If an earlier run
+// has added that node, it replaces its disk.
+func (c *cluster) fillCost(ctx context.Context) (cost, error) {
+	if c.lastFill != (cost{}) {
+		return c.lastFill, nil
+	}
 	c.Kill(lastNode)
 	if err := os.RemoveAll(c.Data(lastNode)); err != nil {
 		return cost{}, err

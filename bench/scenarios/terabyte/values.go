@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/quoratedb/quorate/bench/figures"
 	"github.com/quoratedb/quorate/bench/harness"
 	"github.com/quoratedb/quorate/bench/load"
@@ -16,19 +18,17 @@ import (
 func (tb *testbed) lookups(ctx context.Context) error {
 	keys := 2 * tb.largeValues
 	var clusters []*cluster
-	var loads []cost
 	for _, bin := range []string{tb.Bin, tb.old} {
 		c, err := tb.start(ctx, shape{bin: bin, nodes: nodes, keys: keys, valueBytes: largeValue})
 		if err != nil {
 			return err
 		}
 		defer tb.discard(c)
-		spent, err := c.load(ctx, c.bulk(c.keyspace()))
-		if err != nil {
-			return err
-		}
 		clusters = append(clusters, c)
-		loads = append(loads, spent)
+	}
+	loads, err := loadAbreast(ctx, clusters)
+	if err != nil {
+		return err
 	}
 	for _, c := range clusters {
 		release, err := c.cacheFiles(nodes)
@@ -59,6 +59,19 @@ func (tb *testbed) lookups(ctx context.Context) error {
 	tb.add(row,
 		"%.1f and %.1f us for each key on all nodes", 1e6*loads[0].cpu/float64(keys), 1e6*loads[1].cpu/float64(keys))
 	return nil
+}
+
+// loadAbreast loads clusters at the same time. One after the other, the machine's noise would exceed their difference.
+func loadAbreast(ctx context.Context, clusters []*cluster) ([]cost, error) {
+	costs := make([]cost, len(clusters))
+	group, ctx := errgroup.WithContext(ctx)
+	for i, c := range clusters {
+		group.Go(func() (err error) {
+			costs[i], err = c.load(ctx, c.bulk(c.keyspace()))
+			return err
+		})
+	}
+	return costs, group.Wait()
 }
 
 func (c *cluster) readRate(ctx context.Context) (float64, error) {
