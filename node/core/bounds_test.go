@@ -187,3 +187,28 @@ func TestDeadlines(t *testing.T) {
 		}
 	}
 }
+
+// Large writes that queue on the way to the other owners would all miss their deadlines.
+func TestLargeWritesAreShedOnceOneIsLate(t *testing.T) {
+	w := newWorld(t, "abc", 1)
+	large := string(make([]byte, 1<<20))
+	burst := func() (last *call) {
+		for i := range 20 {
+			last = w.startPut("a", "strict", fmt.Sprint("k", i), large)
+		}
+		return last
+	}
+	w.expect("a burst while all is well", w.show(w.wait(burst())), "applied")
+
+	w.countSent(step.MsgWrite, drop)
+	lost := burst()
+	w.run(2 * kernel.LateAfter)
+	w.fate = nil
+	w.expect("behind late writes", w.show(w.put("a", "strict", "more", large)), "overloaded not_applied")
+	w.expect("a small one", w.show(w.put("a", "strict", "small", "v")), "applied")
+	w.wait(lost)
+	w.expect("when they have failed", w.show(w.put("a", "strict", "more", large)), "applied")
+
+	w.run(time.Minute)
+	w.expect("a burst much later", w.show(w.wait(burst())), "applied")
+}

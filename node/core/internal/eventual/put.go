@@ -37,6 +37,8 @@ type putOp struct {
 	patient  bool // late stores are asked too, because the quorum needs them
 	stalled  bool // waits for a newer ring
 	answered bool
+
+	largeBytes int // its share of largeWrites.bytes
 }
 
 // localCopy is a copy staged in this store: as an owner, or as a hint.
@@ -55,6 +57,10 @@ func (c *Requests) coordinateWrite(to kernel.Origin, r *step.Request, pl plan, o
 	}
 	if code, why := c.CheckRoom(r.Op != protocol.OpDelete); code != protocol.OK {
 		c.Refuse(to, r, pl.partition, code, why)
+		return
+	}
+	if c.congested(len(r.Value)) {
+		c.Refuse(to, r, pl.partition, protocol.Overloaded, "too many large writes are waiting for other replicas")
 		return
 	}
 	tally, patient := c.newTally(policy, &pl, owner, false), false
@@ -110,7 +116,9 @@ func (o *putOp) replicate(local *version.Object) {
 	c := o.c
 	o.id = c.Ops.Add(o)
 	o.local = o.localBuf[:0]
-	waiting := c.KeyQueues.BeginReplication(&o.origin, o.object.Size())
+	size := o.object.Size()
+	o.countLarge(size)
+	waiting := c.KeyQueues.BeginReplication(&o.origin, size)
 	if o.owner {
 		o.stageOwn(local)
 		c.share(o, waiting)
@@ -361,6 +369,7 @@ func (o *putOp) OnDown(store hashring.SID) {
 func (o *putOp) OnTimer(k kernel.TimerKind) {
 	switch {
 	case k == kernel.TimerLate:
+		o.noteLate()
 		for _, s := range o.tally.Waiting() {
 			if s != o.c.Self() {
 				o.c.Peers.Suspect(s)
@@ -393,6 +402,7 @@ func (o *putOp) settle() {
 				break
 			}
 			o.answered = true
+			o.uncountLarge()
 			o.c.Stats().Writes++
 			if o.shown == nil {
 				o.shown = o.object.Brief()
@@ -416,6 +426,7 @@ func (o *putOp) settle() {
 
 // end forgets the op. Calling it again does nothing.
 func (o *putOp) end() {
+	o.uncountLarge()
 	o.c.Ops.Remove(o.id)
 	o.c.KeyQueues.EndReplication(&o.origin)
 }
@@ -444,6 +455,7 @@ func (o *putOp) lost() {
 // saw.
 func (o *putOp) fail(code protocol.Code, detail string) {
 	o.answered = true
+	o.uncountLarge()
 	o.c.Answer(o.origin, &step.Reply{
 		Code:      code,
 		Outcome:   protocol.Unknown,

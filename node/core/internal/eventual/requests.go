@@ -40,6 +40,7 @@ type Requests struct {
 	kept          keptForwards
 	hedger        hedger
 	held          []*sharedPut // their messages are not sent yet
+	large         largeWrites
 	claims        claims
 	stalled       []stalled // at most one per op
 
