@@ -26,6 +26,9 @@ type scanOp struct {
 	asked   []hashring.SID // they have not replied yet
 	sender  hashring.SID   // the one that is asked for values
 	replies []*step.Slice
+
+	late      []hashring.SID // asked although they are late, because they have bookmarks
+	impatient bool           // half of the time has passed, so bookmarks no longer count
 }
 
 // BeginScan starts a backup's request for one slice of a partition, in either mode.
@@ -53,6 +56,7 @@ func (c *Requests) BeginScan(to kernel.Origin, r *step.Request, b *hashring.Buck
 	}
 	o.id = c.Ops.Add(o)
 	c.SetTimer(c.DeadlineOf(r), o.id, kernel.TimerDeadline)
+	c.SetTimer(c.Mono()+c.TimeLeft(c.DeadlineOf(r))/2, o.id, kernel.TimerLate)
 	for i := 0; i < need && o.askNext(); i++ {
 	}
 }
@@ -72,7 +76,7 @@ func bookmarkedFirst(order []hashring.SID, bookmarks []step.Bookmark) []hashring
 
 // askNext asks one more place, or fails the request and returns false.
 func (o *scanOp) askNext() bool {
-	i := o.c.Peers.Pick(o.untried)
+	i := o.pick()
 	if i < 0 {
 		o.finish(&step.Reply{
 			Code:       protocol.QuorumUnavailable,
@@ -91,6 +95,28 @@ func (o *scanOp) askNext() bool {
 		o.ask(o.joint.To)
 	}
 	return true
+}
+
+// pick returns the index of the store to ask next, or -1. A store with a bookmark is worth waiting for: one slice from
+// another store costs a comparison of all the partition's keys (R10).
+func (o *scanOp) pick() int {
+	for i, s := range o.untried {
+		if !o.impatient && bookmarkOf(s, o.req.Scan.Bookmarks) != nil && o.c.Peers.IsLate(s) {
+			o.late = append(o.late, s)
+			return i
+		}
+	}
+	return o.c.Peers.Pick(o.untried)
+}
+
+// giveUpLate replaces the late stores that have not replied, as far as there are others.
+func (o *scanOp) giveUpLate() {
+	o.impatient = true
+	for _, s := range o.late {
+		if o.c.Peers.Pick(o.untried) >= 0 {
+			o.OnDown(s)
+		}
+	}
 }
 
 func (o *scanOp) ask(s hashring.SID) {
@@ -145,7 +171,11 @@ func (o *scanOp) OnDown(s hashring.SID) {
 	o.askNext()
 }
 
-func (o *scanOp) OnTimer(kernel.TimerKind) {
+func (o *scanOp) OnTimer(kind kernel.TimerKind) {
+	if kind == kernel.TimerLate {
+		o.giveUpLate()
+		return
+	}
 	for _, s := range o.asked {
 		if s != o.c.Self() {
 			o.c.Peers.Suspect(s) // so that a retry prefers another
