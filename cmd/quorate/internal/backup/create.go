@@ -353,9 +353,11 @@ func (j *Job) findBase(ctx context.Context, m *Manifest, ids []string) (base *Ma
 		base.Buckets, wanted = append(base.Buckets, Bucket{b.Bucket, make([]*Part, len(b.Parts))}), wanted+len(b.Parts)
 	}
 	for n := len(ids) - 1; n >= max(0, len(ids)-lookBack) && wanted > 0; n-- {
-		if kept, err := hasBase(ctx, j.Store, ids[n]); err != nil {
+		useful, err := j.mayHaveParts(ctx, ids[n], base)
+		if err != nil {
 			return nil, nil, err
-		} else if !kept {
+		}
+		if !useful {
 			continue
 		}
 		old, err := Load(ctx, j.Store, ids[n])
@@ -371,6 +373,24 @@ func (j *Job) findBase(ctx context.Context, m *Manifest, ids []string) (base *Ma
 		}
 	}
 	return base, sources, nil
+}
+
+// mayHaveParts reports whether a backup is kept, and began with a bucket of which base lacks parts. It reads only the
+// backup's outline, because its manifest grows with the data.
+func (j *Job) mayHaveParts(ctx context.Context, id string, base *Manifest) (bool, error) {
+	name, data, err := fetchFirst(ctx, j.Store, id, baseName)
+	if name == "" || err != nil {
+		return false, err
+	}
+	outline, err := decodeManifest(data)
+	if err != nil {
+		return true, nil // its manifest may be intact
+	}
+	wanted := func(b Bucket) bool {
+		own := base.bucket(b.Name)
+		return own != nil && own.ID == b.ID && len(own.MissingParts()) > 0
+	}
+	return outline.Cluster == base.Cluster && slices.ContainsFunc(outline.Buckets, wanted), nil
 }
 
 // takeParts fills the parts that m lacks from an earlier backup, and returns their number.

@@ -16,15 +16,18 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 )
 
-// countingReads is a store that counts the chunks that are read.
+// countingReads is a store that counts the chunks and manifests that are read.
 type countingReads struct {
 	Store
-	chunks atomic.Int64
+	chunks, manifests atomic.Int64
 }
 
 func (s *countingReads) Get(ctx context.Context, name string) ([]byte, error) {
 	if strings.HasSuffix(name, ".zst") {
 		s.chunks.Add(1)
+	}
+	if path.Base(name) == manifestName {
+		s.manifests.Add(1)
 	}
 	return s.Store.Get(ctx, name)
 }
@@ -53,8 +56,8 @@ func TestOnlyAChangedPartWithoutHistoryIsCompared(t *testing.T) {
 		write          string // a method, for one key of each bucket
 		keys, compared int64
 	}{
+		{"no history and no change", true, "", 0, 0}, // before any delete, because purging its tombstone is a change
 		{"a delete in the history", false, "DELETE", 2, 0},
-		{"no history and no change", true, "", 0, 0},
 		{"no history and a write", true, "PUT", 2, 2},
 		{"a write after that comparison", false, "PUT", 2, 0},
 		{"no history and a delete", true, "DELETE", 2, 2},
@@ -200,4 +203,21 @@ func TestARestoreGoesOnWithinAPart(t *testing.T) {
 			j.Keys.Load(), again.Keys.Load(), 20+large)
 	}
 	r.wantEqual(target[0])
+}
+
+// A manifest grows with the data, so the search for a new bucket's parts must not read all of them.
+func TestANewBucketReadsNoOlderManifests(t *testing.T) {
+	r := newRig(t)
+	r.create(40)
+	r.create(0)
+	r.create(0)
+	r.do("POST", "/v1/buckets", `{"name":"new"}`)
+	store := &countingReads{Store: r.store}
+	j := r.job()
+	j.Store = store
+	_, err := j.Create(r.ctx, []string{"e", "s", "new"}, false)
+	r.must(err)
+	if store.manifests.Load() != 1 || j.Keys.Load() != 0 {
+		t.Errorf("%d manifests were read and %d keys copied, want 1 and 0", store.manifests.Load(), j.Keys.Load())
+	}
 }
