@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/syndtr/goleveldb/leveldb"
+	"github.com/syndtr/goleveldb/leveldb/util"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -22,9 +23,16 @@ type Options struct {
 	OnError func(error)
 }
 
+// database is what a Book needs of a logdb.DB.
+type database interface {
+	Get(key []byte) ([]byte, error)
+	Write(*leveldb.Batch) error
+	NewIterator(*util.Range) *logdb.Iterator
+}
+
 // Book holds the tallies of a store. It is safe for concurrent use.
 type Book struct {
-	db *logdb.DB
+	db database
 	o  Options
 
 	writing     sync.Mutex // held for a whole commit; it guards the fields up to mu
@@ -64,29 +72,50 @@ func (b *Book) Buckets(p uint32) (out []step.BucketSummary) {
 	return out
 }
 
-// Tally implements step.Engine. It does not wait for a commit in progress. Errors: step.ErrCorrupt, and those of the disk.
+// Tally implements step.Engine. It does not wait for a commit in progress, and no commit waits for its read.
+// Errors: step.ErrCorrupt, and those of the disk.
 func (b *Book) Tally(p uint32, bucket hashring.BucketID) (t step.Tally, seq uint64, err error) {
+	s := new(sheet)
+	for {
+		a, seq := b.copyAccount(p, bucket)
+		if a == nil {
+			return t, seq, nil
+		}
+		if err := b.read(a, s); err != nil {
+			return t, 0, err
+		}
+		// Another row than the account's may include later batches, unless there are none. A round changes a row only once.
+		_, latest := b.copyAccount(p, bucket)
+		if s.through == a.through || latest == seq {
+			return s.tally(a.summary.Root.Keys), seq, nil
+		}
+	}
+}
+
+// copyAccount returns a copy of an account, or nil, and the partition's last batch. Waiting changes are only appended
+// to, so the copy can share them.
+func (b *Book) copyAccount(p uint32, bucket hashring.BucketID) (a *account, seq uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	part := b.partition(p)
-	a := part.accounts[bucket]
-	if a == nil {
-		return t, part.seq, nil
+	if own := part.accounts[bucket]; own != nil {
+		a = new(*own)
 	}
-	s := new(sheet)
-	if err := b.read(a, s); err != nil {
-		return t, 0, err
-	}
-	t = step.Tally{Totals: s.totals, Leaves: make(map[uint16]antientropy.Digest, min(a.summary.Root.Keys, step.Leaves))}
+	return a, part.seq
+}
+
+// tally returns the sheet as a tally, which has so many keys.
+func (s *sheet) tally(keys uint32) step.Tally {
+	t := step.Tally{Totals: s.totals, Leaves: make(map[uint16]antientropy.Digest, min(keys, step.Leaves))}
 	for leaf, digest := range &s.leaves {
 		if digest != (antientropy.Digest{}) {
 			t.Leaves[uint16(leaf)] = digest
 		}
 	}
-	return t, part.seq, nil
+	return t
 }
 
-// read fills s with a tally's row and its waiting changes. The caller holds one of the locks.
+// read fills s with a tally's row and its waiting changes. The caller holds one of the locks, or has a copy of a.
 func (b *Book) read(a *account, s *sheet) error {
 	row, err := b.db.Get(layout.AppendTallyKey(nil, a.partition, a.summary.Bucket))
 	if err != nil {
