@@ -39,8 +39,9 @@ func TestDefaultFollowsMachineAndGroup(t *testing.T) {
 func TestCachesLeaveRoomForGarbage(t *testing.T) {
 	for setting := Least; setting <= 1<<40; setting += setting / 3 {
 		b := Split(setting)
-		if full := b.Indexes + b.OpenTables + b.RowCache + 12*b.WriteBuffer + 4*b.Memtable + b.StrongLogs; full > b.Total/2 {
-			t.Errorf("with %v, full caches take %d bytes, want at most half", setting, full)
+		full := b.Indexes + b.OpenTables + b.RowCache + 12*b.WriteBuffer + 4*b.Memtable + b.StrongLogs + b.History + b.Tallies
+		if full > b.Runtime*3/5 {
+			t.Errorf("with %v, full caches take %d bytes, want at most three fifths of the heap's %d", setting, full, b.Runtime)
 		}
 	}
 }
