@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
@@ -65,7 +66,9 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 	if err := preflight(ctx, &cfg); err != nil {
 		return err
 	}
-	a.limitMemory(memory.Split(cfg.Memory), log)
+	budget := memory.Split(cfg.Memory)
+	a.limitMemory(budget, log)
+	defer useHugePages(ctx, budget)()
 	stop := a.signals(s, l, level, log, withStdin)
 	defer stop.close()
 	cfg.Reload = stop.reload
@@ -92,6 +95,17 @@ func (a *app) limitMemory(b memory.Budget, log *slog.Logger) {
 		return
 	}
 	debug.SetMemoryLimit(b.Runtime)
+}
+
+// useHugePages follows the growth of the heap until stop is called.
+func useHugePages(ctx context.Context, b memory.Budget) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var adviser sync.WaitGroup
+	adviser.Go(func() { memory.UseHugePages(ctx, b) })
+	return func() {
+		cancel()
+		adviser.Wait()
+	}
 }
 
 // startError wraps a startup failure. A restart would not help, because startup already tries to recover

@@ -63,7 +63,7 @@ func Split(setting Size) Budget {
 	return Budget{
 		Total:       total,
 		Runtime:     total - total/32 - programBytes,
-		Indexes:     16<<20 + (total-int64(Least))*3/8,
+		Indexes:     16<<20 + (total-int64(Least))*5/16,
 		OpenTables:  total / 32,
 		RowCache:    min(total/16, 64<<20),
 		WriteBuffer: min(total/128, 4<<20),

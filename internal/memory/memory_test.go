@@ -40,8 +40,8 @@ func TestCachesLeaveRoomForGarbage(t *testing.T) {
 	for setting := Least; setting <= 1<<40; setting += setting / 3 {
 		b := Split(setting)
 		full := b.Indexes + b.OpenTables + b.RowCache + 12*b.WriteBuffer + 4*b.Memtable + b.StrongLogs + b.History + b.Tallies
-		if full > b.Runtime*3/5 {
-			t.Errorf("with %v, full caches take %d bytes, want at most three fifths of the heap's %d", setting, full, b.Runtime)
+		if full > b.Total/2 {
+			t.Errorf("with %v, full caches take %d bytes, want at most half", setting, full)
 		}
 	}
 }

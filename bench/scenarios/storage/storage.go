@@ -58,6 +58,7 @@ func Run(ctx context.Context, args []string) error {
 	return o.RunInProcess(ctx, func(ctx context.Context) error {
 		budget := memory.Split(o.memory)
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(budget.Runtime))
+		go memory.UseHugePages(ctx, budget) // as a node does
 		rep := &report{Machine: o.Machine, Keys: o.keys, Value: o.value, Memory: o.memory}
 		err := measure(ctx, o, store.Within(budget), rep) // the steps before an error are published too
 		if o.svg != "" {

@@ -68,26 +68,52 @@ func newTables(dir leveldisk.Base, o Options) *tables {
 
 func (ts *tables) close() { ts.open.EvictAll() }
 
+// usualSpan is how many tables may span a key before its lookup allocates.
+const usualSpan = 32
+
 // find returns the newest row of a key.
 func (ts *tables) find(key []byte, kind byte) (row, error) {
+	spanning := ts.current.Load().appendSpanning(make([]*table, 0, usualSpan), key)
+	preloadSlots(spanning, key)
 	r := ts.readers.Get().(*reader)
 	defer r.release()
-	for depth, level := range ts.current.Load().levels {
+	for _, t := range spanning {
+		found, err := r.find(t, key, kind)
+		if err != nil || found.sequence > 0 {
+			return found, err
+		}
+	}
+	return row{}, nil
+}
+
+// appendSpanning appends the tables whose range has the key, newest first.
+func (v *version) appendSpanning(dst []*table, key []byte) []*table {
+	for depth, level := range v.levels {
 		if depth > 0 { // at most one table spans the key
 			i := sort.Search(len(level), func(i int) bool { return bytes.Compare(level[i].last, key) >= 0 })
 			level = level[i:min(i+1, len(level))]
 		}
 		for _, t := range level {
-			if bytes.Compare(key, t.first) < 0 || bytes.Compare(key, t.last) > 0 {
-				continue
-			}
-			found, err := r.find(t, key, kind)
-			if err != nil || found.sequence > 0 {
-				return found, err
+			if bytes.Compare(t.first, key) <= 0 && bytes.Compare(key, t.last) <= 0 {
+				dst = append(dst, t)
 			}
 		}
 	}
-	return row{}, nil
+	return dst
+}
+
+// preloadSlots brings the key's first slot of each index into the processor's cache. In one short loop the reads
+// overlap, whereas the search would wait for memory once for each table.
+func preloadSlots(spanning []*table, key []byte) {
+	slots := make([]*uint32, 0, usualSpan)
+	for _, t := range spanning {
+		if x := t.index.Load(); x != nil && x.words != nil {
+			slots = append(slots, &x.words[x.slotWord(x.home(x.hash(key)))])
+		}
+	}
+	for _, slot := range slots {
+		atomic.LoadUint32(slot) // the compiler would remove a plain read
+	}
 }
 
 // follow publishes the next version. goleveldb removes the files of the earlier one only after it has returned.

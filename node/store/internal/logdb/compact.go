@@ -21,6 +21,8 @@ const (
 	upperMemtables = 32
 	upperBytes     = 128 << 20
 	idlePerByte    = 2 * time.Microsecond
+	// upperPerGain is how many bytes of those levels a pass may rewrite for each deleted one.
+	upperPerGain = 8
 	// idleFactor is the ratio of pause to work for a pass that finds nothing to compact.
 	idleFactor = 100
 )
@@ -56,13 +58,17 @@ func (db *DB) treeSize() int64 {
 	return s.LevelSizes.Sum()
 }
 
+// upperSize returns the size of levels 0 and 1.
+func (db *DB) upperSize() int64 {
+	var s leveldb.DBStats
+	_ = db.tree.Stats(&s) // zero once it is closed
+	return s.LevelSizes[:min(2, len(s.LevelSizes))].Sum()
+}
+
 // roomToCompact returns the free space that a pass needs. It may rewrite levels 0 and 1 in one piece, and the old tables
 // go only when the new ones are complete.
 func (db *DB) roomToCompact() int64 {
-	var s leveldb.DBStats
-	_ = db.tree.Stats(&s) // zero once it is closed
-	upper := s.LevelSizes[:min(2, len(s.LevelSizes))].Sum()
-	return min(s.LevelSizes.Sum()+2*int64(db.o.BufferSize), max(upper+compactBytes, 3*compactBytes))
+	return min(db.treeSize()+2*int64(db.o.BufferSize), max(db.upperSize()+compactBytes, 3*compactBytes))
 }
 
 // add changes the counts in memory. The next write makes them durable.
@@ -105,8 +111,9 @@ func (c *compactor) compactDue() error {
 		return nil
 	}
 	free, size := db.o.Free(), db.treeSize()
-	early := began.Before(c.nextAt) && c.total.Load() < free/4
-	if early || free < db.roomToCompact() {
+	early := began.Before(c.nextAt) || c.total.Load() < db.upperSize()/upperPerGain
+	spaceIsShort := c.total.Load() >= free/4
+	if early && !spaceIsShort || free < db.roomToCompact() {
 		return nil
 	}
 	minSize := min(size, free, int64(db.o.Tree.DB.GetCompactionTableSize(1)))

@@ -134,6 +134,29 @@ func TestCompactionLeavesOtherGroupsAlone(t *testing.T) {
 	})
 }
 
+// Rows that come and go all the time, as those of a journal do, must not have the upper levels rewritten again and again.
+func TestFewDeletionsDoNotRewriteTheUpperLevels(t *testing.T) {
+	o := small()
+	o.BufferSize = 64 << 10
+	o.Tree.DB.CompactionTableSize = 4 << 10
+	o.Tree.DB.CompactionTotalSize = 1 << 20
+	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
+		rng := rand.New(rand.NewPCG(1, 1))
+		rows := model{}
+		for i := range 4000 {
+			rows[fmt.Sprintf("0001a%d", i)] = noise(rng, 90)
+		}
+		must(t, errors.Join(m.write(db, rows), db.Compact()))
+		for i := range 100 {
+			must(t, m.write(db, model{fmt.Sprintf("0002a%d", i): gone}))
+		}
+		must(t, db.Reclaim())
+		if db.compactor.total.Load() == 0 {
+			t.Errorf("100 deletions caused a pass over upper levels of %d bytes, want none", db.treeSize())
+		}
+	})
+}
+
 // A write between finding a value live and moving it must win, wherever the write is by then.
 func TestMoveLosesToAWrite(t *testing.T) {
 	for _, checkpoint := range []bool{false, true} {

@@ -1,0 +1,87 @@
+package memory
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"reflect"
+	"runtime/metrics"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	hugePage = 2 << 20
+	// smallHeap is the size up to which a heap keeps its small pages, so that an idle node stays small.
+	smallHeap = 96 << 20
+	// adviseEvery is how often the heap's growth is looked for. Go maps each new piece afresh, without the advice.
+	adviseEvery = time.Second
+)
+
+// UseHugePages asks the system to back Go's heap with huge pages as it grows, until ctx ends. Indexes, caches and write
+// buffers are read at random, and with small pages nearly every such read also misses the processor's page tables.
+//
+// It does nothing unless the system leaves the choice to each process. A huge page is resident even where Go has given
+// parts of it back, so only the heap's lower end, which Go fills first, gets them: half of the budget at most.
+func UseHugePages(ctx context.Context, b Budget) {
+	mode, _ := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled") // without it, there are none
+	if !strings.Contains(string(mode), "[madvise]") {
+		return
+	}
+	tick := time.NewTicker(adviseEvery)
+	defer tick.Stop()
+	inHeap := reflect.ValueOf(tick).Pointer()
+	mapped := []metrics.Sample{{Name: "/memory/classes/total:bytes"}}
+	var seen uint64
+	var advised uintptr // up to this address
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		metrics.Read(mapped)
+		size := mapped[0].Value.Uint64()
+		if size <= max(seen, smallHeap) {
+			continue
+		}
+		seen = size
+		maps, _ := os.ReadFile("/proc/self/maps") // without it, the range is empty
+		start, end := writableAround(string(maps), inHeap)
+		end = min(end, start+uintptr(b.Total/2))
+		for advised = max(advised, start); advised+hugePage <= end; advised += hugePage {
+			adviseHuge(advised)
+		}
+	}
+}
+
+// adviseHuge makes one huge page. Its failure costs only speed: old kernels cannot collapse, and memory may be fragmented.
+func adviseHuge(address uintptr) {
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, hugePage, unix.MADV_HUGEPAGE)
+	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, hugePage, unix.MADV_COLLAPSE)
+}
+
+// writableAround returns the run of adjacent writable mappings that holds an address, or zeros. maps has the format of
+// proc_pid_maps(5).
+func writableAround(maps string, address uintptr) (start, end uintptr) {
+	for line := range strings.Lines(maps) {
+		var from, to uintptr
+		if _, err := fmt.Sscanf(line, "%x-%x rw-p", &from, &to); err != nil {
+			continue
+		}
+		adjacent := from == end
+		if !adjacent && from > address {
+			break
+		}
+		if !adjacent {
+			start = from
+		}
+		end = to
+	}
+	if address >= end {
+		return 0, 0
+	}
+	return start, end
+}
