@@ -19,8 +19,15 @@ func (c *Core) Stats() step.Stats {
 	s.Repair.ScrubPass = c.scrub.PassTakes()
 	s.Keys += s.Strong.Keys
 	s.Bytes += s.Strong.Bytes
-	s.Tasks = c.progress.Observe(c.kernel.Mono(), c.jobs())
+	s.Tasks = c.observe(c.jobs())
 	return s
+}
+
+// observe reports how the jobs have advanced.
+func (c *Core) observe(jobs []progress.Job) progress.Reports {
+	// Only its source lists a copy, but snapshots wait for its slot here.
+	c.progress.QueueAdvanced(progress.Snapshot, c.copier.MergedAt())
+	return c.progress.Observe(c.kernel.Mono(), jobs)
 }
 
 // jobs lists the shard's unfinished background work.

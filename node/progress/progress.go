@@ -43,14 +43,6 @@ var taskNames = [TaskCount]string{
 // String returns the name that metrics and status use.
 func (t Task) String() string { return taskNames[t] }
 
-// queue returns the task in whose queue the jobs of t wait. Fills and snapshots share the slots for bulk transfers.
-func (t Task) queue() Task {
-	if t == Snapshot {
-		return Fill
-	}
-	return t
-}
-
 // WholeStore is the Partition of a job that concerns no single partition.
 const WholeStore = -1
 
@@ -63,7 +55,7 @@ type Job struct {
 
 	Done uint64 // grows whenever the job advances, in the task's unit
 	Left uint64 // an estimate, in that unit; 0 if unknown
-	// Queued means that it only waits for its turn. It then counts as advancing while any job of its queue does.
+	// Queued means that it only waits for its turn. It then counts as advancing while any job of its task does.
 	Queued   bool
 	WaitsFor hashring.SID // the store that holds it up; zero if none or unknown
 }
@@ -105,7 +97,7 @@ func (r *Reports) Add(others *Reports) {
 type Tracker struct {
 	jobs     map[jobID]mark
 	done     [TaskCount]uint64
-	advanced [TaskCount]time.Duration // by queue, when any of its jobs last advanced or ended
+	advanced [TaskCount]time.Duration // by task, when any of its jobs last advanced or ended
 }
 
 type jobID struct {
@@ -141,6 +133,11 @@ func (t *Tracker) Observe(now time.Duration, jobs []Job) Reports {
 	return reports
 }
 
+// QueueAdvanced records that the queued jobs of a task wait behind unlisted work, which has last advanced at that time.
+func (t *Tracker) QueueAdvanced(task Task, at time.Duration) {
+	t.advanced[task] = max(t.advanced[task], at)
+}
+
 func (j Job) id() jobID { return jobID{j.Task, j.Partition, j.Peer} }
 
 func (t *Tracker) updateMarks(now time.Duration, jobs []Job) {
@@ -150,7 +147,7 @@ func (t *Tracker) updateMarks(now time.Duration, jobs []Job) {
 		furthest, known := earlier[job.id()]
 		if known && job.Done > furthest.done {
 			t.done[job.Task] += job.Done - furthest.done
-			t.advanced[job.Task.queue()] = now
+			t.advanced[job.Task] = now
 		}
 		if !known || job.Done > furthest.done {
 			furthest = mark{job.Done, now}
@@ -159,13 +156,13 @@ func (t *Tracker) updateMarks(now time.Duration, jobs []Job) {
 	}
 	for id := range earlier { // order-free: all set the same time
 		if _, unfinished := t.jobs[id]; !unfinished {
-			t.advanced[id.task.queue()] = now
+			t.advanced[id.task] = now
 		}
 	}
 	for _, job := range jobs {
 		if job.Queued {
 			furthest := t.jobs[job.id()]
-			furthest.at = max(furthest.at, t.advanced[job.Task.queue()])
+			furthest.at = max(furthest.at, t.advanced[job.Task])
 			t.jobs[job.id()] = furthest
 		}
 	}

@@ -21,7 +21,7 @@ func TestWhatCountsAsStalled(t *testing.T) {
 		"one stuck beside another":  {func(m uint64) []Job { return []Job{fill(1, m), fill(2, 0)} }, true},
 		"queued behind progress":    {func(m uint64) []Job { return []Job{queued, fill(1, m)} }, false},
 		"queued behind short jobs":  {func(m uint64) []Job { return []Job{queued, fill(100+int(m), 0)} }, false},
-		"queued behind a snapshot":  {func(m uint64) []Job { return []Job{queued, {Task: Snapshot, Done: m}} }, false},
+		"queued beside a snapshot":  {func(m uint64) []Job { return []Job{queued, {Task: Snapshot, Done: m}} }, true},
 		"queued behind nothing":     {func(uint64) []Job { return []Job{queued} }, true},
 		"queued beside other tasks": {func(m uint64) []Job { return []Job{queued, {Task: Scrub, Done: m}} }, true},
 	} {

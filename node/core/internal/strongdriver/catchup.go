@@ -62,19 +62,19 @@ func (c *Driver) pay(sp *partition, charges []strong.Charge) {
 	}
 }
 
-// Take and Release share the shard's slots for transfers with the fills of eventual buckets.
+// Take and Release share the shard's slots for receiving with the fills of eventual buckets.
 func (sp *partition) Take(d strong.Direction, urgent bool) bool {
 	if urgent {
 		return sp.slots(d).TakeUrgent()
 	}
-	return sp.slots(d).Take()
+	return sp.slots(d).TakeForSnapshot()
 }
 
 func (sp *partition) Release(d strong.Direction) { sp.slots(d).Release() }
 
 func (sp *partition) slots(d strong.Direction) *kernel.Slots {
 	if d == strong.Sending {
-		return &sp.c.Transfers.Sending
+		return &sp.c.Transfers.SendingSnapshots
 	}
 	return &sp.c.Transfers.Receiving
 }

@@ -2,6 +2,7 @@ package transfer
 
 import (
 	"slices"
+	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -22,6 +23,9 @@ type incoming struct {
 	merging   bool // a batch waits for the pacer or for its range read
 	over      bool
 }
+
+// MergedAt returns when a copy to this store has last advanced, or 0.
+func (c *Copier) MergedAt() time.Duration { return c.mergedAt }
 
 // onOffer handles a message from the source of a copy.
 func (c *Copier) onOffer(m *step.Copy) {
@@ -135,6 +139,7 @@ func (in *incoming) merge(batch bulk.Batch[[]step.Row], absent []bool) {
 		}
 	}
 	c.Partition(in.partition).SetCopiedTo(string(batch.Next))
+	c.mergedAt = c.Mono()
 	in.merging = false
 	c.WhenAllDurable(func() {
 		if !in.over {

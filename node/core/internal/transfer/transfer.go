@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
@@ -25,6 +26,7 @@ type Copier struct {
 	incoming []*incoming
 	failures map[hashring.SID]failure // of the last stream to each store
 	sent     map[uint32]uint64        // by partition, the records that the store being filled has synced
+	mergedAt time.Duration            // when a batch was last merged here
 }
 
 // New returns a Copier without work.
@@ -105,6 +107,7 @@ func (c *Copier) OnDown(store hashring.SID) {
 
 // Tick probes, resends, and ends the streams whose other end is silent.
 func (c *Copier) Tick() {
+	c.Transfers.Receiving.Tick()
 	c.endIncoming(func(in *incoming) bool { return in.receiver.Err(c.Mono()) != nil })
 	for _, o := range c.outgoing {
 		if o.sender != nil {
