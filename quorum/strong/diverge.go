@@ -201,7 +201,7 @@ func (r *Replica) compareFollower(p *peer, m *Message) {
 // doubtOwnValues makes the primary scrub its values, unless it has just done so for the same reason.
 func (r *Replica) doubtOwnValues() {
 	l := r.lead
-	justDoubted := l.doubtAt != 0 && r.now.Mono < l.doubtAt+2*r.opts.Doubt
+	justDoubted := l.doubtAt != 0 && r.now.Mono < max(l.doubtAt+2*r.opts.Doubt, l.restsUntil)
 	if !justDoubted || r.majorityOffset() != 0 {
 		l.doubtAt = r.now.Mono
 		l.doubtScrub = r.scrub.rounds

@@ -40,6 +40,7 @@ type lead struct {
 	// The last scrub caused by a differing follower: when it began, and how many scrubs preceded it.
 	doubtAt    time.Duration
 	doubtScrub uint64
+	restsUntil time.Duration // the end of the pause after an urgent scrub, however long that took
 	disputedAt time.Duration // when a follower's offset first contradicted trust.correction
 	proof      uint64        // no snapshot begins until scrub.rounds reaches this
 	peers      []*peer

@@ -123,6 +123,9 @@ func (r *Replica) finishScrub() {
 	if !slices.Equal(s.counts, r.hard.Buckets) {
 		r.hard.Buckets, r.hardDirty = s.counts, true
 	}
+	if s.hurry && r.lead != nil {
+		r.lead.restsUntil = r.now.Mono + r.opts.Doubt
+	}
 	s.rounds++
 	s.hurry = false
 	r.restartScrub()
