@@ -84,9 +84,16 @@ func (n *node) pendingWork() (out []string) {
 	return out
 }
 
+// hungAfter is how long routine work may stand still in a settled cluster. A run settles twice, quietFor apart, so the
+// second time finds every job that hung the first time.
+const hungAfter = quietFor / 2
+
 // owedJobs counts a task's unfinished jobs, without those that go on in a cluster at rest: the scrub, and the routine
-// exchanges that happen to be running.
+// exchanges that happen to be running. Those count too if they hang.
 func owedJobs(st *step.Stats, task progress.Task) int {
+	if st.Tasks[task].Still >= hungAfter {
+		return st.Tasks[task].Jobs
+	}
 	switch task {
 	case progress.Scrub:
 		return 0
