@@ -72,7 +72,7 @@ func (r *blockReader) next() bool {
 	if len(r.rest) == 0 {
 		return false
 	}
-	shared, own, size := r.length(), r.length(), r.length()
+	shared, own, size := r.lengths()
 	if r.err != nil || shared > uint64(len(r.key)) || own+size > uint64(len(r.rest)) || shared+own < leveldisk.KeySuffix {
 		r.rest, r.err = nil, errBlock
 		return false
@@ -81,6 +81,15 @@ func (r *blockReader) next() bool {
 	r.value = r.rest[own:][:size]
 	r.rest = r.rest[own+size:]
 	return true
+}
+
+// lengths reads the three numbers that begin a row. The first two nearly always have one byte each.
+func (r *blockReader) lengths() (shared, own, size uint64) {
+	if b := r.rest; len(b) > 2 && b[0] < 0x80 && b[1] < 0x80 {
+		r.rest = b[2:]
+		return uint64(b[0]), uint64(b[1]), r.length()
+	}
+	return r.length(), r.length(), r.length()
 }
 
 func (r *blockReader) length() uint64 {

@@ -102,13 +102,16 @@ func (v *version) appendSpanning(dst []*table, key []byte) []*table {
 	return dst
 }
 
-// preloadSlots brings the key's first slot of each index into the processor's cache. In one short loop the reads
+// preloadSlots brings the key's first slots of each index into the processor's cache. In one short loop the reads
 // overlap, whereas the search would wait for memory once for each table.
 func preloadSlots(spanning []*table, key []byte) {
-	slots := make([]*uint32, 0, usualSpan)
+	const lineWords = 64 / wordSize
+	slots := make([]*uint32, 0, 2*usualSpan)
 	for _, t := range spanning {
 		if x := t.index.Load(); x != nil && x.words != nil {
-			slots = append(slots, &x.words[x.slotWord(x.home(x.hash(key)))])
+			first := x.slotWord(x.home(x.hash(key)))
+			nextLine := min(first+lineWords, len(x.words)-1)
+			slots = append(slots, &x.words[first], &x.words[nextLine])
 		}
 	}
 	for _, slot := range slots {

@@ -9,6 +9,8 @@ import (
 const (
 	// checkpointBatch bounds one write of a checkpoint to the tree: about a millisecond of work.
 	checkpointBatch = 128 << 10
+	// urgentBatch replaces it while the checkpoint does not pause anyway, which saves syncs.
+	urgentBatch = 1 << 20
 	// checkpointAfter is how long rows wait in a buffer that does not fill. Only their checkpoint counts what they
 	// have made dead.
 	checkpointAfter = 30 * time.Second
@@ -81,18 +83,22 @@ func (db *DB) count(rows *buffer, number uint64, size int64) error {
 	return db.ledger.record(checkpointID(number), set, new(leveldb.Batch), db.writeTree)
 }
 
-// copyToTree writes the newest row of each key in key order. It returns the last batch unwritten.
+// copyToTree writes the newest row of each key. It returns the last batch unwritten.
+//
+// It goes from the last key to the first. goleveldb searches its skip list from the front for each row, and so need not
+// pass those that it has just been given.
 func (db *DB) copyToTree(from *buffer) (*leveldb.Batch, error) {
 	deleted := map[uint64]int64{} // bytes, by prefix
 	b, began := new(leveldb.Batch), time.Now()
 	c := cursor{view: from.view(), limit: []byte(reserved)}
-	for c.seek(nil); c.key != nil; c.next() {
+	batchBytes := db.checkpointBatch()
+	for c.last(); c.key != nil; c.prev() {
 		row := c.row()
 		addRow(b, c.key, row)
 		if row == nil {
 			deleted[prefixOf(c.key)] += deletedSize(c.key)
 		}
-		if len(b.Dump()) < min(checkpointBatch, db.o.BufferSize/4) {
+		if len(b.Dump()) < batchBytes {
 			continue
 		}
 		if err := db.writeTree(b); err != nil {
@@ -103,12 +109,21 @@ func (db *DB) copyToTree(from *buffer) (*leveldb.Batch, error) {
 			return nil, err
 		}
 		b.Reset()
+		batchBytes = db.checkpointBatch()
 		began = time.Now()
 	}
 	for prefix, n := range deleted {
 		db.compactor.add(prefix, n)
 	}
 	return b, nil
+}
+
+func (db *DB) checkpointBatch() int {
+	size := checkpointBatch
+	if db.urgent() {
+		size = urgentBatch
+	}
+	return min(size, db.o.BufferSize/4)
 }
 
 // addRow adds a row of a buffer to a batch.
