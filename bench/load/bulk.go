@@ -17,10 +17,13 @@ import (
 )
 
 const (
-	batchKeys     = 500
-	batchesAtOnce = 48 // a node runs 32 operations of each at a time, and many must share a sync
-	batchAttempts = 60
-	batchPause    = time.Second // after a failed attempt
+	batchKeys = 500
+	// A node runs 32 operations of each batch at a time, and many should share a sync. But several nodes on one machine
+	// take each other for late if they have as many in flight as a single one can.
+	batchesAlone   = 48
+	batchesPerNode = 3
+	batchAttempts  = 60
+	batchPause     = time.Second // after a failed attempt
 )
 
 // Bulk writes or deletes every key of a key space by HTTP batches, as fast as the cluster takes them.
@@ -45,7 +48,7 @@ type batchOperation struct {
 // Run sends all batches. It fails if one keeps failing for about a minute.
 func (b Bulk) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(batchesAtOnce)
+	group.SetLimit(b.inFlight())
 	for first := 0; first < b.Keys.n && ctx.Err() == nil; first += batchKeys {
 		addr := b.Addrs[first/batchKeys%len(b.Addrs)]
 		group.Go(func() error {
@@ -57,6 +60,13 @@ func (b Bulk) Run(ctx context.Context) error {
 		})
 	}
 	return group.Wait()
+}
+
+func (b Bulk) inFlight() int {
+	if len(b.Addrs) == 1 {
+		return batchesAlone
+	}
+	return batchesPerNode * len(b.Addrs)
 }
 
 func (b Bulk) operations(first int) (operations []batchOperation) {

@@ -62,6 +62,9 @@ func (k *Keyspace) pick(r *rand.Rand, zipf bool) int {
 	return r.IntN(k.n)
 }
 
+// Len returns the number of keys.
+func (k *Keyspace) Len() int { return k.n }
+
 // Key returns key number n for a phase with the given value size.
 func (k *Keyspace) Key(n, valueBytes int) []byte {
 	b := make([]byte, keyLen)

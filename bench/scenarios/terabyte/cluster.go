@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"time"
 
@@ -43,6 +44,7 @@ type cluster struct {
 	env        []string
 	keys       int
 	valueBytes int
+	strong     bool
 	lastFill   cost // of the node that this run has added last, if any
 }
 
@@ -59,7 +61,7 @@ type shape struct {
 
 // start starts a cluster and creates its bucket, but loads nothing.
 func (tb *testbed) start(ctx context.Context, s shape) (c *cluster, err error) {
-	c = &cluster{bin: s.bin, dir: s.dir, keys: s.keys, valueBytes: s.valueBytes}
+	c = &cluster{bin: s.bin, dir: s.dir, keys: s.keys, valueBytes: s.valueBytes, strong: s.strong}
 	c.env = []string{fmt.Sprint("QUORATE_PARTITIONS=", partitions), "QUORATE_REPLACE_AFTER=0s", "QUORATE_PROFILE=true", noScrub}
 	if s.bin != tb.old {
 		c.env = append(c.env, fmt.Sprintf("QUORATE_MEMORY=%dMiB", tb.memoryMiB))
@@ -98,9 +100,7 @@ func (tb *testbed) startLoaded(ctx context.Context, s shape) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	bulk := c.bulk(c.keyspace())
-	bulk.Ascending = s.strong // which loads faster; the bytes that a member is sent do not depend on it
-	err = c.loadOnce(ctx, bulk)
+	_, err = c.loadRest(ctx)
 	for err == nil && len(c.Addrs()) < s.nodes {
 		err = c.grow(ctx)
 	}
@@ -111,15 +111,21 @@ func (tb *testbed) startLoaded(ctx context.Context, s shape) (*cluster, error) {
 	return c, nil
 }
 
-func (c *cluster) loadOnce(ctx context.Context, bulk load.Bulk) error {
+// loadRest loads the keys that the cluster does not have yet. If there are none, the cost is zero.
+func (c *cluster) loadRest(ctx context.Context) (cost, error) {
 	mark := filepath.Join(c.dir, "loaded")
-	if _, err := os.Stat(mark); err == nil {
-		return errors.Join(c.awaitFull(ctx), c.settle(ctx))
+	text, _ := os.ReadFile(mark) // without it, nothing is loaded
+	loaded, _ := strconv.Atoi(string(text))
+	if loaded >= c.keys {
+		return cost{}, errors.Join(c.awaitFull(ctx), c.settle(ctx))
 	}
-	if _, err := c.load(ctx, bulk); err != nil {
-		return err
+	bulk := c.bulk(load.KeyRange(2*loaded, c.keys-loaded, 2))
+	bulk.Ascending = c.strong // which loads faster; the bytes that a member is sent do not depend on it
+	spent, err := c.load(ctx, bulk)
+	if err != nil {
+		return cost{}, err
 	}
-	return os.WriteFile(mark, nil, 0o644)
+	return spent, os.WriteFile(mark, []byte(strconv.Itoa(c.keys)), 0o644)
 }
 
 // grow adds a node, and returns once it has all keys.
@@ -156,14 +162,14 @@ func (c *cluster) bulk(keys *load.Keyspace) load.Bulk {
 
 // load runs a bulk load, and returns its cost up to the end of the compactions that it has caused.
 func (c *cluster) load(ctx context.Context, bulk load.Bulk) (cost, error) {
-	logf("loading %d keys with values of %d bytes", c.keys, c.valueBytes)
+	logf("loading %d keys with values of %d bytes", bulk.Keys.Len(), c.valueBytes)
 	spent, err := c.costOf(func() error {
 		if err := bulk.Run(ctx); err != nil {
 			return err
 		}
 		return c.settle(ctx)
 	})
-	keys := float64(c.keys * len(c.Addrs()))
+	keys := float64(bulk.Keys.Len() * len(c.Addrs()))
 	logf("loaded in %.0f s: %.1f us and %.0f bytes written for each key and node", spent.seconds, 1e6*spent.cpu/keys, spent.written/keys)
 	return spent, err
 }

@@ -3,6 +3,7 @@ package terabyte
 import (
 	"context"
 	"fmt"
+	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -23,11 +24,12 @@ const (
 // of the rate that saturates the nodes. The deletes themselves saturate them, and are left out.
 func (tb *testbed) reclaim(ctx context.Context) error {
 	keys := 3 * tb.largeValues
-	c, err := tb.startLoaded(ctx, shape{bin: tb.Bin, nodes: nodes, keys: keys, valueBytes: largeValue})
+	c, err := tb.startLoaded(ctx, tb.largeValuesShape(tb.Bin, keys))
 	if err != nil {
 		return err
 	}
-	defer tb.discard(c)
+	defer os.RemoveAll(c.dir) // no later run can use it
+	defer c.Stop()
 	saturated, err := c.mixOnKept(ctx, "", load.Options{Warm: 3 * time.Second, Dur: 5 * time.Second})
 	if err != nil {
 		return err

@@ -130,77 +130,89 @@ func (tb *testbed) gets(ctx context.Context, s sizes) error {
 	return nil
 }
 
-// compareTask runs a task on both clusters, and adds the ratios of their costs.
-func (tb *testbed) compareTask(s sizes, what string, task func(*cluster) (cost, error)) error {
-	small, err := task(s.small)
-	if err != nil {
-		return err
-	}
-	large, err := task(s.large)
-	if err != nil {
-		return err
-	}
+// addRatios compares what a task has cost on the two clusters.
+func (tb *testbed) addRatios(what string, small, large cost) {
 	tb.add(harness.Row{Name: "bytes read " + what + ", large against small", Value: large.read / small.read, Unit: "x", Most: 2},
 		"%.2f and %.2f MB on all nodes", large.read/mb, small.read/mb)
 	tb.add(harness.Row{Name: "CPU " + what + ", large against small", Value: large.cpu / small.cpu, Unit: "x", Most: 2},
 		"%.2f and %.2f s, in %.0f and %.0f s; what idle nodes use is included", large.cpu, small.cpu, large.seconds, small.seconds)
-	return nil
 }
 
 func (tb *testbed) purges(ctx context.Context, s sizes) error {
-	err := tb.compareTask(s, "to purge 1,000 tombstones", func(c *cluster) (cost, error) {
-		bulk := c.bulk(c.spreadKeys(changes))
-		if err := bulk.Run(ctx); err != nil {
-			return cost{}, err
+	for _, c := range []*cluster{s.small, s.large} {
+		if err := c.bulk(c.spreadKeys(changes)).Run(ctx); err != nil {
+			return err
 		}
-		bulk.Delete = true
-		return c.purgeAfter(ctx, bulk)
+	}
+	if err := tb.comparePurges(ctx, s, "to purge 1,000 tombstones", func(b *load.Bulk) { b.Delete = true }); err != nil {
+		return err
+	}
+	return tb.comparePurges(ctx, s, "to free 1,000 expired values", func(b *load.Bulk) { b.TTL = time.Second })
+}
+
+// comparePurges measures from the end of some writes until every node has dropped their keys. Both clusters are measured
+// over the same time, because the wait for a round varies, and idling costs more than the purge.
+func (tb *testbed) comparePurges(ctx context.Context, s sizes, what string, doom func(*load.Bulk)) error {
+	dropped := func() (float64, error) {
+		small, smallErr := s.small.total(ctx, "purge_dropped_keys_total")
+		large, largeErr := s.large.total(ctx, "purge_dropped_keys_total")
+		return small + large, errors.Join(smallErr, largeErr)
+	}
+	if err := errors.Join(s.small.settle(ctx), s.large.settle(ctx)); err != nil {
+		return err
+	}
+	droppedBefore, err := dropped()
+	if err != nil {
+		return err
+	}
+	before := map[*cluster]cost{}
+	for _, c := range []*cluster{s.small, s.large} {
+		writes := c.bulk(c.spreadKeys(changes))
+		doom(&writes)
+		if err := writes.Run(ctx); err != nil {
+			return err
+		}
+		before[c] = used(c.Pids()...)
+	}
+	err = until(ctx, "the keys are dropped", func() (bool, error) {
+		now, err := dropped()
+		return now-droppedBefore >= 2*nodes*changes, err
 	})
 	if err != nil {
 		return err
 	}
-	return tb.compareTask(s, "to free 1,000 expired values", func(c *cluster) (cost, error) {
-		bulk := c.bulk(c.spreadKeys(changes))
-		bulk.TTL = time.Second
-		return c.purgeAfter(ctx, bulk)
-	})
-}
-
-// purgeAfter returns the cost from the end of some writes until every node has dropped their keys.
-func (c *cluster) purgeAfter(ctx context.Context, writes load.Bulk) (cost, error) {
-	before, err := c.total(ctx, "purge_dropped_keys_total")
-	if err != nil {
-		return cost{}, err
-	}
-	if err := c.settle(ctx); err != nil {
-		return cost{}, err
-	}
-	if err := writes.Run(ctx); err != nil {
-		return cost{}, err
-	}
-	return c.costOf(func() error {
-		return until(ctx, "the keys are dropped", func() (bool, error) {
-			dropped, err := c.total(ctx, "purge_dropped_keys_total")
-			return dropped-before >= nodes*changes, err
-		})
-	})
+	spent := func(c *cluster) cost { return used(c.Pids()...).minus(before[c]) }
+	tb.addRatios(what, spent(s.small), spent(s.large))
+	return nil
 }
 
 func (tb *testbed) backups(ctx context.Context, s sizes) error {
-	return tb.compareTask(s, "for an incremental backup of 1,000 changes", func(c *cluster) (cost, error) {
-		location := tb.backupsOf(c)
-		full, err := c.backUp(ctx, location)
-		if err != nil {
-			return cost{}, err
-		}
-		keys := float64(c.keys)
-		tb.add(harness.Row{Name: fmt.Sprintf("full backup of %d keys", c.keys), Value: 1e6 * full.cpu / keys, Unit: "us a key"},
-			"%.0f s, %.0f bytes read for each key; nodes and command together", full.seconds, full.read/keys)
-		if err := c.bulk(c.spreadKeys(changes)).Run(ctx); err != nil {
-			return cost{}, err
-		}
-		return c.backUp(ctx, location)
-	})
+	small, err := tb.incrementalBackup(ctx, s.small)
+	if err != nil {
+		return err
+	}
+	large, err := tb.incrementalBackup(ctx, s.large)
+	if err != nil {
+		return err
+	}
+	tb.addRatios("for an incremental backup of 1,000 changes", small, large)
+	return nil
+}
+
+// incrementalBackup makes a full backup and some changes, and returns the cost of the next backup.
+func (tb *testbed) incrementalBackup(ctx context.Context, c *cluster) (cost, error) {
+	location := tb.backupsOf(c)
+	full, err := c.backUp(ctx, location)
+	if err != nil {
+		return cost{}, err
+	}
+	keys := float64(c.keys)
+	tb.add(harness.Row{Name: fmt.Sprintf("full backup of %d keys", c.keys), Value: 1e6 * full.cpu / keys, Unit: "us a key"},
+		"%.0f s, %.0f bytes read for each key; nodes and command together", full.seconds, full.read/keys)
+	if err := c.bulk(c.spreadKeys(changes)).Run(ctx); err != nil {
+		return cost{}, err
+	}
+	return c.backUp(ctx, location)
 }
 
 func (tb *testbed) backupsOf(c *cluster) string {

@@ -21,7 +21,7 @@ import (
 type testbed struct {
 	harness.Setup
 	old          string // the earlier build
-	data         string // where the clusters of small and large keys stay between runs
+	data         string // where the clusters stay between runs
 	small, large int    // keys
 	largeValues  int    // keys with values of 1 KiB, in the part with the fewest
 	memoryMiB    int
@@ -40,8 +40,8 @@ type part struct {
 // ownClusters are the parts that load their own data. Those of sizeParts share theirs.
 var ownClusters = []part{
 	{"strong", false, (*testbed).strongCatchUp},
-	{"reclaim", false, (*testbed).reclaim},
 	{"lookups", true, (*testbed).lookups},
+	{"reclaim", false, (*testbed).reclaim},
 	{"compression", true, (*testbed).compression},
 }
 
@@ -51,7 +51,7 @@ func Run(ctx context.Context, args []string) error {
 	names := partNames()
 	fs := tb.Flags("terabyte")
 	fs.StringVar(&tb.old, "old", "", "the binary of the earlier build")
-	fs.StringVar(&tb.data, "data", "", "keep the two clusters of -small and -large keys in this directory, and load them only once")
+	fs.StringVar(&tb.data, "data", "", "keep the clusters in this directory, and load them only once")
 	fs.IntVar(&tb.small, "small", 1_000_000, "keys of the small cluster")
 	fs.IntVar(&tb.large, "large", 30_000_000, "keys of the large cluster; 30 million take about 18 GB")
 	fs.IntVar(&tb.largeValues, "documents", 1_000_000, "values of 1 KiB for compression; lookups take twice as many, reclaim three times")

@@ -3,6 +3,7 @@ package terabyte
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,12 +15,25 @@ import (
 
 // The parts with values of 1 KiB, which stay in the value log.
 
+// largeValuesShape describes a cluster that stays in the directory of -data, if there is one, until reclaim has used it up.
+func (tb *testbed) largeValuesShape(bin string, keys int) shape {
+	s := shape{bin: bin, nodes: nodes, keys: keys, valueBytes: largeValue}
+	if tb.data == "" {
+		return s
+	}
+	s.dir = filepath.Join(tb.data, fmt.Sprint("documents-", tb.largeValues))
+	if bin == tb.old {
+		s.dir += "-old"
+	}
+	return s
+}
+
 // lookups compares the rate of reads with that of the earlier build. The two clusters take turns.
 func (tb *testbed) lookups(ctx context.Context) error {
 	keys := 2 * tb.largeValues
 	var clusters []*cluster
 	for _, bin := range []string{tb.Bin, tb.old} {
-		c, err := tb.start(ctx, shape{bin: bin, nodes: nodes, keys: keys, valueBytes: largeValue})
+		c, err := tb.start(ctx, tb.largeValuesShape(bin, keys))
 		if err != nil {
 			return err
 		}
@@ -50,6 +64,9 @@ func (tb *testbed) lookups(ctx context.Context) error {
 	now, old := figures.Median(rates[0]), figures.Median(rates[1])
 	tb.add(harness.Row{Name: "uniform GETs a second, against the earlier build", Value: now / old, Unit: "x", Least: 1.6},
 		"%.0f and %.0f; %d values of 1 KiB; medians of %d rounds", now, old, keys, getRounds)
+	if loads[0].cpu == 0 || loads[1].cpu == 0 {
+		return nil // an earlier run has loaded one of them
+	}
 	row := harness.Row{
 		Name:  "CPU to load random values, against the earlier build",
 		Value: loads[0].cpu / loads[1].cpu,
@@ -67,7 +84,7 @@ func loadAbreast(ctx context.Context, clusters []*cluster) ([]cost, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	for i, c := range clusters {
 		group.Go(func() (err error) {
-			costs[i], err = c.load(ctx, c.bulk(c.keyspace()))
+			costs[i], err = c.loadRest(ctx)
 			return err
 		})
 	}

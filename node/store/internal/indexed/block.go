@@ -17,7 +17,8 @@ import (
 // one before, the bytes that follow, and those of its value), the rest of the key, and the value.
 const (
 	blockTrailer = 5
-	snappy       = 1 // the other compression is 0: none
+	uncompressed = 0
+	snappy       = 1
 	footerSize   = 48
 	footerMagic  = "\x57\xfb\x80\x8b\x24\x75\x47\xdb"
 	typeDeletion = 0
@@ -33,38 +34,67 @@ type row struct {
 
 // blockReader visits the rows of one block after another, and reuses its buffers.
 type blockReader struct {
-	content []byte // the decompressed block
-	rest    []byte // the rows after the current one
-	key     []byte // of the current row, with goleveldb's suffix
-	value   []byte
-	err     error
+	content  []byte // of the open block
+	rest     []byte // the rows after the current one
+	restarts []byte // the offsets of the rows that have their whole key, 4 bytes each
+	key      []byte // of the current row, with goleveldb's suffix
+	value    []byte
+	err      error
+
+	expanded []byte // room for the content of a compressed block
 }
 
 // open verifies a block, and moves to before its first row.
-func (r *blockReader) open(block []byte) {
-	r.rest = nil
-	r.key = r.key[:0]
-	r.err = errBlock
+func (r *blockReader) open(block []byte) { r.openContent(r.contentOf(block)) }
+
+// contentOf returns nil if the block is damaged.
+func (r *blockReader) contentOf(block []byte) []byte {
 	end := len(block) - blockTrailer
 	if end < 0 || util.NewCRC(block[:end+1]).Value() != binary.LittleEndian.Uint32(block[end+1:]) {
+		return nil
+	}
+	switch block[end] {
+	case uncompressed:
+		return block[:end]
+	case snappy:
+		r.expanded, _ = s2.Decode(r.expanded[:cap(r.expanded)], block[:end]) // nil after an error
+		return r.expanded
+	}
+	return nil
+}
+
+// openContent is open for a block that is verified and decompressed.
+func (r *blockReader) openContent(content []byte) {
+	r.content = content
+	r.rest = nil
+	r.restarts = nil
+	r.key = r.key[:0]
+	r.err = errBlock
+	end := int64(len(content)) - 4
+	if end < 0 {
 		return
 	}
-	content := block[:end]
-	if block[end] == snappy {
-		var err error
-		r.content, err = s2.Decode(r.content[:cap(r.content)], content)
-		if err != nil {
-			return
+	if rows := end - 4*int64(binary.LittleEndian.Uint32(content[end:])); rows >= 0 {
+		r.rest = content[:rows]
+		r.restarts = content[rows:end]
+		r.err = nil
+	}
+}
+
+// skipTowards moves a block that was just opened to the last of its restarts that lies before the key.
+func (r *blockReader) skipTowards(key []byte) {
+	rows := r.rest
+	from := 0
+	for i := 4; i < len(r.restarts); i += 4 { // there are only a few
+		offset := int(min(binary.LittleEndian.Uint32(r.restarts[i:]), uint32(len(rows))))
+		r.rest = rows[offset:]
+		if !r.next() || bytes.Compare(withoutSuffix(r.key), key) >= 0 {
+			break
 		}
-		content = r.content
+		from = offset
 	}
-	if block[end] > snappy || len(content) < 4 {
-		return
-	}
-	offsets := int64(binary.LittleEndian.Uint32(content[len(content)-4:]))
-	if rows := int64(len(content)) - 4*offsets - 4; rows >= 0 {
-		r.rest, r.err = content[:rows], nil
-	}
+	r.rest = rows[from:]
+	r.key = r.key[:0]
 }
 
 // next moves to the next row. If it returns false, check err.
@@ -106,6 +136,7 @@ func withoutSuffix(key []byte) []byte { return key[:len(key)-leveldisk.KeySuffix
 
 // find returns a copy of the key's first row, which is its newest.
 func (r *blockReader) find(key []byte) (row, error) {
+	r.skipTowards(key)
 	for r.next() {
 		if !bytes.Equal(withoutSuffix(r.key), key) {
 			continue

@@ -7,7 +7,8 @@
 //  2. Otherwise the tables that span the key are tried, newest first: a few of level 0, and one of each other level.
 //  3. A table's index says that the key is absent, or names its block. That costs a miss of the processor's cache if
 //     the index is in memory, and a read of 512 bytes if not.
-//  4. The first block that holds the key decides. The few blocks that were just read twice are kept in memory.
+//  4. The first block that holds the key decides. The few blocks that were just read twice are kept in memory, and
+//     so are those that the caller finds worth it, in the room that the indexes leave.
 //
 // # Invariants
 //

@@ -19,6 +19,9 @@ import (
 type Options struct {
 	// Memory is how many bytes of indexes may be kept in memory.
 	Memory int64
+	// WorthKeeping reports whether the block in which a lookup has found this value should stay in memory, if the indexes
+	// leave room for it. If it is nil, none does.
+	WorthKeeping func(value []byte) bool
 	// OpenFiles is how many tables are kept open for lookups, in addition to those that goleveldb keeps for scans.
 	OpenFiles int
 	// Skip names the kinds of keys that are scanned but not looked up. They take no room in indexes, and a lookup of

@@ -65,12 +65,16 @@ func (f watchedFile) ReadAt(b []byte, offset int64) (int, error) {
 
 var roomy = Options{Memory: 1 << 20, OpenFiles: 100}
 
+// keeping has room for some blocks beside its indexes.
+var keeping = Options{Memory: 32 << 10, OpenFiles: 2, WorthKeeping: func([]byte) bool { return true }}
+
 // open makes tables and levels so small that a few thousand rows fill four levels.
 func open(t testing.TB, d *watchedDir, o Options) *DB {
 	t.Helper()
 	level := leveldisk.Defaults()
 	level.WriteBuffer = 4 << 10
 	level.BlockSize = 256
+	level.BlockRestartInterval = 3
 	level.CompactionL0Trigger = 3
 	level.CompactionTableSize = 4 << 10
 	level.CompactionTotalSize = 2 << 10
@@ -133,7 +137,7 @@ func compacted(t testing.TB, n int, o Options) (*crashfs.FS, model) {
 // Lookups, live and in snapshots, agree with a map through flushes, compactions, deletions and restarts.
 func TestModel(t *testing.T) {
 	const keys = 1000
-	for seed, o := range []Options{roomy, {}, {Memory: 4 << 10, OpenFiles: 2, Skip: []byte("b")}} {
+	for seed, o := range []Options{roomy, keeping, {}, {Memory: 4 << 10, OpenFiles: 2, Skip: []byte("b")}} {
 		rng, fs, m := rand.New(rand.NewPCG(uint64(seed), 0)), crashfs.New(1), model{}
 		depth := 0
 		for range 3 {
@@ -179,8 +183,13 @@ func randomBatch(rng *rand.Rand, keys int) model {
 
 // While its row moves from the memtable down the levels, a key never shows a value older than the last one written.
 func TestLookupsBesideWrites(t *testing.T) {
+	lookUpBesideWrites(t, Options{Memory: 4 << 10, OpenFiles: 2})
+	lookUpBesideWrites(t, keeping)
+}
+
+func lookUpBesideWrites(t *testing.T, o Options) {
 	const keys, rounds = 200, 15
-	db := open(t, watch(crashfs.New(1)), Options{Memory: 4 << 10, OpenFiles: 2})
+	db := open(t, watch(crashfs.New(1)), o)
 	var written [keys]atomic.Int64
 	var readers sync.WaitGroup
 	var done atomic.Bool
@@ -352,5 +361,53 @@ func TestNeighbouringKeysShareARead(t *testing.T) {
 	m.checkAll(t, db.Live(), keys)
 	if n := d.reads.Load(); n > keys/3 {
 		t.Errorf("%d reads for %d keys in order", n, keys)
+	}
+}
+
+func TestResidentBlocksAreNotReadAgain(t *testing.T) {
+	const keys = 300
+	fs, m := compacted(t, keys, keeping)
+	for _, worth := range []bool{true, false} {
+		o := keeping
+		o.WorthKeeping = func([]byte) bool { return worth }
+		d := watch(fs.Reboot())
+		db := open(t, d, o)
+		m.checkAll(t, db.Live(), keys)
+		clear(db.tables.runs[:])
+		d.reads.Store(0)
+		m.checkAll(t, db.Live(), keys)
+		if reads := d.reads.Load(); (reads == 0) != worth {
+			t.Errorf("worth keeping: %v; the second round of lookups made %d reads", worth, reads)
+		}
+		must(t, db.Close())
+	}
+}
+
+func TestResidentBlocksGiveWayToIndexes(t *testing.T) {
+	const keys = 2000
+	fs, m := compacted(t, keys, keeping)
+	db := open(t, watch(fs), keeping)
+	defer db.Close()
+	residentBytes := func() (sum int64) {
+		for _, table := range slices.Concat(db.tables.current.Load().levels...) {
+			if r := table.resident.Load(); r != nil {
+				sum += r.bytes.Load()
+			}
+		}
+		return sum
+	}
+	m.checkAll(t, db.Live(), keys)
+	const oneBlock = 512
+	if got, room := residentBytes(), keeping.Memory-db.IndexStats().Bytes; got == 0 || got > room+oneBlock {
+		t.Errorf("blocks take %d bytes, want some of the %d that the indexes leave", got, room)
+	}
+	later := model{}
+	for i := range 4 * keys {
+		later[fmt.Sprint("c", i)] = "value"
+	}
+	must(t, m.write(db, later))
+	must(t, errors.Join(m.write(db, model{"c": "makes the compaction wait for the flush"}), db.CompactRange(util.Range{Start: []byte("c")})))
+	if got := residentBytes(); got > 0 {
+		t.Errorf("blocks take %d bytes beside indexes of %d, want none", got, db.IndexStats().Bytes)
 	}
 }

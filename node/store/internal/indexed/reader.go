@@ -26,7 +26,7 @@ type reader struct {
 
 func (r *reader) release() {
 	r.table, r.index = nil, nil
-	if cap(r.raw) <= keepBytes && cap(r.block.content) <= keepBytes {
+	if cap(r.raw) <= keepBytes && cap(r.block.expanded) <= keepBytes {
 		r.tables.readers.Put(r)
 	}
 }
@@ -132,22 +132,38 @@ func (r *reader) findInBlock(block int, key []byte) (row, error) {
 	if block < 0 || block >= r.index.blocks {
 		return row{}, errIndex
 	}
+	if content := r.table.residentBlock(block); content != nil {
+		r.block.openContent(content)
+		return r.block.find(key)
+	}
+	if err := r.openBlock(block); err != nil {
+		return row{}, err
+	}
+	found, err := r.block.find(key)
+	if worth := r.tables.worthKeeping; worth != nil && err == nil && worth(found.value) {
+		r.tables.keepResident(r.table, block, r.index.blocks, r.block.content)
+	}
+	return found, err
+}
+
+// openBlock reads a block into r.block.
+func (r *reader) openBlock(block int) error {
 	id := blockIDOf(r.table, block)
 	if raw := r.tables.runs.get(id); raw != nil {
 		r.block.open(raw)
-		return r.block.find(key)
+		return r.block.err
 	}
 	start := int64(r.word(r.index.offsetWord(block)))
 	end := int64(r.word(r.index.offsetWord(block + 1)))
 	if r.err != nil || start >= end || end > r.table.size {
-		return row{}, errIndex
+		return errIndex
 	}
 	if err := r.read(start, int(end-start)); err != nil {
-		return row{}, err
+		return err
 	}
 	r.block.open(r.raw)
 	if r.block.err == nil {
 		r.tables.runs.noteRead(id, r.raw)
 	}
-	return r.block.find(key)
+	return r.block.err
 }

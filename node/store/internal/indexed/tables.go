@@ -25,6 +25,9 @@ type tables struct {
 	readers sync.Pool // of *reader
 	runs    runs
 
+	worthKeeping func(value []byte) bool // Options.WorthKeeping
+	room         atomic.Int64            // bytes left for resident blocks
+
 	// Only follow uses the rest, and goleveldb commits one change at a time.
 	listed map[int64]*table // by number
 	lastID uint64
@@ -44,10 +47,11 @@ type table struct {
 	size        int64  // where its index begins
 	id          uint64 // unlike the number, it is never used again
 
-	index   atomic.Pointer[index] // nil before the first lookup
-	fits    atomic.Bool           // the index may be in memory
-	reads   atomic.Int64          // lookups that read the index from the file although it fits
-	retired atomic.Bool           // the manifest lists it no longer
+	index    atomic.Pointer[index]    // nil before the first lookup
+	resident atomic.Pointer[resident] // or nil
+	fits     atomic.Bool              // the index may be in memory
+	reads    atomic.Int64             // lookups that read the index from the file although it fits
+	retired  atomic.Bool              // the manifest lists it no longer
 
 	// Only follow uses the rest.
 	level      int
@@ -56,10 +60,11 @@ type table struct {
 
 func newTables(dir leveldisk.Base, o Options) *tables {
 	ts := &tables{
-		dir:    dir,
-		memory: o.Memory,
-		open:   cache.NewCache(cache.NewLRU(max(1, o.OpenFiles))),
-		listed: map[int64]*table{},
+		dir:          dir,
+		memory:       o.Memory,
+		open:         cache.NewCache(cache.NewLRU(max(1, o.OpenFiles))),
+		listed:       map[int64]*table{},
+		worthKeeping: o.WorthKeeping,
 	}
 	ts.readers.New = func() any { return &reader{tables: ts} }
 	ts.current.Store(&version{levels: make([][]*table, 1)})
@@ -151,6 +156,7 @@ func (ts *tables) follow(c leveldisk.Change) {
 		next.levels[depth] = ts.nextLevel(depth, next.levels[depth], gained)
 	}
 	next.indexBytes = ts.shareMemory(next.levels)
+	ts.shareRoom(next.levels, ts.memory-next.indexBytes)
 	ts.current.Store(next)
 	for _, t := range removed {
 		t.retired.Store(true)

@@ -103,6 +103,7 @@ func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 	db.ledger = ledger{db: db, segments: map[uint64]usage{}}
 	db.reclaimer = reclaimer{db: db, mover: mover{db: db, next: firstCopy}, failed: map[uint64]attempt{}}
 	db.compactor = compactor{db: db, stale: map[uint64]int64{}, changed: map[uint64]bool{}}
+	o.Indexes.WorthKeeping = isPointer // a large value then takes one read, as a small one does
 	o.Tree.OnFatal = db.fail
 	o.Tree.Pace = db.pace
 	o.Tree.Yielding = db.yielding
