@@ -63,7 +63,7 @@ func (b Bulk) Run(ctx context.Context) error {
 }
 
 func (b Bulk) inFlight() int {
-	if len(b.Addrs) == 1 {
+	if len(b.Addrs) == 1 && b.ValueBytes < largeFrom { // so many large ones would be refused in part, and written twice
 		return batchesAlone
 	}
 	return batchesPerNode * len(b.Addrs)

@@ -57,10 +57,16 @@ func (s *Store) record(p uint32, b hashring.BucketID, key []byte, summary bool, 
 		return nil, nil
 	}
 	o, err := wire.DecodeSummary(v)
-	if err == nil && !ok && keep != cacheNothing {
+	if err != nil || ok {
+		return o, err
+	}
+	switch keep {
+	case cacheFound:
+		s.rows.offer(at, v, epoch)
+	case cacheAbsentToo:
 		s.rows.fill(at, v, epoch)
 	}
-	return o, err
+	return o, nil
 }
 
 // Hint returns a key's hint for target and its generation, or nil if there is none. Errors:

@@ -20,6 +20,7 @@ type rowCache struct {
 const (
 	cacheStripes = 8
 	stripeEpochs = 256
+	stripeOffers = 4096
 	cachePage    = 64 << 10
 	// maxCachedRow bounds a row with its key: several fit into a page.
 	maxCachedRow = 12 << 10
@@ -38,6 +39,8 @@ type stripe struct {
 	// epochs count writes by key hash, so that a row read from the database before a write is not cached
 	// after it. With a single counter, slow reads would hardly ever be cached.
 	epochs [stripeEpochs]uint64
+	// offered has a part of the hash of each row that was recently turned away.
+	offered [stripeOffers]uint16
 }
 
 func (s *stripe) epoch(h uint64) *uint64 { return &s.epochs[h>>56] }
@@ -94,6 +97,22 @@ func (c *rowCache) fill(key, row []byte, epoch uint64) {
 	s, h := c.find(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if *s.epoch(h) == epoch {
+		s.put(h, key, row)
+	}
+}
+
+// offer is fill for a row that may not be read again. A full cache takes it only the second time, so that reads of
+// random keys neither pay for a copy nor evict the popular rows. This is the doorkeeper of TinyLFU (Einziger et al., 2017).
+func (c *rowCache) offer(key, row []byte, epoch uint64) {
+	s, h := c.find(key)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	seen, tag := &s.offered[h/cacheStripes%stripeOffers], uint16(h>>32)
+	if full := len(s.pages) == s.limit; full && *seen != tag {
+		*seen = tag
+		return
+	}
 	if *s.epoch(h) == epoch {
 		s.put(h, key, row)
 	}

@@ -127,3 +127,25 @@ func TestRecordThroughTheCache(t *testing.T) {
 		}
 	}
 }
+
+func TestAFullCacheTakesARowThatIsReadTwice(t *testing.T) {
+	const keys = 1000
+	c, row := newRowCache(0), make([]byte, 1000)
+	for i := range 4 * keys {
+		c.set(fmt.Append(nil, "written", i), row)
+	}
+	var taken [2]int // after the first read, and after the second
+	for i := range keys {
+		key := fmt.Append(nil, "read", i)
+		for read := range taken {
+			_, epoch, _ := c.get(key)
+			c.offer(key, row, epoch)
+			if c.holds(key, true) {
+				taken[read]++
+			}
+		}
+	}
+	if taken[0] > keys/100 || taken[1] != keys {
+		t.Errorf("of %d rows it held %v after one read and after two, want hardly any and all", keys, taken)
+	}
+}

@@ -170,7 +170,7 @@ func (s *Store) StrongValue(p uint32, generation uint64, b hashring.BucketID, ke
 		return nil, err
 	}
 	if !cached {
-		s.rows.fill(at, row, epoch)
+		s.rows.offer(at, row, epoch)
 	}
 	return v, nil
 }

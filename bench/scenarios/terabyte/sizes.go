@@ -97,6 +97,14 @@ func (tb *testbed) oldShape() shape {
 	return s
 }
 
+// warmUp returns how long reads run before a round is measured. Before the first they fill the caches, and grow the heap.
+func warmUp(round int) time.Duration {
+	if round == 0 {
+		return 30 * time.Second
+	}
+	return time.Second
+}
+
 // gets reads from the first node alone. The two clusters take turns, so that both meet the same noise.
 func (tb *testbed) gets(ctx context.Context, s sizes) error {
 	for _, c := range []*cluster{s.small, s.large} {
@@ -109,10 +117,7 @@ func (tb *testbed) gets(ctx context.Context, s sizes) error {
 	cpu := map[*cluster][]float64{}
 	for round := range getRounds {
 		for _, c := range []*cluster{s.small, s.large} {
-			options := load.Options{Warm: time.Second, Dur: 3 * time.Second, Pids: c.Pids()[:1]}
-			if round == 0 {
-				options.Warm = 10 * time.Second
-			}
+			options := load.Options{Warm: warmUp(round), Dur: 3 * time.Second, Pids: c.Pids()[:1]}
 			result, err := c.phase(ctx, c.Addrs()[:1], c.keyspace(), fmt.Sprintf("get:64:%d:uniform", smallValue), "?r=1", options)
 			if err != nil {
 				return err

@@ -52,15 +52,16 @@ func (tb *testbed) lookups(ctx context.Context) error {
 		}
 	}
 	rates := make([][]float64, len(clusters))
-	for range getRounds {
+	for round := range getRounds {
 		for i, c := range clusters {
-			rate, err := c.readRate(ctx)
+			rate, err := c.readRate(ctx, warmUp(round))
 			if err != nil {
 				return err
 			}
 			rates[i] = append(rates[i], rate)
 		}
 	}
+	logf("GETs a second in each round: %.0f, and of the earlier build %.0f", rates[0], rates[1])
 	now, old := figures.Median(rates[0]), figures.Median(rates[1])
 	tb.add(harness.Row{Name: "uniform GETs a second, against the earlier build", Value: now / old, Unit: "x", Least: 1.6},
 		"%.0f and %.0f; %d values of 1 KiB; medians of %d rounds", now, old, keys, getRounds)
@@ -91,9 +92,9 @@ func loadAbreast(ctx context.Context, clusters []*cluster) ([]cost, error) {
 	return costs, group.Wait()
 }
 
-func (c *cluster) readRate(ctx context.Context) (float64, error) {
+func (c *cluster) readRate(ctx context.Context, warm time.Duration) (float64, error) {
 	spec := fmt.Sprintf("get:64:%d:uniform", largeValue)
-	result, err := c.phase(ctx, c.Addrs(), c.keyspace(), spec, "", load.Options{Warm: time.Second, Dur: 4 * time.Second})
+	result, err := c.phase(ctx, c.Addrs(), c.keyspace(), spec, "", load.Options{Warm: warm, Dur: 4 * time.Second})
 	return result.Good, err
 }
 
