@@ -16,9 +16,9 @@ const (
 	shardCeiling = 64 << 20 // and that of --repair-ceiling
 	ceilingMax   = 512 << 20
 
-	// copyCPU is the processor time, in seconds, to send one small record in bulk and to receive another: the higher of two
-	// runs with 300,000 and 400,000 keys.
-	copyCPU = 25e-6
+	// copyCPU is the processor time, in seconds, to send one small record in bulk and to receive another, with its
+	// compactions. It was measured with 30 million keys.
+	copyCPU = 19.4e-6
 
 	historyTime  = 60 * 60 // --history
 	historyShare = 0.1     // of the disk
@@ -30,7 +30,7 @@ const (
 	// The indexes get leastIndexes of the least --memory, and indexShare of what it is raised by.
 	leastMemory  = 256 << 20
 	leastIndexes = 16 << 20
-	indexShare   = 3.0 / 8
+	indexShare   = 5.0 / 16
 
 	scrubRowBytes = 36  // that the scrub is charged for a key, beside two copies of it and its row
 	summaryBytes  = 100 // of a record whose value is in the log

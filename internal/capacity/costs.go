@@ -25,7 +25,7 @@ const (
 	busyMax      = 0.7 // the share of processor, disk and network time that a plan may use
 	nodesTested  = 40
 	coresTested  = 2
-	keysMeasured = 2e6 // on one node
+	keysMeasured = 30e6 // on one node
 )
 
 // Costs holds what depends on the machine. Fit derives it from measurements.

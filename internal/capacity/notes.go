@@ -53,7 +53,7 @@ func (m model) unknown(p *Plan) []string {
 			fmt.Sprintf("Throughput is taken to grow in proportion to the cores. No node with more than %d has been measured.",
 				coresTested)},
 		{p.Peak.Keys > keysMeasured,
-			"No node with more than 2 million keys has been measured. " +
+			"No node with more than 30 million keys has been measured. " +
 				"Compaction and disk reads are extrapolated, and their processor time is left out."},
 		{m.w.large(), "Values are taken not to compress."},
 		{p.Cluster.Nodes > nodesTested, fmt.Sprintf("No cluster of more than %d nodes has been tested.", nodesTested)},

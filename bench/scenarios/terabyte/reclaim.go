@@ -16,8 +16,6 @@ import (
 const (
 	undisturbed = 30 * time.Second // of load before the deletes
 	p99Window   = 3 * time.Second
-	// quietPolls without reclaiming end the measurement. They last longer than the 30 s for which deaths wait to be counted.
-	quietPolls = 20
 )
 
 // reclaim deletes every second value, so that no segment can go without copying. Clients use the other keys, at a third
@@ -30,11 +28,11 @@ func (tb *testbed) reclaim(ctx context.Context) error {
 	}
 	defer os.RemoveAll(c.dir) // no later run can use it
 	defer c.Stop()
-	saturated, err := c.mixOnKept(ctx, "", load.Options{Warm: 3 * time.Second, Dur: 5 * time.Second})
+	saturated, err := c.mixOnKept(ctx, 0, load.Options{Warm: 20 * time.Second, Dur: 10 * time.Second})
 	if err != nil {
 		return err
 	}
-	rate := fmt.Sprintf("@%.0f", saturated.Good/3)
+	rate := saturated.Good / 3
 	if err := c.settle(ctx); err != nil {
 		return err
 	}
@@ -47,11 +45,14 @@ func (tb *testbed) reclaim(ctx context.Context) error {
 		return err
 	}
 
+	logf("at %.0f operations a second the p99 is %.1f ms, and the nodes use %.2f cores; deleting",
+		rate, medianP99(before.Curve), baseline.cpu/baseline.seconds)
 	deletes := c.bulk(load.KeyRange(2, keys/2, 4))
 	deletes.Delete = true
 	if err := deletes.Run(ctx); err != nil {
 		return err
 	}
+	logf("deleted")
 	run, err := c.reclaimBesideClients(ctx, rate)
 	if err != nil {
 		return err
@@ -59,68 +60,72 @@ func (tb *testbed) reclaim(ctx context.Context) error {
 
 	clientsRead := baseline.read / baseline.seconds * run.spent.seconds
 	tb.add(harness.Row{Name: "bytes read for each byte reclaimed", Value: (run.spent.read - clientsRead) / run.freed, Unit: "x", Most: 3},
-		"half of %d values of 1 KiB deleted; %.0f MB freed a node in %.0f s; purging is included, the clients' own reads are not",
+		"half of %d values of 1 KiB deleted; %.0f MB freed a node in %.0f s; from the last delete on, without the clients' own reads",
 		keys, run.freed/nodes/mb, run.spent.seconds)
+	logf("the p99 of each window in ms: %.0f before, and %.0f meanwhile", windowP99s(before.Curve), windowP99s(run.clients))
 	quiet, busy := medianP99(before.Curve), medianP99(run.clients)
 	tb.add(harness.Row{Name: "clients' p99 while space is reclaimed, against before", Value: busy / quiet, Unit: "x", Most: 2},
-		"%.1f and %.1f ms at %s operations a second; medians of windows of %v", busy, quiet, rate[1:], p99Window)
+		"%.1f and %.1f ms at %.0f operations a second; medians of windows of %v", busy, quiet, rate, p99Window)
 	return nil
 }
 
-// mixOnKept reads and writes the keys that are not deleted. rate is "@" and a number, or empty for all that the nodes take.
-func (c *cluster) mixOnKept(ctx context.Context, rate string, o load.Options) (load.Result, error) {
-	spec := fmt.Sprintf("mix:64:%d:uniform%s", largeValue, rate)
+// mixOnKept reads and writes the keys that are not deleted. rate is in operations a second, or 0 for all that the nodes take.
+func (c *cluster) mixOnKept(ctx context.Context, rate float64, o load.Options) (load.Result, error) {
+	spec := fmt.Sprintf("mix:64:%d:uniform", largeValue)
+	if rate > 0 {
+		spec += fmt.Sprintf("@%.0f", rate)
+	}
 	return c.phase(ctx, c.Addrs(), load.KeyRange(0, c.keys/2, 4), spec, "", o)
 }
 
-// reclaimRun describes the time up to the last bytes that were freed.
+// reclaimRun describes the time from the last delete until half of the space that was dead then is free.
 type reclaimRun struct {
 	freed   float64 // bytes, on all nodes
 	spent   cost
 	clients load.Curve
 }
 
-func (c *cluster) reclaimBesideClients(ctx context.Context, rate string) (run reclaimRun, err error) {
-	first, err := c.total(ctx, "store_reclaimed_bytes_total")
+// reclaimBesideClients judges by the size of the stores. Their count of reclaimed bytes would flatter: it includes the
+// segments that held only the deletes, which go without being read.
+func (c *cluster) reclaimBesideClients(ctx context.Context, rate float64) (run reclaimRun, err error) {
+	stored := func() (float64, error) { return c.total(ctx, "store_live_bytes", "store_dead_bytes") }
+	storedBefore, err := stored()
 	if err != nil {
 		return run, err
 	}
+	dead, err := c.total(ctx, "store_dead_bytes")
+	if err != nil {
+		return run, err
+	}
+	overwritten := nodes * rate / 2 * largeValue // bytes a second that the clients add, and that are freed too
 	before := used(c.Pids()...)
-	from := time.Now()
-	to := from
 	ended := make(chan struct{})
 	var clients load.Result
-	group, ctx := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.Go(func() (err error) {
-		clients, err = c.mixOnKept(ctx, rate, load.Options{Dur: waitMax, Until: ended, Curve: true})
+		clients, err = c.mixOnKept(groupCtx, rate, load.Options{Dur: waitMax, Until: ended, Curve: true})
 		return err
 	})
 	group.Go(func() error {
 		defer close(ended)
-		// The clients' overwrites make more bytes dead all the time, so the end is where most of the deleted ones are gone.
-		enough := 0.8 * nodes * float64(c.keys/2) * largeValue
-		quiet := 0
-		return until(ctx, "the space is free", func() (bool, error) {
-			reclaimed, err := c.total(ctx, "store_reclaimed_bytes_total")
-			quiet++
-			if err == nil && reclaimed-first > run.freed {
-				quiet = 0
-				to = time.Now()
-				run.freed = reclaimed - first
-				run.spent = used(c.Pids()...).minus(before)
-			}
-			return reclaimed >= enough || run.freed > 0 && quiet > quietPolls, err
+		return until(groupCtx, "half of the space is free", func() (bool, error) {
+			now, err := stored()
+			run.spent = used(c.Pids()...).minus(before)
+			run.freed = storedBefore - now + run.spent.seconds*overwritten
+			return run.freed >= dead/2, err
 		})
 	})
 	err = group.Wait()
-	run.clients = clients.Curve.Between(from, to)
+	run.clients = clients.Curve
 	return run, err
 }
 
-// medianP99 returns the median, in milliseconds, of the p99 of each window.
-func medianP99(curve load.Curve) float64 {
+func medianP99(curve load.Curve) float64 { return figures.Median(windowP99s(curve)) }
+
+// windowP99s returns the p99 of each window, in milliseconds.
+func windowP99s(curve load.Curve) []float64 {
 	if len(curve) == 0 {
-		return 0
+		return nil
 	}
 	from, to := curve[0].Due, curve[0].Due
 	for _, point := range curve {
@@ -135,5 +140,5 @@ func medianP99(curve load.Curve) float64 {
 	for _, p99 := range curve.Windows(from, to, p99Window) {
 		windows = append(windows, 1e3*p99.Seconds())
 	}
-	return figures.Median(windows)
+	return windows
 }
