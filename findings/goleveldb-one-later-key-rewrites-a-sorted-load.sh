@@ -40,7 +40,7 @@ func rewrites(otherKey string) float64 {
 	db := must(leveldb.Open(storage.NewMemStorage(), &opt.Options{
 		WriteBuffer:         64 << 10,
 		CompactionTableSize: 64 << 10,
-		CompactionTotalSize: 64 << 10,
+		CompactionTotalSize: 64 << 20, // so that everything stays in level 1
 		CompactionL0Trigger: 1,
 		WriteL0PauseTrigger: 1, // so that compactions keep up, and every run is alike
 		Compression:         opt.NoCompression,
