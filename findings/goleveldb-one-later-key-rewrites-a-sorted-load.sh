@@ -4,7 +4,7 @@
 # Expected: tables of ascending new keys overlap nothing, and sink through the levels without being rewritten.
 # What happens: that holds only at the very end of the key space. If one table has a key before the load and a key after it, it spans
 #   all new tables. Each merge with it leaves a last table that again reaches to the later key, so every table that follows is merged too.
-#   The later key is written once, before the load.
+#   That ends only if a table happens to be cut just before that key, which is written once, before the load.
 # Why it matters here: a partition is copied in key order, but its records are followed by other rows. A small level 1, meant to let
 #   copies sink for free, made a fill rewrite more (docs/design/2026-12-26-bulk-transfers.md).
 set -euo pipefail
@@ -38,8 +38,8 @@ func must[T any](v T, err error) T {
 // rewrites returns the bytes that compactions write for each byte that is flushed.
 func rewrites(otherKey string) float64 {
 	db := must(leveldb.Open(storage.NewMemStorage(), &opt.Options{
-		WriteBuffer:         64 << 10,
-		CompactionTableSize: 64 << 10,
+		WriteBuffer:         1 << 20,
+		CompactionTableSize: 1 << 20,
 		CompactionTotalSize: 64 << 20, // so that everything stays in level 1
 		CompactionL0Trigger: 1,
 		WriteL0PauseTrigger: 1, // so that compactions keep up, and every run is alike
@@ -47,7 +47,7 @@ func rewrites(otherKey string) float64 {
 	}))
 	defer db.Close()
 	must(0, db.Put([]byte(otherKey), nil, nil))
-	for i := range 100_000 {
+	for i := range 300_000 {
 		must(0, db.Put(fmt.Appendf(nil, "m%08d", i), make([]byte, 100), nil))
 	}
 	var s leveldb.DBStats
@@ -57,7 +57,7 @@ func rewrites(otherKey string) float64 {
 
 func main() {
 	before, after := rewrites("a"), rewrites("z")
-	fmt.Printf("rewrites of 100,000 ascending keys: %.2f with one key before them, %.2f with one key after them\n", before, after)
+	fmt.Printf("rewrites of 300,000 ascending keys: %.2f with one key before them, %.2f with one key after them\n", before, after)
 	if before > 0.1 || after < 1 {
 		fmt.Println("CHANGED: the place of the other key no longer decides")
 		os.Exit(1)
