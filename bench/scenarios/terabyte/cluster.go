@@ -30,6 +30,7 @@ const (
 	pollEvery = 2 * time.Second
 	waitMax   = 2 * time.Hour // for any one task
 	settleMax = 10 * time.Minute
+	idleBytes = 1 << 20 // a second, read and written by all nodes
 
 	// noScrub is the slowest scrub. It reads everything, and would show in the figures of the other tasks.
 	noScrub = "QUORATE_SCRUB_EVERY=2160h"
@@ -44,7 +45,7 @@ type cluster struct {
 	env        []string
 	keys       int
 	valueBytes int
-	strong     bool
+	ascending  bool
 	lastFill   cost // of the node that this run has added last, if any
 }
 
@@ -55,13 +56,14 @@ type shape struct {
 	keys       int
 	valueBytes int
 	strong     bool
+	ascending  bool   // the keys are loaded in order, which is faster
 	grown      bool   // one node is loaded and fills the others, which takes half the processor time
 	dir        string // "": a new one
 }
 
 // start starts a cluster and creates its bucket, but loads nothing.
 func (tb *testbed) start(ctx context.Context, s shape) (c *cluster, err error) {
-	c = &cluster{bin: s.bin, dir: s.dir, keys: s.keys, valueBytes: s.valueBytes, strong: s.strong}
+	c = &cluster{bin: s.bin, dir: s.dir, keys: s.keys, valueBytes: s.valueBytes, ascending: s.ascending}
 	c.env = []string{fmt.Sprint("QUORATE_PARTITIONS=", partitions), "QUORATE_REPLACE_AFTER=0s", "QUORATE_PROFILE=true", noScrub}
 	if s.bin != tb.old {
 		c.env = append(c.env, fmt.Sprintf("QUORATE_MEMORY=%dMiB", tb.memoryMiB))
@@ -120,7 +122,7 @@ func (c *cluster) loadRest(ctx context.Context) (cost, error) {
 		return cost{}, errors.Join(c.awaitFull(ctx), c.settle(ctx))
 	}
 	bulk := c.bulk(load.KeyRange(2*loaded, c.keys-loaded, 2))
-	bulk.Ascending = c.strong // which loads faster; the bytes that a member is sent do not depend on it
+	bulk.Ascending = c.ascending
 	spent, err := c.load(ctx, bulk)
 	if err != nil {
 		return cost{}, err
@@ -174,7 +176,19 @@ func (c *cluster) load(ctx context.Context, bulk load.Bulk) (cost, error) {
 	return spent, err
 }
 
-func (c *cluster) settle(ctx context.Context) error { return load.Settle(ctx, c.Pids(), settleMax) }
+// settle returns once the nodes are idle. A paced compaction takes too little processor time to be told by that alone.
+func (c *cluster) settle(ctx context.Context) error {
+	for deadline := time.Now().Add(settleMax); time.Now().Before(deadline); {
+		before := used(c.Pids()...)
+		if err := load.Settle(ctx, c.Pids(), time.Until(deadline)); err != nil {
+			return err
+		}
+		if spent := used(c.Pids()...).minus(before); spent.read+spent.written < idleBytes*spent.seconds {
+			break
+		}
+	}
+	return nil
+}
 
 // cost is what processes have used.
 type cost struct {

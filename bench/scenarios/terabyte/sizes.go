@@ -81,6 +81,7 @@ func (tb *testbed) compareSizes(ctx context.Context) (err error) {
 // keptShape describes a cluster of small values that stays in the directory of -data, if there is one.
 func (tb *testbed) keptShape(keys int, mode string) shape {
 	s := shape{bin: tb.Bin, nodes: nodes, keys: keys, valueBytes: smallValue, strong: mode == protocol.ModeStrong, grown: true}
+	s.ascending = tb.ascending || s.strong // the bytes that a strong member is sent do not depend on it
 	if tb.data != "" {
 		s.dir = filepath.Join(tb.data, fmt.Sprint(mode, "-", keys))
 	}
@@ -141,54 +142,6 @@ func (tb *testbed) addRatios(what string, small, large cost) {
 		"%.2f and %.2f MB on all nodes", large.read/mb, small.read/mb)
 	tb.add(harness.Row{Name: "CPU " + what + ", large against small", Value: large.cpu / small.cpu, Unit: "x", Most: 2},
 		"%.2f and %.2f s, in %.0f and %.0f s; what idle nodes use is included", large.cpu, small.cpu, large.seconds, small.seconds)
-}
-
-func (tb *testbed) purges(ctx context.Context, s sizes) error {
-	for _, c := range []*cluster{s.small, s.large} {
-		if err := c.bulk(c.spreadKeys(changes)).Run(ctx); err != nil {
-			return err
-		}
-	}
-	if err := tb.comparePurges(ctx, s, "to purge 1,000 tombstones", func(b *load.Bulk) { b.Delete = true }); err != nil {
-		return err
-	}
-	return tb.comparePurges(ctx, s, "to free 1,000 expired values", func(b *load.Bulk) { b.TTL = time.Second })
-}
-
-// comparePurges measures from the end of some writes until every node has dropped their keys. Both clusters are measured
-// over the same time, because the wait for a round varies, and idling costs more than the purge.
-func (tb *testbed) comparePurges(ctx context.Context, s sizes, what string, doom func(*load.Bulk)) error {
-	dropped := func() (float64, error) {
-		small, smallErr := s.small.total(ctx, "purge_dropped_keys_total")
-		large, largeErr := s.large.total(ctx, "purge_dropped_keys_total")
-		return small + large, errors.Join(smallErr, largeErr)
-	}
-	if err := errors.Join(s.small.settle(ctx), s.large.settle(ctx)); err != nil {
-		return err
-	}
-	droppedBefore, err := dropped()
-	if err != nil {
-		return err
-	}
-	before := map[*cluster]cost{}
-	for _, c := range []*cluster{s.small, s.large} {
-		writes := c.bulk(c.spreadKeys(changes))
-		doom(&writes)
-		if err := writes.Run(ctx); err != nil {
-			return err
-		}
-		before[c] = used(c.Pids()...)
-	}
-	err = until(ctx, "the keys are dropped", func() (bool, error) {
-		now, err := dropped()
-		return now-droppedBefore >= 2*nodes*changes, err
-	})
-	if err != nil {
-		return err
-	}
-	spent := func(c *cluster) cost { return used(c.Pids()...).minus(before[c]) }
-	tb.addRatios(what, spent(s.small), spent(s.large))
-	return nil
 }
 
 func (tb *testbed) backups(ctx context.Context, s sizes) error {

@@ -120,13 +120,7 @@ func (e entries) sort(keys []ref) {
 	if slices.IsSortedFunc(keys, e.compare) {
 		return
 	}
-	all := e.heads(keys)
-	slices.SortFunc(all, func(x, y headed) int {
-		if x.head != y.head {
-			return cmp.Compare(x.head, y.head)
-		}
-		return cmp.Compare(x.key, y.key) // the order of arrival, which is often the right one
-	})
+	all := sortByHead(e.heads(keys))
 	tiedFrom := 0
 	for i := range all {
 		keys[i] = all[i].key
@@ -134,6 +128,39 @@ func (e entries) sort(keys []ref) {
 			slices.SortFunc(keys[tiedFrom:i+1], e.compare)
 			tiedFrom = i + 1
 		}
+	}
+}
+
+// sortByHead is a radix sort that skips the bytes in which all heads agree. Equal heads stay in the order of arrival, which
+// is often the right one. It overwrites its argument.
+func sortByHead(from []headed) []headed {
+	var differing uint64
+	for _, h := range from {
+		differing |= h.head ^ from[0].head
+	}
+	to := make([]headed, len(from))
+	for shift := 0; shift < 64; shift += 8 {
+		if byte(differing>>shift) != 0 {
+			sortByByte(to, from, shift)
+			from, to = to, from
+		}
+	}
+	return from
+}
+
+// sortByByte is a counting sort by one byte of the heads.
+func sortByByte(to, from []headed, shift int) {
+	var counts, next [256]int
+	for _, h := range from {
+		counts[byte(h.head>>shift)]++
+	}
+	for digit := 1; digit < len(next); digit++ {
+		next[digit] = next[digit-1] + counts[digit-1]
+	}
+	for _, h := range from {
+		digit := byte(h.head >> shift)
+		to[next[digit]] = h
+		next[digit]++
 	}
 }
 
