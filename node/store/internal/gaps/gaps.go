@@ -37,7 +37,7 @@ type Set struct {
 	writing sync.Mutex // held during a write
 
 	mu        sync.Mutex
-	gaps      []gap             // in order and apart; the slice is replaced, never changed
+	gaps      []gap             // in order and apart; the slice never changes once mu is released
 	added     uint64            // gaps, ever
 	writes    uint64            // that have ended
 	lastWrite map[string]uint64 // by part, the number of the last write that put a row there
@@ -75,7 +75,8 @@ func (s *Set) Write(b *leveldb.Batch, write func(*leveldb.Batch) error) error {
 // cutter takes the keys of a batch out of the gaps. Its caller holds mu.
 type cutter struct {
 	*Set
-	parts []string // those that the batch puts rows in
+	parts   []string // those that the batch puts rows in
+	lastCut []byte   // the key at which the batch has last cut a gap, or nil
 }
 
 func (c *cutter) Delete([]byte) {}
@@ -90,11 +91,18 @@ func (c *cutter) Put(key, _ []byte) {
 	if i == len(c.gaps) || bytes.Compare(c.gaps[i].start, key) > 0 {
 		return
 	}
+	// Checkpoints write in descending order. A run of such keys is one cut, or a dozen would halve any gap away.
+	continuesCut := bytes.Equal(c.gaps[i].limit, c.lastCut) && bytes.Compare(c.gaps[i].start, key) < 0
+	c.lastCut = bytes.Clone(key)
+	if continuesCut {
+		c.gaps[i].limit = c.lastCut // the first cut has made this slice, and nobody else has seen it
+		return
+	}
 	// Halving ends the splitting of a range that fills up again.
 	below := c.gaps[i]
 	below.saves /= 2
 	above := below
-	below.limit = bytes.Clone(key)
+	below.limit = c.lastCut
 	above.start = successor(key)
 	halves := []gap{below, above}
 	c.replace(i, i+1, slices.DeleteFunc(halves, func(g gap) bool { return !c.worthKeeping(g) }))

@@ -2,6 +2,7 @@ package gaps
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -152,4 +153,53 @@ func TestTheGapsThatSaveMostAreKept(t *testing.T) {
 	if len(s.gaps) != maxGaps || s.gaps[0].saves != 1 {
 		t.Errorf("got %d gaps, of which the first saves %v; want %d, without the least", len(s.gaps), s.gaps[0].saves, maxGaps)
 	}
+}
+
+func putAll(s *Set, keys []string) error {
+	var b leveldb.Batch
+	for _, key := range keys {
+		b.Put([]byte(key), nil)
+	}
+	return s.Write(&b, func(*leveldb.Batch) error { return nil })
+}
+
+func inAGap(gaps []gap, key string) bool {
+	return slices.ContainsFunc(gaps, func(g gap) bool { return string(g.start) <= key && key < string(g.limit) })
+}
+
+// A checkpoint writes the new jobs of a drained queue from the last to the first.
+func TestNewJobsLeaveTheGapOfADrainedQueue(t *testing.T) {
+	s := New(DefaultSlow, 1)
+	s.add(gap{start: []byte("q"), limit: []byte("r"), saves: time.Second}, 0)
+	var jobs []string
+	for job := 999; job >= 900; job-- {
+		jobs = append(jobs, fmt.Sprint("q", job))
+	}
+	if err := putAll(s, jobs); err != nil {
+		t.Fatal(err)
+	}
+	if !inAGap(s.gaps, "q100") {
+		t.Error("the jobs that are done are in no gap any more")
+	}
+}
+
+func TestABatchLeavesNoKeyInAGap(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s := New(DefaultSlow, 1)
+		s.add(gap{start: []byte("a"), limit: []byte("b"), saves: 2 * DefaultSlow}, 0)
+		s.add(gap{start: []byte("c"), limit: []byte("d"), saves: time.Second}, 0)
+		for range 3 {
+			shared, before := s.gaps, fmt.Sprint(s.gaps)
+			keys := rapid.SliceOf(rapid.StringMatching("[a-c]{1,3}")).Draw(t, "keys")
+			if err := putAll(s, keys); err != nil {
+				t.Fatal(err)
+			}
+			if slices.ContainsFunc(keys, func(key string) bool { return inAGap(s.gaps, key) }) {
+				t.Fatalf("one of %q is in the gaps %v", keys, s.gaps)
+			}
+			if fmt.Sprint(shared) != before {
+				t.Fatal("the gaps that an iterator holds have changed")
+			}
+		}
+	})
 }
