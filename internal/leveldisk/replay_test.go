@@ -52,3 +52,24 @@ func TestAStartReadsTheJournalOnce(t *testing.T) {
 		t.Errorf("read %d bytes of a journal that has %d", counter.read, want)
 	}
 }
+
+// D4: goleveldb must not replay bytes that the cut has taken from the disk.
+func TestTheCopyOfATornJournalIsCutToo(t *testing.T) {
+	dir := machine(t, 6, 40, 64<<10).Dir("db")
+	name := newest(t, dir, storage.TypeJournal)
+	dir.Truncate(name, dir.Written(name)-3)
+	files := &Storage{base: dir}
+	if err := files.recover(); err != nil {
+		t.Fatal(err)
+	}
+	cut := files.Report().Cuts[0]
+	journal, err := files.Open(cut.File)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer journal.Close()
+	content, err := readWhole(journal)
+	if err != nil || int64(len(content)) != cut.To {
+		t.Errorf("got %d bytes and error %v, want %d bytes", len(content), err, cut.To)
+	}
+}

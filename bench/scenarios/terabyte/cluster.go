@@ -56,7 +56,7 @@ type shape struct {
 	keys       int
 	valueBytes int
 	strong     bool
-	ascending  bool   // the keys are loaded in order, which is faster
+	ascending  bool   // the keys are loaded in order
 	grown      bool   // one node is loaded and fills the others, which takes half the processor time
 	dir        string // "": a new one
 }

@@ -58,7 +58,7 @@ func Run(ctx context.Context, args []string) error {
 	fs.IntVar(&tb.largeValues, "documents", 1_000_000, "values of 1 KiB for compression; lookups take twice as many, reclaim three times")
 	fs.IntVar(&tb.memoryMiB, "memory", 4096, "--memory of each node, in MiB")
 	fs.DurationVar(&tb.away, "away", 10*time.Minute, "how long the member of a strong partition is away")
-	fs.BoolVar(&tb.ascending, "ascending", false, "load the small values in key order: twice as fast, but it flatters the part get")
+	fs.BoolVar(&tb.ascending, "ascending", false, "load the small values in key order, which may flatter the parts get, purge and fill")
 	only := fs.String("only", strings.Join(names, ","), "the parts to run")
 	err := harness.Parse(fs, args)
 	if err != nil {
