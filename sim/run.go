@@ -15,6 +15,9 @@ import (
 const (
 	// settleBound is how long a healed cluster may take to settle.
 	settleBound = 5 * time.Minute
+	// purgeGrace is how long it may go on after purging has last shrunk it. If the clocks were set back, values fall due
+	// one by one for longer than settleBound.
+	purgeGrace = time.Minute
 	// readBound is how long the final reads may take.
 	readBound = time.Minute
 	// quietFor is longer than any request stays active after its reply.
@@ -67,8 +70,10 @@ func (w *World) play() {
 
 func (w *World) failed() bool { return len(w.violations) > 0 }
 
-// settle runs until nothing is pending, for at most settleBound.
+// settle runs until nothing is pending, for at most settleBound, or while the number of records falls to new lows.
 func (w *World) settle() {
+	began := w.now
+	fewest := w.storedRecords()
 	for end := w.now + settleBound; !w.failed(); {
 		w.auth.finishPlans()
 		w.runUntil(w.now+time.Second, nil)
@@ -76,15 +81,29 @@ func (w *World) settle() {
 		if pending == "" {
 			return
 		}
+		if records := w.storedRecords(); records < fewest {
+			fewest = records
+			end = max(end, w.now+purgeGrace)
+		}
 		if w.now >= end {
 			w.violate(Violation{
 				Check:  "liveness",
 				Kind:   "STUCK",
-				Detail: fmt.Sprintf("still pending %v after healing: %s", settleBound, pending),
+				Detail: fmt.Sprintf("still pending %v after healing: %s", w.now-began, pending),
 			})
 			return
 		}
 	}
+}
+
+// storedRecords counts the records of eventual buckets on all nodes.
+func (w *World) storedRecords() (records int) {
+	for _, n := range w.nodes {
+		for p := range n.eng.parts {
+			records += len(n.eng.parts[p].records)
+		}
+	}
+	return records
 }
 
 // readAll reads every key from all its owners: everything must be readable.

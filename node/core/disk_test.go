@@ -29,6 +29,7 @@ type disk struct {
 	// tallyReads counts the reads of each bucket's tallies, which fail with tallyErr.
 	tallyReads map[hashring.BucketID]int
 	tallyErr   error
+	loadErr    map[uint32]error // by partition
 	bound      version.HLC
 	corrupt    map[rowKey]bool // rows that cannot be trusted
 	strong     map[uint32]*strongDisk
@@ -150,6 +151,9 @@ func (d *disk) apply(batches []*step.Batch) {
 
 // load walks a slice. A hint's cursor is its bucket, then its key.
 func (d *disk) load(l step.Load) step.Loaded {
+	if err := d.loadErr[l.Partition]; err != nil {
+		return step.Loaded{Token: l.Token, Err: err}
+	}
 	switch q := l.Query.(type) {
 	case step.RecordsQuery:
 		return d.loadRecords(l, q)

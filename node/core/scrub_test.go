@@ -203,3 +203,26 @@ func TestScrubWaitsForRepairs(t *testing.T) {
 	w.view("", "abc")
 	w.until("all are repaired", func() bool { return len(a.disk.corrupt) == 0 })
 }
+
+func TestAPartitionThatCannotBeReadStallsTheScrub(t *testing.T) {
+	w := filledWorld(t, 2, 10, time.Minute)
+	a := w.node("a")
+	a.disk.loadErr = map[uint32]error{1: errors.New("input/output error")}
+	reportAfter := func(d time.Duration) (report progress.Report) {
+		for range d / time.Second {
+			w.run(time.Second)
+			report = a.core.Stats().Tasks[progress.Scrub]
+		}
+		return report
+	}
+	if report := reportAfter(2*time.Minute + progress.StalledAfter); !report.Stalled() || report.Partition != 1 {
+		t.Errorf("got the report %+v, want partition 1 stalled", report)
+	}
+	if got := a.core.Stats().Repair.Scrubs; got < 5 {
+		t.Errorf("the other partition had %d turns, want one a minute", got)
+	}
+	a.disk.loadErr = nil
+	if report := reportAfter(2 * time.Minute); report.Stalled() {
+		t.Errorf("got the report %+v after the disk has recovered, want no stall", report)
+	}
+}

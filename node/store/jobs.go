@@ -9,7 +9,7 @@ func (s *Store) Jobs() (jobs []progress.Job) {
 	}
 	defer s.inUse.leave()
 	stats := s.db.Stats()
-	if stats.Moving {
+	if stats.Moving || stats.Blocked {
 		jobs = append(jobs, progress.Job{
 			Task:      progress.Reclaim,
 			Partition: progress.WholeStore,

@@ -9,6 +9,7 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
+	"github.com/quoratedb/quorate/internal/leveldisk"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -18,6 +19,8 @@ const (
 	// millisecond.
 	sweepRows  = 512
 	sweepBytes = 64 << 10
+	// sweepRetry is the pause after a failed read. Close waits for it.
+	sweepRetry = 100 * time.Millisecond
 )
 
 // garbage is a range of rows that is never read or written again: a dropped generation, or expired
@@ -166,8 +169,7 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r garbage) bool {
 		batch.Delete(it.Key())
 	}
 	if err := it.Error(); err != nil {
-		s.checkDamage(err) // leave unreadable rows; a damaged store gets replaced (D4)
-		s.sweeper.moved(&r, 0, nil)
+		s.onSweepFailed(&r, err)
 		return true
 	}
 	if batch.Len() > 0 {
@@ -178,4 +180,14 @@ func (s *Store) sweepSlice(batch *leveldb.Batch, r garbage) bool {
 	}
 	s.sweeper.moved(&r, batch.Len(), at)
 	return true
+}
+
+// onSweepFailed gives up a range in a damaged table, since that store gets replaced (D4). Any other range stays queued.
+func (s *Store) onSweepFailed(r *garbage, err error) {
+	if _, damaged := leveldisk.AsDamaged(err); !damaged {
+		time.Sleep(sweepRetry)
+		return
+	}
+	s.checkDamage(err)
+	s.sweeper.moved(r, 0, nil)
 }

@@ -149,6 +149,7 @@ func (e *eventualCheck) differences(b hashring.BucketID, counted *step.Tally) (o
 	}
 	tally, err := e.partition.Tally(b)
 	if err != nil {
+		e.noteError(err)
 		return nil, err
 	}
 	for leaf := range uint16(step.Leaves) {

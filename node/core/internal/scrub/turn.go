@@ -1,6 +1,7 @@
 package scrub
 
 import (
+	"errors"
 	"time"
 
 	"github.com/quoratedb/quorate/antientropy"
@@ -22,6 +23,7 @@ type turn struct {
 	began     time.Duration
 	stampMS   int64
 	waiting   func() // the next slice, while the quarantine is crowded
+	failed    bool   // a read has failed, and not because of damage, which has its own repair
 }
 
 func (c *Scrubber) begin(p *kernel.Partition, regular bool) {
@@ -62,8 +64,15 @@ func (t *turn) load(q step.Query, then func(*step.Loaded)) {
 		if l.Err != nil {
 			t.c.Stats().Repair.ReadErrors++
 		}
+		t.noteError(l.Err)
 		then(l)
 	})
+}
+
+func (t *turn) noteError(err error) {
+	if err != nil && !errors.Is(err, step.ErrCorrupt) {
+		t.failed = true
+	}
 }
 
 // checkLog checks as much of the value log as falls to one partition, of which it has checked some bytes already. So the
@@ -111,9 +120,10 @@ func (t *turn) checkStrong() {
 		return
 	}
 	t.pay(func() {
-		t.c.strong.ScrubSlice(t.partition.ID(), func(bytes uint64, more bool) {
-			t.charge(bytes)
-			if more {
+		t.c.strong.ScrubSlice(t.partition.ID(), func(l *step.Loaded) {
+			t.charge(l.Scrub.Bytes)
+			t.noteError(l.Err)
+			if l.More && l.Err == nil {
 				t.checkStrong()
 			} else {
 				t.c.onTurnEnded()

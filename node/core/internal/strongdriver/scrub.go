@@ -5,7 +5,7 @@ import "github.com/quoratedb/quorate/node/step"
 // scrubWait is the scrub's wait for a slice that a replica checks (D5; see quorum/strong/scrub.go).
 type scrubWait struct {
 	partition *partition // nil: the scrub is not waiting
-	then      func(bytes uint64, more bool)
+	then      func(*step.Loaded)
 }
 
 // Holds reports whether this store has a replica of the strong partition.
@@ -14,17 +14,17 @@ func (c *Driver) Holds(p uint32) bool {
 	return sp != nil && sp.replica != nil
 }
 
-// ScrubSlice has the replica of p check its next slice, and then calls then with the bytes read and whether more follow.
+// ScrubSlice has the replica of p check its next slice, and then calls then with the result, which is empty if it had none.
 // Only one call may wait at a time.
-func (c *Driver) ScrubSlice(p uint32, then func(bytes uint64, more bool)) {
+func (c *Driver) ScrubSlice(p uint32, then func(*step.Loaded)) {
 	if !c.Holds(p) {
-		then(0, false)
+		then(&step.Loaded{})
 		return
 	}
 	sp := c.partitions[p]
 	c.beginStep(sp)
 	if !sp.replica.Scrub() {
-		then(0, false)
+		then(&step.Loaded{})
 		return
 	}
 	c.scrub = scrubWait{partition: sp, then: then}
@@ -37,5 +37,5 @@ func (c *Driver) onScrubbed(sp *partition, in *step.Loaded) {
 		return
 	}
 	c.scrub = scrubWait{}
-	wait.then(in.Scrub.Bytes, in.More && in.Err == nil)
+	wait.then(in)
 }

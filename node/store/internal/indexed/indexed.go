@@ -40,6 +40,8 @@ type DB struct {
 	unflushed *unflushed
 	detours   atomic.Int64
 
+	compaction atomic.Pointer[rangeCompaction] // or nil
+
 	writing  sync.Mutex
 	sequence uint64 // goleveldb's number of the last row written, or more after a failed write; guarded by writing
 }
@@ -52,10 +54,14 @@ func Open(base leveldisk.Base, disk leveldisk.Options, o Options) (*DB, *leveldi
 		tables:    newTables(base, o),
 		unflushed: newUnflushed(),
 	}
+	disk.DB = withWholeRounds(disk.DB)
 	disk.Appendix = func() leveldisk.Appendix { return newBuilder(db.skipped, db.kindAt) }
 	disk.OnChange = func(c leveldisk.Change) {
 		db.tables.follow(c)
 		db.unflushed.forget(c.Flushed) // second, by invariant 2
+		if running := db.compaction.Load(); running != nil {
+			running.endIfDone(db.tables.current.Load())
+		}
 	}
 	level, files, err := leveldisk.OpenOn(base, disk)
 	if err != nil {
@@ -157,16 +163,6 @@ func (v View) askLevelDB(key []byte) ([]byte, error) {
 		return []byte{}, nil
 	}
 	return value, err
-}
-
-// CompactRange is goleveldb's. Rows that a snapshot sees meanwhile may stay in the deepest level through later calls.
-func (db *DB) CompactRange(r util.Range) error {
-	// For a range without bounds goleveldb flushes even an empty memtable. It then removes the journal without telling
-	// the manifest, and the next start would take that for damage.
-	if r.Start == nil {
-		r.Start = []byte{}
-	}
-	return db.level.CompactRange(r)
 }
 
 // SizeOf is goleveldb's. A range without a limit has the size 0.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/syndtr/goleveldb/leveldb"
 	lverrors "github.com/syndtr/goleveldb/leveldb/errors"
+	"github.com/syndtr/goleveldb/leveldb/opt"
 	"github.com/syndtr/goleveldb/leveldb/storage"
 	"github.com/syndtr/goleveldb/leveldb/util"
 
@@ -68,9 +69,8 @@ var roomy = Options{Memory: 1 << 20, OpenFiles: 100}
 // keeping has room for some blocks beside its indexes.
 var keeping = Options{Memory: 32 << 10, OpenFiles: 2, WorthKeeping: func([]byte) bool { return true }}
 
-// open makes tables and levels so small that a few thousand rows fill four levels.
-func open(t testing.TB, d *watchedDir, o Options) *DB {
-	t.Helper()
+// tinyLevels makes tables and levels so small that a few thousand rows fill four levels.
+func tinyLevels() *opt.Options {
 	level := leveldisk.Defaults()
 	level.WriteBuffer = 4 << 10
 	level.BlockSize = 256
@@ -79,7 +79,12 @@ func open(t testing.TB, d *watchedDir, o Options) *DB {
 	level.CompactionTableSize = 4 << 10
 	level.CompactionTotalSize = 2 << 10
 	level.CompactionTotalSizeMultiplier = 3
-	db, _, err := Open(d, leveldisk.Options{Format: len(d.Names()) == 0, DB: level}, o)
+	return level
+}
+
+func open(t testing.TB, d *watchedDir, o Options) *DB {
+	t.Helper()
+	db, _, err := Open(d, leveldisk.Options{Format: len(d.Names()) == 0, DB: tinyLevels()}, o)
 	must(t, err)
 	return db
 }

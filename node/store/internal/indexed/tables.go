@@ -46,6 +46,7 @@ type table struct {
 	number      int64
 	size        int64  // where its index begins
 	id          uint64 // unlike the number, it is never used again
+	after       uint64 // if it was added to level 0, all its rows have higher sequence numbers
 
 	index    atomic.Pointer[index]    // nil before the first lookup
 	resident atomic.Pointer[resident] // or nil
@@ -172,6 +173,7 @@ func (ts *tables) newTable(t leveldisk.Table) *table {
 		number:     t.Number,
 		size:       t.Size,
 		id:         ts.lastID,
+		after:      ts.current.Load().flushed,
 		indexBytes: -1,
 	}
 }

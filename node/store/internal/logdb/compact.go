@@ -1,6 +1,7 @@
 package logdb
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 	"sync"
@@ -14,7 +15,7 @@ import (
 )
 
 const (
-	// compactBytes is the size up to which neighbouring groups are compacted together.
+	// compactBytes is the size up to which neighbouring groups are judged together.
 	compactBytes = 32 << 20
 	// A pass also rewrites goleveldb's upper levels, which hold about upperMemtables, or upperBytes if that is more. So the
 	// next one waits idlePerByte for each of their bytes: 2 s for each MiB.
@@ -139,37 +140,64 @@ func (c *compactor) compactDue() error {
 // minGain is the least that a compaction must promise, in bytes.
 func (c *compactor) minGain() int64 { return int64(c.db.o.BufferSize / 16) }
 
-// pass compacts the pieces that are due. A piece counts as at least minSize, since goleveldb rewrites whole tables.
+// pass compacts the pieces that are due.
 func (c *compactor) pass(minSize int64) error {
 	counts := c.counts()
-	for prefixes := slices.Sorted(maps.Keys(counts)); len(prefixes) > 0; {
-		n, size, err := c.piece(prefixes)
+	due, err := c.duePrefixes(counts, minSize)
+	if err != nil {
+		return err
+	}
+	for len(due) > 0 {
+		n, _, err := c.piece(due, c.stepBytes())
 		if err != nil {
 			return err
 		}
-		gain, gains := int64(0), map[uint64]int64{}
-		for _, prefix := range prefixes[:n] {
-			gain += counts[prefix]
-			gains[prefix] = counts[prefix]
-		}
-		if gain >= max(size/4, minSize/4, c.minGain()) {
-			if err := c.compact(prefixRange(prefixes[0], prefixes[n-1]+1), gains); err != nil {
-				return err
+		gains := map[uint64]int64{}
+		for prefix, gain := range counts {
+			if due[0] <= prefix && prefix <= due[n-1] {
+				gains[prefix] = gain
 			}
 		}
-		prefixes = prefixes[n:]
+		if err := c.compact(prefixRange(due[0], due[n-1]+1), gains); err != nil {
+			return err
+		}
+		due = due[n:]
 	}
 	return nil
 }
 
-// piece returns how many of the first prefixes span at most compactBytes, and that size. It takes at least one.
-func (c *compactor) piece(prefixes []uint64) (n int, size int64, err error) {
-	for ; n < len(prefixes) && size < compactBytes; n++ {
+// stepBytes is how much is compacted at once. Beside writes, each step also rewrites levels 0 and 1, so it should be no
+// smaller than they are.
+func (c *compactor) stepBytes() int64 { return max(compactBytes, c.db.upperSize()) }
+
+// duePrefixes returns, in order, the groups of the pieces that are deleted by a quarter. A piece counts as at least
+// minSize, since goleveldb rewrites whole tables.
+func (c *compactor) duePrefixes(counts map[uint64]int64, minSize int64) (due []uint64, err error) {
+	for prefixes := slices.Sorted(maps.Keys(counts)); len(prefixes) > 0; {
+		n, size, err := c.piece(prefixes, compactBytes)
+		if err != nil {
+			return nil, err
+		}
+		gain := int64(0)
+		for _, prefix := range prefixes[:n] {
+			gain += counts[prefix]
+		}
+		if gain >= max(size/4, minSize/4, c.minGain()) {
+			due = append(due, prefixes[:n]...)
+		}
+		prefixes = prefixes[n:]
+	}
+	return due, nil
+}
+
+// piece returns how many of the first prefixes span at most maxSize bytes, and that size. It takes at least one.
+func (c *compactor) piece(prefixes []uint64, maxSize int64) (n int, size int64, err error) {
+	for ; n < len(prefixes) && size < maxSize; n++ {
 		sizes, err := c.db.tree.SizeOf([]util.Range{prefixRange(prefixes[0], prefixes[n]+1)})
 		if err != nil {
 			return 0, 0, err
 		}
-		if n > 0 && sizes.Sum() > compactBytes {
+		if n > 0 && sizes.Sum() > maxSize {
 			break
 		}
 		size = sizes.Sum()
@@ -177,14 +205,21 @@ func (c *compactor) piece(prefixes []uint64) (n int, size int64, err error) {
 	return n, size, c.db.err()
 }
 
-// compact rewrites a range of the tree, and takes the gains off the counts.
+// compact rewrites a range of the tree step by step, and takes the gains off the counts.
 func (c *compactor) compact(r util.Range, gains map[uint64]int64) error {
 	c.busy.Store(true)
-	before := c.db.treeSize()
-	if err := c.db.tree.CompactRange(r); err != nil {
-		return err
+	for !bytes.Equal(r.Start, r.Limit) {
+		if err := c.db.err(); err != nil {
+			return err
+		}
+		before := c.db.treeSize()
+		step := c.db.tree.FirstStep(r, c.stepBytes())
+		if err := c.db.tree.CompactRange(step); err != nil {
+			return err
+		}
+		c.db.reclaimer.reclaimed.Add(max(0, before-c.db.treeSize()))
+		r.Start = step.Limit
 	}
-	c.db.reclaimer.reclaimed.Add(max(0, before-c.db.treeSize()))
 	for prefix, n := range gains {
 		c.add(prefix, -n)
 	}

@@ -98,5 +98,8 @@ func TestUnreadableSegmentIsSkipped(t *testing.T) {
 		if left := usages(db); left[1].live == 0 || left[2].live > 0 {
 			t.Errorf("only the first segment should be left: %v", left)
 		}
+		if !db.Stats().Blocked {
+			t.Error("reclaiming does not say that it is blocked")
+		}
 	})
 }

@@ -31,6 +31,7 @@ const (
 type reclaimer struct {
 	db        *DB
 	busy      atomic.Bool
+	blocked   atomic.Bool  // a sparse segment could not be emptied, or there is no room for its copy
 	reclaimed atomic.Int64 // bytes, the compactor's included
 	dying     meter        // bytes that clients make dead
 
@@ -122,14 +123,20 @@ func (r *reclaimer) choose() (number uint64, found bool) {
 	l := &r.db.ledger
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	blocked := false
 	for n, u := range l.segments {
 		settled := u.settledBy <= l.covered && (n >= firstCopy || n <= l.covered)
 		last, failed := r.failed[n]
 		resting := failed && u.live >= last.live && now.Sub(last.at) < retryAfter
-		if settled && !resting && u.live <= free/2 {
+		switch {
+		case !settled:
+		case !resting && u.live <= free/2:
 			c.consider(n, u, n == r.mover.out.id.number)
+		case u.liveShare() <= sparseShare:
+			blocked = true
 		}
 	}
+	r.blocked.Store(blocked)
 	return c.best()
 }
 
@@ -137,6 +144,8 @@ func (r *reclaimer) choose() (number uint64, found bool) {
 func (r *reclaimer) tight() bool {
 	return r.db.o.Free()-r.db.o.Reserve < r.db.ledger.totals().dead()
 }
+
+func (u usage) liveShare() float64 { return float64(u.live) / float64(max(1, u.size)) }
 
 // choice finds the sparsest segment, or else the oldest of too many small ones.
 type choice struct {
@@ -150,8 +159,7 @@ type choice struct {
 
 // consider takes a candidate. One that is growing is not too small.
 func (c *choice) consider(number uint64, u usage, growing bool) {
-	share := float64(u.live) / float64(max(1, u.size))
-	if share <= c.maxShare {
+	if share := u.liveShare(); share <= c.maxShare {
 		c.sparsest = number
 		c.maxShare = share
 	}

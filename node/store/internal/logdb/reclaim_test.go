@@ -412,3 +412,21 @@ func TestMoverUsesNoNumberTwice(t *testing.T) {
 		}
 	})
 }
+
+func TestReclaimingSaysWhenItLacksRoom(t *testing.T) {
+	var free atomic.Int64
+	o := small()
+	o.Free = free.Load
+	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
+		fill(t, db, m, 1, value(1, 1000))
+		fill(t, db, m, 2, gone)
+		must(t, db.Checkpoint())
+		for _, bytes := range []int64{0, 1 << 40} {
+			free.Store(bytes)
+			time.Sleep(betweenTicks)
+			if got, want := db.Stats().Blocked, bytes == 0; got != want {
+				t.Errorf("with %d bytes free: got blocked %v, want %v", bytes, got, want)
+			}
+		}
+	})
+}

@@ -17,6 +17,7 @@ type Stats struct {
 	// overwritten counts as live until its checkpoint.
 	Live, Dead int64
 	Moving     bool  // segments are being emptied
+	Blocked    bool  // a segment that should be emptied cannot be
 	Compacting bool  // deleted rows are being removed from the tree
 	Yielding   bool  // as last set by Yield
 	Reclaimed  int64 // bytes
@@ -35,6 +36,7 @@ func (db *DB) Stats() (s Stats) {
 		SyncTime:     tree.SyncTime + log.SyncTime,
 	}
 	s.Moving = db.reclaimer.busy.Load()
+	s.Blocked = db.reclaimer.blocked.Load()
 	s.Compacting = db.compactor.busy.Load()
 	s.Yielding = db.clientsSlow.Load()
 	s.Reclaimed = db.reclaimer.reclaimed.Load()
