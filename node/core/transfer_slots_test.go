@@ -1,6 +1,7 @@
 package core
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -91,4 +92,13 @@ func TestASnapshotBehindACopyIsNotStalled(t *testing.T) {
 	if still := receiver.observe(queued)[progress.Snapshot].Still; still > time.Second {
 		t.Errorf("the snapshot has stood still for %v, although the copy before it advances", still)
 	}
+}
+
+func TestACopyThatKeepsFailingLetsOthersPass(t *testing.T) {
+	w := newCopyWorld(newFillWorld(t, "ab", 2, 2), "strict", "ab")
+	a := w.node("a")
+	a.core.kernel.Transfers.Sending.Take() // one is left, as in a store with several shards
+	a.disk.loadErr = map[uint32]error{0: errors.New("input/output error")}
+	w.replace("b")
+	w.until("the readable partition is filled", func() bool { return len(w.ring.Partitions[1].Building) == 0 })
 }

@@ -129,6 +129,7 @@ func (b *batches) after(seq uint64) iter.Seq[*step.Batch] {
 func (k *Kernel) ReserveRecords(n int) {
 	if batch := k.batches.open; batch != nil {
 		batch.Records = slices.Grow(batch.Records, n)
+		batch.Tallies = slices.Grow(batch.Tallies, n)
 	}
 }
 

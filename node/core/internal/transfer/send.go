@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -29,6 +30,7 @@ type outgoing struct {
 	epoch     uint64
 	sender    *bulk.Sender[[]step.Row] // nil: it waits for a slot, or is done
 	done      bool
+	setbacks  int // streams that have failed since a batch last got through, unless they were turned away
 
 	admitted bool  // the receiver has answered the stream's open
 	unsynced []int // the rows of each batch that the receiver has yet to sync
@@ -87,9 +89,11 @@ func (c *Copier) outgoingOf(p uint32) *outgoing {
 	return nil
 }
 
-// startWaiting gives the free slots to the oldest copies, so that one that was interrupted goes on first.
+// startWaiting gives the free slots to the oldest copies, so that one that was interrupted goes on first. But one that
+// keeps failing must not hold up the others.
 func (c *Copier) startWaiting() {
-	for _, o := range c.outgoing {
+	bySetbacks := func(a, b *outgoing) int { return cmp.Compare(max(a.setbacks, 1), max(b.setbacks, 1)) }
+	for _, o := range slices.SortedStableFunc(slices.Values(c.outgoing), bySetbacks) {
 		last, failed := c.failures[o.to]
 		if o.done || o.sender != nil || failed && c.Mono() < last.at+offerAgainAfter {
 			continue
@@ -112,6 +116,7 @@ func (c *Copier) onAnswer(m *step.Copy) {
 	for range o.sender.Stored() - stored {
 		c.sent[o.partition] += uint64(o.unsynced[0])
 		o.unsynced = o.unsynced[1:]
+		o.setbacks = 0
 	}
 	o.drive()
 	c.startWaiting()
@@ -197,8 +202,11 @@ func (o *outgoing) loaded(from []byte, l *step.Loaded) {
 
 // fail ends the stream. The next one goes on where the receiver stands.
 func (o *outgoing) fail() {
-	refused := errors.Is(o.sender.Err(), bulk.ErrRefused)
-	o.c.failures[o.to] = failure{at: o.c.Mono(), turnedAway: refused && !o.admitted}
+	turnedAway := errors.Is(o.sender.Err(), bulk.ErrRefused) && !o.admitted
+	if !turnedAway {
+		o.setbacks++
+	}
+	o.c.failures[o.to] = failure{at: o.c.Mono(), turnedAway: turnedAway}
 	o.stop()
 }
 

@@ -35,15 +35,20 @@ func (db *DB) CompactRange(r util.Range) error {
 	db.writing.Lock()
 	c.sequence = db.sequence
 	db.writing.Unlock()
+	c.failed = db.compaction.Load()
 	db.compaction.Store(c)
-	defer db.compaction.Store(nil)
-	return db.level.CompactRange(c.Range)
+	if err := db.level.CompactRange(c.Range); err != nil {
+		return err // goleveldb goes on trying, so c must stay
+	}
+	db.compaction.Store(nil)
+	return nil
 }
 
 // rangeCompaction is a call of CompactRange in progress.
 type rangeCompaction struct {
-	util.Range        // goleveldb shares these bytes
-	sequence   uint64 // of the last row before the call
+	util.Range                  // goleveldb shares these bytes
+	sequence   uint64           // of the last row before the call
+	failed     *rangeCompaction // the call before, if it has failed
 }
 
 // endIfDone keeps goleveldb from going on with later rows. It has no way to be told, and compacts nothing else until a
@@ -51,6 +56,9 @@ type rangeCompaction struct {
 //
 // It is called with each change of the tables, while goleveldb's compaction waits for that change.
 func (c *rangeCompaction) endIfDone(v *version) {
+	for ; c.failed != nil; c.failed = c.failed.failed {
+		clear(c.failed.Limit)
+	}
 	holdsEarlierRows := func(t *table) bool { return t.after < c.sequence && t.overlaps(c.Range) }
 	onlyLaterRows := v.flushed > c.sequence && !slices.ContainsFunc(v.levels[0], holdsEarlierRows)
 	if !onlyLaterRows || c.Limit == nil {

@@ -2,6 +2,7 @@ package logdb
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -17,6 +18,8 @@ import (
 const (
 	// compactBytes is the size up to which neighbouring groups are judged together.
 	compactBytes = 32 << 20
+	// edgeTables are rewritten beyond the ends of a range: at each, one table and the ten below it.
+	edgeTables = 22
 	// A pass also rewrites goleveldb's upper levels, which hold about upperMemtables, or upperBytes if that is more. So the
 	// next one waits idlePerByte for each of their bytes: 2 s for each MiB.
 	upperMemtables = 32
@@ -66,10 +69,18 @@ func (db *DB) upperSize() int64 {
 	return s.LevelSizes[:min(2, len(s.LevelSizes))].Sum()
 }
 
-// roomToCompact returns the free space that a pass needs. It may rewrite levels 0 and 1 in one piece, and the old tables
-// go only when the new ones are complete.
+// level1Crowded reports whether goleveldb is far behind with its own compactions of level 1.
+func (db *DB) level1Crowded() bool {
+	var s leveldb.DBStats
+	_ = db.tree.Stats(&s) // zero once it is closed
+	return len(s.LevelSizes) > 1 && s.LevelSizes[1] > 2*db.o.Tree.DB.GetCompactionTotalSize(1)
+}
+
+// roomToCompact returns the free space that the smallest step needs. It may rewrite levels 0 and 1 in one piece, and the
+// old tables go only when the new ones are complete.
 func (db *DB) roomToCompact() int64 {
-	return min(db.treeSize()+2*int64(db.o.BufferSize), max(db.upperSize()+compactBytes, 3*compactBytes))
+	edges := edgeTables * int64(db.o.Tree.DB.GetCompactionTableSize(1))
+	return min(db.treeSize()+2*int64(db.o.BufferSize), db.upperSize()+edges)
 }
 
 // add changes the counts in memory. The next write makes them durable.
@@ -167,8 +178,25 @@ func (c *compactor) pass(minSize int64) error {
 }
 
 // stepBytes is how much is compacted at once. Beside writes, each step also rewrites levels 0 and 1, so it should be no
-// smaller than they are.
-func (c *compactor) stepBytes() int64 { return max(compactBytes, c.db.upperSize()) }
+// smaller than they are, if the disk has the room.
+func (c *compactor) stepBytes() int64 {
+	room := c.db.o.Free() - c.db.roomToCompact()
+	return max(1, min(room, max(compactBytes, c.db.upperSize())))
+}
+
+var errNoRoom = errors.New("too little free space for a compaction")
+
+// awaitStep returns nil once the next step may begin. goleveldb prefers steps to its own compactions, and each adds
+// level 0 to level 1, which would grow for as long as the pass takes.
+func (c *compactor) awaitStep() error {
+	for c.db.level1Crowded() && c.db.err() == nil {
+		c.db.rest(maxRest, false, 0)
+	}
+	if c.db.o.Free() < c.db.roomToCompact() {
+		return errNoRoom
+	}
+	return c.db.err()
+}
 
 // duePrefixes returns, in order, the groups of the pieces that are deleted by a quarter. A piece counts as at least
 // minSize, since goleveldb rewrites whole tables.
@@ -209,7 +237,7 @@ func (c *compactor) piece(prefixes []uint64, maxSize int64) (n int, size int64, 
 func (c *compactor) compact(r util.Range, gains map[uint64]int64) error {
 	c.busy.Store(true)
 	for !bytes.Equal(r.Start, r.Limit) {
-		if err := c.db.err(); err != nil {
+		if err := c.awaitStep(); err != nil {
 			return err
 		}
 		before := c.db.treeSize()

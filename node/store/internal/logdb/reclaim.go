@@ -10,8 +10,9 @@ import (
 const (
 	// reclaimEvery is how often the reclaimer looks for a victim.
 	reclaimEvery = time.Second
-	// retryAfter is the pause before a segment that could not be emptied is read again.
-	retryAfter = 10 * time.Minute
+	// retryAfter is the pause before a segment that could not be emptied is read again. A failure that passes must
+	// not last until status calls reclaiming stalled.
+	retryAfter = 2 * time.Minute
 
 	// sparseShare is the live share up to which a segment is emptied. It is a little above a half, so that deleting
 	// every other key frees all segments. tightShare applies while less space is available than is dead.

@@ -430,3 +430,19 @@ func TestReclaimingSaysWhenItLacksRoom(t *testing.T) {
 		}
 	})
 }
+
+func TestCompactionChecksTheRoomBeforeEachStep(t *testing.T) {
+	var free atomic.Int64
+	o := small()
+	o.Free = free.Load
+	bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, m model) {
+		fill(t, db, m, 1, value(1, 90))
+		if err := db.Compact(); !errors.Is(err, errNoRoom) {
+			t.Errorf("got %v on a full disk, want %v", err, errNoRoom)
+		}
+		free.Store(db.roomToCompact() + 1000)
+		if got := db.compactor.stepBytes(); got != 1000 {
+			t.Errorf("got a step of %d bytes, want the 1000 for which there is room", got)
+		}
+	})
+}
