@@ -135,7 +135,7 @@ func usageCells(u *capacity.Usage) [][2]string {
 		{"  hints and reserve", size(d.Reserve)},
 		{"cores needed", countText(u.Cores) + share[capacity.Processor]},
 		{"  used if available", countText(u.CoresUsed) + none},
-		{"memory (--memory)", decimalBytes(u.Memory) + share[capacity.Memory]},
+		{"memory (serve --memory)", decimalBytes(u.Memory) + share[capacity.Memory]},
 		{"disk IOPS", count(u.Syncs+u.DiskReads) + share[capacity.DiskIOPS]},
 		{"  fsyncs", count(u.Syncs) + none},
 		{"disk bandwidth", rate(u.LogWrites+u.BackgroundWrites+u.ReadBytes) + share[capacity.DiskBandwidth]},

@@ -1,6 +1,9 @@
 package capacity
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // note is a remark and the condition under which it applies.
 type note struct {
@@ -25,6 +28,7 @@ func (m model) warnings(p *Plan) []string {
 	if zones := m.c.Zones; zones > 1 {
 		lost, unit = (n+zones-1)/zones, "zone"
 	}
+	memoryNeeded := cmp.Or(p.Degraded, &p.Peak).Memory
 	return applicable([]note{
 		{lost >= n, fmt.Sprintf("Losing a %s loses data: there is no other replica.", unit)},
 		{lost < n && n-lost <= n/2,
@@ -39,6 +43,8 @@ func (m model) warnings(p *Plan) []string {
 			"A scrub can take more than a day while clients are busy. Raise --repair-floor or --scrub-every."},
 		{p.Background.History < historyTime/2,
 			"The history is short, so a node that is away for long is sent whole partitions. Raise --history-size."},
+		{memoryNeeded > m.c.Machine.Memory/4,
+			"A node takes a quarter of its machine's memory by default, which is too little for its indexes. Set --memory of quorate serve."},
 		{m.share(p.Cluster.Nodes) > 1.1*float64(n)/float64(p.Cluster.Nodes),
 			"The busiest node holds over a tenth more than the average. Create the cluster with more --partitions."},
 	})

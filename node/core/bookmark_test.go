@@ -34,3 +34,27 @@ func TestABookmarkOfAnotherEpochIsRefused(t *testing.T) {
 		t.Errorf("in the next epoch, got %v and the slice %+v, want a refusal", r.Code, r.Slice)
 	}
 }
+
+// The backup tries other nodes first, so its retry comes when the suspicion is over.
+func TestABackupGetsPastASilentOwner(t *testing.T) {
+	w := newWorld(t, "abc", 1)
+	a := w.node("a")
+	bookmarks := w.do(a, scanOf("strict", step.ScanRequest{Changes: true})).Slice.Bookmarks
+	w.silence(w.bySID(bookmarks[1].Store))
+	request := step.ScanRequest{Limit: 10, Bookmarks: bookmarks}
+	w.expect("the first try", w.show(w.do(a, scanOf("strict", request))), "read_quorum_timeout")
+	w.run(time.Minute)
+	if r := w.do(a, scanOf("strict", request)); r.Slice == nil {
+		t.Errorf("the second try got %v, want a slice from the third owner", r.Code)
+	}
+}
+
+// silence drops all messages to a node.
+func (w *world) silence(n *wnode) {
+	w.fate = func(_, to *wnode, _ step.Message) fate {
+		if to == n {
+			return drop
+		}
+		return deliver
+	}
+}

@@ -397,3 +397,13 @@ func TestListsIgnoreRepeatedSlices(t *testing.T) {
 		slices.Reverse(keys)
 	}
 }
+
+func TestAListOfLargeValuesWaitsOnceForASilentOwner(t *testing.T) {
+	w := newWorld(t, "abcde", 64)
+	e := w.node("e")
+	for e.core.kernel.Turns.Slices(1) > 1 {
+		e.core.kernel.Turns.Observe(1 << 30)
+	}
+	w.silence(w.node("a"))
+	w.pages("e", step.ListRequest{Limit: 10, Values: true}, "strict")
+}

@@ -23,12 +23,7 @@ func TestABackupKeepsALateOwner(t *testing.T) {
 		t.Errorf("with a late owner: got %v, want its changes", r.Code)
 	}
 
-	w.fate = func(_, to *wnode, _ step.Message) fate {
-		if to == w.bySID(other) {
-			return drop
-		}
-		return deliver
-	}
+	w.silence(w.bySID(other))
 	a.core.kernel.Peers.Suspect(other)
 	if r := w.do(a, scanOf("strict", step.ScanRequest{Limit: 10, Bookmarks: bookmarks})); r.Slice == nil {
 		t.Errorf("with a silent owner: got %v, want a slice from the third one", r.Code)

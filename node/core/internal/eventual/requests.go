@@ -42,7 +42,8 @@ type Requests struct {
 	held          []*sharedPut // their messages are not sent yet
 	large         largeWrites
 	claims        claims
-	stalled       []stalled // at most one per op
+	stalled       []stalled             // at most one per op
+	missedSlice   map[hashring.SID]bool // stores that have let a backup's slice time out, and have sent none since
 
 	order   []hashring.SID // scratch for readOrder
 	waiting []hashring.SID // scratch for getOp.waiting
@@ -58,6 +59,7 @@ func NewRequests(k *kernel.Kernel, route func(kernel.Origin, *step.Request), con
 		echoes:      map[hashring.SID]step.Echo{},
 		hedger:      newHedger(),
 		claims:      newClaims(),
+		missedSlice: map[hashring.SID]bool{},
 	}
 }
 

@@ -27,7 +27,7 @@ type scanOp struct {
 	sender  hashring.SID   // the one that is asked for values
 	replies []*step.Slice
 
-	late      []hashring.SID // asked although they are late, because they have bookmarks
+	late      []hashring.SID // asked although they are late, or have missed their last slice
 	impatient bool           // half of the time has passed, so bookmarks no longer count
 }
 
@@ -87,6 +87,9 @@ func (o *scanOp) askNext() bool {
 	}
 	s := o.untried[i]
 	o.untried = slices.Delete(o.untried, i, i+1)
+	if o.c.missedSlice[s] {
+		o.late = append(o.late, s)
+	}
 	if o.sender.IsZero() {
 		o.sender = s
 	}
@@ -135,6 +138,7 @@ func (o *scanOp) OnMessage(message step.Message) {
 	if !ok {
 		return
 	}
+	delete(o.c.missedSlice, m.From)
 	switch {
 	case m.Reason != quorum.ReasonNone:
 		o.OnDown(m.From)
@@ -177,6 +181,7 @@ func (o *scanOp) OnTimer(kind kernel.TimerKind) {
 		return
 	}
 	for _, s := range o.asked {
+		o.c.missedSlice[s] = true // a suspicion is over before the backup has tried the other nodes
 		if s != o.c.Self() {
 			o.c.Peers.Suspect(s) // so that a retry prefers another
 		}

@@ -399,10 +399,25 @@ func (o *listOp) OnTimer(k kernel.TimerKind) {
 		}
 		// The last owner keeps its turn until shortly before the deadline, unless the replies so far will do.
 		if last || len(p.behind) >= p.majority || o.c.Peers.Pick(p.owners[1:]) >= 0 {
+			o.askLast(p.from)
 			o.retry(i)
 		}
 	}
 	o.settle()
+}
+
+// askLast puts a silent store behind the other owners of the partitions that are not being asked. With large values they
+// are asked a few at a time, and each would wait for it anew.
+func (o *listOp) askLast(s hashring.SID) {
+	if o.bucket.Mode == hashring.Strong {
+		return // only the primary can answer
+	}
+	for i := range o.partitions {
+		p := &o.partitions[i]
+		if at := slices.Index(p.owners, s); at >= 0 && p.from.IsZero() {
+			p.owners = append(slices.Delete(p.owners, at, at+1), s)
+		}
+	}
 }
 
 // onDeadline ends the page where it stands, so that the listing can go on. It fails only if it has got nowhere.
