@@ -217,3 +217,15 @@ func TestOvertakenRoundsDoNotDelayTheNext(t *testing.T) {
 		t.Errorf("it took %v, with a round every %v", took, w.purgeEvery)
 	}
 }
+
+// One owner has purged a tombstone and keeps a value, which at another has lost to that tombstone by last-write-wins.
+func TestARecordWithoutSiblingsIsPurged(t *testing.T) {
+	onlyContext := func(i int) *version.Object { return &version.Object{Context: nthTombstone(i).Context} }
+	w := purgeWorldWith(t, 1, onlyContext, func(*purgeWorld) {})
+	w.run(5 * time.Minute)
+	for _, n := range w.nodes {
+		if left := len(n.disk.records); left != 0 {
+			t.Errorf("%s has %d records, want 0", n.name, left)
+		}
+	}
+}

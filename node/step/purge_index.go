@@ -34,7 +34,7 @@ func (s PurgeSlot) IsZero() bool { return s.Rank == 0 }
 
 // PurgeSlotOf returns the slot of a record or of its summary, either of which may be nil.
 func PurgeSlotOf(o *version.Object) PurgeSlot {
-	if o == nil || len(o.Siblings) == 0 {
+	if o == nil || len(o.Context) == 0 {
 		return PurgeSlot{}
 	}
 	live := false
@@ -56,7 +56,10 @@ func PurgeSlotOf(o *version.Object) PurgeSlot {
 	if ms := keptUntilMS(o); ms > 0 {
 		return slotAt(ms)
 	}
-	dot := o.Siblings[0].Dot
+	dot := o.Context[0] // a join leaves no sibling if each side has dropped the other's
+	if len(o.Siblings) > 0 {
+		dot = o.Siblings[0].Dot
+	}
 	return PurgeSlot{Actor: dot.Actor, Rank: dot.Counter}
 }
 
