@@ -98,15 +98,18 @@ func TestE2EForceFull(t *testing.T) {
 	}
 	all := 0
 	waitFor(t, "the loss is seen", 3*readyWithin, func() error {
-		d, said := resort(t, built, 0, "repair", "force-full")
-		all = len(ringOfNode(t, built).Partitions)
-		if len(d.Partitions) != all || d.Applied || !strings.Contains(said, "--yes") {
-			return fmt.Errorf("%d of %d partitions: %s", len(d.Partitions), all, said)
-		}
 		for _, n := range nodes[1:] {
 			if state := clusterNodes(t, built)[n.name].State; state != "suspect" {
 				return fmt.Errorf("%s is %s", n.name, state)
 			}
+		}
+		if r := quorate(t, "repair", "force-full", "--addrs", built.api); r.code != 0 { // until they vote, Raft has no majority
+			return fmt.Errorf("exit %d: %s", r.code, r.err)
+		}
+		d, said := resort(t, built, 0, "repair", "force-full")
+		all = len(ringOfNode(t, built).Partitions)
+		if len(d.Partitions) != all || d.Applied || !strings.Contains(said, "--yes") {
+			return fmt.Errorf("%d of %d partitions: %s", len(d.Partitions), all, said)
 		}
 		return nil
 	})
