@@ -103,8 +103,11 @@ func TestE2EForceFull(t *testing.T) {
 				return fmt.Errorf("%s is %s", n.name, state)
 			}
 		}
-		if r := quorate(t, "repair", "force-full", "--addrs", built.api); r.code != 0 { // until they vote, Raft has no majority
-			return fmt.Errorf("exit %d: %s", r.code, r.err)
+		switch r := quorate(t, "repair", "force-full", "--addrs", built.api); {
+		case strings.Contains(r.err, "lost its majority"):
+			return fmt.Errorf("the restarted nodes do not vote yet: %s", r.err)
+		case r.code != 0:
+			t.Fatalf("exit %d, want 0: %s%s", r.code, r.out, r.err)
 		}
 		d, said := resort(t, built, 0, "repair", "force-full")
 		all = len(ringOfNode(t, built).Partitions)
