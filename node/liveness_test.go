@@ -45,10 +45,18 @@ func TestBubbleDownSince(t *testing.T) {
 		late := b.nodes[1]
 		at := map[string]time.Time{stopped.name: time.Now()}
 		stopped.stop()
-		time.Sleep(time.Hour) // if it had a vote in the Raft group, another node has it now
+		for votes := true; votes; { // until another node has its vote in the Raft group
+			time.Sleep(time.Minute)
+			nodes, _ := late.cluster()
+			votes = nodes[stopped.name].Voter
+			if time.Since(at[stopped.name]) > time.Hour {
+				t.Fatal("the stopped node keeps its vote")
+			}
+		}
 		at[killed.name] = time.Now()
 		killed.kill()
-		time.Sleep(2 * time.Hour) // gossip has forgotten both
+		// Gossip forgets both after an hour. Each virtual hour of heartbeats takes over a minute under the race detector.
+		time.Sleep(time.Hour + 2*time.Minute)
 		late.stop()
 		late.start()
 		b.within(30*time.Second, "registered again", func() bool {
