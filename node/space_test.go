@@ -63,19 +63,23 @@ func TestANodeReportsItsRoomForMoves(t *testing.T) {
 	})
 }
 
-// The store yields while clients are slower than the target, and stops when they are gone.
-func TestSlowClientsReachTheStore(t *testing.T) {
-	for target, want := range map[time.Duration]bool{time.Nanosecond: true, time.Minute: false} {
+// The store yields while clients are many or slower than the target, and stops when they are gone.
+func TestBusyClientsReachTheStore(t *testing.T) {
+	for _, load := range []struct {
+		target    time.Duration
+		perSecond int
+		yields    bool
+	}{{time.Nanosecond, 10, true}, {time.Minute, 10, false}, {time.Minute, busyRequests + 25, true}} {
 		inBubble(t, 1, func(b *bubble) {
 			n := b.nodes[0]
-			n.conf = func(c *Config) { c.RepairTarget = target }
+			n.conf = func(c *Config) { c.RepairTarget = load.target }
 			b.startAll()
-			for range 50 {
-				n.put("k", "v", "")
-				time.Sleep(100 * time.Millisecond)
+			for range 5 * load.perSecond {
+				n.ask("GET", "/keys/k", "")
+				time.Sleep(time.Second / time.Duration(load.perSecond))
 			}
-			if got := n.node.store.Stats().Yielding; got != want {
-				t.Errorf("with a target of %v, yielding is %v", target, got)
+			if got := n.node.store.Stats().Yielding; got != load.yields {
+				t.Errorf("%+v: yielding is %v", load, got)
 			}
 			b.within(10*time.Second, "no yielding without clients", func() bool { return !n.node.store.Stats().Yielding })
 		})

@@ -34,7 +34,7 @@ func (n *Node) watch(ctx context.Context) {
 		case <-tick.C:
 			n.clock.meet()
 			n.watchSpace()
-			n.store.Yield(n.clientsSlow())
+			n.store.Yield(n.clientsBusy() && !n.space.low.Load())
 			n.warnOfLostRecords(limited)
 			n.storeTasks.Store(new(storeJobs.Observe(n.now().Mono, n.store.Jobs())))
 			n.warnOfStalledTasks(limited)

@@ -5,8 +5,14 @@ import (
 	"time"
 )
 
-// tableBuffer saves system calls: goleveldb writes a table block by block.
-const tableBuffer = 128 << 10
+const (
+	// tableBuffer saves system calls: goleveldb writes a table block by block.
+	tableBuffer = 128 << 10
+	// writebackBytes are handed to the disk at a time. Clients' syncs would queue behind a whole table.
+	writebackBytes = 512 << 10
+	// yieldingPiece is the work between two pauses while Options.Yielding holds.
+	yieldingPiece = 500 * time.Microsecond
+)
 
 // Appendix is made from a table as it is written, and follows it in its file. goleveldb takes the size of a table from
 // the manifest, and so never reads what comes after.
@@ -23,6 +29,7 @@ type tableWriter struct {
 	buffer   *bufio.Writer
 	since    time.Time // of the last pause
 	appendix Appendix  // or nil
+	onItsWay int64     // bytes that the disk has been asked to write
 }
 
 func newTableWriter(file *writer) *tableWriter {
@@ -41,6 +48,10 @@ func (w *tableWriter) Write(p []byte) (int, error) {
 	if w.appendix != nil {
 		w.appendix.Add(p)
 	}
+	if waiting := w.file.ahead.pos - w.onItsWay; waiting >= writebackBytes {
+		beginWriteback(w.file.Writer, w.onItsWay, waiting)
+		w.onItsWay += waiting
+	}
 	return w.buffer.Write(p)
 }
 
@@ -50,7 +61,7 @@ func (w *tableWriter) pieceEnds(n int) bool {
 		return true
 	}
 	yielding := w.file.s.yielding
-	return yielding != nil && yielding() && time.Since(w.since) >= time.Millisecond
+	return yielding != nil && yielding() && time.Since(w.since) >= yieldingPiece
 }
 
 // Sync ends the table: goleveldb calls it once.

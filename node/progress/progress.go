@@ -31,7 +31,7 @@ const (
 	CatchUp                // log entries that a member of a strong partition lacks
 	Snapshot               // values of a strong partition that are copied to a member
 	Scrub                  // bytes
-	Reclaim                // dead bytes in the value log
+	Reclaim                // bytes of the value log that are freed, or moved out of the way
 	Compaction             // bytes in goleveldb's tables
 	TaskCount
 )

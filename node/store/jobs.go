@@ -13,7 +13,7 @@ func (s *Store) Jobs() (jobs []progress.Job) {
 		jobs = append(jobs, progress.Job{
 			Task:      progress.Reclaim,
 			Partition: progress.WholeStore,
-			Done:      uint64(stats.Reclaimed),
+			Done:      uint64(stats.Reclaimed + stats.Moved), // one segment of tiny values may take many minutes
 			Left:      uint64(stats.Dead),
 		})
 	}

@@ -227,8 +227,8 @@ func (s *Store) ReportDamage(why error) {
 	s.damagedOnce.Do(func() { s.damaged <- &DamagedError{Dir: s.disk.Path(), File: databaseName, Reason: why.Error()} })
 }
 
-// Yield tells the store whether clients are too slow. While they are, it reclaims space more slowly (D9).
-func (s *Store) Yield(slow bool) { s.db.Yield(slow) }
+// Yield tells the store whether clients are busy. While they are, it reclaims space more slowly (D9).
+func (s *Store) Yield(busy bool) { s.db.Yield(busy) }
 
 // Spare returns the space reserved for a full disk, or nil. The Raft log shares it.
 func (s *Store) Spare() *Spare { return s.disk.Spare() }

@@ -40,7 +40,7 @@ func parse(args []string) (o options, err error) {
 	fs.BoolVar(&o.restart, "restart", true, "kill a node after the load and time its restart")
 	fs.IntVar(&o.rate, "rate", 2000, "operations per second, half of them writes, while space is reclaimed")
 	fs.DurationVar(&o.baseline, "baseline", 10*time.Second, "duration of the same load before the deletes")
-	fs.DurationVar(&o.reclaimWait, "reclaim-wait", 3*time.Minute, "longest wait after the deletes for reclaiming to end")
+	fs.DurationVar(&o.reclaimWait, "reclaim-wait", 3*time.Minute, "longest wait for reclaiming to end, which beside clients may take an hour")
 	fs.StringVar(&o.svg, "svg", "", "write the plot to this file")
 	switch err = harness.Parse(fs, args); {
 	case err != nil:

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	undisturbed = 30 * time.Second // of load before the deletes
+	undisturbed = 90 * time.Second // of load before the deletes: three times the interval of checkpoints
 	p99Window   = 3 * time.Second
 )
 
@@ -65,7 +65,8 @@ func (tb *testbed) reclaim(ctx context.Context) error {
 	logf("the p99 of each window in ms: %.0f before, and %.0f meanwhile", windowP99s(before.Curve), windowP99s(run.clients))
 	quiet, busy := medianP99(before.Curve), medianP99(run.clients)
 	tb.add(harness.Row{Name: "clients' p99 while space is reclaimed, against before", Value: busy / quiet, Unit: "x", Most: 2},
-		"%.1f and %.1f ms at %.0f operations a second; medians of windows of %v", busy, quiet, rate, p99Window)
+		"%.1f and %.1f ms at %.0f operations a second; medians of windows of %v; over all requests %.1f and %.1f ms",
+		busy, quiet, rate, p99Window, 1e3*run.clients.P99().Seconds(), 1e3*before.Curve.P99().Seconds())
 	return nil
 }
 
@@ -78,7 +79,8 @@ func (c *cluster) mixOnKept(ctx context.Context, rate float64, o load.Options) (
 	return c.phase(ctx, c.Addrs(), load.KeyRange(0, c.keys/2, 4), spec, "", o)
 }
 
-// reclaimRun describes the time from the last delete until half of the space that was dead then is free.
+// reclaimRun describes the time from the last delete until half as much has been freed as was dead then. That includes
+// what the clients make dead meanwhile.
 type reclaimRun struct {
 	freed   float64 // bytes, on all nodes
 	spent   cost
@@ -108,7 +110,7 @@ func (c *cluster) reclaimBesideClients(ctx context.Context, rate float64) (run r
 	})
 	group.Go(func() error {
 		defer close(ended)
-		return until(groupCtx, "half of the space is free", func() (bool, error) {
+		return until(groupCtx, "half as much is freed as was dead", func() (bool, error) {
 			now, err := stored()
 			run.spent = used(c.Pids()...).minus(before)
 			run.freed = storedBefore - now + run.spent.seconds*overwritten

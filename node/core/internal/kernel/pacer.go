@@ -12,14 +12,15 @@ import (
 // Pacer limits the bytes per second of all background work, so that it yields to clients. Its input is the latency
 // of the client requests coordinated here.
 type Pacer struct {
-	rate    *antientropy.Pacer
-	target  time.Duration     // the operator's limit on the clients' p99
-	waiting map[uint64]func() // by ticket
-	tickets uint64
-	asked   bool          // something may have changed since the last grant
-	wake    time.Duration // when the pending timer fires
-	took    latencies
-	p99     time.Duration // of the last window
+	rate     *antientropy.Pacer
+	target   time.Duration     // the operator's limit on the clients' p99
+	waiting  map[uint64]func() // by ticket
+	tickets  uint64
+	asked    bool          // something may have changed since the last grant
+	wake     time.Duration // when the pending timer fires
+	took     latencies
+	p99      time.Duration // of the last window
+	requests uint64        // in it
 }
 
 func newPacer(cfg *step.Config) Pacer {
@@ -54,6 +55,7 @@ func (p *Pacer) Rate() int64 { return p.rate.Rate() }
 func (p *Pacer) AddStats(s *step.RepairStats) {
 	s.Rate = p.Rate()
 	s.P99 = p.p99
+	s.Requests = p.requests
 	s.Granted = p.rate.Granted
 }
 
@@ -78,10 +80,9 @@ func (c Control) Grant() {
 
 // sample adjusts the rate to the current window of latencies, and starts a new one.
 func (p *Pacer) sample(now time.Duration, trip distance.RoundTrip) {
-	p99, requests := p.took.p99()
-	p.p99 = p99
+	p.p99, p.requests = p.took.p99()
 	p.rate.SetTarget(step.RepairTargetAt(p.target, trip))
-	p.rate.Sample(now, p99, requests)
+	p.rate.Sample(now, p.p99, p.requests)
 	p.took = latencies{}
 	p.asked = p.asked || len(p.waiting) > 0
 }

@@ -29,6 +29,8 @@ const (
 	upperPerGain = 8
 	// idleFactor is the ratio of pause to work for a pass that finds nothing to compact.
 	idleFactor = 100
+	// maxPostponed is how long a pass waits for the mover, which under steady overwrites never ends.
+	maxPostponed = 30 * time.Minute
 )
 
 // compactor removes deleted rows from the tree. goleveldb compacts only when levels grow, so after many deletions and
@@ -43,8 +45,9 @@ type compactor struct {
 	stale   map[uint64]int64 // estimated bytes of deleted rows, by prefix
 	changed map[uint64]bool  // prefixes whose count is not durable yet
 
-	passing   sync.Mutex // one pass at a time; guards nextAt and fruitless
+	passing   sync.Mutex // one pass at a time; guards the rest
 	nextAt    time.Time
+	dueSince  time.Time // of a pass that waits for the mover; otherwise zero
 	fruitless passInput // of the last pass, if it found nothing to compact
 }
 
@@ -133,6 +136,10 @@ func (c *compactor) compactDue() error {
 	if input == c.fruitless {
 		return nil // even a pass that compacts nothing reads megabytes, to measure its pieces
 	}
+	if !spaceIsShort && c.waitsForMover(began) {
+		return nil
+	}
+	c.dueSince = time.Time{}
 	defer c.busy.Store(false)
 	err := c.pass(minSize)
 	c.fruitless = passInput{}
@@ -146,6 +153,15 @@ func (c *compactor) compactDue() error {
 	}
 	c.nextAt = time.Now().Add(pause)
 	return err
+}
+
+// waitsForMover reports whether a pass that is due should begin later, so that busy clients do not pay for both at once.
+// The mover goes first because it frees more for its work, and writes rows that the pass has to merge anyway.
+func (c *compactor) waitsForMover(now time.Time) bool {
+	if c.dueSince.IsZero() {
+		c.dueSince = now
+	}
+	return c.db.mayYield.Load() && c.db.reclaimer.busy.Load() && now.Sub(c.dueSince) < maxPostponed
 }
 
 // minGain is the least that a compaction must promise, in bytes.

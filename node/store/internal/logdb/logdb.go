@@ -70,9 +70,9 @@ type DB struct {
 	frozen  *buffer         // being checkpointed, or nil
 	readers *sync.WaitGroup // reads that began since a segment was last removed
 
-	recovered   atomic.Bool  // the log has been replayed, and takes writes
-	waiters     atomic.Int32 // goroutines that wait for a checkpoint
-	clientsSlow atomic.Bool  // see Yield
+	recovered atomic.Bool  // the log has been replayed, and takes writes
+	waiters   atomic.Int32 // goroutines that wait for a checkpoint
+	mayYield  atomic.Bool  // see Yield
 
 	recent    recentRows
 	ledger    ledger

@@ -50,7 +50,10 @@ type mover struct {
 // evacuation is the work on one victim.
 type evacuation struct {
 	*mover
-	victim  *victim
+	victim *victim
+	// gain is the share of each slice that counts as freed. A slice's own share would leave a run of live values without
+	// a pause, and so would that of a segment which is moved only because it is small.
+	gain    float64
 	scanner scanner
 	pending []storedValue // of the current slice
 	size    int64         // of pending
@@ -67,7 +70,8 @@ func (m *mover) evacuate(v *victim) (copied int64, emptied bool, err error) {
 	if len(v.live) == 0 {
 		return 0, true, nil
 	}
-	e := evacuation{mover: m, victim: v, began: time.Now()}
+	u, _ := m.db.ledger.usageOf(v.number)
+	e := evacuation{mover: m, victim: v, gain: 1 - min(u.liveShare(), sparseShare), began: time.Now()}
 	err = m.db.withSegment(v.number, func(file io.ReaderAt, size int64) error {
 		e.scanner = scanner{file: file, id: segmentID{v.number, m.db.salt}, size: size}
 		return e.run()
@@ -134,7 +138,7 @@ func (e *evacuation) endSlice(offset int64) error {
 			return err
 		}
 	}
-	e.db.reclaimer.rest(time.Since(e.began), offset-e.passed-e.size)
+	e.db.reclaimer.rest(time.Since(e.began), int64(e.gain*float64(offset-e.passed)))
 	e.pending = e.pending[:0]
 	e.size = 0
 	e.passed = offset
@@ -178,6 +182,7 @@ func (e *evacuation) move() error {
 	}
 	e.db.ledger.settleBy(e.out.id.number, p.publishedIn)
 	e.settled += p.settled
+	e.db.reclaimer.moved.Add(int64(len(f.bytes)))
 	return nil
 }
 

@@ -13,15 +13,15 @@ const (
 	sliceWork = 2 * time.Millisecond
 )
 
-// yieldFactor is how many times longer the pauses are while space is reclaimed and clients are slow. It is
-// fixed, so that space comes back in a bounded time however slow they are.
+// yieldFactor is how many times longer the tree and the sweeper pause while space is reclaimed beside busy clients.
+// It is fixed, so that space comes back in a bounded time however busy they are.
 const yieldFactor = 3
 
-// Yield tells the database whether its clients are too slow. While they are, reclaiming and the
-// compactions that it causes take longer pauses.
-func (db *DB) Yield(slow bool) { db.clientsSlow.Store(slow) }
+// Yield tells the database whether its clients are busy. While they are, reclaiming and the compactions beside it
+// take longer pauses, unless space is short. Call it about once a second.
+func (db *DB) Yield(busy bool) { db.mayYield.Store(busy && !db.reclaimer.tight()) }
 
-func (db *DB) yielding() bool { return db.clientsSlow.Load() && db.reclaiming() }
+func (db *DB) yielding() bool { return db.mayYield.Load() && db.reclaiming() }
 
 func (db *DB) reclaiming() bool { return db.reclaimer.busy.Load() || db.compactor.busy.Load() }
 
@@ -30,7 +30,7 @@ func (db *DB) Rest(took time.Duration) { db.rest(db.pauseAfter(took), false, 0) 
 
 func (db *DB) pauseAfter(took time.Duration) time.Duration {
 	pause := reclaimRest * min(took, sliceWork)
-	if db.clientsSlow.Load() {
+	if db.mayYield.Load() {
 		pause *= yieldFactor
 	}
 	return pause

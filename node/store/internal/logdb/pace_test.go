@@ -17,19 +17,19 @@ func timed(f func()) time.Duration {
 	return time.Since(began)
 }
 
-func TestReclaimingYieldsToSlowClients(t *testing.T) {
+func TestReclaimingYieldsToBusyClients(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
 		for _, c := range []struct {
-			slow, reclaiming bool
-			tree, log        time.Duration // factors
+			busy, reclaiming bool
+			tree, sweep      time.Duration // factors
 		}{{false, true, 1, 1}, {true, false, 1, yieldFactor}, {true, true, yieldFactor, yieldFactor}} {
-			db.Yield(c.slow)
+			db.Yield(c.busy)
 			db.reclaimer.busy.Store(c.reclaiming)
 			tree := timed(func() { db.pace(time.Millisecond) })
-			log := timed(func() { db.reclaimer.rest(time.Millisecond, 0) })
+			sweep := timed(func() { db.Rest(time.Millisecond) })
 			longest := timed(func() { db.pace(time.Hour) })
-			if tree != c.tree*treeRest*time.Millisecond || log != c.log*reclaimRest*time.Millisecond || longest != c.tree*maxRest {
-				t.Errorf("%+v: compaction rested %v, reclaiming %v, and at most %v", c, tree, log, longest)
+			if tree != c.tree*treeRest*time.Millisecond || sweep != c.sweep*reclaimRest*time.Millisecond || longest != c.tree*maxRest {
+				t.Errorf("%+v: compaction rested %v, sweeping %v, and at most %v", c, tree, sweep, longest)
 			}
 		}
 	})
@@ -60,19 +60,19 @@ func TestYieldingEndsAsLevel0Fills(t *testing.T) {
 	})
 }
 
-func TestYieldingCompactionPausesEveryMillisecond(t *testing.T) {
+func TestYieldingCompactionPausesEveryHalfMillisecond(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
 		db.reclaimer.busy.Store(true)
 		table, err := db.treeFiles.Create(storage.FileDesc{Type: storage.TypeTable, Num: 1000})
 		must(t, err)
 		defer table.Close()
-		for _, slow := range []bool{false, true} {
-			db.Yield(slow)
-			time.Sleep(time.Millisecond)
+		for _, busy := range []bool{false, true} {
+			db.Yield(busy)
+			time.Sleep(time.Millisecond / 2)
 			rested := timed(func() { _, err = table.Write([]byte("block")) })
 			must(t, err)
-			if (rested > 0) != slow {
-				t.Errorf("with slow clients %v: rested %v", slow, rested)
+			if (rested > 0) != busy {
+				t.Errorf("with busy clients %v: rested %v", busy, rested)
 			}
 		}
 	})
@@ -86,7 +86,7 @@ func TestMovesDoNotPauseForTheTimeTheyWaited(t *testing.T) {
 	})
 }
 
-// However slow the clients are, a slice and its pause free more than they make dead meanwhile.
+// However busy the clients are, a slice and its pause free more than they make dead meanwhile.
 func TestMovesStayAheadOfClients(t *testing.T) {
 	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
 		const perSecond, freed = 10e6, 100_000
@@ -97,4 +97,40 @@ func TestMovesStayAheadOfClients(t *testing.T) {
 			t.Errorf("it frees %.0f bytes a second, want a quarter more than %.0f", rate, perSecond)
 		}
 	})
+}
+
+func TestMovesBesideBusyClientsHurryOnlyIfTheyMust(t *testing.T) {
+	const freed = 100_000
+	tenMBASecond := int64(10e6 * backlogTime.Seconds())
+	for _, c := range []struct {
+		name       string
+		busy       bool
+		dead, free int64
+		want       time.Duration
+	}{
+		{"few clients", false, 1e9, 1e12, reclaimRest * time.Millisecond},
+		{"busy clients", true, 1e9, 1e12, maxRest},
+		{"a large backlog", true, tenMBASecond, 1e12, 9 * time.Millisecond},
+		{"little room", true, 1e9, 1e8, 0},
+	} {
+		o := small()
+		o.Free = func() int64 { return c.free }
+		bubble(t, crashfs.New(1), o, func(t *testing.T, db *DB, _ model) {
+			addDead := func(n int64) {
+				db.ledger.mu.Lock()
+				defer db.ledger.mu.Unlock()
+				db.ledger.total.size += n
+			}
+			addDead(c.dead)
+			defer addDead(-c.dead)
+			db.Yield(c.busy)
+			rested := timed(func() { db.reclaimer.rest(time.Millisecond, freed) })
+			if rested.Round(time.Millisecond) != c.want {
+				t.Errorf("%s: rested %v, want %v", c.name, rested, c.want)
+			}
+			if db.Stats().Yielding && c.free < c.dead {
+				t.Errorf("%s: compactions and sweeps still yield", c.name)
+			}
+		})
+	}
 }

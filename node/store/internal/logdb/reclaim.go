@@ -22,10 +22,14 @@ const (
 	// writers and restarts do not fill the directory with files.
 	smallPart = 8
 	maxSmall  = 16
+	// More than urgentSmall go before the sparse ones, which after a mass delete may last for days.
+	urgentSmall = 4 * maxSmall
 
 	// The reclaimer frees at least lead times what clients made dead in the last deathWindow.
 	lead        = 1.25
 	deathWindow = 30 * time.Second
+	// Beyond that, it lets what is dead decay with this time constant, which halves it in about eight hours.
+	backlogTime = 12 * time.Hour
 )
 
 // reclaimer frees the space of dead values (D9).
@@ -34,6 +38,7 @@ type reclaimer struct {
 	busy      atomic.Bool
 	blocked   atomic.Bool  // a sparse segment could not be emptied, or there is no room for its copy
 	reclaimed atomic.Int64 // bytes, the compactor's included
+	moved     atomic.Int64 // bytes
 	dying     meter        // bytes that clients make dead
 
 	mu     sync.Mutex // one pass at a time; guards the rest
@@ -174,26 +179,35 @@ func (c *choice) consider(number uint64, u usage, growing bool) {
 }
 
 func (c *choice) best() (number uint64, found bool) {
-	if c.sparsest != 0 {
+	if c.sparsest != 0 && c.small <= urgentSmall {
 		return c.sparsest, true
 	}
 	return c.oldestSmall, c.small > maxSmall
 }
 
-// rest pauses after a slice that took this long and passed so many dead bytes. It pauses less if it would
-// otherwise fall behind the clients.
+// rest pauses after a slice that took this long and frees so many bytes. Dead values harm nobody while the disk has room,
+// so beside busy clients it pauses for as long as it can afford.
 func (r *reclaimer) rest(took time.Duration, freed int64) {
 	if r.tight() {
 		return
 	}
 	pause := r.db.pauseAfter(took)
-	if rate := lead * r.dying.perSecond(); rate > 0 {
+	if r.db.mayYield.Load() {
+		pause = maxRest
+	}
+	if rate := r.leastRate(); rate > 0 {
 		affordable := float64(freed)/rate - took.Seconds()
 		pause = time.Duration(min(pause.Seconds(), affordable) * float64(time.Second))
 	}
 	if pause > 0 {
 		r.db.rest(pause, false, 0)
 	}
+}
+
+// leastRate returns the bytes a second that must be freed, however busy the clients are.
+func (r *reclaimer) leastRate() float64 {
+	backlog := float64(r.db.ledger.totals().dead())
+	return lead*r.dying.perSecond() + backlog/backlogTime.Seconds()
 }
 
 // meter is a rate that forgets with a time constant of deathWindow.

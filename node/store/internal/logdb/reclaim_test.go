@@ -60,7 +60,7 @@ func TestSpaceIsGivenBack(t *testing.T) {
 				time.Sleep(checkpointAfter + 3*reclaimEvery)
 				s := db.Stats()
 				if after := logBytes(fs); after > before*55/100 || s.Reclaimed < before*4/10 || s.Dead > before/20 ||
-					s.Live < 200_000 || s.Moving {
+					s.Live < 200_000 || s.Moving || s.Moved < before*4/10 {
 					t.Errorf("%d bytes of %d are left: %+v", after, before, s)
 				}
 				operations := fs.Total()
@@ -101,6 +101,29 @@ func TestDeletedRowsLeaveTheTree(t *testing.T) {
 		time.Sleep(time.Minute)
 		if after := db.treeSize(); after > before/4 {
 			t.Errorf("%d bytes of %d are left", after, before)
+		}
+	})
+}
+
+func TestBesideBusyClientsAPassWaitsForTheMoverButNotForEver(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
+		due := time.Now()
+		for _, c := range []struct {
+			clients, moving bool
+			after           time.Duration
+			waits           bool
+		}{
+			{true, true, 0, true},
+			{false, true, time.Minute, false},
+			{true, false, time.Minute, false},
+			{true, true, maxPostponed - time.Second, true},
+			{true, true, maxPostponed, false},
+		} {
+			db.Yield(c.clients)
+			db.reclaimer.busy.Store(c.moving)
+			if got := db.compactor.waitsForMover(due.Add(c.after)); got != c.waits {
+				t.Errorf("%+v: got %v", c, got)
+			}
 		}
 	})
 }
@@ -445,4 +468,18 @@ func TestCompactionChecksTheRoomBeforeEachStep(t *testing.T) {
 			t.Errorf("got a step of %d bytes, want the 1000 for which there is room", got)
 		}
 	})
+}
+
+func TestSparseSegmentsDoNotStarveTheMergingOfSmallOnes(t *testing.T) {
+	const sparse, oldestSmall = 1, 2
+	for small, want := range map[uint64]uint64{urgentSmall: sparse, urgentSmall + 1: oldestSmall} {
+		c := choice{maxShare: sparseShare, smallSize: 100}
+		c.consider(sparse, usage{size: 1000, live: 100}, false)
+		for i := range small {
+			c.consider(oldestSmall+i, usage{size: 10, live: 10}, false)
+		}
+		if got, _ := c.best(); got != want {
+			t.Errorf("with %d small segments it chose %d, want %d", small, got, want)
+		}
+	}
 }

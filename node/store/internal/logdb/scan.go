@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// aheadBytes is how far ahead of a scanner the operating system is asked to read.
-	aheadBytes = 2 << 20
+	// aheadBytes is how far ahead of a scanner the operating system is asked to read. A client's sync may queue behind that.
+	aheadBytes = 512 << 10
 	// joinBytes is the largest gap between two values that one read crosses, and readBytes bounds such a read.
 	joinBytes = 128
 	readBytes = 256 << 10

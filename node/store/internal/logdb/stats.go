@@ -19,7 +19,8 @@ type Stats struct {
 	Moving     bool  // segments are being emptied
 	Blocked    bool  // a segment that should be emptied cannot be
 	Compacting bool  // deleted rows are being removed from the tree
-	Yielding   bool  // as last set by Yield
+	Yielding   bool  // see Yield
+	Moved      int64 // bytes of live values copied since the start
 	Reclaimed  int64 // bytes
 }
 
@@ -38,7 +39,8 @@ func (db *DB) Stats() (s Stats) {
 	s.Moving = db.reclaimer.busy.Load()
 	s.Blocked = db.reclaimer.blocked.Load()
 	s.Compacting = db.compactor.busy.Load()
-	s.Yielding = db.clientsSlow.Load()
+	s.Yielding = db.mayYield.Load()
+	s.Moved = db.reclaimer.moved.Load()
 	s.Reclaimed = db.reclaimer.reclaimed.Load()
 
 	segments, tables := db.ledger.totals(), s.Tree.LevelSizes.Sum()+s.Indexes.Bytes
