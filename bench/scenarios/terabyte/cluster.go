@@ -46,7 +46,6 @@ type cluster struct {
 	keys       int
 	valueBytes int
 	ascending  bool
-	lastFill   cost // of the node that this run has added last, if any
 }
 
 // shape says what a cluster holds.
@@ -140,8 +139,8 @@ func (c *cluster) grow(ctx context.Context) error {
 		return err
 	}
 	err := c.settle(ctx)
-	c.lastFill = used(c.Pids()...).minus(before)
-	logf("a node was added in %.0f s: %.1f us for each key", c.lastFill.seconds, 1e6*c.lastFill.cpu/float64(c.keys))
+	spent := used(c.Pids()...).minus(before)
+	logf("a node was added in %.0f s: %.1f us for each key", spent.seconds, 1e6*spent.cpu/float64(c.keys))
 	return err
 }
 

@@ -9,7 +9,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/quoratedb/quorate/bench/figures"
 	"github.com/quoratedb/quorate/bench/harness"
@@ -289,32 +292,42 @@ func (tb *testbed) restarts(ctx context.Context, s sizes) error {
 	return nil
 }
 
+// fills replaces a disk of the large cluster. Until that is full again, the earlier build does the same over and over, so
+// that both meet the same machine.
 func (tb *testbed) fills(ctx context.Context, s sizes) error {
-	old, err := s.old.fillCost(ctx)
-	if err != nil {
+	var large cost
+	var filled atomic.Bool
+	var oldPerKey []float64 // in microseconds
+	abreast, ctx := errgroup.WithContext(ctx)
+	abreast.Go(func() (err error) {
+		defer filled.Store(true)
+		large, err = s.large.refill(ctx)
+		return err
+	})
+	abreast.Go(func() error {
+		for len(oldPerKey) == 0 || !filled.Load() {
+			spent, err := s.old.refill(ctx)
+			if err != nil {
+				return err
+			}
+			oldPerKey = append(oldPerKey, 1e6*spent.cpu/float64(s.old.keys))
+		}
+		return nil
+	})
+	if err := abreast.Wait(); err != nil {
 		return err
 	}
-	oldPerKey := old.cpu / float64(s.old.keys)
-	for _, c := range []*cluster{s.small, s.large} {
-		spent, err := c.fillCost(ctx)
-		if err != nil {
-			return err
-		}
-		keys := float64(c.keys)
-		name := fmt.Sprintf("CPU for each key to fill a new node with %d keys, against the earlier build with %d", c.keys, s.old.keys)
-		tb.add(harness.Row{Name: name, Value: spent.cpu / keys / oldPerKey, Unit: "x", Most: 0.33},
-			"%.1f and %.1f us on all nodes; %.0f s; %.0f bytes read and %.0f written for each key",
-			1e6*spent.cpu/keys, 1e6*oldPerKey, spent.seconds, spent.read/keys, spent.written/keys)
-	}
+	keys := float64(s.large.keys)
+	perKey := 1e6 * large.cpu / keys
+	name := fmt.Sprintf("CPU for each key to fill a new node with %d keys, against the earlier build with %d", s.large.keys, s.old.keys)
+	tb.add(harness.Row{Name: name, Value: perKey / figures.Median(oldPerKey), Unit: "x", Most: 0.33},
+		"%.1f us on all nodes, and the median of %.1f, abreast; %.0f s; %.0f bytes read and %.0f written for each key",
+		perKey, oldPerKey, large.seconds, large.read/keys, large.written/keys)
 	return nil
 }
 
-// fillCost returns what filling the last node costs, up to the end of the compactions that follow. If an earlier run
-// has added that node, it replaces its disk.
-func (c *cluster) fillCost(ctx context.Context) (cost, error) {
-	if c.lastFill != (cost{}) {
-		return c.lastFill, nil
-	}
+// refill replaces the disk of the last node. It returns what filling it costs, up to the end of the compactions that follow.
+func (c *cluster) refill(ctx context.Context) (cost, error) {
 	c.Kill(lastNode)
 	if err := os.RemoveAll(c.Data(lastNode)); err != nil {
 		return cost{}, err

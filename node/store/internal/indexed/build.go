@@ -51,6 +51,9 @@ func (b *builder) addKeys(block []byte) {
 		if olderRow := len(b.keys) > 0 && bytes.Equal(key, b.lastKey); olderRow {
 			continue
 		}
+		if len(b.keys) == cap(b.keys) {
+			b.keys = slices.Grow(b.keys, 3*len(b.keys)) // append's small steps would copy each key five times
+		}
 		b.keys = append(b.keys, b.index.hash(key)&^blockMask|uint64(len(b.offsets)))
 		b.lastKey = append(b.lastKey[:0], key...)
 	}

@@ -57,8 +57,11 @@ func Open(base leveldisk.Base, disk leveldisk.Options, o Options) (*DB, *leveldi
 	disk.DB = withWholeRounds(disk.DB)
 	disk.Appendix = func() leveldisk.Appendix { return newBuilder(db.skipped, db.kindAt) }
 	disk.OnChange = func(c leveldisk.Change) {
+		isFlush := c.Flushed > db.tables.current.Load().flushed
 		db.tables.follow(c)
-		db.unflushed.forget(c.Flushed) // second, by invariant 2
+		if isFlush {
+			db.unflushed.forget(c.Flushed) // second, by invariant 2
+		}
 		if running := db.compaction.Load(); running != nil {
 			running.endIfDone(db.tables.current.Load())
 		}

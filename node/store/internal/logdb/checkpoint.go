@@ -1,6 +1,7 @@
 package logdb
 
 import (
+	"math"
 	"time"
 
 	"github.com/syndtr/goleveldb/leveldb"
@@ -88,8 +89,9 @@ func (db *DB) count(rows *buffer, number uint64, size int64) error {
 // It goes from the last key to the first. goleveldb searches its skip list from the front for each row, and so need not
 // pass those that it has just been given.
 func (db *DB) copyToTree(from *buffer) (*leveldb.Batch, error) {
-	deleted := map[uint64]int64{} // bytes, by prefix
-	b, began := new(leveldb.Batch), time.Now()
+	deleted := map[uint64]int64{}                                                  // bytes, by prefix
+	b := leveldb.MakeBatchWithConfig(&leveldb.BatchConfig{GrowLimit: math.MaxInt}) // by default a large batch grows in tiny steps
+	began := time.Now()
 	c := cursor{view: from.view(), limit: []byte(reserved)}
 	batchBytes := db.checkpointBatch()
 	for c.last(); c.key != nil; c.prev() {

@@ -206,7 +206,7 @@ var errNoRoom = errors.New("too little free space for a compaction")
 // level 0 to level 1, which would grow for as long as the pass takes.
 func (c *compactor) awaitStep() error {
 	for c.db.level1Crowded() && c.db.err() == nil {
-		c.db.rest(maxRest, false, 0)
+		c.db.rest(maxRest)
 	}
 	if c.db.o.Free() < c.db.roomToCompact() {
 		return errNoRoom

@@ -26,7 +26,7 @@ func (db *DB) yielding() bool { return db.mayYield.Load() && db.reclaiming() }
 func (db *DB) reclaiming() bool { return db.reclaimer.busy.Load() || db.compactor.busy.Load() }
 
 // Rest pauses a caller that deletes garbage in slices, the last of which took this long.
-func (db *DB) Rest(took time.Duration) { db.rest(db.pauseAfter(took), false, 0) }
+func (db *DB) Rest(took time.Duration) { db.rest(db.pauseAfter(took)) }
 
 func (db *DB) pauseAfter(took time.Duration) time.Duration {
 	pause := reclaimRest * min(took, sliceWork)
@@ -41,16 +41,23 @@ func (db *DB) pace(worked time.Duration) {
 	if db.urgent() {
 		return
 	}
-	if room := db.level0Room(); room > 0 {
-		db.rest(treeRest*worked, db.yielding(), room)
+	pause := min(treeRest*worked, maxRest)
+	o := db.o.Tree.DB
+	switch {
+	case db.yielding():
+		// The pauses shrink step by step. If they ended at once, all replicas would then catch up at full speed together.
+		room := db.level0Room(o.GetWriteL0PauseTrigger())
+		db.rest(time.Duration(yieldFactor * room * float64(pause)))
+	case db.level0Room(o.GetWriteL0SlowdownTrigger()) > 0:
+		db.rest(pause)
 	}
 }
 
-// level0Room falls from 1, when level 0 is due for compaction, to 0 shortly before writes are slowed down.
-func (db *DB) level0Room() float64 {
-	o := db.o.Tree.DB
-	due, full := o.GetCompactionL0Trigger(), o.GetWriteL0SlowdownTrigger()*5/6
-	return min(1, float64(full-db.tree.Level0())/float64(max(1, full-due)))
+// level0Room falls from 1, when level 0 is due for compaction, to 0 shortly before it has so many tables.
+func (db *DB) level0Room(tables int) float64 {
+	due, full := db.o.Tree.DB.GetCompactionL0Trigger(), tables*5/6
+	room := float64(full-db.tree.Level0()) / float64(max(1, full-due))
+	return min(max(room, 0), 1)
 }
 
 // urgent reports whether a caller is waiting for the tree or writes may soon stall.
@@ -67,13 +74,8 @@ func (db *DB) urgent() bool {
 // maxRest keeps one slow slice, as in a paused process, from stopping background work for long.
 const maxRest = 100 * time.Millisecond
 
-// rest pauses background work to leave CPU and disk to clients. room, from 0 to 1, is how far
-// the work can afford to yield.
-func (db *DB) rest(d time.Duration, yield bool, room float64) {
-	d = min(d, maxRest)
-	if yield {
-		d += time.Duration((yieldFactor - 1) * room * float64(d))
-	}
+// rest pauses background work to leave CPU and disk to clients.
+func (db *DB) rest(d time.Duration) {
 	select {
 	case <-time.After(d):
 	case <-db.stopped:

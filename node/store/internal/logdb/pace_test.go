@@ -49,11 +49,12 @@ func TestYieldingEndsAsLevel0Fills(t *testing.T) {
 		}
 		db.Yield(true)
 		db.reclaimer.busy.Store(true)
-		for _, c := range []struct{ due, slowdown, factor int }{{6, 12, 3}, {5, 12, 3}, {1, 11, 2}, {1, 6, 0}} {
+		for _, c := range []struct{ due, stall, quarters int }{{6, 12, 4}, {5, 12, 4}, {1, 11, 2}, {2, 8, 1}, {1, 6, 0}} {
 			tree := *db.o.Tree.DB // goleveldb has its own copy
-			tree.CompactionL0Trigger, tree.WriteL0SlowdownTrigger = c.due, c.slowdown
+			tree.CompactionL0Trigger, tree.WriteL0PauseTrigger = c.due, c.stall
 			db.o.Tree.DB = &tree
-			if d := timed(func() { db.pace(time.Millisecond) }); d != time.Duration(c.factor)*treeRest*time.Millisecond {
+			want := yieldFactor * treeRest * time.Millisecond * time.Duration(c.quarters) / 4
+			if d := timed(func() { db.pace(time.Millisecond) }); d != want {
 				t.Errorf("%+v with %d tables: rested %v", c, s.LevelTablesCounts[0], d)
 			}
 		}

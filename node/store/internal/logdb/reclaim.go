@@ -200,7 +200,7 @@ func (r *reclaimer) rest(took time.Duration, freed int64) {
 		pause = time.Duration(min(pause.Seconds(), affordable) * float64(time.Second))
 	}
 	if pause > 0 {
-		r.db.rest(pause, false, 0)
+		r.db.rest(min(pause, maxRest))
 	}
 }
 
