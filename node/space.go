@@ -74,15 +74,10 @@ func (n *Node) watchSpace() {
 	n.router.tell(state)
 }
 
-// busyRequests a second on one shard are enough for a pause of a few milliseconds to show in the clients' p99.
-const busyRequests = 100
-
-// clientsBusy reports whether any shard had many requests in the last second, or a p99 above the operator's target. The
-// target alone would let background work raise a p99 of 2 ms tenfold.
+// clientsBusy reports whether those of any shard are.
 func (n *Node) clientsBusy() bool {
-	target := step.RepairTargetAt(n.cfg.RepairTarget, n.roundTrip())
 	return n.cfg.RepairTarget > 0 && slices.ContainsFunc(n.router.shards, func(s *shard) bool {
 		stats := s.stats.Load()
-		return stats != nil && (stats.Repair.Requests >= busyRequests || stats.Repair.P99 > target)
+		return stats != nil && stats.Repair.ClientsBusy
 	})
 }

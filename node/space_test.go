@@ -69,7 +69,7 @@ func TestBusyClientsReachTheStore(t *testing.T) {
 		target    time.Duration
 		perSecond int
 		yields    bool
-	}{{time.Nanosecond, 10, true}, {time.Minute, 10, false}, {time.Minute, busyRequests + 25, true}} {
+	}{{time.Nanosecond, 10, true}, {time.Minute, 10, false}, {time.Minute, 125, true}} {
 		inBubble(t, 1, func(b *bubble) {
 			n := b.nodes[0]
 			n.conf = func(c *Config) { c.RepairTarget = load.target }

@@ -229,3 +229,37 @@ func TestARecordWithoutSiblingsIsPurged(t *testing.T) {
 		}
 	}
 }
+
+// A mass delete was purged all at once, which overloaded nodes that had clients to serve.
+func TestPurgeYieldsToBusyClients(t *testing.T) {
+	for _, c := range []struct {
+		name              string
+		tombstones, round int
+		lowSpace          bool
+	}{
+		{"few tombstones", 200, 48, false},
+		{"a large backlog", 6400, 100, false},
+		{"little room", 200, 200, true},
+	} {
+		w := purgeWorldWith(t, c.tombstones, nthTombstone, func(w *purgeWorld) { w.purgeEvery = time.Minute })
+		w.failsLoad = func(*wnode, *step.Load) bool { return w.now < 5*time.Second } // until the clients have begun
+		for _, n := range w.nodes {
+			if c.lowSpace {
+				w.step(n, step.DiskLow)
+			}
+		}
+		for w.rounds == 0 && w.now < 2*time.Minute {
+			for _, n := range w.nodes {
+				w.get(n.name, "sloppy", "other")
+			}
+			w.run(2 * time.Millisecond)
+		}
+		if got := w.ring.PurgeClock(0); len(got) != 1 || got[0].Counter != uint64(c.round) {
+			t.Errorf("%s: the first round covers %v, want %d tombstones", c.name, got, c.round)
+		}
+		w.run(2 * time.Minute)
+		if got := w.node("a").core.Stats().Purge.Dropped; got != uint64(c.tombstones) {
+			t.Errorf("%s: %d of %d are dropped once the clients have gone", c.name, got, c.tombstones)
+		}
+	}
+}

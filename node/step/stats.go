@@ -152,7 +152,7 @@ type RepairStats struct {
 	Lost         []LostRecord                  // those that cannot be repaired
 	Rate         int64                         // bytes per second allowed for background work
 	P99          time.Duration                 // client latency in the last second
-	Requests     uint64                        // of clients in that second
+	ClientsBusy  bool                          // so work that can wait should
 	Granted      [antientropy.ClassCount]int64 // bytes, by antientropy.Class
 }
 
@@ -203,7 +203,7 @@ func (s *RepairStats) Add(o *RepairStats) {
 	s.Lost = append(s.Lost, o.Lost...)
 	s.Behind, s.P99 = max(s.Behind, o.Behind), max(s.P99, o.P99)
 	s.ScrubPass = max(s.ScrubPass, o.ScrubPass)
-	s.Requests += o.Requests
+	s.ClientsBusy = s.ClientsBusy || o.ClientsBusy
 	s.Partitions += o.Partitions
 	s.Lagging += o.Lagging
 	s.Dirty += o.Dirty

@@ -12,15 +12,15 @@ import (
 // Pacer limits the bytes per second of all background work, so that it yields to clients. Its input is the latency
 // of the client requests coordinated here.
 type Pacer struct {
-	rate     *antientropy.Pacer
-	target   time.Duration     // the operator's limit on the clients' p99
-	waiting  map[uint64]func() // by ticket
-	tickets  uint64
-	asked    bool          // something may have changed since the last grant
-	wake     time.Duration // when the pending timer fires
-	took     latencies
-	p99      time.Duration // of the last window
-	requests uint64        // in it
+	rate    *antientropy.Pacer
+	target  time.Duration     // the operator's limit on the clients' p99
+	waiting map[uint64]func() // by ticket
+	tickets uint64
+	asked   bool          // something may have changed since the last grant
+	wake    time.Duration // when the pending timer fires
+	took    latencies
+	p99     time.Duration // of the last window
+	busyFor int           // windows for which the clients still count as busy
 }
 
 func newPacer(cfg *step.Config) Pacer {
@@ -51,11 +51,22 @@ func (p *Pacer) Charge(class antientropy.Class, bytes int64) { p.rate.Charge(cla
 // Rate returns the bytes per second that background work may use now.
 func (p *Pacer) Rate() int64 { return p.rate.Rate() }
 
+const (
+	// busyRequests a second on one shard are enough for a pause of a few milliseconds to show in the clients' p99.
+	busyRequests = 100
+	// busyWindows keeps a stall, in which no request ends, from looking like a quiet time.
+	busyWindows = 5
+)
+
+// ClientsBusy reports whether one of the last seconds had many requests, or a p99 above the operator's target. The
+// target alone would let background work raise a p99 of 2 ms tenfold.
+func (p *Pacer) ClientsBusy() bool { return p.busyFor > 0 }
+
 // AddStats fills in the pacer's gauges.
 func (p *Pacer) AddStats(s *step.RepairStats) {
 	s.Rate = p.Rate()
 	s.P99 = p.p99
-	s.Requests = p.requests
+	s.ClientsBusy = p.ClientsBusy()
 	s.Granted = p.rate.Granted
 }
 
@@ -80,9 +91,15 @@ func (c Control) Grant() {
 
 // sample adjusts the rate to the current window of latencies, and starts a new one.
 func (p *Pacer) sample(now time.Duration, trip distance.RoundTrip) {
-	p.p99, p.requests = p.took.p99()
-	p.rate.SetTarget(step.RepairTargetAt(p.target, trip))
-	p.rate.Sample(now, p.p99, p.requests)
+	p99, requests := p.took.p99()
+	target := step.RepairTargetAt(p.target, trip)
+	p.p99 = p99
+	p.rate.SetTarget(target)
+	p.rate.Sample(now, p99, requests)
+	p.busyFor = max(p.busyFor-1, 0)
+	if requests >= busyRequests || p99 > target {
+		p.busyFor = busyWindows
+	}
 	p.took = latencies{}
 	p.asked = p.asked || len(p.waiting) > 0
 }

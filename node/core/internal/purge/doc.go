@@ -21,7 +21,8 @@
 //  1. Only a committed round drops a tombstone, and in particular no timer (E5).
 //  2. A record and its entry change in one batch. An entry may outlive its record, so it never decides what is dropped.
 //  3. No entry lies before the head of its lane (kernel.PurgeHeads). Heads are not durable; a start finds them again.
-//  4. Every slice is paid for at the pacer, from a share that repair does not use.
+//  4. Every slice is paid for at the pacer, from a share that repair does not use. Beside busy clients, rounds are
+//     small (yield.go).
 //
 // # The design that lost
 //

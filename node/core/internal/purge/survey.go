@@ -14,7 +14,8 @@ type survey struct {
 	lead hashring.SID
 	ask  uint64
 	seen version.Vector
-	late bool // the lead has asked again
+	left uint64 // entries of actors' lanes that it may still cover
+	late bool   // the lead has asked again
 }
 
 // surveyFor starts the survey that a lead asks for, in place of any earlier one. If the lead repeats its request, the
@@ -30,16 +31,26 @@ func (c *Purger) surveyFor(m *step.RoundAsk) {
 	if running != nil {
 		running.stopped = true
 	}
-	s := &survey{lead: m.From, ask: ask, seen: version.Vector{}}
+	s := &survey{lead: m.From, ask: ask, seen: version.Vector{}, left: c.roundSize(p)}
 	s.scan = scan{c: c, partition: p, visitor: s}
 	p.survey = s
 	c.surveys++
 	s.begin()
 }
 
-func (s *survey) limit(lane step.PurgeLane) uint64 { return s.c.dueNow(lane) }
+func (s *survey) limit(lane step.PurgeLane) uint64 {
+	if s.left == 0 && !lane.Timed() {
+		return 0
+	}
+	return s.c.dueNow(lane)
+}
 
 func (s *survey) visit(entries []step.PurgeEntry, next func()) {
+	if len(entries) > 0 && !entries[0].Timed() {
+		entries = entries[:min(uint64(len(entries)), s.left)]
+		s.left -= uint64(len(entries))
+		s.upto = s.limit(s.lanes[0])
+	}
 	for i := range entries {
 		context := entries[i].Context
 		if !s.seen.Dominates(context) && len(s.seen)+len(context) <= maxSeen {

@@ -79,10 +79,13 @@ func (c *Purger) noteCommits(old *hashring.Ring) {
 		}
 		committed := old != nil && c.Ring().Purge(id).Generation > old.Purge(id).Generation
 		if committed && c.needsWalk(p) {
-			p.PurgingUntil = c.Mono() + c.Config().PurgeEvery/2
+			p.PurgingUntil = c.Mono() + c.exchangesWait()
 		}
 	}
 }
+
+// exchangesWait returns how long routine exchanges wait for the walk after a commit.
+func (c *Purger) exchangesWait() time.Duration { return c.Config().PurgeEvery / 2 }
 
 // beginWalks starts the walks that are due. The partitions take turns.
 func (c *Purger) beginWalks() {
@@ -160,7 +163,7 @@ func (w *walk) settleSlice(entries []step.PurgeEntry, next func()) {
 			keys = append(keys, step.Row{Bucket: e.Bucket, Key: e.Key})
 		}
 	}
-	w.c.Pacer.Pay(antientropy.ClassPurge, int64(len(entries))*step.RowCost, func() {
+	w.c.Pacer.Pay(antientropy.ClassPurge, w.price(entries), func() {
 		w.c.Records.WarmSummaries(w.partition.ID(), keys, func() {
 			for i := range entries {
 				if !w.settle(&entries[i]) {
