@@ -230,6 +230,29 @@ func TestARecordWithoutSiblingsIsPurged(t *testing.T) {
 	}
 }
 
+// keepBusyUntilRound sends requests to all nodes. No round begins before they have noticed.
+func (w *purgeWorld) keepBusyUntilRound(round int) {
+	w.failsLoad = func(*wnode, *step.Load) bool { return w.now < 5*time.Second }
+	for w.rounds < round && w.now < 2*time.Minute {
+		for _, n := range w.nodes {
+			w.get(n.name, "sloppy", "other")
+		}
+		w.run(2 * time.Millisecond)
+	}
+}
+
+func TestSmallRoundsServeEveryActor(t *testing.T) {
+	w := purgeWorldWith(t, 400, func(i int) *version.Object {
+		dot := version.Dot{Actor: version.Actor(7 + i%2), Counter: uint64(i/2 + 1)}
+		return version.Write(nil, nil, version.Sibling{Dot: dot, Tombstone: true})
+	}, func(*purgeWorld) {})
+	w.keepBusyUntilRound(2)
+	want := hashring.Clock{{Actor: 7, Counter: 48}, {Actor: 8, Counter: 48}}
+	if got := w.ring.PurgeClock(0); !slices.Equal(got, want) {
+		t.Errorf("two rounds cover %v, want %v", got, want)
+	}
+}
+
 // A mass delete was purged all at once, which overloaded nodes that had clients to serve.
 func TestPurgeYieldsToBusyClients(t *testing.T) {
 	for _, c := range []struct {
@@ -242,18 +265,12 @@ func TestPurgeYieldsToBusyClients(t *testing.T) {
 		{"little room", 200, 200, true},
 	} {
 		w := purgeWorldWith(t, c.tombstones, nthTombstone, func(w *purgeWorld) { w.purgeEvery = time.Minute })
-		w.failsLoad = func(*wnode, *step.Load) bool { return w.now < 5*time.Second } // until the clients have begun
 		for _, n := range w.nodes {
 			if c.lowSpace {
 				w.step(n, step.DiskLow)
 			}
 		}
-		for w.rounds == 0 && w.now < 2*time.Minute {
-			for _, n := range w.nodes {
-				w.get(n.name, "sloppy", "other")
-			}
-			w.run(2 * time.Millisecond)
-		}
+		w.keepBusyUntilRound(1)
 		if got := w.ring.PurgeClock(0); len(got) != 1 || got[0].Counter != uint64(c.round) {
 			t.Errorf("%s: the first round covers %v, want %d tombstones", c.name, got, c.round)
 		}

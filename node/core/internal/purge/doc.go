@@ -22,7 +22,7 @@
 //  2. A record and its entry change in one batch. An entry may outlive its record, so it never decides what is dropped.
 //  3. No entry lies before the head of its lane (kernel.PurgeHeads). Heads are not durable; a start finds them again.
 //  4. Every slice is paid for at the pacer, from a share that repair does not use. Beside busy clients, rounds are
-//     small (yield.go).
+//     usually small (yield.go).
 //
 // # The design that lost
 //

@@ -26,7 +26,8 @@ type scan struct {
 	c         *Purger
 	partition *partition
 	visitor   visitor
-	gather    int // entries to read before they are visited; 0: those of one slice
+	gather    int    // entries to read before they are visited; 0: those of one slice
+	turn      uint64 // chooses the first lane, so that scans which end early pass none over for ever
 	// raises is set if the scan moves the heads past the entries that do not stay. A partition has one such scan at most.
 	raises  bool
 	stopped bool // set by the visitor, to end the scan at its next step
@@ -47,7 +48,9 @@ func (s *scan) begin() {
 	if s.raises {
 		s.partition.PurgeHeads.BeginRead()
 	}
-	s.lanes = s.partition.PurgeHeads.Lanes()
+	lanes := s.partition.PurgeHeads.Lanes()
+	first := s.turn % uint64(max(len(lanes), 1))
+	s.lanes = slices.Concat(lanes[first:], lanes[:first])
 	s.c.WhenAllDurable(s.beginLane) // loads see only durable rows
 }
 

@@ -32,7 +32,7 @@ func (c *Purger) surveyFor(m *step.RoundAsk) {
 		running.stopped = true
 	}
 	s := &survey{lead: m.From, ask: ask, seen: version.Vector{}, left: c.roundSize(p)}
-	s.scan = scan{c: c, partition: p, visitor: s}
+	s.scan = scan{c: c, partition: p, visitor: s, turn: c.Ring().Purge(p.ID()).Generation}
 	p.survey = s
 	c.surveys++
 	s.begin()
@@ -46,13 +46,17 @@ func (s *survey) limit(lane step.PurgeLane) uint64 {
 }
 
 func (s *survey) visit(entries []step.PurgeEntry, next func()) {
-	if len(entries) > 0 && !entries[0].Timed() {
-		entries = entries[:min(uint64(len(entries)), s.left)]
-		s.left -= uint64(len(entries))
-		s.upto = s.limit(s.lanes[0])
-	}
+	purged := s.c.Records.PurgeClock(s.partition.ID())
 	for i := range entries {
 		context := entries[i].Context
+		// An entry that the clock covers already cannot be dropped, and must not use up round after round.
+		if counts := !entries[i].Timed() && !purged.Dominates(context); counts {
+			if s.left == 0 {
+				s.upto = 0
+				break
+			}
+			s.left--
+		}
 		if !s.seen.Dominates(context) && len(s.seen)+len(context) <= maxSeen {
 			s.seen = s.seen.Join(context)
 		}

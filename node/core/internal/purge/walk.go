@@ -29,6 +29,7 @@ type walk struct {
 	scan
 	generation uint64 // the round that it applies; 0: none, it only removes stale entries
 	settled    uint64 // keys dropped or converted
+	small      bool   // so far it has found no more than a small round has
 }
 
 // needsWalk reports whether this store is a full owner with purgeable records, and a round has been
@@ -143,6 +144,7 @@ func (w *walk) expiredBy() int64 {
 // which is larger than most values that they free.
 func (w *walk) visit(entries []step.PurgeEntry, next func()) {
 	slices.SortFunc(entries, func(a, b step.PurgeEntry) int { return bytes.Compare(a.Key, b.Key) })
+	w.small = w.settled+uint64(len(entries)) <= w.c.smallRound(w.partition)*2
 	w.settleAll(entries, next)
 }
 

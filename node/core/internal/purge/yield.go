@@ -10,10 +10,11 @@ import (
 // of deletes is purged in many small rounds. One large round with a slow walk would not do: the owners' trees differ until
 // it ends, and exchanges would read all leaves again and again.
 //
-// Timed lanes are not held back. A commit's time allows all that is due in them, whatever the survey has seen.
+// This is no promise. Timed lanes are not held back, because a commit's time allows all that is due in them. And one late
+// tombstone in the survey of any owner lets all earlier ones of its actor go.
 
 const (
-	// backlogRounds makes a round take this part of the tombstones. Purging then keeps up with steady deletes, about an hour
+	// backlogRounds makes a round take this part of the tombstones. Purging then keeps up with steady deletes, one to two hours
 	// behind them.
 	backlogRounds = 64
 	// leastSlices, of PurgeRows each, are what any round may drop.
@@ -29,15 +30,19 @@ func (c *Purger) roundSize(p *partition) uint64 {
 	if !c.yields() {
 		return math.MaxUint64
 	}
+	return c.smallRound(p)
+}
+
+func (c *Purger) smallRound(p *partition) uint64 {
 	return max(uint64(leastSlices*c.Config().PurgeRows), p.Totals().Tombstones/backlogRounds)
 }
 
-// price returns what the pacer is paid for settling entries of one lane. The last third of the time for which exchanges
+// price returns what the pacer is paid for settling entries. The last third of the time for which exchanges
 // wait is left for catching up.
 func (w *walk) price(entries []step.PurgeEntry) int64 {
 	price := int64(len(entries)) * step.RowCost
 	hasTime := w.partition.PurgingUntil-w.c.Mono() > w.c.exchangesWait()/3
-	if hasTime && w.c.yields() && !entries[0].Timed() {
+	if hasTime && w.small && w.c.yields() {
 		price *= spreadFactor
 	}
 	return price

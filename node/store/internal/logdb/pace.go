@@ -42,20 +42,20 @@ func (db *DB) pace(worked time.Duration) {
 		return
 	}
 	pause := min(treeRest*worked, maxRest)
-	o := db.o.Tree.DB
+	slowdown := db.o.Tree.DB.GetWriteL0SlowdownTrigger()
 	switch {
 	case db.yielding():
 		// The pauses shrink step by step. If they ended at once, all replicas would then catch up at full speed together.
-		room := db.level0Room(o.GetWriteL0PauseTrigger())
+		room := db.level0Room(slowdown)
 		db.rest(time.Duration(yieldFactor * room * float64(pause)))
-	case db.level0Room(o.GetWriteL0SlowdownTrigger()) > 0:
+	case db.level0Room(slowdown*5/6) > 0:
 		db.rest(pause)
 	}
 }
 
-// level0Room falls from 1, when level 0 is due for compaction, to 0 shortly before it has so many tables.
-func (db *DB) level0Room(tables int) float64 {
-	due, full := db.o.Tree.DB.GetCompactionL0Trigger(), tables*5/6
+// level0Room falls from 1, when level 0 is due for compaction, to 0 when it has so many tables.
+func (db *DB) level0Room(full int) float64 {
+	due := db.o.Tree.DB.GetCompactionL0Trigger()
 	room := float64(full-db.tree.Level0()) / float64(max(1, full-due))
 	return min(max(room, 0), 1)
 }

@@ -49,9 +49,9 @@ func TestYieldingEndsAsLevel0Fills(t *testing.T) {
 		}
 		db.Yield(true)
 		db.reclaimer.busy.Store(true)
-		for _, c := range []struct{ due, stall, quarters int }{{6, 12, 4}, {5, 12, 4}, {1, 11, 2}, {2, 8, 1}, {1, 6, 0}} {
+		for _, c := range []struct{ due, slowdown, quarters int }{{6, 12, 4}, {5, 12, 4}, {1, 9, 2}, {2, 6, 1}, {1, 5, 0}} {
 			tree := *db.o.Tree.DB // goleveldb has its own copy
-			tree.CompactionL0Trigger, tree.WriteL0PauseTrigger = c.due, c.stall
+			tree.CompactionL0Trigger, tree.WriteL0SlowdownTrigger = c.due, c.slowdown
 			db.o.Tree.DB = &tree
 			want := yieldFactor * treeRest * time.Millisecond * time.Duration(c.quarters) / 4
 			if d := timed(func() { db.pace(time.Millisecond) }); d != want {

@@ -25,9 +25,10 @@ const (
 	// More than urgentSmall go before the sparse ones, which after a mass delete may last for days.
 	urgentSmall = 4 * maxSmall
 
-	// The reclaimer frees at least lead times what clients made dead in the last deathWindow.
+	// The reclaimer frees at least lead times what clients made dead in the last deathWindow. That is long, so that a
+	// burst of deletes is not followed by a burst of moves.
 	lead        = 1.25
-	deathWindow = 30 * time.Second
+	deathWindow = 30 * time.Minute
 	// Beyond that, it lets what is dead decay with this time constant, which halves it in about eight hours.
 	backlogTime = 12 * time.Hour
 )
