@@ -27,6 +27,7 @@ import (
 	"github.com/quoratedb/quorate/bench/scenarios/plan"
 	"github.com/quoratedb/quorate/bench/scenarios/redis"
 	"github.com/quoratedb/quorate/bench/scenarios/scale"
+	"github.com/quoratedb/quorate/bench/scenarios/speed"
 	"github.com/quoratedb/quorate/bench/scenarios/storage"
 	"github.com/quoratedb/quorate/bench/scenarios/terabyte"
 	"github.com/quoratedb/quorate/bench/scenarios/tls"
@@ -41,6 +42,7 @@ type scenario struct {
 
 var scenarios = []scenario{
 	{"compare", "throughput, latency and server CPU beside other systems or an earlier build", compare.Run},
+	{"speed", "the floors of the request path, against an earlier build, Valkey and etcd", speed.Run},
 	{"redis", "the Redis port beside frames and Redis", redis.Run},
 	{"tls", "what TLS and a token cost the servers", tls.Run},
 	{"hot", "what relieving hot keys achieves", hot.Run},

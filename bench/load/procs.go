@@ -80,11 +80,11 @@ func selfCPU() float64 {
 	return t(u.Utime) + t(u.Stime)
 }
 
-// machineCPU returns the busy and idle CPU seconds of the whole machine.
-func machineCPU() (busy, idle float64) {
+// machineCPU returns the busy and idle CPU seconds of the whole machine. stolen is the part of busy that its host has withheld.
+func machineCPU() (busy, idle, stolen float64) {
 	b, err := os.ReadFile("/proc/stat")
 	if err != nil {
-		return 0, 0
+		return 0, 0, 0
 	}
 	l, _, _ := strings.Cut(string(b), "\n")
 	for i, f := range strings.Fields(l) {
@@ -92,11 +92,13 @@ func machineCPU() (busy, idle float64) {
 		switch {
 		case i == 4 || i == 5: // idle, iowait
 			idle += v / clockTicks
-		case i >= 1 && i <= 8:
+		case i == 8:
+			stolen = v / clockTicks
+		case i >= 1 && i < 8:
 			busy += v / clockTicks
 		}
 	}
-	return busy, idle
+	return busy + stolen, idle, stolen
 }
 
 // meter is a snapshot of resource usage, taken before and after a run.
@@ -104,11 +106,12 @@ type meter struct {
 	servers    Procs
 	client     float64
 	busy, idle float64
+	stolen     float64
 }
 
 func readMeter(pids, beside []int) meter {
 	m := meter{servers: SampleProcs(pids), client: selfCPU()}
-	m.busy, m.idle = machineCPU()
+	m.busy, m.idle, m.stolen = machineCPU()
 	if len(beside) > 0 {
 		m.busy -= SampleProcs(beside).CPU - m.servers.CPU
 	}

@@ -33,7 +33,8 @@ type Result struct {
 	ClientCPU float64 `json:"client_cpu_us_per_op"`
 	Other     float64 `json:"other_cores"` // cores used by other processes
 	Idle      float64 `json:"idle_cores"`
-	RSS       []int64 `json:"rss_bytes"` // of each server at the end
+	Stolen    float64 `json:"stolen_cores"` // withheld by the host of a virtual machine
+	RSS       []int64 `json:"rss_bytes"`    // of each server at the end
 	WriteKiB  float64 `json:"server_write_kib_per_op"`
 	FirstErr  string  `json:"first_err,omitempty"`
 
@@ -92,6 +93,7 @@ func result(p Phase, tallies []*tally, before, after meter, secs float64) Result
 	r.Rate = float64(r.Ops) / secs
 	r.Good = float64(r.Ops-r.Errs-r.Shed-r.Refused) / secs
 	r.Idle = (after.idle - before.idle) / secs
+	r.Stolen = (after.stolen - before.stolen) / secs
 	r.Other = max(0, (after.busy-before.busy-servers-client)/secs)
 	if n := float64(r.Ops); n > 0 {
 		r.ServerCPU = servers * 1e6 / n
@@ -105,9 +107,9 @@ func result(p Phase, tallies []*tally, before, after meter, secs float64) Result
 // String formats the result on one line.
 func (r Result) String() string {
 	s := fmt.Sprintf("%-9s %-18s #%d %8.0f op/s  p50 %7.3f p99 %7.3f p99.9 %8.3f max %7.1f ms  server %5.1f us/op "+
-		"(kernel %5.1f) client %5.1f  idle %.2f other %.2f cores  rss %s MiB  written %.2f KiB/op  err %d missing %d wrong %d",
+		"(kernel %5.1f) client %5.1f  idle %.2f other %.2f stolen %.2f cores  rss %s MiB  written %.2f KiB/op  err %d missing %d wrong %d",
 		r.System, r.Phase, r.Round, r.Rate, r.P50, r.P99, r.P999, r.Max, r.ServerCPU, r.ServerSys, r.ClientCPU,
-		r.Idle, r.Other, mebibytes(r.RSS), r.WriteKiB, r.Errs, r.Missing, r.Wrong)
+		r.Idle, r.Other, r.Stolen, mebibytes(r.RSS), r.WriteKiB, r.Errs, r.Missing, r.Wrong)
 	if r.Shed > 0 {
 		s += fmt.Sprintf("  good %.0f op/s, shed %d", r.Good, r.Shed)
 	}

@@ -25,6 +25,19 @@ func StartRedis(ctx context.Context, dir string, replicas int) (*Redis, error) {
 	if err != nil {
 		return nil, err
 	}
+	return startRedis(ctx, bin, dir, replicas)
+}
+
+// StartValkey is StartRedis with Valkey's server.
+func StartValkey(ctx context.Context, dir string, replicas int) (*Redis, error) {
+	bin, err := find("valkey-server", "the floors are set against version 9.1")
+	if err != nil {
+		return nil, err
+	}
+	return startRedis(ctx, bin, dir, replicas)
+}
+
+func startRedis(ctx context.Context, bin, dir string, replicas int) (*Redis, error) {
 	ports, err := freePorts(1 + replicas)
 	if err != nil {
 		return nil, err
