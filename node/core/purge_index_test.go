@@ -232,7 +232,10 @@ func TestARecordWithoutSiblingsIsPurged(t *testing.T) {
 
 // keepBusyUntilRound sends requests to all nodes. No round begins before they have noticed.
 func (w *purgeWorld) keepBusyUntilRound(round int) {
-	w.failsLoad = func(*wnode, *step.Load) bool { return w.now < 5*time.Second }
+	w.failsLoad = func(_ *wnode, l *step.Load) bool {
+		q, _ := l.Query.(step.PurgeIndexQuery)
+		return q.UptoRank != 0 && w.now < 5*time.Second
+	}
 	for w.rounds < round && w.now < 2*time.Minute {
 		for _, n := range w.nodes {
 			w.get(n.name, "sloppy", "other")
@@ -273,6 +276,11 @@ func TestPurgeYieldsToBusyClients(t *testing.T) {
 		w.keepBusyUntilRound(1)
 		if got := w.ring.PurgeClock(0); len(got) != 1 || got[0].Counter != uint64(c.round) {
 			t.Errorf("%s: the first round covers %v, want %d tombstones", c.name, got, c.round)
+		}
+		w.run(2 * time.Second)
+		paid := w.node("a").core.Stats().Repair.Granted[antientropy.ClassPurge] / int64(c.round)
+		if spread := paid >= 8*step.RowCost; spread == c.lowSpace || paid < step.RowCost {
+			t.Errorf("%s: the walk paid %d for each key", c.name, paid)
 		}
 		w.run(2 * time.Minute)
 		if got := w.node("a").core.Stats().Purge.Dropped; got != uint64(c.tombstones) {

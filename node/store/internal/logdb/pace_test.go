@@ -100,6 +100,16 @@ func TestMovesStayAheadOfClients(t *testing.T) {
 	})
 }
 
+func TestABurstOfDeathsDoesNotHurryTheMover(t *testing.T) {
+	bubble(t, crashfs.New(1), small(), func(t *testing.T, db *DB, _ model) {
+		db.Yield(true)
+		db.reclaimer.dying.add(1e9)
+		if rested := timed(func() { db.reclaimer.rest(time.Millisecond, 100_000) }); rested != maxRest {
+			t.Errorf("rested %v after a gigabyte has died, want %v", rested, maxRest)
+		}
+	})
+}
+
 func TestMovesBesideBusyClientsHurryOnlyIfTheyMust(t *testing.T) {
 	const freed = 100_000
 	tenMBASecond := int64(10e6 * backlogTime.Seconds())
