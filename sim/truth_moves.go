@@ -31,6 +31,9 @@ func (t *truth) shares() {
 				if kt.partition != uint32(p) {
 					continue
 				}
+				if a.state.Resizing == kt.bucket && !t.owns(hashring.NewRing(a.state), kt, m.From) {
+					continue // an aborted change of n has left the record, and the store is to clear it (V15)
+				}
 				if o := n.ownDisk().parts[p].records[recordKey{kt.bucket, kt.key}]; o != nil {
 					for _, at := range kt.attempts {
 						for _, m := range at.mints {
