@@ -20,9 +20,13 @@ func TestPlantedBugsFallToTheirScenarios(t *testing.T) {
 			t.Run(string(b), func(t *testing.T) {
 				plant.Set(b)
 				defer plant.Set(plant.None)
-				f := st.play(Options{}).finding()
+				played := st.play(Options{})
+				f := played.finding()
 				if f == "" {
 					t.Fatalf("%q does not find it", st.name)
+				}
+				if st.finds != "" && !slices.ContainsFunc(played.w.violations, func(v Violation) bool { return v.Kind == st.finds }) {
+					t.Fatalf("%q finds %s, want a violation of %s", st.name, f, st.finds)
 				}
 				t.Logf("%s: %s", st.name, f)
 			})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -64,18 +65,43 @@ var moveScenarios = []scenario{
 			s.down(s.c)
 			s.run(6 * time.Second)
 			s.acked(s.a, "sloppy", "v1", wOf(3))
-			s.w.auth.place(hashring.PlaceChange{
-				Epoch: s.w.auth.state.Partitions[0].PlanEpoch(),
-				Kind:  hashring.PlaceRebuild,
-				From:  s.c.sid,
-				To:    s.y.sid,
-			})
-			if !s.until(time.Minute, func() bool { return s.w.auth.state.Partitions[0].Building == nil }) {
-				s.fail("%s is not full", s.y.name)
-			}
+			s.replacesSilent(s.c, s.y)
 			s.expect(s.get(s.y, "sloppy", rOf(3)), "v1")
 		},
 	},
+	{
+		name:  "a write behind a move's first pass",
+		about: "the second pass brings it",
+		bugs:  []plant.Bug{plant.MoveUnproven},
+		finds: "V2",
+		steps: func(s *script) {
+			s.begin(0)
+			s.until(time.Minute, func() bool {
+				return !slices.ContainsFunc(s.w.nodes, func(n *node) bool { return n.ring.Partitions[0].Moving == nil })
+			})
+			s.w.auth.outage++ // the first pass ends, but the stage cannot
+			s.run(5 * time.Second)
+			s.lose(s.a, step.MsgWrite)
+			s.acked(s.a, "strict", "v1", wOf(1))
+			s.w.auth.outage--
+			if !s.until(time.Minute, func() bool { return !s.moving() }) {
+				s.fail("the place does not move")
+			}
+		},
+	},
+}
+
+// replacesSilent gives the place of a node that is down to another, which makes the first absent (V13).
+func (s *script) replacesSilent(from, to *node) {
+	s.w.auth.place(hashring.PlaceChange{
+		Epoch: s.w.auth.state.Partitions[0].PlanEpoch(),
+		Kind:  hashring.PlaceRebuild,
+		From:  from.sid,
+		To:    to.sid,
+	})
+	if !s.until(time.Minute, func() bool { return s.w.auth.state.Partitions[0].Building == nil }) {
+		s.fail("%s is not full", to.name)
+	}
 }
 
 // begin starts moving a place of p to a store outside the list.

@@ -15,6 +15,7 @@ type scenario struct {
 	name  string // starts with its ids from docs/SCENARIOS.md, if any
 	about string
 	bugs  []plant.Bug
+	finds string // the kind of violation that the bugs must cause, if the scenario is there to test that check
 	draw  func(d *Draw)
 	steps func(s *script)
 }
@@ -268,6 +269,29 @@ var basicScenarios = []scenario{
 			s.run(15 * time.Second)
 			s.expect(s.get(s.c, "sloppy", rOf(3)), "v1 v2")
 		}},
+	{
+		name:  "a delete reads a value that is being replaced",
+		about: "it may drop that value, but not a concurrent one",
+		bugs:  []plant.Bug{plant.JoinDropsConcurrent},
+		finds: "2.3",
+		steps: func(s *script) {
+			s.acked(s.b, "sloppy", "v0", onKey("other")) // moves the clock's bound, which the first stamp waits for
+			s.lose(s.a, step.MsgWrite)
+			s.acked(s.a, "sloppy", "v1", wOf(1))
+			s.w.delayLink(s.a, s.b, 100*time.Millisecond)
+			s.hang(time.Second, s.a, s.b)
+			s.lose(s.b, step.MsgWrite)
+			s.ask(s.b, protocol.OpPut, "sloppy", "v2", wOf(1)) // b's own copy waits for its disk, so the delete reads a and c
+			deleted := s.ask(s.b, protocol.OpDelete, "sloppy", "", wOf(1))
+			s.run(90 * time.Millisecond)
+			s.lose(s.a, step.MsgWrite)
+			s.ask(s.a, protocol.OpPut, "sloppy", "v3", wOf(1)) // now v1 is only on a's disk, and in its reply
+			s.expect(s.wait(deleted), "applied")
+			s.letGo()
+			s.run(15 * time.Second)
+			s.expect(s.get(s.a, "sloppy", rOf(3)), "v2 v3")
+		},
+	},
 	{
 		name:  "a replaced value at one owner",
 		about: "a join drops what the other side has replaced",

@@ -88,6 +88,13 @@ func (s *script) floods(at *node, bucket string, n int) {
 	s.run(time.Second)
 }
 
+// leaveOneOwner lowers a bucket's n to 1.
+func (s *script) leaveOneOwner(bucket string) {
+	s.w.auth.must(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: bucket, N: new(1)}})
+	s.w.auth.planned = true
+	s.w.settle()
+}
+
 // primaryLog returns what the primary has on disk for the partition's log.
 func (s *script) primaryLog() strong.Hard { return s.lead().eng.parts[0].strong.hard }
 
@@ -524,10 +531,7 @@ var watchScenarios = []scenario{
 		},
 	},
 	{name: "W19 the only owner changes", about: "the watcher is reset, because it cannot tell a move from a loss", steps: func(s *script) {
-		one := 1
-		s.w.auth.must(hashring.Command{Kind: hashring.KindUpdateBucket, UpdateBucket: &hashring.UpdateBucket{Name: "strict", N: &one}})
-		s.w.auth.planned = true
-		s.w.settle()
+		s.leaveOneOwner("strict")
 		x := s.watching(s.y, "strict")
 		s.acked(s.a, "strict", "v1")
 		s.sees(x, "v1", 0)
@@ -535,6 +539,30 @@ var watchScenarios = []scenario{
 		s.acked(s.x, "strict", "v2")
 		s.sees(x, "v2", 1)
 	}},
+	{
+		name:  "W19 the only owner is absent",
+		about: "the initial scan waits for it, and the partition counts as unavailable",
+		bugs:  []plant.Bug{plant.WatchScansStandIn},
+		steps: func(s *script) {
+			s.leaveOneOwner("strict")
+			s.acked(s.a, "strict", "v1")
+			s.w.auth.planned = false
+			s.down(s.a)
+			s.replacesSilent(s.a, s.x)
+			x := s.w.newWatcher(stream(1, forWatchers), "strict", "")
+			x.req.Initial = true
+			x.connect(s.y)
+			s.run(10 * time.Second)
+			if x.synced {
+				s.fail("the watcher has caught up without the key")
+			}
+			s.counts(x, 1)
+			s.a.start()
+			s.run(15 * time.Second)
+			s.sees(x, "v1", 0)
+			s.counts(x, 0)
+		},
+	},
 	{
 		name:  "W19 a watcher that does not read",
 		about: "its node stops polling, and forgets it; an idle one causes few messages",

@@ -23,10 +23,12 @@ func (t *truth) holding(n *node, kt *keyTruth, owner bool) []*mint {
 	return kt.append(nil, all)
 }
 
-// anywhere returns the siblings of a key on all stores.
+// anywhere returns the siblings of a key on all stores. It includes those on a disk whose successors are only staged: a read
+// that began before may still bring them.
 func (t *truth) anywhere(kt *keyTruth) (out []*mint) {
 	for _, n := range t.w.nodes {
 		out = kt.append(out, t.row(n, kt, hashring.SID{}))
+		out = kt.append(out, n.eng.parts[kt.partition].records[recordKey{kt.bucket, kt.key}])
 		for _, sid := range t.w.sids {
 			out = kt.append(out, t.row(n, kt, sid))
 		}

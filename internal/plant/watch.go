@@ -12,10 +12,12 @@ const (
 	WatchPrimaryAlone   Bug = "watch-primary-alone"    // N7: a primary that is cut off lets polls wait
 	WatchTrustsCursor   Bug = "watch-trusts-cursor"    // N7: a resumed watch counts a partition as served before it has answered
 	WatchIgnoresLag     Bug = "watch-ignores-lag"      // N7: a watch has caught up although its source knows that it is behind
+	WatchScansStandIn   Bug = "watch-scans-stand-in"   // N7: a scan ends although an absent store has the only copies
 	WatchWaitsForRepair Bug = "watch-waits-for-repair" // N7: a source that one owner cannot reach waits for routine exchanges
 )
 
 func watches() []Bug {
 	return []Bug{WatchScansAhead, WatchReadsOneCopy, WatchSkipsGap, WatchMissesPurge, WatchMissesRecovery,
-		WatchSourceAlone, WatchPrimaryAlone, WatchTrustsCursor, WatchIgnoresLag, WatchWaitsForRepair, WatchSpareTooNew}
+		WatchSourceAlone, WatchPrimaryAlone, WatchTrustsCursor, WatchIgnoresLag, WatchWaitsForRepair, WatchSpareTooNew,
+		WatchScansStandIn}
 }

@@ -53,6 +53,8 @@ func (c *Source) ServePoll(q *kernel.Poll, followers Followers) {
 	bucket := c.continuePoll(q)
 	switch {
 	case bucket == nil:
+	case q.Kind == step.PollScan && c.lacksOnlyCopies(bucket, q.Partition):
+		c.Feeds.Refuse(q, quorum.ReasonUnreachable)
 	case q.Kind == step.PollScan:
 		c.scanChanges(q)
 	default:
@@ -128,6 +130,12 @@ func (c *Source) skipGap(q *kernel.Poll, bucket *hashring.Bucket) {
 func (c *Source) mayHaveLost(bucket *hashring.Bucket, p uint32, source hashring.SID) bool {
 	st, known := c.Ring().Store(source)
 	return !known || st.State == hashring.StoreRetired || c.Ring().Counted(bucket, p) == 1
+}
+
+// lacksOnlyCopies reports whether an absent store has keys that this one has never received (V14). A scan would pass
+// them over for good, because they need not count as changed when they arrive.
+func (c *Source) lacksOnlyCopies(bucket *hashring.Bucket, p uint32) bool {
+	return len(c.Ring().Missing(p, bucket)) > 0 && !plant.Is(plant.WatchScansStandIn)
 }
 
 // sourceOf returns an eventual bucket if this store is a full owner of it in p, and nil otherwise.

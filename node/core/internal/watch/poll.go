@@ -170,7 +170,9 @@ func (o *watch) assignTurns() {
 		if !p.hasTurn {
 			continue
 		}
-		room -= p.scanning.limit
+		if p.scanning.failing == 0 { // one that is refused for long must not keep the others waiting
+			room -= p.scanning.limit
+		}
 		if p.seq != 0 && p.kind == step.PollWait { // its answer will no longer match
 			p.seq = 0
 			p.due = 0

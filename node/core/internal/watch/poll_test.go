@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/core/internal/kerneltest"
 	"github.com/quoratedb/quorate/node/step"
 )
@@ -34,5 +35,19 @@ func TestALongWaitForOnePartitionSaysNothingOfTheOthers(t *testing.T) {
 		if got := o.survey().unavailable; got != 0 {
 			t.Errorf("after a wait of %v and an answer of each: got %d unavailable partitions, want 0", c.wait, got)
 		}
+	}
+}
+
+func TestRefusedScansLeaveTheirTurnsToOthers(t *testing.T) {
+	const refused = watchWindow / kernel.BriefBytes
+	o := &watch{partitions: make([]partition, refused+1)}
+	for i := range o.partitions {
+		o.partitions[i] = partition{at: step.Position{Scan: step.ScanLive}, scanning: pollTrack{limit: kernel.BriefBytes, failing: 1}}
+	}
+	healthy := &o.partitions[refused]
+	healthy.scanning.failing = 0
+	o.assignTurns()
+	if !healthy.hasTurn {
+		t.Errorf("a partition is not scanned behind %d whose scans fail", refused)
 	}
 }
