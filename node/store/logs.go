@@ -126,12 +126,15 @@ func (l *logs) put(c *commit, p uint32, lg *partLog, e *strong.Entry) error {
 // store puts an entry into the open pack or into its own row.
 func (l *logs) store(c *commit, p uint32, lg *partLog, e *strong.Entry) location {
 	c.value = wire.AppendStrongEntry(c.value[:0], e)
-	c.note.Entry(p, e.Index, c.value)
 	if e.Size() <= packedMax {
-		return l.add(p, lg, c.value, strong.HeaderOf(e))
+		packed := l.add(p, lg, c.value, strong.HeaderOf(e))
+		c.key = layout.AppendPackKey(c.key[:0], packed.pack.number)
+		c.note.Entry(p, e.Index, c.key, int(packed.at), len(c.value))
+		return packed
 	}
 	c.key = layout.AppendEntryKey(c.key[:0], p, e.Index)
 	c.batch.Put(c.key, c.value)
+	c.note.Entry(p, e.Index, c.key, 0, len(c.value))
 	return location{head: strong.HeaderOf(e)}
 }
 
@@ -219,8 +222,7 @@ func (l *logs) drop(c *commit, p uint32, index uint64, at *location, tail bool) 
 	}
 }
 
-// remove deletes a pack without live entries. A fresh pack is simply not written, unless it receives more
-// entries first.
+// remove deletes a pack without live entries. A fresh pack is left to closePacks, since it may receive more.
 func (l *logs) remove(c *commit, k *pack) {
 	if k.body == nil {
 		l.unlink(k)

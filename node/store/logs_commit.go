@@ -45,7 +45,7 @@ func (l *logs) closePacks(c *commit) error {
 		k := l.cut[len(l.cut)-1]
 		l.cut = l.cut[:len(l.cut)-1]
 		if k.live == 0 {
-			continue // already deleted, or never to be written
+			continue // already deleted, or about to be
 		}
 		if err := l.move(c, k); err != nil {
 			return l.host.damagedRow("a pack of log entries", err)
@@ -60,13 +60,13 @@ func (l *logs) closePacks(c *commit) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, k := range l.fresh {
-		if k.live == 0 {
-			l.unlink(k)
-			continue
-		}
 		k.body = layout.EndSeal(k.body, 0)
 		c.key = layout.AppendPackKey(c.key[:0], k.number)
 		c.batch.Put(c.key, k.body)
+		if k.live == 0 { // it is written only for the history, which takes its entries from there
+			l.unlink(k)
+			c.batch.Delete(c.key)
+		}
 	}
 	l.open = nil
 	return nil

@@ -104,6 +104,7 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 		LargeValue:   cmp.Or(o.LargeValue, defaultLargeValue),
 		Separable:    layout.Separable,
 		Compressible: layout.Compressible,
+		Embedded:     embeddedValues,
 		Summarize:    layout.Summarize,
 		Free:         s.usableBytes,
 		Reserve:      o.Reserve,

@@ -3,9 +3,12 @@ package store
 import (
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store/internal/layout"
+	"github.com/quoratedb/quorate/node/store/internal/logdb"
+	"github.com/quoratedb/quorate/node/wire"
 )
 
 // A pack is one row that holds the log entries of one synced write, from any partitions. Entries live for
@@ -84,6 +87,23 @@ func eachFrame(row []byte, each func(p uint32, at, size int) error) error {
 		at += int(size)
 	}
 	return nil
+}
+
+// embeddedValues implements logdb.Options.Embedded for the rows that hold log entries.
+func embeddedValues(key, row []byte) (parts []logdb.Part) {
+	inEntry := func(_ uint32, entryAt, entrySize int) error {
+		wire.EmbeddedValues(row[entryAt:][:entrySize], func(at, size int) {
+			parts = append(parts, logdb.Part{At: entryAt + at, Size: size})
+		})
+		return nil
+	}
+	switch layout.Kind(key[layout.HeadSize-1]) {
+	case layout.KindEntry:
+		_ = inEntry(0, 0, len(row)) // it never fails
+	case layout.KindPack:
+		_ = eachFrame(row[:len(row)-crc32.Size], inEntry) // the pack has just been built
+	}
+	return parts
 }
 
 // appendBegin encodes the value of a metaLog row.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"reflect"
@@ -104,6 +105,33 @@ func TestStrongExpiries(t *testing.T) {
 	}
 	if want := "kept@20 renewed@300 "; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// The entry, its note for the history and the value's row have the same bytes in the log.
+func TestAStrongValueIsLoggedOnce(t *testing.T) {
+	for _, size := range []int{2000, 2 * packedMax} {
+		fs := crashfs.New(1)
+		s := openMem(t, fs, Options{})
+		data := make([]byte, size)
+		_, _ = rand.Read(data) // so that it is not compressed
+		e := strongEntry(1, 1, "k", string(data))
+		e.More = []strong.Change{{Key: []byte("small"), Value: strongValue(1, 1, "v")}}
+		before := s.db.Stats().Disk.BytesWritten
+		commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Generation: 9}), putEntry(e)))
+		commitAll(t, s, 0, strongBatch(1, putValue(9, "k", e.Value), strong.Write{Kind: strong.CutHead, Index: 1},
+			putHard(strong.Hard{Generation: 9, Base: e.At(), Commit: 1, Applied: 1})))
+		if written := int(s.db.Stats().Disk.BytesWritten - before); written < size || written > size+500 {
+			t.Errorf("%d bytes are written for a value of %d", written, size)
+		}
+		s = openMem(t, fs.Reboot(), Options{})
+		if v, err := s.StrongValue(1, 9, 2, e.Key); err != nil || !reflect.DeepEqual(v, e.Value) {
+			t.Errorf("after a power cut the value of %d bytes differs: %v", size, err)
+		}
+		kept := s.Load(step.Load{Partition: 1, MaxRows: 1, MaxBytes: 1 << 20, Query: step.EntriesQuery{Upto: 1}})
+		if !reflect.DeepEqual(kept.Entries, []*strong.Entry{e}) {
+			t.Errorf("the history lacks the entry of %d bytes: %v", size, kept.Err)
+		}
 	}
 }
 

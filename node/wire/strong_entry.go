@@ -230,23 +230,6 @@ func (d *decoder) closeRow(what string, size int) error {
 	return nil
 }
 
-// AppendStrongEntry appends the stored form of an entry.
-func AppendStrongEntry(dst []byte, e *strong.Entry) []byte {
-	from := len(dst)
-	return sealRow(unsplit.appendEntry(binary.AppendUvarint(append(dst, StrongFormat), e.Index), e), from)
-}
-
-// DecodeStrongEntry decodes a stored entry. Its key and data alias b.
-func DecodeStrongEntry(b []byte) (*strong.Entry, error) {
-	const what = "log entry"
-	d, err := openRow(what, b)
-	if err != nil {
-		return nil, err
-	}
-	e := readEntry(&d, d.uvarint(), new(effect))
-	return e, d.closeRow(what, len(b))
-}
-
 // AppendStrongValue appends the stored form of a value.
 func AppendStrongValue(dst []byte, v *strong.Value) []byte {
 	from := len(dst)

@@ -14,9 +14,9 @@ import (
 const (
 	// MaxDeferTime limits the delay, and with it the replay after a start and the lag of log truncation.
 	MaxDeferTime = 2 * time.Second
-	// maxDeferRows and maxDeferBytes are the limits per partition.
-	maxDeferRows  = 1024
-	maxDeferBytes = 256 << 10
+	// maxDeferBytes is the limit per partition. Large values go soon: they cost little while the
+	// store can still point to the bytes of their entries (D8).
+	maxDeferBytes = 16 << 10
 	// deferShare divides step.Config.StagedBytes to give the limit per shard. Above it nothing is deferred.
 	deferShare = 4
 )
@@ -115,7 +115,7 @@ func (sp *partition) flush() {
 // full reports whether the deferred writes have reached a limit.
 func (sp *partition) full() bool {
 	shardIsFull := sp.c.deferredBytes > sp.c.Config().StagedBytes/deferShare
-	return len(sp.deferred.rows) >= maxDeferRows || sp.deferred.bytes >= maxDeferBytes || shardIsFull
+	return sp.deferred.bytes >= maxDeferBytes || shardIsFull
 }
 
 // FlushDue runs the flushes that are due.

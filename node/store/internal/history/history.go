@@ -65,11 +65,12 @@ func New(dir leveldisk.Base, o Options) *History {
 }
 
 // Note adds the changes of an encoded Note, which is durable. Notes come in the order of the log.
-func (h *History) Note(note []byte) {
+func (h *History) Note(note []byte, valueOf func(key []byte) []byte) (held int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	d := fields.Read(note)
 	timeMS := int64(0)
+	var row []byte
 	for d.More() {
 		kind, field := byte(d.Uvarint()), d.Uvarint()
 		switch kind {
@@ -84,7 +85,13 @@ func (h *History) Note(note []byte) {
 			h.stamp = step.NextStamp(h.stamp, timeMS)
 			h.cutFrom(eventualStream(field), 0).last = h.stamp
 		case eventEntry:
-			h.addEntry(strongStream(field), d.Uvarint(), d.Bytes())
+			index, at, size := d.Uvarint(), d.Uvarint(), d.Uvarint()
+			// A row that the write has put twice may be shorter. A later event replaces that entry.
+			entry := row[min(at, uint64(len(row))):min(at+size, uint64(len(row)))]
+			h.addEntry(strongStream(field), index, entry)
+			held += len(entry)
+		case eventRow:
+			row = valueOf(d.Bytes())
 		case eventCutTail:
 			h.cutFrom(strongStream(field), d.Uvarint())
 		default:
@@ -92,6 +99,7 @@ func (h *History) Note(note []byte) {
 		}
 	}
 	assert.That(!d.Bad(), "D14", "a note that has passed its checksum must decode")
+	return held + len(note)
 }
 
 // Publish lets readers see the eventual changes noted so far. The caller makes their records readable first.

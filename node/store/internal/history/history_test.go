@@ -77,7 +77,7 @@ func (r *rig) restart() {
 		r.t.Fatal(err)
 	}
 	for _, note := range r.notes {
-		r.Note(note)
+		r.Note(note, keyAsValue)
 	}
 	r.write(func(n *Note) { n.Run(rand.Uint64() | 1) })
 }
@@ -87,7 +87,7 @@ func (r *rig) write(fill func(*Note)) {
 	n.SetTime(r.now.UnixMilli())
 	fill(&n)
 	r.notes = append(r.notes, n.Bytes())
-	r.Note(n.Bytes())
+	r.Note(n.Bytes(), keyAsValue)
 	r.Publish()
 }
 
@@ -157,7 +157,8 @@ func randomBatch(rng *rand.Rand, last []uint64, n *Note) *step.Batch {
 		last[p]++
 		e := &strong.Entry{Kind: strong.Barrier, Index: last[p], Epoch: 1 + rng.Uint64N(1000)}
 		b.Strong = append(b.Strong, step.StrongWrite{Partition: p, Write: strong.Write{Kind: strong.PutEntry, Entry: e}})
-		n.Entry(p, e.Index, wire.AppendStrongEntry(nil, e))
+		row := wire.AppendStrongEntry([]byte("pack"), e)
+		n.Entry(p, e.Index, row, len("pack"), len(row)-len("pack"))
 	}
 	return b
 }
@@ -323,7 +324,7 @@ func BenchmarkChange(b *testing.B) {
 	for i := 0; b.Loop(); i++ {
 		n.Change(uint32(i%150), 1, key)
 		if i%10 == 9 {
-			r.Note(n.Bytes())
+			r.Note(n.Bytes(), keyAsValue)
 			r.Publish()
 			n.Reset()
 		}
@@ -332,3 +333,6 @@ func BenchmarkChange(b *testing.B) {
 		}
 	}
 }
+
+// keyAsValue stands for a write whose rows hold their own keys, so that a note needs nothing beside it.
+func keyAsValue(key []byte) []byte { return key }

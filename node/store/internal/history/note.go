@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"encoding/binary"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -14,7 +15,8 @@ const (
 	eventTime                    // Unix milliseconds
 	eventChange                  // partition, bucket, key
 	eventBreak                   // partition
-	eventEntry                   // partition, index, encoded entry
+	eventEntry                   // partition, index, offset and size of the entry in the last eventRow
+	eventRow                     // 0, the key of a row of the same write
 	eventCutTail                 // partition, index
 )
 
@@ -22,7 +24,8 @@ const (
 type Note struct {
 	bytes   []byte
 	timeMS  int64
-	notedMS int64 // the last eventTime
+	notedMS int64  // the last eventTime
+	row     []byte // the key of the last eventRow, within bytes
 }
 
 // Bytes returns the encoded note, which is valid until the next change of n.
@@ -51,11 +54,16 @@ func (n *Note) Break(p uint32) {
 	n.begin(eventBreak, uint64(p))
 }
 
-// Entry notes an entry of a strong log, as wire.AppendStrongEntry encodes it. It replaces those from its index on.
-func (n *Note) Entry(p uint32, index uint64, encoded []byte) {
+// Entry notes an entry of a strong log, which replaces those from its index on. The same write puts it into the row with this
+// key, at an offset, as wire.AppendStrongEntry encodes it.
+func (n *Note) Entry(p uint32, index uint64, row []byte, at, size int) {
+	if !bytes.Equal(row, n.row) {
+		n.begin(eventRow, 0)
+		n.bytes = fields.AppendBytes(n.bytes, row)
+		n.row = n.bytes[len(n.bytes)-len(row):]
+	}
 	n.begin(eventEntry, uint64(p))
-	n.bytes = binary.AppendUvarint(n.bytes, index)
-	n.bytes = fields.AppendBytes(n.bytes, encoded)
+	n.bytes = fields.AppendUvarints(n.bytes, index, uint64(at), uint64(size))
 }
 
 // CutTail notes that a strong log has dropped its entries from an index on.

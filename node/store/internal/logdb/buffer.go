@@ -17,7 +17,7 @@ import (
 type buffer struct {
 	limit  int          // bytes at which it is full
 	logged atomic.Int64 // bytes of its segment
-	noted  atomic.Int64 // bytes of the notes among them, which the follower may hold in memory until the checkpoint
+	noted  atomic.Int64 // bytes that the follower holds in memory until the checkpoint
 	seed   maphash.Seed
 	serial uint64 // one more than its predecessor's
 

@@ -10,7 +10,8 @@
 //  4. The reclaimer picks a sparse segment. The mover copies its live values to a segment of its own and syncs that.
 //     The next commit carries the new pointers, unless their keys were written meanwhile. Then the segment goes.
 //
-// Before step 1, and outside the write lock, values are compressed where that pays.
+// Before step 1, and outside the write lock, values are compressed where that pays. One that the segment already has
+// within another is not written again (share.go).
 //
 // # Invariants
 //

@@ -14,7 +14,11 @@ type Follower interface {
 	// Resume is called first, with the state of the last checkpoint, or nil. An error means that the state is damaged.
 	Resume(state []byte) error
 	// Note is called with each durable note after that checkpoint, in the order of the log. It must not keep the bytes.
-	Note(note []byte)
+	// It returns about how many it holds in memory for the note.
+	//
+	// valueOf returns what the note's batch has put under a separable key that is not compressible, so that the note need not
+	// repeat it. In a replay that may be damaged.
+	Note(note []byte, valueOf func(key []byte) []byte) (held int)
 	// Seal is called between two notes, when a checkpoint begins. That checkpoint calls save, which makes the notes
 	// before Seal durable, and records the result together with its own completion.
 	Seal() (save func() (state []byte))
@@ -23,9 +27,9 @@ type Follower interface {
 // noFollower stands in for a nil Options.Follower.
 type noFollower struct{}
 
-func (noFollower) Resume([]byte) error { return nil }
-func (noFollower) Note([]byte)         {}
-func (noFollower) Seal() func() []byte { return func() []byte { return nil } }
+func (noFollower) Resume([]byte) error                  { return nil }
+func (noFollower) Note([]byte, func([]byte) []byte) int { return 0 }
+func (noFollower) Seal() func() []byte                  { return func() []byte { return nil } }
 
 func (c *change) isNote() bool { return string(c.key) == NoteKey }
 

@@ -12,9 +12,10 @@ type holder struct {
 	held, most int
 }
 
-func (h *holder) Note(note []byte) {
+func (h *holder) Note(note []byte, _ func([]byte) []byte) int {
 	h.held += len(note)
 	h.most = max(h.most, h.held)
+	return len(note)
 }
 
 func (h *holder) Seal() func() []byte {

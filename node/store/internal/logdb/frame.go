@@ -1,6 +1,7 @@
 package logdb
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -14,7 +15,7 @@ import (
 //	        salted CRC-32C of these; 4 bytes each
 //	values  those of separable keys, in the order of their rows
 //	rows    kind (1 byte), key size (uvarint), key, value size (uvarint), then
-//	        for rowInline the value, for rowApart its CRC-32C, for rowMoved a pointer
+//	        for rowInline the value, for rowApart its CRC-32C, for rowMoved and rowShared a pointer
 //
 // Values have their own checksums, so a damaged one does not affect the rest of the frame.
 // They may be compressed; sizes and checksums are those of the stored bytes.
@@ -25,7 +26,8 @@ const (
 	rowDelete byte = iota
 	rowInline
 	rowApart
-	rowMoved // the mover has copied the value to a segment of its own
+	rowMoved  // the mover has copied the value to a segment of its own
+	rowShared // the value lies within one of an earlier frame of this segment
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -70,9 +72,10 @@ func decodeHeader(b []byte) header {
 // frameBuilder encodes the leveldb.Batch that is replayed into it.
 type frameBuilder struct {
 	separable  func(prefix uint64) bool
-	compressed []compression.Value // of the batch's values that are still to come
-	head, rows []byte              // head is header and values
-	ambiguous  bool                // a value could be mistaken for a pointer, or for a compressed one
+	sharedRow  func(key, value []byte) []byte // see DB.sharedRow
+	compressed []compression.Value            // of the batch's values that are still to come
+	head, rows []byte                         // head is header and values
+	ambiguous  bool                           // a value could be mistaken for a pointer, or for a compressed one
 }
 
 // keepBytes is the largest buffer kept for the next frame.
@@ -104,6 +107,10 @@ func (f *frameBuilder) Put(key, value []byte) {
 	if len(f.compressed) > 0 && len(value) > 0 && &value[0] == &f.compressed[0].Plain[0] {
 		value = f.compressed[0].Compressed
 		f.compressed = f.compressed[1:]
+	} else if row := f.sharedRow(key, value); row != nil {
+		f.beginRow(rowShared, key, len(row))
+		f.rows = append(f.rows, row...)
+		return
 	}
 	f.putApart(key, value, checksum(value))
 }
@@ -165,6 +172,16 @@ func (f frame) each(visit func(change)) error {
 	})
 }
 
+// valueOf returns the last value of a separable key in the frame, as it is stored, or nil. It verifies no checksum.
+func (f frame) valueOf(key []byte) (value []byte) {
+	_ = f.each(func(c change) { // the caller is going through the same rows, and gets the error
+		if c.kind == rowApart && bytes.Equal(c.key, key) {
+			value = c.value
+		}
+	})
+	return value
+}
+
 // eachRow visits the rows of a frame in order, without the values that lie apart.
 func (h header) eachRow(segment uint64, encoded []byte, visit func(change)) error {
 	rows := decoder{b: encoded}
@@ -179,7 +196,7 @@ func (h header) eachRow(segment uint64, encoded []byte, visit func(change)) erro
 		} else {
 			c.value = rows.take(size)
 		}
-		if rows.bad || c.at.size > end-offset || c.kind > rowMoved {
+		if rows.bad || c.at.size > end-offset || c.kind > rowShared {
 			return errFrame
 		}
 		offset += c.at.size

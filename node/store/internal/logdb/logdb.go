@@ -31,6 +31,8 @@ type Options struct {
 	// Compressible reports whether the large values of separable keys with this prefix live long enough to be
 	// worth compressing.
 	Compressible func(prefix uint64) bool
+	// Embedded returns the parts of a large value that may soon be written under keys of their own. None begins at 0.
+	Embedded func(key, value []byte) []Part
 	// Summarize appends what Brief returns in place of a large value, or nothing.
 	Summarize func(dst, key, value []byte) []byte
 	// Free returns the disk space that is left.

@@ -34,8 +34,18 @@ func small() Options {
 		SegmentSize: 8 << 10, BufferSize: 4 << 10, OpenSegments: 2, LargeValue: 100,
 		Separable:    func(prefix uint64) bool { return byte(prefix) == 'v' },
 		Compressible: func(prefix uint64) bool { return byte(prefix>>8) == 'z' },
+		Embedded:     bracketed,
 		Summarize:    func(dst, _, value []byte) []byte { return append(dst, value[:summarySize]...) },
 		Free:         func() int64 { return 1 << 40 }, OnDamage: func(error) {}}
+}
+
+// bracketed takes what a value has between "<" and ">" for embedded.
+func bracketed(_, value []byte) []Part {
+	from, to := bytes.IndexByte(value, '<')+1, bytes.IndexByte(value, '>')
+	if from == 0 || to < from {
+		return nil
+	}
+	return []Part{{from, to - from}}
 }
 
 type failer interface {
@@ -94,6 +104,12 @@ func randomBatch(rng *rand.Rand) model {
 		v := gone
 		if rng.IntN(5) > 0 {
 			v = value(rng.Int(), []int{0, 20, 99, 100, 700}[rng.IntN(5)])
+		}
+		switch common := value(rng.IntN(2), 200); rng.IntN(8) { // so that values often share their bytes
+		case 0:
+			v = "<" + common + ">"
+		case 1:
+			v = common
 		}
 		b[randomKey(rng)] = v
 	}
@@ -262,6 +278,33 @@ func TestLargeValuesAreWrittenOnce(t *testing.T) {
 	}
 }
 
+// Shared values outlive those that they lie in, and are moved like any other.
+func TestEmbeddedValuesAreShared(t *testing.T) {
+	o := small()
+	o.SegmentSize, o.BufferSize = 1<<20, 1<<20
+	fs, m := crashfs.New(1), model{}
+	db := started(t, fs, o)
+	defer db.Close()
+	const n, size = 30, 2000
+	for i := range n {
+		must(t, m.write(db, model{key(n + i): "<" + value(i, size) + ">"}))
+	}
+	for i := n - 1; i >= 0; i-- {
+		must(t, m.write(db, model{key(i): value(i, size), key(n + i): gone}))
+	}
+	if db.log.size > n*size*11/10 {
+		t.Errorf("%d bytes logged for %d", db.log.size, n*size)
+	}
+	must(t, errors.Join(db.Reclaim(), audit(db), m.check(db)))
+	for i := range 2 * n / 3 {
+		must(t, m.write(db, model{key(i): gone}))
+	}
+	must(t, errors.Join(db.Reclaim(), audit(db), m.check(db)))
+	if _, kept := db.ledger.usageOf(1); kept {
+		t.Error("the sparse segment was not emptied")
+	}
+}
+
 func TestValueThatLooksLikeAPointer(t *testing.T) {
 	db, m := started(t, crashfs.New(1), small()), model{}
 	defer db.Close()
@@ -274,7 +317,7 @@ func TestValueThatLooksLikeAPointer(t *testing.T) {
 
 // FuzzFrame gives arbitrary rows and values a valid header.
 func FuzzFrame(f *testing.F) {
-	b := frameBuilder{separable: small().Separable}
+	b := frameBuilder{separable: small().Separable, sharedRow: (&DB{}).sharedRow}
 	b.reset()
 	b.Put([]byte(key(1)), []byte("apart"))
 	b.Put([]byte("0000a"), []byte("inline"))

@@ -60,6 +60,7 @@ type evacuation struct {
 	passed  int64         // the offset at which the current slice began
 	began   time.Time     // and the time
 
+	found   int   // live values whose keys the scanner has read
 	settled int   // live values that were moved, or turned out to be dead
 	copied  int64 // bytes written
 }
@@ -73,15 +74,14 @@ func (m *mover) evacuate(v *victim) (copied int64, emptied bool, err error) {
 	u, _ := m.db.ledger.usageOf(v.number)
 	e := evacuation{mover: m, victim: v, gain: 1 - min(u.liveShare(), sparseShare), began: time.Now()}
 	err = m.db.withSegment(v.number, func(file io.ReaderAt, size int64) error {
-		e.scanner = scanner{file: file, id: segmentID{v.number, m.db.salt}, size: size}
+		e.scanner = scanner{file: file, id: segmentID{v.number, m.db.salt}, size: size, withShared: true}
 		return e.run()
 	})
 	return e.copied, e.settled == len(v.live), err
 }
 
 func (e *evacuation) run() error {
-	last := int64(e.victim.live[len(e.victim.live)-1])
-	for !e.scanner.done() && e.scanner.offset < last {
+	for !e.scanner.done() && e.found < len(e.victim.live) {
 		values, _ := e.scanner.next()
 		for _, v := range values {
 			if err := e.consider(v); err != nil {
@@ -102,6 +102,7 @@ func (e *evacuation) consider(v storedValue) error {
 	if !contains(e.victim.live, uint32(v.at.offset)) {
 		return nil
 	}
+	e.found++
 	if e.victim.misses > 0 { // the ledger may lack this value's death
 		current, err := e.db.isCurrent(v)
 		if err != nil {
@@ -117,7 +118,7 @@ func (e *evacuation) consider(v storedValue) error {
 	if len(e.pending) < sliceValues && e.size < sliceBytes {
 		return nil
 	}
-	return e.endSlice(int64(v.at.end()))
+	return e.endSlice(max(int64(v.at.end()), e.passed+e.size)) // shared values lie behind the scanner
 }
 
 // isCurrent looks up whether a key's row points to this value.
@@ -138,7 +139,7 @@ func (e *evacuation) endSlice(offset int64) error {
 			return err
 		}
 	}
-	e.db.reclaimer.rest(time.Since(e.began), int64(e.gain*float64(offset-e.passed)))
+	e.db.reclaimer.rest(time.Since(e.began), int64(e.gain*float64(max(0, offset-e.passed))))
 	e.pending = e.pending[:0]
 	e.size = 0
 	e.passed = offset

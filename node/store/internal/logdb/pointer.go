@@ -47,12 +47,18 @@ func (db *DB) pointerIn(key, row []byte) (p pointer, summary []byte, ok bool) {
 	if !isPointer(row) || !db.o.Separable(prefixOf(key)) {
 		return p, nil, false
 	}
-	d := decoder{b: row[1:]}
+	p, summary = decodePointer(row)
+	return p, summary, true
+}
+
+func decodePointer(row []byte) (p pointer, summary []byte) {
+	d := decoder{b: row}
+	d.take(1) // pointerTag
 	p = pointer{d.uvarint(), d.uvarint(), d.uvarint(), d.uint32()}
 	if d.bad || p.size > maxBatch {
-		return pointer{}, nil, true
+		return pointer{}, nil
 	}
-	return p, d.b, true
+	return p, d.b
 }
 
 // SegmentsDir is the log's directory inside the tree's, as errors name it.

@@ -272,13 +272,17 @@ func (r *replay) lastRows() (*buffer, error) {
 	var expandErr error
 	err := r.last.each(func(c change) {
 		if c.isNote() {
-			r.db.o.Follower.Note(c.value)
+			r.db.o.Follower.Note(c.value, r.last.valueOf)
 			return
 		}
 		row := c.value
 		switch c.kind {
 		case rowDelete:
 			row = nil
+		case rowShared: // only this frame has its key, which the mover would need
+			if value, err := r.db.valueOf(c.key, row); err == nil {
+				row = value
+			}
 		case rowApart:
 			var err error
 			row, err = r.db.values.codec.Expand(row)

@@ -18,10 +18,11 @@ const (
 // scanner reads a segment from front to back. It reads the keys of every frame, but only the values that are asked for.
 // It passes over what it cannot read or trust, so callers learn of damage by missing a value.
 type scanner struct {
-	file   io.ReaderAt
-	id     segmentID
-	size   int64
-	offset int64 // of the next frame
+	file       io.ReaderAt
+	id         segmentID
+	size       int64
+	offset     int64 // of the next frame
+	withShared bool  // next includes the values that lie within earlier ones
 
 	header []byte // of the next frame, if it came with the rows of the last
 	ahead  int64  // the operating system was asked to read up to here
@@ -68,6 +69,10 @@ func (s *scanner) next() (values []storedValue, ok bool) {
 		if c.kind == rowApart && c.at.size > 0 { // an empty value has the offset of the next one
 			s.values = append(s.values, storedValue{c.key, c.at})
 		}
+		if c.kind == rowShared && s.withShared {
+			at, _ := decodePointer(c.value)
+			s.values = append(s.values, storedValue{c.key, at})
+		}
 	})
 	if err != nil {
 		return nil, false
@@ -104,7 +109,7 @@ func (s *scanner) search() {
 	s.offset += searchBytes
 }
 
-// read visits values, which must be in the order of their offsets. stored is valid only during the visit, and is nil
+// read visits values, with few reads if they are in the order of their offsets. stored is valid only during the visit, and is nil
 // if the value cannot be read or fails its checksum.
 func (s *scanner) read(values []storedValue, visit func(v storedValue, stored []byte)) {
 	for len(values) > 0 {
@@ -131,8 +136,8 @@ func (s *scanner) read(values []storedValue, visit func(v storedValue, stored []
 // neighbours returns how many of the first values one read should fetch.
 func neighbours(values []storedValue) int {
 	for n := 1; n < len(values); n++ {
-		gap := values[n].at.offset - values[n-1].at.end()
-		if gap > joinBytes || values[n].at.end()-values[0].at.offset > readBytes {
+		gap := int64(values[n].at.offset) - int64(values[n-1].at.end())
+		if gap < 0 || gap > joinBytes || values[n].at.end()-values[0].at.offset > readBytes {
 			return n
 		}
 	}
