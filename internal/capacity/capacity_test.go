@@ -245,15 +245,16 @@ func TestFitInvertsTheModel(t *testing.T) {
 		return r
 	}
 	mode := func(w Workload) ModeRuns {
-		op := func(reads float64) OpRuns {
+		op := func(reads float64, alone OpCosts) OpRuns {
 			return OpRuns{
 				Light:     run(w, reads, 100, 0.05),
-				Half:      run(w, reads, 100, 0.5),
+				One:       Run{Latency: Latency{alone.P50, alone.P99}},
+				Eight:     run(w, reads, 100, 0.4),
 				Saturated: run(w, reads, 100, 1),
 				Large:     run(w, reads, 16e3, 1),
 			}
 		}
-		return ModeRuns{Read: op(1), Write: op(0)}
+		return ModeRuns{Read: op(1, want.of(w.Mode).Read), Write: op(0, want.of(w.Mode).Write)}
 	}
 	got := Fit(Runs{Nodes: nodes, Replicas: 3, KeyBytes: 14, Idle: Run{Seconds: 2, CPU: 2 * nodes * want.Idle},
 		Eventual: mode(Workload{Mode: Eventual, Consistency: Quorum}), Strong: mode(Workload{Mode: Strong, Consistency: Leader})})
@@ -262,7 +263,7 @@ func TestFitInvertsTheModel(t *testing.T) {
 		for _, m := range []ModeCosts{c.Eventual, c.Strong} {
 			out = append(out, m.LogBytes, m.Commit)
 			for _, o := range []OpCosts{m.Read, m.Write} {
-				out = append(out, o.Batched, o.Alone, o.PerByte, o.WireBytes, o.P50, o.P99)
+				out = append(out, o.Batched, o.Alone, o.PerByte, o.WireBytes, o.P50, o.P99, o.WaitP50, o.WaitP99)
 			}
 		}
 		return out
@@ -282,7 +283,7 @@ func TestFitSurvivesNoise(t *testing.T) {
 		return Run{value, 0.1 + r.Float64(), float64(1 + r.IntN(5000)), float64(r.IntN(20)) / 100, r.Float64() * 1e6,
 			r.Float64() * 1e6, float64(r.IntN(50)), r.Float64(), Latency{p50, 2 * p50}}
 	}
-	op := func() OpRuns { return OpRuns{run(100), run(100), run(100), run(16e3)} }
+	op := func() OpRuns { return OpRuns{run(100), run(100), run(100), run(100), run(16e3)} }
 	for range 2000 {
 		c := Fit(Runs{5, 3, 14, run(0), ModeRuns{op(), op()}, ModeRuns{op(), op()}})
 		if err := c.Check(); err != nil {

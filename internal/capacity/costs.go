@@ -51,27 +51,41 @@ type OpCosts struct {
 	Alone     float64 `json:"alone_cpu_s"`   // per visit, on a node that has nothing else to do
 	PerByte   float64 `json:"byte_cpu_s"`    // per byte of value that a node stores or sends
 	WireBytes float64 `json:"wire_bytes"`    // per visit to another node, beside key and value
-	P50       float64 `json:"p50_s"`         // latency without queueing
+	P50       float64 `json:"p50_s"`         // latency of a lone client
 	P99       float64 `json:"p99_s"`
+	WaitP50   float64 `json:"wait_p50_s"` // what queueing adds to it at half of the saturating load
+	WaitP99   float64 `json:"wait_p99_s"`
 }
 
-// Default returns the costs measured on the machine of docs/BENCHMARKS.md.
+// Default returns the costs measured on the machines of docs/BENCHMARKS.md.
 func Default() Costs {
 	return Costs{
-		Source: "built in (AMD EPYC, 2 cores shared by five nodes)",
+		Source: "built in (2 cores shared by five nodes)",
 		Idle:   0.021,
 		Sync:   670e-6,
 		Eventual: ModeCosts{
 			LogBytes: 160,
 			Commit:   3.7e-3,
-			Read:     OpCosts{Batched: 51e-6, Alone: 390e-6, PerByte: 0.6e-9, WireBytes: 65, P50: 0.8e-3, P99: 13e-3},
-			Write:    OpCosts{Batched: 58e-6, Alone: 610e-6, PerByte: 2.1e-9, WireBytes: 100, P50: 5.9e-3, P99: 19e-3},
+			Read: OpCosts{
+				Batched: 51e-6, Alone: 390e-6, PerByte: 0.6e-9, WireBytes: 65,
+				P50: 0.37e-3, P99: 0.73e-3, WaitP50: 1e-3, WaitP99: 3.4e-3,
+			},
+			Write: OpCosts{
+				Batched: 58e-6, Alone: 610e-6, PerByte: 2.1e-9, WireBytes: 100,
+				P50: 1.3e-3, P99: 9e-3, WaitP50: 12e-3, WaitP99: 27e-3,
+			},
 		},
 		Strong: ModeCosts{
 			LogBytes: 89,
 			Commit:   4.7e-3,
-			Read:     OpCosts{Batched: 40e-6, Alone: 370e-6, PerByte: 1.9e-9, WireBytes: 80, P50: 1.7e-3, P99: 19e-3},
-			Write:    OpCosts{Batched: 67e-6, Alone: 910e-6, PerByte: 3e-9, WireBytes: 210, P50: 5e-3, P99: 19e-3},
+			Read: OpCosts{
+				Batched: 40e-6, Alone: 370e-6, PerByte: 1.9e-9, WireBytes: 80,
+				P50: 0.51e-3, P99: 0.91e-3, WaitP50: 1.8e-3, WaitP99: 5.2e-3,
+			},
+			Write: OpCosts{
+				Batched: 67e-6, Alone: 910e-6, PerByte: 3e-9, WireBytes: 210,
+				P50: 1.3e-3, P99: 11e-3, WaitP50: 10e-3, WaitP99: 27e-3,
+			},
 		},
 	}
 }
@@ -84,7 +98,8 @@ func (c Costs) Check() error {
 		for _, o := range []OpCosts{m.Read, m.Write} {
 			limits = append(limits, limit{"batched_cpu_s", o.Batched, 1e-9, 60}, limit{"alone_cpu_s", o.Alone, o.Batched, 3600},
 				limit{"byte_cpu_s", o.PerByte, 0, 1}, limit{"wire_bytes", o.WireBytes, 0, 1e9},
-				limit{"p50_s", o.P50, 0, 3600}, limit{"p99_s", o.P99, o.P50, 3600})
+				limit{"p50_s", o.P50, 0, 3600}, limit{"p99_s", o.P99, o.P50, 3600},
+				limit{"wait_p50_s", o.WaitP50, 0, 3600}, limit{"wait_p99_s", o.WaitP99, o.WaitP50, 3600})
 		}
 	}
 	return checkLimits(limits)

@@ -21,7 +21,8 @@ type Run struct {
 // OpRuns holds the runs of reads or of writes.
 type OpRuns struct {
 	Light     Run // small values, at a small part of the saturating rate
-	Half      Run // small values, at about half of it
+	One       Run // small values, from one client that waits for each answer
+	Eight     Run // the same from eight
 	Saturated Run // small values
 	Large     Run // large values, saturated
 }
@@ -75,8 +76,11 @@ func (c Costs) fitOp(r OpRuns, nodes int, small Workload, pathOf func(Workload, 
 	rate := r.Light.Ops / r.Light.Seconds
 	o.Alone = o.Batched + wanted(rate*(perOp(r.Light)-batched), cores-needed(r.Light))/rate/p.visits
 
-	calm := 1 - min(needed(r.Half)/cores, 0.9)
-	o.P50, o.P99 = r.Half.Latency.P50*calm, r.Half.Latency.P99*calm
+	busy := min(max(needed(r.Eight)/cores, 0.1), 0.9) // near either end, noise would decide
+	o.P50 = r.One.Latency.P50
+	o.P99 = r.One.Latency.P99
+	o.WaitP50 = max(0, (r.Eight.Latency.P50-o.P50)/queued(busy))
+	o.WaitP99 = max(o.WaitP50, (r.Eight.Latency.P99-o.P99)/queued(busy))
 	return o
 }
 

@@ -51,7 +51,8 @@ func (w Workload) encoded() float64 {
 	return w.ValueBytes + headerBytes
 }
 
-// logCopies returns how often a replica logs a value: a strong write is logged as an entry, then as a value.
+// logCopies returns how often a replica logs a value: a strong write is logged as an entry, then as a value. A large value
+// that does not compress is logged once, but is then copied to the history, which the model does not count apart.
 func (w Workload) logCopies() float64 {
 	if w.Mode == Strong {
 		return 2

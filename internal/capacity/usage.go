@@ -154,11 +154,17 @@ func (m model) usage(s situation) Usage {
 	return u
 }
 
-// latency grows with the load of the busiest resource as in an M/M/1 queue.
+// latency grows with the load of the busiest resource.
 func (m model) latency(o OpCosts, p path, busy float64) *Latency {
 	network := p.trips * m.c.Machine.RoundTrip
-	return &Latency{o.P50/(1-busy) + network, o.P99/(1-busy) + network}
+	return &Latency{
+		P50: o.P50 + o.WaitP50*queued(busy) + network,
+		P99: o.P99 + o.WaitP99*queued(busy) + network,
+	}
 }
+
+// queued returns the mean length of an M/M/1 queue whose server is busy for this share of the time.
+func queued(busy float64) float64 { return busy / (1 - busy) }
 
 // disk depends on the average rate, not on the current one.
 func (m model) disk(nodes int) Disk {

@@ -28,7 +28,7 @@ const (
 	largeValue = 16 << 10
 	keyBytes   = 14
 	lightShare = 0.04 // of the saturating rate
-	runs       = 2*2*4 + 1
+	runs       = 2*2*5 + 1
 )
 
 // Options configures a calibration.
@@ -181,19 +181,24 @@ func (l loader) preload(ctx context.Context, o bench.Options) error {
 	return err
 }
 
-// curve measures small values at three rates.
+// curve measures small values under four loads.
 func (l loader) curve(ctx context.Context, o bench.Options, readPercent int, r *capacity.OpRuns) error {
 	if err := l.run(ctx, o, readPercent, 0, &r.Saturated); err != nil {
 		return err
 	}
 	most := r.Saturated.Ops / r.Saturated.Seconds
-	if err := l.run(ctx, o, readPercent, most/2, &r.Half); err != nil {
+	if err := l.run(ctx, o, readPercent, most*lightShare, &r.Light); err != nil {
 		return err
 	}
-	return l.run(ctx, o, readPercent, most*lightShare, &r.Light)
+	o.Concurrency = 8
+	if err := l.run(ctx, o, readPercent, 0, &r.Eight); err != nil {
+		return err
+	}
+	o.Concurrency = 1
+	return l.run(ctx, o, readPercent, 0, &r.One)
 }
 
-// run measures reads only or writes only. A rate of 0 saturates the nodes.
+// run measures reads only or writes only. At a rate of 0, each client sends as soon as it has its answer.
 func (l loader) run(ctx context.Context, o bench.Options, readPercent int, rate float64, r *capacity.Run) error {
 	o.ReadPercent = readPercent
 	o.Rate = rate
@@ -217,8 +222,8 @@ func (l loader) run(ctx context.Context, o bench.Options, readPercent int, rate 
 	*r = runOf(used)
 	r.ValueBytes, r.Ops = float64(o.ValueSize), float64(report.Ops)
 	r.Latency = capacity.Latency{P50: float64(latency.P50US) / 1e6, P99: float64(latency.P99US) / 1e6}
-	fmt.Fprintf(l.progress, "  %3d%% reads of %5d bytes: %6.0f ops/s, %4.0f us of processor time each\n",
-		readPercent, o.ValueSize, r.Ops/r.Seconds, r.CPU/r.Ops*1e6)
+	fmt.Fprintf(l.progress, "  %3d%% reads of %5d bytes, %3d clients: %6.0f ops/s, %4.0f us of processor time each, p50 %.2f ms, p99 %.1f ms\n",
+		readPercent, o.ValueSize, o.Concurrency, r.Ops/r.Seconds, r.CPU/r.Ops*1e6, 1e3*r.Latency.P50, 1e3*r.Latency.P99)
 	return nil
 }
 
