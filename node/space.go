@@ -74,7 +74,7 @@ func (n *Node) watchSpace() {
 	n.router.tell(state)
 }
 
-// clientsBusy reports whether those of any shard are.
+// clientsBusy reports whether any shard has busy clients.
 func (n *Node) clientsBusy() bool {
 	return n.cfg.RepairTarget > 0 && slices.ContainsFunc(n.router.shards, func(s *shard) bool {
 		stats := s.stats.Load()

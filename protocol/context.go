@@ -38,8 +38,8 @@ var tokenText = base64.RawURLEncoding.Strict()
 
 // AppendToken appends the token's text: base64url of version, fields and CRC-32C.
 func (c *Context) AppendToken(dst []byte) []byte {
-	var space [256]byte
-	b := append(space[:0], contextVersion)
+	// The fields are built in dst, since the checksum would move a buffer of their own to the heap.
+	b := append(dst, contextVersion)
 	b = binary.AppendUvarint(b, c.Bucket)
 	b = binary.BigEndian.AppendUint64(b, c.KeyHash)
 	b = binary.AppendUvarint(b, c.HLC)
@@ -49,8 +49,9 @@ func (c *Context) AppendToken(dst []byte) []byte {
 		b = binary.AppendUvarint(b, dot.Counter)
 	}
 	b = append(b, c.Counter...)
-	b = binary.BigEndian.AppendUint32(b, Checksum(b))
-	return tokenText.AppendEncode(dst, b)
+	b = binary.BigEndian.AppendUint32(b, Checksum(b[len(dst):]))
+	text := tokenText.AppendEncode(b, b[len(dst):])[len(b):]
+	return append(b[:len(dst)], text...)
 }
 
 // ParseContext parses a token. The result's Seen uses space, which may be nil, if that is large enough. The only

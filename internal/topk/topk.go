@@ -35,6 +35,7 @@ type Sketch struct {
 	hashes []uint64
 	counts []float64
 	rest   []details
+	order  []int // the slots, heaviest first as of the last Summary, so that the next has little to sort
 	total  float64
 	least  float64 // no count is lower
 	next   int     // where the search for a count equal to least continues
@@ -89,6 +90,7 @@ func (s *Sketch) evict() int {
 		s.hashes = s.hashes[:n+1]
 		s.counts = s.counts[:n+1]
 		s.rest = s.rest[:n+1]
+		s.order = append(s.order, n)
 		return n
 	}
 	if skip := slices.Index(s.counts[s.next:], s.least); skip >= 0 {
@@ -126,13 +128,28 @@ type Summary struct {
 // Summary returns a copy that shares no memory with the sketch.
 func (s *Sketch) Summary() Summary {
 	out := Summary{Items: make([]Item, len(s.hashes)), Total: s.total}
-	for i, d := range s.rest {
-		out.Items[i] = Item{Hash: s.hashes[i], Group: d.group, Name: slices.Clone(d.name), Count: s.counts[i], Error: d.error}
+	slices.SortFunc(s.order, func(a, b int) int {
+		if s.counts[a] != s.counts[b] {
+			return cmp.Compare(s.counts[b], s.counts[a])
+		}
+		return cmp.Compare(s.hashes[a], s.hashes[b])
+	})
+	size := 0
+	for i := range s.rest {
+		size += len(s.rest[i].name)
+	}
+	names := make([]byte, 0, size) // one allocation for all
+	for i, at := range s.order {
+		d := &s.rest[at]
+		out.Items[i] = Item{Hash: s.hashes[at], Group: d.group, Count: s.counts[at], Error: d.error}
+		if d.name != nil {
+			names = append(names, d.name...)
+			out.Items[i].Name = slices.Clip(names[len(names)-len(d.name):])
+		}
 	}
 	if len(s.counts) == cap(s.counts) {
 		out.Floor = slices.Min(s.counts)
 	}
-	slices.SortFunc(out.Items, heaviestFirst)
 	return out
 }
 

@@ -152,7 +152,7 @@ type RepairStats struct {
 	Lost         []LostRecord                  // those that cannot be repaired
 	Rate         int64                         // bytes per second allowed for background work
 	P99          time.Duration                 // client latency in the last second
-	ClientsBusy  bool                          // so work that can wait should
+	ClientsBusy  bool                          // background work that can wait should yield to them
 	Granted      [antientropy.ClassCount]int64 // bytes, by antientropy.Class
 }
 

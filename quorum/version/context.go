@@ -45,7 +45,7 @@ func (c Context) AppendToken(dst []byte) []byte {
 }
 
 // Token returns the token as a string.
-func (c Context) Token() string { return string(c.AppendToken(nil)) }
+func (c Context) Token() string { return string(c.AppendToken(make([]byte, 0, 256))) }
 
 // ParseContext parses a token. Its only error is protocol.ErrContext.
 func ParseContext(text string) (Context, error) {

@@ -97,5 +97,10 @@ func (k *Kernel) ReportDamage(err error) { k.ready.Damage = err }
 
 // SortedKeys returns m's keys in order. The order of a map would differ between two runs of a seed.
 func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
-	return slices.Sorted(maps.Keys(m))
+	if len(m) == 0 {
+		return nil
+	}
+	keys := slices.AppendSeq(make([]K, 0, len(m)), maps.Keys(m)) // order-free: sorted below
+	slices.Sort(keys)
+	return keys
 }

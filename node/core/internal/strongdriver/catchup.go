@@ -81,7 +81,7 @@ func (sp *partition) slots(d strong.Direction) *kernel.Slots {
 
 // Jobs lists the partitions in which this store has to catch up.
 func (c *Driver) Jobs() (jobs []progress.Job) {
-	for _, id := range kernel.SortedKeys(c.partitions) {
+	for _, id := range c.ids {
 		r := c.partitions[id].replica
 		if r == nil {
 			continue

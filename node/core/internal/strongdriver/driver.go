@@ -20,6 +20,7 @@ import (
 type Driver struct {
 	*kernel.Kernel
 	partitions    map[uint32]*partition
+	ids           []uint32     // of partitions, in order
 	stepping      []*partition // touched in this step and not finished
 	unsynced      []*partition // have staged writes that are not durable
 	staged        stagedRows
@@ -124,6 +125,8 @@ func (c *Driver) OnRing(old *hashring.Ring) {
 			sp = &partition{c: c, id: uint32(id)}
 			sp.leftovers.Flag() // an earlier process may not have finished
 			c.partitions[sp.id] = sp
+			at, _ := slices.BinarySearch(c.ids, sp.id)
+			c.ids = slices.Insert(c.ids, at, sp.id)
 		}
 		if (c.Confirmed() || plant.Is(plant.StrongUnconfirmed)) && !sameStrong(sp.conf, p.Strong) {
 			c.configure(sp, p)
@@ -221,7 +224,7 @@ func (c *Driver) replicaNow() strong.Now {
 
 // distrustAll tells all replicas that the ring marks this store as suspect, which is permanent (D2).
 func (c *Driver) distrustAll() {
-	for _, id := range kernel.SortedKeys(c.partitions) {
+	for _, id := range c.ids {
 		if sp := c.partitions[id]; sp.replica != nil {
 			c.beginStep(sp)
 			sp.replica.Distrust()
@@ -394,7 +397,7 @@ func (c *Driver) loadSlice(sp *partition, l *strong.Load) {
 // Drain starts handing over all local primaries. They lead until successors are named, so a graceful
 // stop needs no failover.
 func (c *Driver) Drain() {
-	for _, id := range kernel.SortedKeys(c.partitions) {
+	for _, id := range c.ids {
 		if sp := c.partitions[id]; sp.replica != nil && sp.replica.Leads() {
 			c.beginStep(sp)
 			sp.replica.HandOver(hashring.SID{})

@@ -20,7 +20,7 @@ func (c *Driver) IsBehind(p uint32, now time.Duration) bool {
 
 // Lagging lists in order the partitions for which IsBehind holds.
 func (c *Driver) Lagging(now time.Duration) []uint32 {
-	return slices.DeleteFunc(kernel.SortedKeys(c.partitions), func(p uint32) bool { return !c.IsBehind(p, now) })
+	return slices.DeleteFunc(slices.Clone(c.ids), func(p uint32) bool { return !c.IsBehind(p, now) })
 }
 
 // OnScan replies with one slice of the live keys that this member has applied. Slices come from

@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/quoratedb/quorate/hashring"
-	"github.com/quoratedb/quorate/node/core/internal/kernel"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
@@ -81,7 +80,7 @@ func (c *Driver) Log(p uint32) (step.StrongLog, bool) {
 
 // Commits calls tell with the commit index of each local replica, in the order of their partitions.
 func (c *Driver) Commits(tell func(p uint32, commit uint64)) {
-	for _, id := range kernel.SortedKeys(c.partitions) {
+	for _, id := range c.ids {
 		if sp := c.partitions[id]; sp.replica != nil {
 			tell(id, sp.replica.Commit())
 		}
@@ -107,7 +106,7 @@ func (c *Driver) Pending() []string {
 }
 
 func (c *Driver) describe(wanted func(*partition) bool) (out []string) {
-	for _, id := range kernel.SortedKeys(c.partitions) {
+	for _, id := range c.ids {
 		if sp := c.partitions[id]; wanted(sp) {
 			out = append(out, sp.String())
 		}
