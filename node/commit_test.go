@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 )
@@ -59,12 +60,20 @@ type committing struct {
 func startCommitter(t *testing.T, shards int) *committing {
 	c := &committing{disk: &slowDisk{turns: make(chan []store.Staged, 1), result: make(chan error)}, out: &heard{},
 		fatal: make(chan error, 1), stop: make(chan struct{}), ended: make(chan struct{})}
-	c.committer = newCommitter(shards, c.disk, c.out, func(err error) { c.fatal <- err })
+	on := loop.New(func() {})
+	c.committer = newCommitter(on, shards, c.disk, c.out, func(err error) { c.fatal <- err })
 	for i := range shards {
-		c.boxes = append(c.boxes, newQueue[step.Event]())
+		c.boxes = append(c.boxes, newQueue[step.Event](func() {}))
 		c.serve(i, c.boxes[i])
 	}
-	go func() { c.run(c.stop); close(c.ended) }()
+	go func() { // as in a node
+		var running sync.WaitGroup
+		running.Go(func() { on.Run(c.stop) })
+		running.Go(func() { c.task.Run(c.stop) })
+		running.Wait()
+		c.work()
+		close(c.ended)
+	}()
 	return c
 }
 
@@ -146,8 +155,9 @@ func TestCommitterStopsAtTheFirstError(t *testing.T) {
 	if err := await(t, c.fatal); !errors.Is(err, broken) {
 		t.Fatal(err)
 	}
-	await(t, c.ended)
 	c.add(0, &step.Batch{Seq: 2}, waitFor(2, 2))
+	close(c.stop)
+	await(t, c.ended) // another write would block
 	if got := c.out.list(); len(got) != 0 {
 		t.Fatalf("the messages %v were sent, want none", got)
 	}

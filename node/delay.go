@@ -20,8 +20,8 @@ const (
 )
 
 // newMailbox makes the queue in front of a shard.
-func newMailbox() *queue[step.Event] {
-	q := newQueue[step.Event]()
+func newMailbox(wake func()) *queue[step.Event] {
+	q := newQueue[step.Event](wake)
 	q.crowded = func(events []step.Event) bool {
 		requests := 0
 		for _, e := range events {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -14,7 +15,7 @@ import (
 // or when it is idle.
 func TestStandingQueueIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := newQueue[int]()
+		q := newQueue[int](func() {})
 		var spare []int
 		round := func(wait time.Duration) {
 			q.put(1, 0)
@@ -51,9 +52,9 @@ func TestStandingQueueIsLate(t *testing.T) {
 
 // A late shard refuses requests before they have any effect.
 func TestLateShardRefuses(t *testing.T) {
-	late, fine := &shard{mailbox: newQueue[step.Event]()}, &shard{mailbox: newQueue[step.Event]()}
+	late, fine := &shard{mailbox: newQueue[step.Event](func() {})}, &shard{mailbox: newQueue[step.Event](func() {})}
 	late.mailbox.until.Store(int64(time.Hour))
-	r := &router{shards: []*shard{late}}
+	r := &router{loop: loop.New(nil), shards: []*shard{late}}
 	req := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("k")}}
 	if r.admit(nil, req) {
 		t.Error("a request was admitted although its shard is late")
@@ -75,7 +76,7 @@ func TestLateShardRefuses(t *testing.T) {
 func TestFewSlowRequestsAreNotShed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for requests, want := range map[int]bool{1: false, delayCrowd: true} {
-			q := newMailbox()
+			q := newMailbox(func() {})
 			for range 3 {
 				q.putAll(make([]step.Event, 100), maxMailbox) // from peers
 				for range requests {

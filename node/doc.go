@@ -6,7 +6,7 @@
 //	gate.go             the gate; http.go, frames.go and redis.go put the client ports in front of it
 //	backend.go          what those ports call; local.go is what status and metrics read
 //	router.go           the way of requests and messages to their shards, and of replies back
-//	shard.go            the loop around one core; commit.go syncs the batches of all shards together
+//	shard.go            steps one core; commit.go syncs the batches of all shards together; package loop runs both
 //	prefetch.go         keeps a shard from waiting for the disk
 //	health.go           readiness; quorum.go, clock.go and space.go keep what it and the shards need to know
 //	suspect.go          the reduced node that runs while a store must not serve

@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/frames"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 )
@@ -20,9 +21,9 @@ func (a *answered) Reply(r *step.Reply) { *a = append(*a, r.Code) }
 // Requests submitted together enter the mailbox together, as far as they fit. The rest are refused, as are
 // all requests for a late shard.
 func TestSubmitTogether(t *testing.T) {
-	r := &router{}
+	r := &router{loop: loop.New(nil)}
 	for range 2 {
-		r.shards = append(r.shards, &shard{mailbox: newQueue[step.Event]()})
+		r.shards = append(r.shards, &shard{mailbox: newQueue[step.Event](func() {})})
 	}
 	requests := func(n int, w frames.Waiter) (out []*step.Request) {
 		for i := range n {

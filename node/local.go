@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/quoratedb/quorate/gossip"
@@ -204,16 +205,25 @@ const askTimeout = time.Second
 func (s *shard) ask(ctx context.Context, f func(*core.Core)) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+	var claimed atomic.Bool // by the shard to run f, or by the caller to give up
 	done := make(chan struct{})
 	run := func(c *core.Core) {
-		f(c)
-		close(done)
+		if !claimed.Swap(true) {
+			f(c)
+			close(done)
+		}
 	}
-	select {
-	case s.asks <- run:
-		<-done
-		return true
-	case <-ctx.Done():
+	s.task.ExpectHeavy()
+	if !s.asks.put(run, maxMailbox) {
 		return false
 	}
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+	if !claimed.Swap(true) {
+		return false
+	}
+	<-done
+	return true
 }

@@ -30,7 +30,7 @@ const (
 // cache or the page cache, so a prefetch can never give it a stale value. To the core, a held
 // event is one that the network delayed. Events that name the same row keep their order.
 //
-// All but read runs on the shard's goroutine.
+// All but read runs within the shard's task.
 type prefetcher struct {
 	engine    timedEngine
 	self      hashring.SID
@@ -67,9 +67,9 @@ type heldEvent struct {
 	size  int
 }
 
-// newPrefetcher makes a prefetcher that signals wake when a row has been read.
-func newPrefetcher(self hashring.SID, s backing, out outlet, wake chan struct{}) *prefetcher {
-	p := &prefetcher{
+// newPrefetcher makes a prefetcher that calls wake when a row has been read.
+func newPrefetcher(self hashring.SID, s backing, out outlet, wake func()) *prefetcher {
+	return &prefetcher{
 		engine:    timedEngine{backing: s, began: time.Now(), generations: map[uint32]uint64{}},
 		self:      self,
 		out:       out,
@@ -77,10 +77,8 @@ func newPrefetcher(self hashring.SID, s backing, out outlet, wake chan struct{})
 		maxBytes:  maxHeldBytes,
 		fetches:   map[rowName]*fetch{},
 		todo:      make(chan *fetch, maxHeld),
-		done:      newQueue[*fetch](),
+		done:      newQueue[*fetch](wake),
 	}
-	p.done.signal = wake
-	return p
 }
 
 // read is the loop of one reader goroutine.

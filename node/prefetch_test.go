@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
 	"github.com/quoratedb/quorate/protocol"
@@ -81,11 +82,12 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 		n, err := newNode(seams{}, Config{}, nil)
 		must(t, err)
 		n.store, n.router = st, &router{self: self, send: func(m step.Message) { c.sent <- m }}
-		n.commit = newCommitter(1, disk, n.router, func(err error) { t.Error(err) })
+		n.loop = loop.New(func() {})
+		n.commit = newCommitter(n.loop, 1, disk, n.router, func(err error) { t.Error(err) })
 		clock := func() step.Now {
 			return step.Now{Mono: time.Second + time.Since(began), WallMS: time.Now().UnixMilli()}
 		}
-		c.shard = newShard(step.Config{
+		c.shard = newShard(n.loop, step.Config{
 			Self:      self,
 			Shards:    1,
 			Rand:      seeded(),

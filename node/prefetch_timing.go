@@ -25,7 +25,7 @@ const (
 )
 
 // timedEngine is the store as a core reads it. It notices when reads wait for the disk.
-// Only the shard's goroutine uses it.
+// Only the shard's task uses it.
 type timedEngine struct {
 	backing
 	began  time.Time // time.Since reads one clock, time.Now two

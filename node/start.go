@@ -10,6 +10,7 @@ import (
 
 	"github.com/quoratedb/quorate/gossip"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/membership"
 	"github.com/quoratedb/quorate/node/metrics"
 	"github.com/quoratedb/quorate/node/peer"
@@ -44,7 +45,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.openGate(backend{n}, n.registry) // before the peers, which may ask what it has served
 
 	n.peers = peer.New(ports.peer, n.peerConfig()) // from here on it owns the peer port
-	n.router.send = n.peers.Send
+	n.router.send = n.peers.Queue
 	n.status.Peers = n.peers
 	n.runShards()
 	if err := n.joinCluster(ports); err != nil {
@@ -109,12 +110,14 @@ func (n *Node) buildShards() {
 	n.router.striped.Shards = backend{n}.ask
 	n.router.striped.RoundTrip = n.roundTrip
 	cfg := n.shardConfig()
-	n.commit = newCommitter(cfg.Shards, n.syncer(), n.router, n.fail)
+	n.loop = loop.New(func() { n.peers.Flush() }) // the peer port opens later
+	n.router.loop = n.loop
+	n.commit = newCommitter(n.loop, cfg.Shards, n.syncer(), n.router, n.fail)
 	n.proposer = proposals.New(proposals.Config{Propose: n.propose, Ring: n.ring.Load, Decided: n.router.decided, Log: n.log})
 	for i := range cfg.Shards {
 		cfg.Shard = i
 		cfg.Rand = seeded()
-		s := newShard(cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.Add, n.sendReports)
+		s := newShard(n.loop, cfg, n.store, n.router, n.commit, n.now, n.wantRing, n.proposer.Add, n.sendReports)
 		n.router.shards = append(n.router.shards, s)
 	}
 }
@@ -179,13 +182,15 @@ func (n *Node) hintAge() time.Duration {
 
 func (n *Node) runShards() {
 	for _, s := range n.router.shards {
-		n.data.Go(func() { s.run(n.stopData) })
+		n.data.Go(func() { s.task.Run(n.stopData) })
 		n.data.Go(func() { s.load(n.store, n.stopData) })
 		for range prefetchReaders {
 			n.data.Go(func() { s.prefetch.read(n.stopData) })
 		}
 	}
-	n.disk.Go(func() { n.commit.run(n.stopDisk) })
+	n.data.Go(func() { n.commit.task.Run(n.stopData) })
+	n.data.Go(func() { n.loop.Run(n.stopData) })
+	n.data.Go(func() { n.loop.Watch(n.stopData) })
 }
 
 // wantRing is called by a shard when a peer knows a newer ring.

@@ -37,5 +37,5 @@ func (n *Node) syncer() backing {
 	if !n.testing.HasFile() {
 		return n.store
 	}
-	return hangingDisk{backing: n.store, switches: n.testing, stop: n.stopDisk}
+	return hangingDisk{backing: n.store, switches: n.testing, stop: n.stopData}
 }

@@ -1,5 +1,3 @@
-//go:build !race
-
 package socket
 
 import (
@@ -20,6 +18,7 @@ type conn struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	in, out transfer
+	unsent  []byte // guarded by out.mu
 }
 
 // transfer is one direction of a connection. It holds the arguments and results of try, because a closure
@@ -31,6 +30,8 @@ type transfer struct {
 	bytes []byte
 	n     int
 	errno syscall.Errno
+
+	impatient bool // a socket that is not ready transfers 0 bytes
 }
 
 func wrap(c net.Conn, err error) (net.Conn, error) {
@@ -47,11 +48,14 @@ func wrap(c net.Conn, err error) (net.Conn, error) {
 	return w, nil
 }
 
-// call makes the system call. It returns false if the socket is not ready.
+// call makes the system call. It returns false to wait until the socket is ready.
 func (t *transfer) call(fd uintptr) bool {
 	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
 		n, _, errno := syscall.RawSyscall(t.trap, fd, uintptr(unsafe.Pointer(&t.bytes[0])), uintptr(min(len(t.bytes), maxCall)))
 		t.n, t.errno = max(int(n), 0), errno
+	}
+	if t.errno == syscall.EAGAIN && t.impatient {
+		t.errno = 0
 	}
 	return t.errno != syscall.EAGAIN
 }
@@ -87,11 +91,50 @@ func (c *conn) Read(p []byte) (int, error) {
 }
 
 // Write implements net.Conn.
-func (c *conn) Write(p []byte) (written int, err error) {
+func (c *conn) Write(p []byte) (int, error) {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
+	if c.out.impatient {
+		return c.writeBehind(p)
+	}
+	n, err := c.writeAll(c.unsent)
+	if err != nil {
+		c.unsent = c.unsent[n:]
+		return 0, err
+	}
+	c.unsent = nil
+	return c.writeAll(p)
+}
+
+func (c *conn) writeAll(p []byte) (written int, err error) {
 	for n := 0; written < len(p) && err == nil; written += n {
 		n, err = c.once(&c.out, "write", c.raw.Write, p[written:])
 	}
 	return written, err
+}
+
+// writeBehind writes what the socket takes at once, and keeps the rest.
+func (c *conn) writeBehind(p []byte) (n int, err error) {
+	if len(c.unsent) == 0 && len(p) > 0 {
+		n, err = c.once(&c.out, "write", c.raw.Write, p)
+	}
+	if err != nil {
+		return 0, err
+	}
+	c.unsent = append(c.unsent, p[n:]...)
+	return len(p), nil
+}
+
+// SetWriteBehind implements WriteBehind.
+func (c *conn) SetWriteBehind(on bool) {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	c.out.impatient = on
+}
+
+// Unsent implements WriteBehind.
+func (c *conn) Unsent() int {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	return len(c.unsent)
 }

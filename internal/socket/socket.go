@@ -27,3 +27,22 @@ func (l listener) Accept() (net.Conn, error) { return wrap(l.Listener.Accept()) 
 func Dial(ctx context.Context, addr string) (net.Conn, error) {
 	return wrap(new(net.Dialer).DialContext(ctx, "tcp", addr))
 }
+
+// WriteBehind is a connection that can take a write without waiting for its peer. A deadline cannot do that beneath TLS,
+// which does not survive a write that fails halfway.
+type WriteBehind interface {
+	// SetWriteBehind makes Write keep what the socket does not take at once. The first Write after it is turned off
+	// sends that first. The caller bounds the memory, and must use no other way to write, such as net.Buffers.
+	SetWriteBehind(on bool)
+	// Unsent returns how many bytes are kept. It waits for a Write in progress.
+	Unsent() int
+}
+
+// Beneath returns the socket of a plain or TLS connection, or nil if it cannot write behind.
+func Beneath(c net.Conn) WriteBehind {
+	if secure, ok := c.(interface{ NetConn() net.Conn }); ok {
+		c = secure.NetConn()
+	}
+	socket, _ := c.(WriteBehind)
+	return socket
+}

@@ -120,6 +120,7 @@ var table = []unit{
 	{dir: "node/resp", level: 15, class: adapter},
 	{dir: "node/store", level: 15, class: adapter},
 	{dir: "node/membership/leader", level: 16, class: adapter, only: []string{"node/membership"}},
+	{dir: "node/loop", level: 16, class: adapter},
 	{dir: "node/proposals", level: 16, class: adapter},
 	{dir: "node/sightings", level: 16, class: adapter},
 	{dir: "node/status", level: 17, class: adapter},

@@ -30,7 +30,7 @@ func benchCall(b *testing.B, callers int) {
 	var srv atomic.Pointer[station]
 	server := start(b, 2, func(c *Config) {
 		c.Deliver = func(m step.Message) {
-			srv.Load().Send(&step.WriteAck{Header: step.Header{To: m.Head().From, ID: m.Head().ID, RingVersion: 7, Epoch: 1}})
+			srv.Load().send(&step.WriteAck{Header: step.Header{To: m.Head().From, ID: m.Head().ID, RingVersion: 7, Epoch: 1}})
 		}
 	})
 	srv.Store(server)
@@ -45,7 +45,7 @@ func benchCall(b *testing.B, callers int) {
 		wg.Go(func() {
 			m := write(server.sid, uint64(i), 80)
 			for left.Add(-1) >= 0 {
-				client.Send(m)
+				client.send(m)
 				<-waiting[i]
 			}
 		})
@@ -68,6 +68,6 @@ func BenchmarkSend(b *testing.B) {
 	m := write(server.sid, 1, 80)
 	b.ReportAllocs()
 	for b.Loop() {
-		client.Send(m)
+		client.send(m)
 	}
 }

@@ -151,7 +151,7 @@ func TestOverflowIsBoundedAndEndsTheConnection(t *testing.T) {
 		began := time.Now()
 		const n = 3 * outboxBytes >> 10
 		for i := range uint64(n) {
-			a.Send(write(sid(2), i, 1<<10))
+			a.send(write(sid(2), i, 1<<10))
 		}
 		if time.Since(began) != 0 {
 			t.Error("Send has waited")
@@ -161,7 +161,7 @@ func TestOverflowIsBoundedAndEndsTheConnection(t *testing.T) {
 			t.Errorf("%d of %d messages refused, %d bytes queued", s.Overflow, n, s.Peers[0].QueuedBytes)
 		}
 		for i := range uint64(20) {
-			a.Send(write(sid(2), i, 4<<20-1000))
+			a.send(write(sid(2), i, 4<<20-1000))
 		}
 		if s := a.Stats(); s.Peers[0].QueuedBytes > outboxBytes+framing.MaxPayload+bulkBytes {
 			t.Errorf("%d bytes queued", s.Peers[0].QueuedBytes)
@@ -197,7 +197,7 @@ func TestSlowPeerIsGivenUp(t *testing.T) {
 				t.Fatal("still up after 20 seconds")
 			}
 			for range 1000 {
-				a.Send(write(sid(2), i, 1<<10))
+				a.send(write(sid(2), i, 1<<10))
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -212,7 +212,7 @@ func TestForgottenPeers(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *memory) {
 		a := m.start(t, 1)
 		for i := range uint64(3) { // nobody has told where the store is
-			a.Send(ping(sid(3), 1))
+			a.send(ping(sid(3), 1))
 			a.waitDown(sid(3))
 			time.Sleep(tick * (quietTicks + 2))
 			if s := a.Stats(); len(s.Peers) != 0 || s.Sent != i+1 || s.Dropped != i+1 {

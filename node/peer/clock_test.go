@@ -47,7 +47,7 @@ func TestPeersShowTheirClocks(t *testing.T) {
 		sees("at the acceptor", b, a, 0)
 		ahead.Store(int64(time.Minute))
 		for range 300 { // never quiet for a whole tick
-			b.Send(&step.Read{Header: step.Header{To: a.sid}, Key: []byte("k")})
+			b.send(&step.Read{Header: step.Header{To: a.sid}, Key: []byte("k")})
 			time.Sleep(10 * time.Millisecond)
 		}
 		sees("set forward, three seconds later", a, b, time.Minute)

@@ -10,10 +10,9 @@
 //
 // # Sending
 //
-// Send encodes a message into the peer's outbox, a bounded buffer. The writer goroutine swaps it for an
-// empty one and writes it with one system call. There is no timer: messages accumulate while the previous
-// write runs. Messages on one connection arrive in order. They may be lost with the connection, but are
-// never sent twice.
+// Queue encodes a message into the peer's outbox, a bounded buffer. Flush swaps it for an empty one and writes it with
+// one system call, unless that might block. Then the peer's writer goroutine does, and messages accumulate meanwhile.
+// Messages on one connection arrive in order. They may be lost with the connection, but are never sent twice.
 //
 // # Trust
 //

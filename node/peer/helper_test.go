@@ -237,3 +237,9 @@ func isTimeout(err error) bool {
 	e, ok := err.(net.Error)
 	return ok && e.Timeout()
 }
+
+// send queues and flushes one message.
+func (t *Transport) send(m step.Message) {
+	t.Queue(m)
+	t.Flush()
+}

@@ -105,7 +105,7 @@ func TestAnnouncedBytesCostNothing(t *testing.T) {
 		if s, held := a.Stats(), budget.Stats(); len(s.Peers) != 1 || held.Used != 0 {
 			t.Errorf("%d peers are left, and %d bytes", len(s.Peers), held.Used)
 		}
-		a.Send(write(b.sid, 7, 1<<20))
+		a.send(write(b.sid, 7, 1<<20))
 		if got := b.waitMessage(); got.Head().ID != 7 {
 			t.Errorf("got message %d, want 7", got.Head().ID)
 		}
@@ -134,7 +134,7 @@ func TestHalfMessagesGiveWay(t *testing.T) {
 			t.Fatalf("only %d bytes are held", used)
 		}
 		time.Sleep(2 * time.Second)
-		b.Send(write(a.sid, 7, 3<<20))
+		b.send(write(a.sid, 7, 3<<20))
 		if got := a.waitMessage(); got.Head().ID != 7 {
 			t.Errorf("got message %d, want 7", got.Head().ID)
 		}

@@ -137,7 +137,7 @@ func TestGarbage(t *testing.T) {
 		})
 	}
 	t.Cleanup(func() {
-		a.Send(ping(b.sid, 9))
+		a.send(ping(b.sid, 9))
 		if m := b.waitMessage(); m.Head().ID != 9 {
 			t.Errorf("got message %d after the garbage, want 9", m.Head().ID)
 		}

@@ -43,6 +43,10 @@ type Config struct {
 	// Deliver is called on the connection's goroutine and must not block. It takes ownership of the
 	// message and its bytes.
 	Deliver func(step.Message)
+	// Enter, if set, is called before the small messages of one read are delivered. If it returns true, Leave is called
+	// after them, and may work on them for a moment.
+	Enter func() bool
+	Leave func()
 	// Member reports whether a store is a known member of the cluster. Only a few others may connect, and
 	// only briefly. If nil, every store is a member.
 	Member func(hashring.SID) bool
@@ -88,7 +92,8 @@ type Transport struct {
 	count counters
 	self  hashring.SID // a store's id never changes
 
-	callID atomic.Uint64
+	callID    atomic.Uint64
+	unflushed unflushed
 
 	pending  pendingSet
 	dialling sync.Map      // local addresses of outbound handshakes, to detect dialling oneself
@@ -174,10 +179,10 @@ func (t *Transport) Reach(sid hashring.SID) (connected bool, refused string) {
 	return false, p.refusal
 }
 
-// Send queues m for the store m.To and never blocks on the network. A message that does not fit or cannot
+// Queue queues m for the store m.To, until the next Flush at the latest. A message that does not fit or cannot
 // be delivered is dropped and counted; the caller finds out through its own deadline or Down. Large values
 // are not copied and must not be modified afterwards.
-func (t *Transport) Send(m step.Message) {
+func (t *Transport) Queue(m step.Message) {
 	to := m.Head().To
 	if p := (*t.peers.Load())[to]; p != nil && p.send(m) {
 		return

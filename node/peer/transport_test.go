@@ -19,8 +19,8 @@ func TestMessagesArriveInOrderBothWays(t *testing.T) {
 	a.know(b)
 	const n = 2000
 	for i := range uint64(n) {
-		a.Send(write(b.sid, i, int(i)))
-		b.Send(ping(a.sid, i))
+		a.send(write(b.sid, i, int(i)))
+		b.send(ping(a.sid, i))
 	}
 	for i := range uint64(n) {
 		m := b.waitMessage()
@@ -44,8 +44,8 @@ func TestOneConnectionForAPair(t *testing.T) {
 	a, b := start(t, 1), start(t, 2)
 	a.know(b)
 	for i := range uint64(100) {
-		a.Send(ping(b.sid, i))
-		b.Send(ping(a.sid, i))
+		a.send(ping(b.sid, i))
+		b.send(ping(a.sid, i))
 		a.waitMessage()
 		b.waitMessage()
 	}
@@ -81,11 +81,11 @@ func TestSendsCoalesce(t *testing.T) {
 	})
 	a.SetPeers(map[hashring.SID]string{b.sid: b.Addr().String()})
 	a.waitUp(b.sid)
-	a.Send(ping(b.sid, 0))
+	a.send(ping(b.sid, 0))
 	eventually(t, "the first write has begun", func() bool { return writes.Load() == 2 })
 	const n = 1000
 	for i := range uint64(n) {
-		a.Send(ping(b.sid, i+1))
+		a.send(ping(b.sid, i+1))
 	}
 	close(block)
 	for range n + 1 {
@@ -106,7 +106,7 @@ func TestKilledPeerIsDownAtOnceAndComesBack(t *testing.T) {
 	if d := time.Since(began); d > time.Second {
 		t.Errorf("down after %s", d)
 	}
-	a.Send(ping(b.sid, 1)) // refused: down again
+	a.send(ping(b.sid, 1)) // refused: down again
 	a.waitDown(b.sid)
 
 	ln, err := net.Listen("tcp", addr)
@@ -119,7 +119,7 @@ func TestKilledPeerIsDownAtOnceAndComesBack(t *testing.T) {
 	if h := a.waitUp(b.sid); h.Boot != 2 {
 		t.Errorf("hello of boot %d", h.Boot)
 	}
-	a.Send(ping(b.sid, 2))
+	a.send(ping(b.sid, 2))
 	for m := b2.waitMessage(); m.Head().ID != 2; m = b2.waitMessage() {
 		if m.Head().ID != 1 {
 			t.Fatalf("got message %d, want 1 or 2", m.Head().ID)
@@ -132,11 +132,11 @@ func TestAnAcceptedConnectionIsUsedForSending(t *testing.T) {
 	a, b := start(t, 1), start(t, 2)
 	b.SetPeers(map[hashring.SID]string{a.sid: a.Addr().String()})
 	a.waitUp(b.sid)
-	a.Send(ping(b.sid, 7))
+	a.send(ping(b.sid, 7))
 	if m := b.waitMessage(); m.Head().ID != 7 {
 		t.Errorf("got message %d, want 7", m.Head().ID)
 	}
-	a.Send(write(b.sid, 8, 200<<10)) // b dialled no bulk connection, and a knows no address
+	a.send(write(b.sid, 8, 200<<10)) // b dialled no bulk connection, and a knows no address
 	eventually(t, "the large one is dropped", func() bool { return a.Stats().Dropped == 1 })
 	select {
 	case <-a.downs:
@@ -153,10 +153,10 @@ func TestUnreachableDropsAndReports(t *testing.T) {
 	a.SetPeers(map[hashring.SID]string{sid(2): addr})
 	a.waitDown(sid(2)) // once without a message
 	for range 3 {
-		a.Send(ping(sid(2), 1))
+		a.send(ping(sid(2), 1))
 		a.waitDown(sid(2)) // and for each redial with one
 	}
-	a.Send(ping(sid(9), 1)) // nobody has told where that is
+	a.send(ping(sid(9), 1)) // nobody has told where that is
 	a.waitDown(sid(9))
 	if s := a.Stats(); s.Dropped != 4 {
 		t.Errorf("got %d dropped messages, want 4", s.Dropped)
@@ -167,9 +167,9 @@ func TestLargeValueGoesInChunksBesideSmallOnes(t *testing.T) {
 	a, b := start(t, 1), start(t, 2)
 	a.know(b)
 	big := write(b.sid, 1, protocol.MaxValue)
-	a.Send(big)
+	a.send(big)
 	for i := range uint64(50) {
-		a.Send(ping(b.sid, 100+i))
+		a.send(ping(b.sid, 100+i))
 	}
 	seen := uint64(100)
 	for range 51 {
@@ -184,7 +184,7 @@ func TestLargeValueGoesInChunksBesideSmallOnes(t *testing.T) {
 			t.Fatalf("got message %d, want 1 (the large one) or %d (the next small one)", m.Head().ID, seen)
 		}
 	}
-	b.Send(write(a.sid, 2, 70<<10)) // back on the same bulk connection
+	b.send(write(a.sid, 2, 70<<10)) // back on the same bulk connection
 	if m := a.waitMessage(); m.Head().ID != 2 {
 		t.Errorf("got message %d, want 2", m.Head().ID)
 	}
@@ -197,8 +197,8 @@ func TestSendNeverWaitsAndNeverFailsAfterClose(t *testing.T) {
 	a, b := start(t, 1), start(t, 2)
 	a.know(b)
 	_ = a.Close()
-	a.Send(ping(b.sid, 1))
-	a.Send(write(b.sid, 1, 100<<10))
+	a.send(ping(b.sid, 1))
+	a.send(write(b.sid, 1, 100<<10))
 	if s := a.Stats(); s.Dropped != 2 {
 		t.Errorf("got %d dropped messages after Close, want 2", s.Dropped)
 	}
@@ -220,7 +220,7 @@ func TestLaterBootReplacesConnections(t *testing.T) {
 	if h := a.waitUp(old.sid); h.Boot != 5 {
 		t.Errorf("the peer came up with boot %d, want 5", h.Boot)
 	}
-	a.Send(ping(old.sid, 3))
+	a.send(ping(old.sid, 3))
 	if m := anew.waitMessage(); m.Head().ID != 3 {
 		t.Errorf("got message %d, want 3", m.Head().ID)
 	}

@@ -127,7 +127,7 @@ func TestRenewingConnectionsLosesNoMessage(t *testing.T) {
 	// Only a dials. If both did, one might abandon a connection that the other has begun to use.
 	a.SetPeers(map[hashring.SID]string{b.sid: b.Addr().String()})
 	b.waitUp(a.sid)
-	a.Send(write(b.sid, 0, 100<<10))
+	a.send(write(b.sid, 0, 100<<10))
 	b.waitMessage()
 	// Each round sends both ways on both links while all connections are replaced.
 	serials := func() (all []string) {
@@ -147,8 +147,8 @@ func TestRenewingConnectionsLosesNoMessage(t *testing.T) {
 			if i%25 == 0 {
 				size = 100 << 10
 			}
-			a.Send(write(b.sid, i, size))
-			b.Send(write(a.sid, i, size))
+			a.send(write(b.sid, i, size))
+			b.send(write(a.sid, i, size))
 		}
 		for range burst {
 			a.waitMessage()

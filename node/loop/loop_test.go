@@ -1,0 +1,272 @@
+package loop
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// start runs a loop, its watchdog and its tasks until the test ends.
+func start(t *testing.T, l *Loop) {
+	stop := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() { l.Run(stop) })
+	running.Go(func() { l.Watch(stop) })
+	for _, task := range slices.Concat(l.tasks[:]...) {
+		running.Go(func() { task.Run(stop) })
+	}
+	t.Cleanup(func() {
+		close(stop)
+		running.Wait()
+	})
+}
+
+// job is a task that takes a given time on a bubble's clock.
+type job struct {
+	*Task
+	takes atomic.Int64
+	done  chan struct{}
+}
+
+func addJob(l *Loop, stage Stage, takes time.Duration) *job {
+	j := &job{done: make(chan struct{}, 1)}
+	j.takes.Store(int64(takes))
+	j.Task = l.Add(stage, func() int {
+		time.Sleep(time.Duration(j.takes.Load()))
+		raise(j.done)
+		return 1
+	})
+	return j
+}
+
+// finish wakes jobs, and returns how long it takes until all have run.
+func finish(jobs ...*job) time.Duration {
+	began := time.Now()
+	for _, j := range jobs {
+		j.Wake()
+	}
+	for _, j := range jobs {
+		<-j.done
+	}
+	synctest.Wait()
+	return time.Since(began)
+}
+
+// delayBeside returns how long a job waits while another runs.
+func delayBeside(j, other *job) time.Duration {
+	other.Wake()
+	synctest.Wait()
+	defer func() {
+		<-other.done
+		synctest.Wait()
+	}()
+	return finish(j)
+}
+
+func TestAFlushPrecedesAndFollowsTheCommit(t *testing.T) {
+	checkOrderOfATurn(t, 0)
+	checkOrderOfATurn(t, crowd)
+}
+
+func checkOrderOfATurn(t *testing.T, waiting int) {
+	synctest.Test(t, func(t *testing.T) {
+		var order []string
+		l := New(func() { order = append(order, "flush") })
+		l.AddWaiting(waiting)
+		commit := l.Add(Commit, func() int {
+			order = append(order, "commit")
+			return 1
+		})
+		for _, name := range []string{"first", "second"} {
+			l.Add(Step, func() int {
+				order = append(order, name)
+				commit.Wake()
+				return 1
+			}).Wake()
+		}
+		start(t, l)
+		synctest.Wait()
+		if got, want := slices.Compact(order), []string{"first", "second", "flush", "commit", "flush"}; !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	})
+}
+
+func TestAHangingTaskStallsOthersOnceAndBriefly(t *testing.T) {
+	for _, stage := range []Stage{Step, Commit} {
+		synctest.Test(t, func(t *testing.T) {
+			l := New(func() {})
+			hanging, other := addJob(l, stage, time.Hour), addJob(l, Step, 0)
+			start(t, l)
+			finish(other) // the watchdog is in the middle of a period
+			hanging.Wake()
+			synctest.Wait()
+			if first, second := finish(other), finish(other); first > 10*time.Millisecond || second > 0 {
+				t.Errorf("the other task waited %v and then %v, want at most 10ms and then nothing", first, second)
+			}
+		})
+	}
+}
+
+func TestASlowDiskLeavesTheLoopUntilItIsQuickAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(func() {})
+		commit, read := addJob(l, Commit, 0), addJob(l, Step, 0)
+		start(t, l)
+		const quick, slow = 200 * time.Microsecond, time.Millisecond
+		for _, c := range []struct{ sync, delay time.Duration }{{quick, quick}, {slow, 0}, {quick, quick}} {
+			commit.takes.Store(int64(c.sync))
+			for range slowScore {
+				finish(commit)
+			}
+			if got := delayBeside(read, commit); got != c.delay {
+				t.Errorf("beside syncs of %v a read waits %v, want %v", c.sync, got, c.delay)
+			}
+		}
+	})
+}
+
+func TestAHeavyRunDelaysNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(func() {})
+		heavy, other := addJob(l, Step, time.Millisecond), addJob(l, Step, 0)
+		start(t, l)
+		heavy.ExpectHeavy()
+		if got := delayBeside(other, heavy); got != 0 {
+			t.Errorf("the other task waits %v", got)
+		}
+	})
+}
+
+func TestManyBusyShardsRunSideBySide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(func() {})
+		const each = 200 * time.Microsecond
+		var shards []*job
+		for range 32 {
+			shards = append(shards, addJob(l, Step, each))
+		}
+		start(t, l)
+		if got := finish(shards...); got > 2*(stageTime+2*each) { // the first turn may begin before all are due
+			t.Errorf("32 steps of %v take %v", each, got)
+		}
+	})
+}
+
+func TestAGuestRunsOneShardAndNoCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(func() {})
+		first, second, commit := addJob(l, Step, time.Second), addJob(l, Step, 0), addJob(l, Commit, time.Hour)
+		if l.Enter() {
+			t.Fatal("a loop takes a guest before it runs")
+		}
+		start(t, l)
+		synctest.Wait()
+		if !l.Enter() || l.Enter() {
+			t.Fatal("an idle loop must take one guest")
+		}
+		first.Wake()
+		second.Wake()
+		commit.Wake()
+		began := time.Now()
+		l.Leave()
+		if took := time.Since(began); took != time.Second || len(second.done) == 0 {
+			t.Errorf("the guest worked for %v, and the second shard ran %d times meanwhile; want 1s and 1", took, len(second.done))
+		}
+		<-commit.done
+	})
+}
+
+func TestAGuestCannotRecoverFromAPanicInAStep(t *testing.T) {
+	const child = "QUORATE_TEST_PANICKING_GUEST"
+	if os.Getenv(child) != "" {
+		defer func() { _ = recover() }()
+		l := New(func() {})
+		task := l.Add(Step, func() int { panic("a broken invariant") })
+		go l.Run(nil)
+		for !l.Enter() {
+			runtime.Gosched()
+		}
+		task.Wake()
+		l.Leave()
+		return
+	}
+	cmd := exec.Command(os.Args[0], "-test.run", t.Name())
+	cmd.Env = append(os.Environ(), child+"=1")
+	if out, err := cmd.CombinedOutput(); err == nil || !bytes.Contains(out, []byte("a broken invariant")) {
+		t.Errorf("the process ended with %v, want a crash:\n%s", err, out)
+	}
+}
+
+func TestDeadlinesAreMet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := New(func() {})
+		var deadline time.Time
+		var task *Task
+		met := make(chan time.Time)
+		task = l.Add(Step, func() int {
+			if left := time.Until(deadline); left > 0 {
+				task.WakeWithin(left)
+			} else {
+				met <- time.Now()
+			}
+			return 0
+		})
+		start(t, l)
+		for _, changes := range [][]time.Duration{{time.Second}, {time.Minute, time.Second}, {time.Second, time.Minute}} {
+			for _, d := range changes {
+				deadline = time.Now().Add(d)
+				task.Wake()
+				synctest.Wait()
+			}
+			if at := <-met; !at.Equal(deadline) {
+				t.Errorf("after the deadlines %v the task runs %v late", changes, at.Sub(deadline))
+			}
+		}
+	})
+}
+
+// A lost wake-up would deadlock the bubble, and two runs at once would race.
+func TestEveryWakeIsFollowedByARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const callers, calls = 3, 5000
+		l := New(func() {})
+		waiting := make(chan chan struct{}, callers)
+		served := 0
+		task := l.Add(Step, func() int {
+			for range len(waiting) {
+				served++
+				close(<-waiting)
+			}
+			time.Sleep(time.Duration(served%3) * watchEvery)
+			return 1
+		})
+		start(t, l)
+		var calling sync.WaitGroup
+		for range callers {
+			calling.Go(func() {
+				for i := range calls {
+					done := make(chan struct{})
+					waiting <- done
+					if i%7 == 0 {
+						task.ExpectHeavy()
+					}
+					guest := i%2 == 0 && l.Enter()
+					task.Wake()
+					if guest {
+						l.Leave()
+					}
+					<-done
+				}
+			})
+		}
+		calling.Wait()
+	})
+}
