@@ -16,7 +16,7 @@ const (
 
 // Queueing a message does not allocate.
 func TestSendAllocs(t *testing.T) {
-	l := &link{wake: make(chan struct{}, 1)}
+	l := &link{p: &peer{t: new(Transport)}, wake: make(chan struct{}, 1)}
 	m := write(sid(2), 1, 80)
 	if n := testing.AllocsPerRun(200, func() {
 		for range 10 {
@@ -24,6 +24,7 @@ func TestSendAllocs(t *testing.T) {
 				t.Fatal("not taken")
 			}
 		}
+		l.p.t.Flush()
 		l.buf, l.held = l.buf[:0], 0 // as the writer does
 	}); n != allocsSend*10 {
 		t.Errorf("sending 10 messages allocated %v times", n)
@@ -57,7 +58,7 @@ func TestReceiveAllocs(t *testing.T) {
 
 // TestLargeValuesAreNotCopied: the outbox holds the value itself and counts its bytes.
 func TestLargeValuesAreNotCopied(t *testing.T) {
-	l := &link{wake: make(chan struct{}, 1)}
+	l := &link{p: &peer{t: new(Transport)}, wake: make(chan struct{}, 1)}
 	m := write(sid(2), 1, protocol.MaxValue)
 	l.putLarge(m)
 	if parts := l.queue[0]; &parts[len(parts)-1][0] != &m.Object.Siblings[0].Value[0] || l.queued < protocol.MaxValue {

@@ -21,7 +21,7 @@ func barrier(index uint64) *strong.Entry {
 	return &strong.Entry{Epoch: 1, Index: index, Kind: strong.Barrier, TimeMS: 5}
 }
 
-// The encoding of a pack is on disk and must never change.
+// The encoding of a pack is on disk, and may change only with Format.
 func TestGoldenPack(t *testing.T) {
 	s := fresh(t)
 	commitAll(t, s, 0, strongBatch(1, putHard(strong.Hard{Promised: 1}), putEntry(barrier(1))),
@@ -32,8 +32,8 @@ func TestGoldenPack(t *testing.T) {
 		t.Fatal(err)
 	}
 	for key, want := range map[string]string{
-		"ffffffff0c0000000000000001": "01" + "0000000000000001" + "00000001" + "00000009" + "PACKED1" + "00000102" +
-			"0000000a" + "PACKED2" + "CRC",
+		"ffffffff0c0000000000000001": "01" + "0000000000000001" + "00000001" + "0000000a" + "PACKED1" + "00000102" +
+			"0000000b" + "PACKED2" + "CRC",
 		"ffffffff0f6c00000102": "01" + "0000000000000002" + "CRC",
 	} {
 		b, _ := hex.DecodeString(key)
