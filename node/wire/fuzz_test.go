@@ -73,8 +73,9 @@ func FuzzDecodeRecord(f *testing.F) {
 
 // FuzzDecodeStrong likewise reads the input as a row of each kind of a strong partition.
 func FuzzDecodeStrong(f *testing.F) {
-	e := goldenEntry(300)
-	for _, b := range [][]byte{AppendStrongEntry(nil, e), AppendStrongValue(nil, e.Value),
+	e, large := goldenEntry(300), goldenEntry(300)
+	large.Value.Data = make([]byte, embeddedData)
+	for _, b := range [][]byte{AppendStrongEntry(nil, e), AppendStrongEntry(nil, large), AppendStrongValue(nil, e.Value),
 		AppendCompletion(nil, e.Done), AppendHard(nil, &strong.Hard{Promised: 300})} {
 		f.Add(b)
 		f.Add(b[:len(b)-4])
