@@ -66,6 +66,7 @@ type Message struct {
 // Size returns the approximate encoded size: 40 bytes of headers, 10 per digest (1 if empty), 1 per node
 // since most are adjacent, and the fields that are set in each row.
 func (m *Message) Size() uint64 {
+	const encodingSaves = 24 // bytes of a sibling: its dot and a common content type are named by their positions
 	n := 40 + len(m.Nodes) + len(m.Digests) + len(m.After.Key) + len(m.Upto.Key) + 2*len(m.Want) + 2*len(m.Moving)
 	for i := range m.Digests {
 		if m.Digests[i].Keys != 0 {
@@ -81,7 +82,7 @@ func (m *Message) Size() uint64 {
 		if r.Object != nil && m.Kind == MsgLook {
 			n += clockSize(r.Object)
 		} else if r.Object != nil {
-			n += r.Object.Size()
+			n += r.Object.Size() - encodingSaves*len(r.Object.Siblings)
 		}
 	}
 	return uint64(n)

@@ -16,7 +16,7 @@ import (
 
 // Format is the version of everything in a data directory, and the only one that this build reads. It is the first
 // line of the identity file. The numbers below it were used by development builds.
-const Format = 9
+const Format = 10
 
 // maxPromised bounds a bootstrap set; the bootstrap-expect flag fits in a byte.
 const maxPromised = 255

@@ -15,10 +15,10 @@ func TestGoldenIdentity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const want = "quorate store, format 9\n" +
+	const want = "quorate store, format 10\n" +
 		`{"sid":"01000000000000000000000000000000","cluster":"02000000000000000000000000000000","boot":3,` +
 		`"promise":{"set":"04000000000000000000000000000000","initiator":"05000000000000000000000000000000",` +
-		`"members":["05000000000000000000000000000000"]}}` + "\ncrc32c 32a7ee4d\n"
+		`"members":["05000000000000000000000000000000"]}}` + "\ncrc32c 25f02227\n"
 	if string(b) != want {
 		t.Fatalf("the encoding of the identity has changed; got\n%swant\n%s", b, want)
 	}

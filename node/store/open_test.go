@@ -124,7 +124,7 @@ func TestRefused(t *testing.T) {
 		}, ErrOlderFormat, "quorate backup restore"},
 		{"broken identity", func(d string) {
 			edit(filepath.Join(d, identityName), func(b []byte) []byte { b[30] ^= 1; return b })
-		}, &damaged, "identity at offset 24"},
+		}, &damaged, "identity at offset 25"},
 		{"empty identity", func(d string) {
 			edit(filepath.Join(d, identityName), func([]byte) []byte { return nil })
 		}, &damaged, "identity at offset 0"},

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -20,14 +21,27 @@ const (
 	sibKnown = sibTombstone | sibExpiry | sibRequest | sibContentType | sibCounter | sibRetryUntil
 )
 
+// commonTypes are the content types that a sibling names by their position, so the list is part of the format. Spelled
+// out, one would be an eighth of a record with a value of 100 bytes.
+var commonTypes = [...]string{
+	"application/octet-stream",
+	"application/json",
+	"text/plain",
+	"text/plain; charset=utf-8",
+	"application/x-www-form-urlencoded", // curl -d sends it
+}
+
+// otherType stands in place of such a position if the name follows.
+const otherType = byte(len(commonTypes))
+
 // replacedFollow is added to the number of siblings if a list of replaced writes follows them. It exceeds
 // MaxSiblings. Most objects have no such list, and so do not pay a byte for it.
 const replacedFollow = 1 << 12
 
 const (
-	minDot      = 9                      // actor, counter
-	minSibling  = 1 + minDot + 8 + 4 + 1 // flags, dot, HLC, sum, length of the value
-	minReplaced = 8 + 1 + 1 + 1          // request, actor's position in the context, counter, time
+	minDot      = 9                 // actor, counter
+	minSibling  = 1 + 2 + 8 + 4 + 1 // flags, dot, HLC, sum, length of the value
+	minReplaced = 8 + 2 + 1         // request, dot, time
 )
 
 // AppendObject appends o, which must be valid and not nil: the context's dots, then the siblings, then
@@ -42,7 +56,7 @@ func (sp *splitter) appendObject(dst []byte, o *version.Object) []byte {
 	}
 	dst = binary.AppendUvarint(dst, uint64(count))
 	for i := range o.Siblings {
-		dst = sp.appendSibling(dst, &o.Siblings[i])
+		dst = sp.appendSibling(dst, &o.Siblings[i], o.Context)
 	}
 	if len(o.Replaced) > 0 {
 		dst = appendReplaced(dst, o)
@@ -50,14 +64,11 @@ func (sp *splitter) appendObject(dst []byte, o *version.Object) []byte {
 	return dst
 }
 
-// appendReplaced appends o's replaced writes. The context has their actors, so a position there names each.
 func appendReplaced(dst []byte, o *version.Object) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(o.Replaced)))
 	for _, r := range o.Replaced {
-		actor := slices.IndexFunc(o.Context, func(d version.Dot) bool { return d.Actor == r.Dot.Actor })
 		dst = binary.BigEndian.AppendUint64(dst, r.Request)
-		dst = binary.AppendUvarint(dst, uint64(actor))
-		dst = binary.AppendUvarint(dst, r.Dot.Counter)
+		dst = appendCoveredDot(dst, r.Dot, o.Context)
 		dst = binary.AppendUvarint(dst, uint64(r.RetryUntilMS))
 	}
 	return dst
@@ -76,11 +87,53 @@ func appendDot(dst []byte, d version.Dot) []byte {
 	return binary.AppendUvarint(dst, d.Counter)
 }
 
-func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
+// appendCoveredDot appends a dot that the context covers: the position of its actor there, and how far it lies below that
+// actor's counter. Those are mostly two bytes.
+func appendCoveredDot(dst []byte, dot version.Dot, context version.Vector) []byte {
+	byActor := func(d version.Dot, actor version.Actor) int { return cmp.Compare(d.Actor, actor) }
+	position, found := slices.BinarySearchFunc(context, dot.Actor, byActor)
+	if !found {
+		return append(binary.AppendUvarint(dst, uint64(len(context))), 0) // no decoder accepts the invalid object
+	}
+	dst = binary.AppendUvarint(dst, uint64(position))
+	return binary.AppendUvarint(dst, context[position].Counter-dot.Counter)
+}
+
+func readCoveredDot(d *decoder, context version.Vector) version.Dot {
+	position := d.uvarint()
+	if position >= uint64(len(context)) {
+		d.fail()
+		return version.Dot{}
+	}
+	dot := context[position]
+	dot.Counter -= d.uvarintTo(dot.Counter)
+	return dot
+}
+
+func appendContentType(dst []byte, name string) []byte {
+	if position := slices.Index(commonTypes[:], name); position >= 0 {
+		return append(dst, byte(position))
+	}
+	return appendString(append(dst, otherType), name)
+}
+
+// readContentType refuses a common type that is spelled out, so that an object has only one encoding.
+func readContentType(d *decoder) string {
+	if position := d.upTo(otherType); position != otherType {
+		return commonTypes[position]
+	}
+	name := string(d.nonEmpty(protocol.MaxContentType))
+	if slices.Contains(commonTypes[:], name) {
+		d.fail()
+	}
+	return name
+}
+
+func (sp *splitter) appendSibling(dst []byte, s *version.Sibling, context version.Vector) []byte {
 	f := bitIf(s.Tombstone, sibTombstone) | bitIf(s.ExpiryMS != 0, sibExpiry) |
 		bitIf(!s.Request.IsZero(), sibRequest) | bitIf(s.ContentType != "", sibContentType) | bitIf(s.Counter != nil, sibCounter) |
 		bitIf(s.RetryUntilMS != 0, sibRetryUntil)
-	dst = appendDot(append(dst, f), s.Dot)
+	dst = appendCoveredDot(append(dst, f), s.Dot, context)
 	dst = binary.BigEndian.AppendUint64(dst, uint64(s.HLC))
 	if f&sibExpiry != 0 {
 		dst = binary.AppendUvarint(dst, uint64(s.ExpiryMS))
@@ -92,7 +145,7 @@ func (sp *splitter) appendSibling(dst []byte, s *version.Sibling) []byte {
 		dst = binary.AppendUvarint(dst, uint64(s.RetryUntilMS))
 	}
 	if f&sibContentType != 0 {
-		dst = appendString(dst, s.ContentType)
+		dst = appendContentType(dst, s.ContentType)
 	}
 	if f&sibCounter != 0 {
 		dst = version.AppendCounter(dst, s.Counter)
@@ -148,7 +201,7 @@ func readObjectBody(d *decoder) *version.Object {
 		o.Siblings = space.sibling[:siblings:siblings]
 	}
 	for i := range o.Siblings {
-		readSibling(d, &o.Siblings[i])
+		readSibling(d, &o.Siblings[i], o.Context)
 	}
 	if count&replacedFollow != 0 {
 		o.Replaced = readReplaced(d, o.Context)
@@ -163,7 +216,7 @@ func readObjectBody(d *decoder) *version.Object {
 // readReplaced reads the replaced writes of an object with the given context. There must be at least one.
 func readReplaced(d *decoder, context version.Vector) []version.Replaced {
 	n := d.count(version.MaxReplaced, minReplaced)
-	if n == 0 || len(context) == 0 {
+	if n == 0 {
 		d.fail()
 		return nil
 	}
@@ -171,8 +224,7 @@ func readReplaced(d *decoder, context version.Vector) []version.Replaced {
 	for i := range list {
 		r := &list[i]
 		r.Request = d.u64()
-		r.Dot.Actor = context[d.uvarintTo(uint64(len(context)-1))].Actor
-		r.Dot.Counter = d.uvarint()
+		r.Dot = readCoveredDot(d, context)
 		r.RetryUntilMS = readExpiryMS(d)
 	}
 	return list
@@ -199,9 +251,9 @@ func readVector(d *decoder, limit int) version.Vector {
 	return v
 }
 
-func readSibling(d *decoder, s *version.Sibling) {
+func readSibling(d *decoder, s *version.Sibling, context version.Vector) {
 	f := d.flags(sibKnown)
-	s.Dot = readDot(d)
+	s.Dot = readCoveredDot(d, context)
 	s.HLC = version.HLC(d.u64())
 	s.Tombstone = f&sibTombstone != 0
 	if f&sibExpiry != 0 {
@@ -217,7 +269,7 @@ func readSibling(d *decoder, s *version.Sibling) {
 		s.RetryUntilMS = readExpiryMS(d)
 	}
 	if f&sibContentType != 0 {
-		s.ContentType = contentType(d.nonEmpty(protocol.MaxContentType))
+		s.ContentType = readContentType(d)
 	}
 	if f&sibCounter != 0 {
 		s.Counter = readCounter(d)
@@ -237,17 +289,10 @@ func readCounter(d *decoder) *version.Counter {
 
 // contentType converts b to a string, without allocating for common types.
 func contentType(b []byte) string {
-	switch string(b) {
-	case "application/octet-stream":
-		return "application/octet-stream"
-	case "application/json":
-		return "application/json"
-	case "text/plain":
-		return "text/plain"
-	case "text/plain; charset=utf-8":
-		return "text/plain; charset=utf-8"
-	case "application/x-www-form-urlencoded": // curl -d sends it
-		return "application/x-www-form-urlencoded"
+	for _, name := range commonTypes {
+		if string(b) == name {
+			return name
+		}
 	}
 	return string(b)
 }

@@ -156,16 +156,19 @@ func TestRefused(t *testing.T) {
 		return AppendMessage(nil, m)
 	}
 	for name, b := range map[string][]byte{
-		"kind 0":              {MessageFormat, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"unknown kind":        {MessageFormat, byte(step.KindCount), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"uvarint not minimal": {MessageFormat, byte(step.MsgHintNotice), 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
-		"partition too large": {MessageFormat, byte(step.MsgHintNotice), 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0},
-		"no key":              write(func(m *step.Write) { m.Key = nil }),
-		"key too long":        write(func(m *step.Write) { m.Key = make([]byte, protocol.MaxKey+1) }),
-		"dots out of order":   object(func(o *version.Object) { o.Context[0], o.Context[1] = o.Context[1], o.Context[0] }),
-		"counter 0":           object(func(o *version.Object) { o.Context[1].Counter = 0 }),
-		"dot not covered":     object(func(o *version.Object) { o.Siblings[0].Dot.Counter++ }),
-		"sibling twice":       object(func(o *version.Object) { o.Siblings = append(o.Siblings, o.Siblings[0]) }),
+		"kind 0":               {MessageFormat, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"unknown kind":         {MessageFormat, byte(step.KindCount), 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"uvarint not minimal":  {MessageFormat, byte(step.MsgHintNotice), 0x80, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0},
+		"partition too large":  {MessageFormat, byte(step.MsgHintNotice), 0, 0, 0xff, 0xff, 0xff, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0, 0},
+		"no key":               write(func(m *step.Write) { m.Key = nil }),
+		"key too long":         write(func(m *step.Write) { m.Key = make([]byte, protocol.MaxKey+1) }),
+		"dots out of order":    object(func(o *version.Object) { o.Context[0], o.Context[1] = o.Context[1], o.Context[0] }),
+		"counter 0":            object(func(o *version.Object) { o.Context[1].Counter = 0 }),
+		"dot not covered":      object(func(o *version.Object) { o.Siblings[0].Dot.Counter++ }),
+		"actor not in context": object(func(o *version.Object) { o.Siblings[0].Dot.Actor++ }),
+		"common type spelled out": bytes.Replace(
+			object(func(o *version.Object) { o.Siblings[0].ContentType = "text/other" }), []byte("other"), []byte("plain"), 1),
+		"sibling twice": object(func(o *version.Object) { o.Siblings = append(o.Siblings, o.Siblings[0]) }),
 		"content type length": object(func(o *version.Object) {
 			o.Siblings[0].ContentType = strings.Repeat("x", protocol.MaxContentType+1)
 		}),
