@@ -52,16 +52,12 @@ func Open(base leveldisk.Base, disk leveldisk.Options, o Options) (*DB, *leveldi
 		skipped:   kindsOf(o.Skip),
 		kindAt:    o.KindAt,
 		tables:    newTables(base, o),
-		unflushed: newUnflushed(),
+		unflushed: newUnflushed(disk.DB.GetWriteBuffer()),
 	}
 	disk.DB = withWholeRounds(disk.DB)
 	disk.Appendix = func() leveldisk.Appendix { return newBuilder(db.skipped, db.kindAt) }
 	disk.OnChange = func(c leveldisk.Change) {
-		isFlush := c.Flushed > db.tables.current.Load().flushed
 		db.tables.follow(c)
-		if isFlush {
-			db.unflushed.forget(c.Flushed) // second, by invariant 2
-		}
 		if running := db.compaction.Load(); running != nil {
 			running.endIfDone(db.tables.current.Load())
 		}
@@ -72,7 +68,7 @@ func Open(base leveldisk.Base, disk leveldisk.Options, o Options) (*DB, *leveldi
 		return nil, nil, err
 	}
 	db.level = level
-	db.sequence = db.tables.current.Load().flushed // a start flushes all journals
+	db.sequence = db.flushed() // a start flushes all journals
 	return db, files, nil
 }
 
@@ -81,6 +77,9 @@ func (db *DB) Close() error {
 	defer db.tables.close()
 	return db.level.Close()
 }
+
+// flushed returns the sequence number up to which all rows are in listed tables.
+func (db *DB) flushed() uint64 { return db.tables.current.Load().flushed }
 
 var synced = &opt.WriteOptions{Sync: true}
 
@@ -102,7 +101,7 @@ func (n noter) Put(key, _ []byte) { n.Delete(key) }
 
 func (n noter) Delete(key []byte) {
 	if !n.db.skipped.has(kindOf(key, n.db.kindAt)) {
-		n.db.unflushed.note(key, n.db.sequence)
+		n.db.unflushed.note(key, n.db.sequence, n.db.flushed())
 	}
 }
 
@@ -118,7 +117,7 @@ func (db *DB) Live() View { return View{db: db, sees: math.MaxUint64} }
 
 // Snapshot returns a view that does not change. The caller must release it.
 func (db *DB) Snapshot() (View, error) {
-	flushed := db.tables.current.Load().flushed
+	flushed := db.flushed()
 	snapshot, err := db.level.GetSnapshot()
 	return View{db, snapshot, flushed}, err
 }
@@ -145,7 +144,7 @@ func (v View) NewIterator(r *util.Range) iterator.Iterator { return v.reader().N
 func (v View) Get(key []byte) ([]byte, error) {
 	db := v.db
 	kind := kindOf(key, db.kindAt)
-	if db.skipped.has(kind) || db.unflushed.has(key) {
+	if db.skipped.has(kind) || db.unflushed.has(key, db.flushed()) {
 		return v.askLevelDB(key)
 	}
 	// Compactions keep every row that a snapshot sees, so the newest row is the snapshot's too unless it came later.
