@@ -29,7 +29,8 @@ type tableWriter struct {
 	buffer   *bufio.Writer
 	since    time.Time // of the last pause
 	appendix Appendix  // or nil
-	onItsWay int64     // bytes that the disk has been asked to write
+	sample   sample
+	onItsWay int64 // bytes that the disk has been asked to write
 }
 
 func newTableWriter(file *writer) *tableWriter {
@@ -48,6 +49,7 @@ func (w *tableWriter) Write(p []byte) (int, error) {
 	if w.appendix != nil {
 		w.appendix.Add(p)
 	}
+	w.sample.add(p)
 	if waiting := w.file.ahead.pos - w.onItsWay; waiting >= writebackBytes {
 		beginWriteback(w.file.Writer, w.onItsWay, waiting)
 		w.onItsWay += waiting
@@ -66,6 +68,7 @@ func (w *tableWriter) pieceEnds(n int) bool {
 
 // Sync ends the table: goleveldb calls it once.
 func (w *tableWriter) Sync() error {
+	w.file.s.compression.follow(&w.sample)
 	if w.appendix != nil {
 		if _, err := w.buffer.Write(w.appendix.Finish()); err != nil {
 			return err

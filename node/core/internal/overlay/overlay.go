@@ -9,6 +9,9 @@ import "github.com/quoratedb/quorate/node/core/internal/fifo"
 // MaxSpare is the number of rows in a full step: 256 events with one row each. It bounds what is kept for reuse.
 const MaxSpare = 256
 
+// maxSpareRows is larger, because a copy stages 1,024 rows in one event.
+const maxSpareRows = 1024 + MaxSpare
+
 // Overlay maps names to staged rows with contents of type T. The zero value is empty. Names are copied, so callers
 // may build them in a buffer that they reuse.
 type Overlay[T any] struct {
@@ -88,7 +91,7 @@ func (o *Overlay[T]) Settle(durable uint64) {
 		}
 		delete(o.rows, r.name)
 		*r = Row[T]{}
-		if len(o.spare) < MaxSpare {
+		if len(o.spare) < maxSpareRows {
 			o.spare = append(o.spare, r)
 		}
 	}

@@ -16,9 +16,6 @@ import (
 // offsets of some of them, and the number of those. A row is three uvarints (the bytes that its key shares with the
 // one before, the bytes that follow, and those of its value), the rest of the key, and the value.
 const (
-	blockTrailer = 5
-	uncompressed = 0
-	snappy       = 1
 	footerSize   = 48
 	footerMagic  = "\x57\xfb\x80\x8b\x24\x75\x47\xdb"
 	typeDeletion = 0
@@ -49,14 +46,14 @@ func (r *blockReader) open(block []byte) { r.openContent(r.contentOf(block)) }
 
 // contentOf returns nil if the block is damaged.
 func (r *blockReader) contentOf(block []byte) []byte {
-	end := len(block) - blockTrailer
+	end := len(block) - leveldisk.BlockTrailer
 	if end < 0 || util.NewCRC(block[:end+1]).Value() != binary.LittleEndian.Uint32(block[end+1:]) {
 		return nil
 	}
 	switch block[end] {
-	case uncompressed:
+	case leveldisk.PlainBlock:
 		return block[:end]
-	case snappy:
+	case leveldisk.SnappyBlock:
 		r.expanded, _ = s2.Decode(r.expanded[:cap(r.expanded)], block[:end]) // nil after an error
 		return r.expanded
 	}
