@@ -29,8 +29,11 @@ const (
 	SnappyBlock  = 1
 )
 
-// compressionSwitch turns the compression of a running database on and off. The zero value does nothing.
-type compressionSwitch struct{ options atomic.Pointer[opt.Options] }
+// compressionSwitch turns the compression of a running database on and off. It does nothing before attach.
+type compressionSwitch struct {
+	options      atomic.Pointer[opt.Options]
+	shortOfSpace func() bool // or nil
+}
 
 // attach finds the private copy that goleveldb has made of its options; it offers no way to change them. If another version
 // keeps them elsewhere, all tables are compressed.
@@ -52,7 +55,10 @@ func (c *compressionSwitch) attach(db *leveldb.DB) {
 func (c *compressionSwitch) follow(s *sample) {
 	options := c.options.Load()
 	switch {
-	case options == nil || s.taken < leastSamples:
+	case options == nil:
+	case c.shortOfSpace != nil && c.shortOfSpace():
+		options.Compression = opt.SnappyCompression
+	case s.taken < leastSamples:
 	case float64(s.compressed) <= (1-worthwhileSaving)*float64(s.plain):
 		options.Compression = opt.SnappyCompression
 	default:

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math/rand/v2"
+	"sync/atomic"
 	"testing"
 
 	"github.com/syndtr/goleveldb/leveldb"
@@ -34,6 +35,8 @@ func TestTablesAreCompressedWhileThatPays(t *testing.T) {
 	tables := make(chan byte, 1)
 	o := Options{Format: true, DB: Defaults(), Appendix: func() Appendix { return &firstBlock{report: tables} }}
 	o.DB.WriteBuffer = opt.MiB // each batch overfills it, and is flushed at once
+	var short atomic.Bool
+	o.ShortOfSpace = short.Load
 	db, st, err := Open(t.TempDir(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -43,15 +46,18 @@ func TestTablesAreCompressedWhileThatPays(t *testing.T) {
 	key := func(i int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)) }
 	for _, table := range []struct {
 		name        string
-		randomBytes int // of each value
+		randomBytes int  // of each value
+		short       bool // of space
 		want        byte
 	}{
-		{"the first table", 180, SnappyBlock},
-		{"after a table that saved a tenth", 180, PlainBlock},
-		{"after a table that would have saved a tenth", 100, PlainBlock},
-		{"after a table that would have saved half", 100, SnappyBlock},
-		{"after a table that saved half", 100, SnappyBlock},
+		{"the first table", 180, false, SnappyBlock},
+		{"after a table that saved a tenth", 180, false, PlainBlock},
+		{"after a table that would have saved a tenth", 100, false, PlainBlock},
+		{"after a table that would have saved half", 100, false, SnappyBlock},
+		{"after a table that saved half", 180, true, SnappyBlock},
+		{"after a table that saved a tenth on a full disk", 180, true, SnappyBlock},
 	} {
+		short.Store(table.short)
 		var batch leveldb.Batch
 		for range 2 * opt.MiB / valueBytes {
 			value := make([]byte, valueBytes)

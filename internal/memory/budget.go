@@ -32,8 +32,8 @@ type Budget struct {
 	RowCache int64
 	// WriteBuffer sizes the value log's buffers, which together are about twelve times as large.
 	WriteBuffer int64
-	// Memtable is goleveldb's. Two of them and the sets of their keys take about four times as much. It stops growing
-	// early, because a start replays its journal.
+	// Memtable is goleveldb's. Two of them and the set of their keys take about four times as much. Its share rises
+	// once the row cache and the write buffer have stopped growing. It is limited, because a start replays its journal.
 	Memtable int64
 	// StrongLogs holds the applied entries that a lagging member may still ask for.
 	StrongLogs int64
@@ -67,7 +67,7 @@ func Split(setting Size) Budget {
 		OpenTables:  total / 32,
 		RowCache:    min(total/16, 64<<20),
 		WriteBuffer: min(total/128, 4<<20),
-		Memtable:    min(total/128, 32<<20),
+		Memtable:    min(max(total/128, (total-1<<30)/48), 64<<20),
 		StrongLogs:  total / 32,
 		History:     min(total/64, 128<<20),
 		Tallies:     total / 64,

@@ -14,8 +14,8 @@ import (
 
 const (
 	hugePage = 2 << 20
-	// smallHeap is the size up to which a heap keeps its small pages, so that an idle node stays small.
-	smallHeap = 96 << 20
+	// smallProcess is the resident size up to which a heap keeps its small pages, so that an idle node stays small.
+	smallProcess = 96 << 20
 	// adviseEvery is how often the heap's growth is looked for. Go maps each new piece afresh, without the advice.
 	adviseEvery = time.Second
 )
@@ -44,7 +44,7 @@ func UseHugePages(ctx context.Context, b Budget) {
 		}
 		metrics.Read(mapped)
 		size := mapped[0].Value.Uint64()
-		if size <= max(seen, smallHeap) {
+		if size <= seen || residentBytes() <= smallProcess {
 			continue
 		}
 		seen = size
@@ -55,6 +55,14 @@ func UseHugePages(ctx context.Context, b Budget) {
 			adviseHuge(advised)
 		}
 	}
+}
+
+// residentBytes leaves out what is allocated but untouched, such as an empty memtable. It is 0 if the system does not tell.
+func residentBytes() int64 {
+	text, _ := os.ReadFile("/proc/self/statm")
+	var mapped, resident int64 // in pages
+	_, _ = fmt.Sscan(string(text), &mapped, &resident)
+	return resident * int64(os.Getpagesize())
 }
 
 // adviseHuge makes one huge page. Its failure costs only speed: old kernels cannot collapse, and memory may be fragmented.

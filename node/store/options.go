@@ -65,6 +65,9 @@ const (
 	defaultLargeValue = 256
 	// diskPerMemtable keeps the largest compaction, of about 32 memtables, at 3 % of the disk.
 	diskPerMemtable = 1024
+	// roomyMemtables is the free space, in memtables, below which all tables are compressed: three such compactions. The
+	// reserve counts on a compaction's writing no more than it reads (D3).
+	roomyMemtables = 96
 	// maxOpenFiles is enough for all tables and segments of a full node.
 	maxOpenFiles = 32 << 10
 
@@ -87,10 +90,11 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 	tree.OpenFilesCacheCapacity = min(files, int(cmp.Or(o.OpenTableBytes, defaultOpenTableBytes)/blockListBytes)+1)
 	return logdb.Options{
 		Tree: leveldisk.Options{
-			Format:  format,
-			DB:      tree,
-			Spare:   s.disk.Spare(),
-			OnFatal: func(err error) { s.fail(s.explain("write to disk", err)) },
+			Format:       format,
+			DB:           tree,
+			Spare:        s.disk.Spare(),
+			ShortOfSpace: func() bool { return s.usableBytes() < o.Reserve+roomyMemtables*int64(tree.WriteBuffer) },
+			OnFatal:      func(err error) { s.fail(s.explain("write to disk", err)) },
 		},
 		Indexes: indexed.Options{
 			Memory:    cmp.Or(o.IndexBytes, defaultIndexBytes),
