@@ -32,8 +32,9 @@ type Budget struct {
 	RowCache int64
 	// WriteBuffer sizes the value log's buffers, which together are about twelve times as large.
 	WriteBuffer int64
-	// Memtable is goleveldb's. Two of them and the set of their keys take about four times as much. Its share rises
-	// once the row cache and the write buffer have stopped growing. It is limited, because a start replays its journal.
+	// Memtable is goleveldb's. Two of them and the set of their keys take a little over three times as much. The value
+	// log's buffers grow with a large one, and then all of these take six times as much. Its share rises once the row
+	// cache has stopped growing. It is limited, because a start replays its journal.
 	Memtable int64
 	// StrongLogs holds the applied entries that a lagging member may still ask for.
 	StrongLogs int64

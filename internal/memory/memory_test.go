@@ -39,7 +39,8 @@ func TestDefaultFollowsMachineAndGroup(t *testing.T) {
 func TestCachesLeaveRoomForGarbage(t *testing.T) {
 	for setting := Least; setting <= 1<<40; setting += setting / 3 {
 		b := Split(setting)
-		full := b.Indexes + b.OpenTables + b.RowCache + 12*b.WriteBuffer + 4*b.Memtable + b.StrongLogs + b.History + b.Tallies
+		buffers := max(12*b.WriteBuffer+4*b.Memtable, 6*b.Memtable)
+		full := b.Indexes + b.OpenTables + b.RowCache + buffers + b.StrongLogs + b.History + b.Tallies
 		if full > b.Total/2 {
 			t.Errorf("with %v, full caches take %d bytes, want at most half", setting, full)
 		}

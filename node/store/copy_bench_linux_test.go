@@ -16,7 +16,7 @@ import (
 // commit, in two partitions at a time. An operation is a key. Give a count, such as -benchtime 4000000x, since
 // compactions cost more as the store grows.
 func BenchmarkReceiveCopies(b *testing.B) {
-	s, err := Open(b.TempDir(), Options{Memtable: 32 << 20})
+	s, err := Open(b.TempDir(), Options{Memtable: 64 << 20})
 	if err != nil {
 		b.Fatal(err)
 	}

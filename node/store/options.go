@@ -17,7 +17,7 @@ type Options struct {
 	// WriteBuffer is a quarter of the log's write buffer, and a sixteenth of a segment (default 4 MiB).
 	WriteBuffer int
 	// Memtable lets goleveldb's memtable be larger than WriteBuffer, if the disk is large too. Levels 0 and 1 grow with
-	// it, so each row is rewritten less often.
+	// it, so each row is rewritten less often. The log's write buffer is never smaller than the memtable.
 	Memtable int
 	// TableSize is the size of a table (default 8 MiB).
 	TableSize int
@@ -102,7 +102,7 @@ func (s *Store) databaseOptions(o Options, format bool) logdb.Options {
 			Skip:      layout.OnlyScanned(),
 			KindAt:    logdb.PrefixSize - 1,
 		},
-		BufferSize:   4 * buffer,
+		BufferSize:   max(4*buffer, tree.WriteBuffer),
 		SegmentSize:  16 * buffer,
 		OpenSegments: files,
 		LargeValue:   cmp.Or(o.LargeValue, defaultLargeValue),

@@ -25,10 +25,11 @@ type buffer struct {
 	entries entries
 	// slots is a hash table of the keys with linear probing, at most half full. Its size is a power of two.
 	// A lookup misses the processor's cache once, and three times in a Go map.
-	slots   []slot
-	keys    int
-	groups  map[uint64]*group
-	ordered []*group // by prefix
+	slots      []slot
+	keys       int
+	overwrites int // rows beyond the first of each key
+	groups     map[uint64]*group
+	ordered    []*group // by prefix
 
 	// What the separable keys held before this buffer, for the ledger: the values in the log that are known to be
 	// replaced, and the keys about which nothing is known.
@@ -135,6 +136,8 @@ func (b *buffer) put(key, row []byte) (added ref) {
 		e = e.add(none, key)
 		g := b.groupOf(key)
 		g.keys = append(g.keys, s.key)
+	} else {
+		b.overwrites++
 	}
 	b.entries = e.add(e.link(s.key), row)
 	binary.LittleEndian.PutUint32(b.entries[s.key:], uint32(len(e)))

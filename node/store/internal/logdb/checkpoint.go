@@ -93,7 +93,7 @@ func (db *DB) copyToTree(from *buffer) (*leveldb.Batch, error) {
 	b := leveldb.MakeBatchWithConfig(&leveldb.BatchConfig{GrowLimit: math.MaxInt}) // by default a large batch grows in tiny steps
 	began := time.Now()
 	c := cursor{view: from.view(), limit: []byte(reserved)}
-	batchBytes := db.checkpointBatch()
+	batchBytes := db.firstBatch(from)
 	for c.last(); c.key != nil; c.prev() {
 		row := c.row()
 		addRow(b, c.key, row)
@@ -118,6 +118,19 @@ func (db *DB) copyToTree(from *buffer) (*leveldb.Batch, error) {
 		db.compactor.add(prefix, n)
 	}
 	return b, nil
+}
+
+// firstBatch is large if the buffer will nearly fill a memtable, as in a fill. It then does not fit into what the last
+// such buffer has left of one, and goleveldb begins a new memtable. There every row goes to the very front, which takes less
+// than half the time.
+func (db *DB) firstBatch(b *buffer) int {
+	memtable := db.o.Tree.DB.GetWriteBuffer()
+	full := int(b.view().end) >= b.limit
+	fewOverwrites := b.overwrites < b.keys/8
+	if b.limit == memtable && full && fewOverwrites {
+		return memtable / 6
+	}
+	return db.checkpointBatch()
 }
 
 func (db *DB) checkpointBatch() int {

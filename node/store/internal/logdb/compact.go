@@ -165,7 +165,7 @@ func (c *compactor) waitsForMover(now time.Time) bool {
 }
 
 // minGain is the least that a compaction must promise, in bytes.
-func (c *compactor) minGain() int64 { return int64(c.db.o.BufferSize / 16) }
+func (c *compactor) minGain() int64 { return min(int64(c.db.o.BufferSize/16), 1<<20) }
 
 // pass compacts the pieces that are due.
 func (c *compactor) pass(minSize int64) error {
