@@ -32,8 +32,8 @@ const (
 	leastIndexes = 16 << 20
 	indexShare   = 5.0 / 16
 
-	scrubRowBytes = 36  // that the scrub is charged for a key, beside two copies of it and its row
-	summaryBytes  = 100 // of a record whose value is in the log
+	scrubRowBytes = 36 // that the scrub is charged for a key, beside two copies of it and its row
+	summaryBytes  = 70 // of a record whose value is in the log
 
 	// deadShare is the most dead bytes for each live one at rest: a segment is emptied once 9/16 of it or less is live.
 	deadShare = 7.0 / 9

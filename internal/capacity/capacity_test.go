@@ -294,7 +294,7 @@ func TestFitSurvivesNoise(t *testing.T) {
 
 // The counts are those of docs/BENCHMARKS.md.
 func TestRowsMatchARealStore(t *testing.T) {
-	for value, counted := range map[float64]float64{100: 190, 1000: 136} {
+	for value, counted := range map[float64]float64{100: 203, 1000: 136} {
 		if row := (Workload{Mode: Eventual, KeyBytes: 20, ValueBytes: value}).treeRow(); math.Abs(row-counted) > counted/20 {
 			t.Errorf("values of %v bytes: %v bytes a key in the tree, counted %v", value, row, counted)
 		}

@@ -7,8 +7,8 @@ const RecordBytes = 120
 // docs/BENCHMARKS.md lists where each comes from.
 const (
 	largeRecord  = 256 // a record of this size stays in the value log
-	headerBytes  = 80  // of an encoded eventual record
-	versionBytes = 75  // an eventual record's version and hash tree row, compressed in the tree
+	headerBytes  = 50  // of an encoded eventual record
+	versionBytes = 83  // an eventual record's version and hash tree row, in a table that is not compressed
 	pointerBytes = 37  // in the tree, for a value in the log
 	httpBytes    = 450 // the headers of a request or of its reply, whichever is larger
 	pageBytes    = 4 << 10
