@@ -71,8 +71,7 @@ func (n *Node) peerConfig() peer.Config {
 	return n.membership.PeerHooks(peer.Config{
 		Self:    func() peer.Hello { return n.membership.Hello(hashring.FeatureMin, hashring.FeatureMax) },
 		Deliver: n.router.deliver,
-		Enter:   n.loop.Enter,
-		Leave:   n.loop.Leave,
+		Loop:    n.loop,
 		Control: n.control,
 		Down: func(sid hashring.SID) {
 			n.ready.settle(sid)

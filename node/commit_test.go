@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
@@ -60,7 +61,7 @@ type committing struct {
 func startCommitter(t *testing.T, shards int) *committing {
 	c := &committing{disk: &slowDisk{turns: make(chan []store.Staged, 1), result: make(chan error)}, out: &heard{},
 		fatal: make(chan error, 1), stop: make(chan struct{}), ended: make(chan struct{})}
-	on := loop.New(func() {})
+	on := loop.New(socket.NoPoller(), func() {})
 	c.committer = newCommitter(on, shards, c.disk, c.out, func(err error) { c.fatal <- err })
 	for i := range shards {
 		c.boxes = append(c.boxes, newQueue[step.Event](func() {}))
@@ -69,7 +70,6 @@ func startCommitter(t *testing.T, shards int) *committing {
 	go func() { // as in a node
 		var running sync.WaitGroup
 		running.Go(func() { on.Run(c.stop) })
-		running.Go(func() { c.task.Run(c.stop) })
 		running.Wait()
 		c.work()
 		close(c.ended)

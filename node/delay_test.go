@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -54,7 +55,7 @@ func TestStandingQueueIsLate(t *testing.T) {
 func TestLateShardRefuses(t *testing.T) {
 	late, fine := &shard{mailbox: newQueue[step.Event](func() {})}, &shard{mailbox: newQueue[step.Event](func() {})}
 	late.mailbox.until.Store(int64(time.Hour))
-	r := &router{loop: loop.New(nil), shards: []*shard{late}}
+	r := &router{loop: loop.New(socket.NoPoller(), nil), shards: []*shard{late}}
 	req := &step.Request{Request: protocol.Request{Op: protocol.OpPut, Bucket: hashring.DefaultBucket, Key: []byte("k")}}
 	if r.admit(nil, req) {
 		t.Error("a request was admitted although its shard is late")

@@ -9,7 +9,7 @@ import (
 // A node that cannot open its next journal exits. Clients are therefore limited to the file descriptors
 // that the store, Raft, gossip and peers do not need.
 const (
-	// ownFiles covers journals, the Raft log, gossip sockets and peer connections.
+	// ownFiles covers journals, the Raft log, the poller, gossip sockets and peer connections.
 	ownFiles = 256
 	// handshakeFiles covers peer and frames connections that have not sent their hello yet.
 	handshakeFiles = 320

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/node/frames"
 	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
@@ -21,7 +22,7 @@ func (a *answered) Reply(r *step.Reply) { *a = append(*a, r.Code) }
 // Requests submitted together enter the mailbox together, as far as they fit. The rest are refused, as are
 // all requests for a late shard.
 func TestSubmitTogether(t *testing.T) {
-	r := &router{loop: loop.New(nil)}
+	r := &router{loop: loop.New(socket.NoPoller(), nil)}
 	for range 2 {
 		r.shards = append(r.shards, &shard{mailbox: newQueue[step.Event](func() {})})
 	}

@@ -18,6 +18,7 @@ func (n *Node) serveHTTP(p *ports, id store.Identity, behind adminBackend, metri
 		MaxWatches:   n.cfg.MaxWatches,
 		AllowedHosts: p.allowedHosts(n.cfg),
 		Profile:      n.cfg.Profile,
+		Loop:         n.loop,
 		RoundTrip:    n.roundTrip,
 		Registerer:   metrics,
 		Log:          n.log,

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/node/store"
@@ -82,7 +83,8 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 		n, err := newNode(seams{}, Config{}, nil)
 		must(t, err)
 		n.store, n.router = st, &router{self: self, send: func(m step.Message) { c.sent <- m }}
-		n.loop = loop.New(func() {})
+		n.poller = socket.NoPoller()
+		n.loop = loop.New(n.poller, func() {})
 		n.commit = newCommitter(n.loop, 1, disk, n.router, func(err error) { t.Error(err) })
 		clock := func() step.Now {
 			return step.Now{Mono: time.Second + time.Since(began), WallMS: time.Now().UnixMilli()}
@@ -112,7 +114,7 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 }
 
 func (c *coldShard) request(op protocol.Op, key string, value []byte) <-chan *step.Reply {
-	w := &waiting{make(chan *step.Reply, 1)}
+	w := &waiting{ch: make(chan *step.Reply, 1)}
 	c.tell(&step.Request{Request: protocol.Request{Op: op, Bucket: "b", Key: []byte(key), Value: value}, Waiter: w})
 	return w.ch
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"net"
 
 	"github.com/hashicorp/memberlist"
@@ -25,4 +26,17 @@ func (s seams) listener(addr string) (net.Listener, error) {
 		return s.listen(addr)
 	}
 	return socket.Listen(addr)
+}
+
+// poller returns the loop's poller. Without a real one, every connection is served by a goroutine.
+func (s seams) poller(log *slog.Logger) socket.Poller {
+	if s.listen != nil {
+		return socket.NoPoller()
+	}
+	poller, err := socket.NewPoller()
+	if err != nil {
+		log.Warn("the event loop cannot poll sockets, so requests will take more CPU", "error", err)
+		return socket.NoPoller()
+	}
+	return poller
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"runtime"
 	"time"
 
 	"github.com/quoratedb/quorate/gossip"
@@ -110,7 +109,8 @@ func (n *Node) buildShards() {
 	n.router.striped.Shards = backend{n}.ask
 	n.router.striped.RoundTrip = n.roundTrip
 	cfg := n.shardConfig()
-	n.loop = loop.New(func() { n.peers.Flush() }) // the peer port opens later
+	n.poller = n.seams.poller(n.log)
+	n.loop = loop.New(n.poller, func() { n.peers.Flush() }) // the peer port opens later
 	n.router.loop = n.loop
 	n.commit = newCommitter(n.loop, cfg.Shards, n.syncer(), n.router, n.fail)
 	n.proposer = proposals.New(proposals.Config{Propose: n.propose, Ring: n.ring.Load, Decided: n.router.decided, Log: n.log})
@@ -163,7 +163,7 @@ func (n *Node) shardCount() int {
 	if n.cfg.Shards > 0 {
 		return n.cfg.Shards
 	}
-	return runtime.GOMAXPROCS(0)
+	return loop.Cores()
 }
 
 // strongCacheBytes returns the share of one strong partition's log, as if the node held them all.
@@ -182,15 +182,12 @@ func (n *Node) hintAge() time.Duration {
 
 func (n *Node) runShards() {
 	for _, s := range n.router.shards {
-		n.data.Go(func() { s.task.Run(n.stopData) })
 		n.data.Go(func() { s.load(n.store, n.stopData) })
 		for range prefetchReaders {
 			n.data.Go(func() { s.prefetch.read(n.stopData) })
 		}
 	}
-	n.data.Go(func() { n.commit.task.Run(n.stopData) })
 	n.data.Go(func() { n.loop.Run(n.stopData) })
-	n.data.Go(func() { n.loop.Watch(n.stopData) })
 }
 
 // wantRing is called by a shard when a peer knows a newer ring.

@@ -176,7 +176,6 @@ func (s *suspect) peerConfig() peer.Config {
 	cfg := s.n.peerConfig()
 	cfg.Control = s.control
 	cfg.Deliver = func(step.Message) {}
-	cfg.Enter = nil
 	cfg.Up = func(peer.Hello) {}
 	cfg.Down = func(hashring.SID) {}
 	return cfg

@@ -1,24 +1,38 @@
 package socket
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net"
 	"os"
 	"sync"
 	"syscall"
+	"time"
 	"unsafe"
+
+	"golang.org/x/sys/unix"
 )
 
 // maxCall bounds the bytes of one call, during which the garbage collector cannot stop the thread.
 const maxCall = 256 << 10
 
-// conn behaves like the TCPConn that it embeds, errors included.
+// maxBuffers is IOV_MAX, the most buffers of one call.
+const maxBuffers = 1024
+
+// conn reads and writes like a net.TCPConn, errors included.
 type conn struct {
-	*net.TCPConn
-	raw     syscall.RawConn
-	in, out transfer
-	unsent  []byte // guarded by out.mu
+	local, remote net.Addr
+	in, out       transfer
+	unsent        []byte // guarded by out.mu
+
+	// Adoption changes these. Read and Write cannot be in progress then, and so need not lock them.
+	mu            sync.Mutex
+	descriptor    descriptor
+	raw           syscall.RawConn
+	adopted       *adopted // nil in Go's poller
+	readDeadline  time.Time
+	writeDeadline time.Time
 }
 
 // transfer is one direction of a connection. It holds the arguments and results of try, because a closure
@@ -38,8 +52,8 @@ func wrap(c net.Conn, err error) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &conn{TCPConn: c.(*net.TCPConn)}
-	w.raw, err = w.SyscallConn()
+	w := &conn{local: c.LocalAddr(), remote: c.RemoteAddr(), descriptor: c}
+	w.raw, err = c.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -67,25 +81,34 @@ func (c *conn) once(t *transfer, op string, wait func(func(uintptr) bool) error,
 	t.bytes = nil
 	switch {
 	case err != nil:
-		err = errors.Unwrap(err) // RawConn names the operation "raw-read" or "raw-write"
+		return 0, c.explain(op, err)
 	case t.errno != 0:
-		err = os.NewSyscallError(op, t.errno)
-	default:
-		return t.n, nil
+		return 0, c.explain(op, os.NewSyscallError(op, t.errno))
 	}
-	return 0, &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
+	return t.n, nil
+}
+
+// explain wraps an error as package net does.
+func (c *conn) explain(op string, err error) error {
+	if raw, ok := err.(*net.OpError); ok {
+		err = raw.Err // RawConn names the operation "raw-read" or "raw-write"
+	}
+	return &net.OpError{Op: op, Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 }
 
 // Read implements net.Conn.
 func (c *conn) Read(p []byte) (int, error) {
 	if len(p) == 0 {
-		return c.TCPConn.Read(p)
+		return 0, nil
 	}
 	c.in.mu.Lock()
 	defer c.in.mu.Unlock()
 	n, err := c.once(&c.in, "read", c.raw.Read, p)
 	if n == 0 && err == nil {
 		return 0, io.EOF
+	}
+	if c.adopted != nil && n == min(len(p), maxCall) {
+		c.adopted.hasInput.Store(true)
 	}
 	return n, err
 }
@@ -111,6 +134,46 @@ func (c *conn) writeAll(p []byte) (written int, err error) {
 		n, err = c.once(&c.out, "write", c.raw.Write, p[written:])
 	}
 	return written, err
+}
+
+// writeBuffers is net.Buffers.WriteTo, which makes a call for each buffer unless the connection is of package net.
+func (c *conn) writeBuffers(buffers net.Buffers) (written int64, err error) {
+	c.out.mu.Lock()
+	defer c.out.mu.Unlock()
+	var failed error
+	err = c.raw.Write(func(fd uintptr) (done bool) {
+		for len(buffers) > 0 {
+			n, err := unix.Writev(int(fd), buffers[:min(len(buffers), maxBuffers)])
+			switch err {
+			case nil:
+				written += int64(n)
+				buffers = skip(buffers, n)
+			case unix.EINTR:
+			case unix.EAGAIN:
+				return false
+			default:
+				failed = os.NewSyscallError("writev", err)
+				return true
+			}
+		}
+		return true
+	})
+	if err := cmp.Or(err, failed); err != nil {
+		return written, c.explain("writev", err)
+	}
+	return written, nil
+}
+
+// skip drops the first n bytes, and the empty buffers behind them.
+func skip(buffers net.Buffers, n int) net.Buffers {
+	for len(buffers) > 0 && len(buffers[0]) <= n {
+		n -= len(buffers[0])
+		buffers = buffers[1:]
+	}
+	if n > 0 {
+		buffers[0] = buffers[0][n:]
+	}
+	return buffers
 }
 
 // writeBehind writes what the socket takes at once, and keeps the rest.

@@ -3,6 +3,8 @@ package gate
 import (
 	"context"
 	"sync"
+
+	"github.com/quoratedb/quorate/node/loop"
 )
 
 // ringFetches lets all requests that need a newer ring share fetches, of which one runs at a time.
@@ -16,6 +18,7 @@ type ringFetches struct {
 // CatchUp brings the node's ring up to date. It returns after a fetch that began after the call, and so has seen
 // every change before it, or when ctx ends.
 func (g *Gate) CatchUp(ctx context.Context) {
+	loop.StepAside(ctx)
 	f := &g.fetches
 	f.mu.Lock()
 	if f.stopped {

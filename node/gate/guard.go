@@ -12,6 +12,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/node/loop"
 )
 
 // fetchEvery limits how often unknown tokens make the node fetch the ring, since anybody can send one.
@@ -99,6 +100,7 @@ func (g *guard) find(ctx context.Context, lookUp func(*tokens) *Caller) *Caller 
 	if caller := lookUp(g.current()); caller != nil {
 		return caller
 	}
+	loop.StepAside(ctx)
 	fetched := g.fetch.DoChan("", func() (any, error) {
 		if g.fetchRate.AllowN(g.now(), 1) {
 			g.gate.CatchUp(g.gate.serving)

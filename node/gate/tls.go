@@ -59,6 +59,9 @@ func (s *guardedStream) CloseWrite() error {
 	return nil
 }
 
+// NetConn returns the socket, as that of a tls.Conn does.
+func (s *guardedStream) NetConn() net.Conn { return s.Conn }
+
 func (s *guardedStream) Close() error { return s.owner.Close() }
 
 // handshake runs the TLS handshake and notes the client's certificate.

@@ -16,6 +16,7 @@ import (
 	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/httpapi/internal/web"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/watcher"
 	"github.com/quoratedb/quorate/protocol"
@@ -54,6 +55,8 @@ type Options struct {
 	AllowedHosts []string
 	Profile      bool // serve /debug/pprof
 
+	// Loop, if set, serves the connections that ask for one key after another.
+	Loop *loop.Loop
 	// RoundTrip returns the distance to the farthest peer. Nil means one room.
 	RoundTrip  func() distance.RoundTrip
 	Registerer prometheus.Registerer // for the metrics of watches
@@ -119,6 +122,7 @@ func (s *Server) Serve(l net.Listener) {
 		BodyTimeout:    web.BodyTimeout,
 		WriteTimeout:   responseTimeout,
 		IdleTimeout:    idleTimeout,
+		Loop:           s.opts.Loop,
 		Log:            s.opts.Log,
 	})
 }

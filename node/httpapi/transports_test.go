@@ -14,7 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/looptest"
 )
 
 // transport is how a rig's requests reach the handler. Every test in this package runs over each transport.
@@ -23,7 +25,7 @@ var transport = viaHandler
 const (
 	viaHandler = "handler" // called as a function
 	viaNet     = "net"     // behind net/http's server
-	viaLoop    = "loop"    // behind the gate and h1
+	viaLoop    = "loop"    // behind the gate and h1, on the event loop
 )
 
 // allTransports runs the tests over each transport. Benchmarks and fuzzing use only the first.
@@ -56,12 +58,21 @@ func TestMain(m *testing.M) {
 // address.
 func (r *rig) serve(t testing.TB) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := socket.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	r.useEventLoop()
 	r.serveOn(t, l, transport)
 	return l.Addr().String()
+}
+
+// useEventLoop makes fibers of the rig's connections, in one of the passes. It must precede Serve.
+func (r *rig) useEventLoop() {
+	if transport == viaLoop {
+		r.h.opts.Loop = looptest.Start(r.t)
+		r.t.Cleanup(r.stop) // before the loop stops
+	}
 }
 
 func (r *rig) serveOn(t testing.TB, l net.Listener, via string) {

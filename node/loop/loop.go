@@ -5,19 +5,18 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/socket"
 )
 
 const (
-	// stageTime is how long the loop runs the tasks of a stage before it hands over the rest.
-	stageTime = time.Millisecond
 	// watchEvery is the watchdog's period. A turn that lasts for a whole period counts as stalled.
 	watchEvery = 5 * time.Millisecond
-	// crowd is the number of waiting clients from which more events are likely to be on their way. With fewer, gathering
-	// them would only delay a lone request.
-	crowd = 4
-	// A turn gathers events for at most gatherRounds, and no longer once it has gatherItems.
-	gatherRounds = 4
-	gatherItems  = 128
+	// yieldEvery is less than the 10 ms after which Go preempts a goroutine. That costs a signal, and sets Go's monitor
+	// thread polling at its highest rate.
+	yieldEvery = 7 * time.Millisecond
+	// longestWait stands for no limit.
+	longestWait = time.Hour
 )
 
 // Stage is a task's place in a turn.
@@ -30,125 +29,133 @@ const (
 	stages
 )
 
-// Loop runs tasks. All must be added before any is run or woken.
+// Loop runs fibers and tasks. All tasks must be added before Run.
 type Loop struct {
-	tasks  [stages][]*Task
-	flush  func()
-	signal chan struct{} // holds a token while a task may be due
-	began  time.Time
+	poller   socket.Poller
+	flush    func()
+	tasks    [stages][]*Task
+	fibers   line
+	partTime time.Duration // see partTimeFor
+	began    time.Time
 
 	waiting  atomic.Int32 // clients
-	open     sync.RWMutex // locked except during Run; guests hold it for reading
-	hasGuest atomic.Bool  // a goroutine is between Enter and Leave
+	idle     atomic.Bool  // the runner waits in the poller, or is about to
+	stopping atomic.Bool
 
-	progress  atomic.Uint64 // grows before and after each turn, and so is odd during one
-	stalledAt atomic.Uint64 // the progress at which the watchdog last found the loop stalled
-	watched   chan struct{} // holds a token if a turn has begun since the watchdog last looked
+	progress atomic.Uint64 // grows before and after each turn, and so is odd during one
+	watched  chan struct{} // holds a token if a turn has begun since the watchdog last looked
 }
 
 // New returns a loop without tasks. flush sends what tasks have queued. It is called concurrently, and must not block.
-func New(flush func()) *Loop {
-	l := &Loop{flush: flush, signal: make(chan struct{}, 1), watched: make(chan struct{}, 1), began: time.Now()}
-	l.open.Lock()
-	return l
+func New(poller socket.Poller, flush func()) *Loop {
+	return &Loop{
+		poller:   poller,
+		flush:    flush,
+		partTime: partTimeFor(Cores()),
+		began:    time.Now(),
+		watched:  make(chan struct{}, 1),
+	}
 }
 
-// Run makes turns until stop is closed, and then waits for its guests. Watch must run beside it.
+// Run makes turns until stop is closed. It returns when no task runs any more.
 func (l *Loop) Run(stop <-chan struct{}) {
-	l.open.Unlock()
-	l.turnUntil(stop)
-	l.open.Lock()
-}
-
-func (l *Loop) turnUntil(stop <-chan struct{}) {
-	for {
-		select {
-		case <-l.signal:
-		case <-stop:
-			return
-		}
-		l.progress.Add(1)
-		raise(l.watched)
-		if l.crowded() {
-			l.crowdedTurn()
-		} else {
-			l.quietTurn()
-		}
-		l.progress.Add(1)
-	}
-}
-
-// quietTurn sends everything as early as it can.
-func (l *Loop) quietTurn() {
-	l.runStage(Step)
-	l.flush()
-	l.runStage(Commit)
-	l.flush()
-}
-
-// crowdedTurn makes few system calls, each for many requests.
-func (l *Loop) crowdedTurn() {
-	gathered := 0
-	for range gatherRounds {
-		runtime.Gosched() // the connections that have input add their events
-		items := l.runStage(Step)
-		gathered += items
-		if items == 0 || gathered >= gatherItems {
-			break
+	var all sync.WaitGroup
+	for _, stage := range l.tasks {
+		for _, t := range stage {
+			all.Go(func() { t.runOwn(stop) })
 		}
 	}
-	l.flush()
-	if l.runStage(Commit) > 0 {
-		raise(l.signal) // the acks share the next turn's writes
+	all.Go(l.makeTurns)
+	for l.awaitStall(stop) {
+		l.fibers.handOver() // they may all be about to wait for the same thing
+		all.Go(l.makeTurns)
 	}
+	l.stop()
+	all.Wait()
 }
 
-// runStage runs or hands over the due tasks of a stage. It returns the items that the loop has worked on.
-func (l *Loop) runStage(stage Stage) (items int) {
-	end := l.now() + stageTime
-	for _, t := range l.tasks[stage] {
-		switch {
-		case !t.due.Load():
-		case t.prefersOwn(), l.now() > end:
-			raise(t.own)
-		default:
-			items += t.try()
-		}
-	}
-	return items
+// stop ends the runner after its turn. The fibers go on without it.
+func (l *Loop) stop() {
+	l.stopping.Store(true)
+	l.wake()
+	l.fibers.close()
 }
 
-// Watch is the watchdog. It frees the other tasks from a stalled turn, until stop is closed. It sleeps while the loop does.
-func (l *Loop) Watch(stop <-chan struct{}) {
+// awaitStall is the watchdog. It returns true when it has dismissed a runner, and false when stop is closed. It sleeps while
+// the loop does.
+func (l *Loop) awaitStall(stop <-chan struct{}) bool {
 	for {
 		select {
 		case <-l.watched:
 		case <-stop:
+			return false
+		}
+		turn := l.progress.Load()
+		time.Sleep(watchEvery)
+		if turn%2 == 1 && l.endTurn(turn) {
+			return true
+		}
+	}
+}
+
+// endTurn reports whether the caller is the first to end a turn: its runner, or the watchdog.
+func (l *Loop) endTurn(turn uint64) bool { return l.progress.CompareAndSwap(turn, turn+1) }
+
+// makeTurns is the runner. One that has been dismissed finishes its turn beside its successor.
+func (l *Loop) makeTurns() {
+	yieldedAt := l.now()
+	for !l.stopping.Load() {
+		turn := l.progress.Add(1)
+		raise(l.watched)
+		l.turn()
+		if !l.endTurn(turn) {
+			l.flush()
 			return
 		}
-		before := l.progress.Load()
-		time.Sleep(watchEvery)
-		if inTurn(before) && l.progress.Load() == before {
-			l.stalledAt.Store(before)
-			l.handOverAll()
+		if l.now()-yieldedAt > yieldEvery {
+			runtime.Gosched()
+			yieldedAt = l.now()
+		}
+		if l.awaitWork() {
+			yieldedAt = l.now()
 		}
 	}
 }
 
-func (l *Loop) handOverAll() {
+// awaitWork polls the sockets, and waits if there is nothing to do. It reports whether other goroutines have had the processor.
+func (l *Loop) awaitWork() (yielded bool) {
+	l.idle.Store(true) // before looking for work: who adds some checks this next
+	wait := l.untilWork()
+	if wait <= 0 {
+		l.idle.Store(false)
+		l.poller.Poll()
+		return false
+	}
+	defer l.idle.Store(false)
+	l.flush()
+	return l.poller.Wait(wait)
+}
+
+// untilWork returns how long the runner may wait.
+func (l *Loop) untilWork() time.Duration {
+	if l.fibers.len() > 0 || l.stopping.Load() {
+		return 0
+	}
+	now := l.now()
+	wait := longestWait
 	for _, stage := range l.tasks {
 		for _, t := range stage {
-			raise(t.own)
+			wait = min(wait, t.until(now))
 		}
 	}
-	l.flush() // for the tasks that ran earlier in the stalled stage
+	return wait
 }
 
-func inTurn(progress uint64) bool { return progress%2 == 1 }
-
-func (l *Loop) stalled() bool {
-	progress := l.progress.Load()
-	return inTurn(progress) && l.stalledAt.Load() == progress
+// wake makes the runner look for work.
+func (l *Loop) wake() {
+	if l.idle.Load() {
+		l.poller.Interrupt()
+	}
 }
 
 // now reads only the monotonic clock.
@@ -161,8 +168,3 @@ func raise(signal chan<- struct{}) {
 	default:
 	}
 }
-
-// AddWaiting counts the clients that begin or cease to wait for a task.
-func (l *Loop) AddWaiting(n int) { l.waiting.Add(int32(n)) }
-
-func (l *Loop) crowded() bool { return l.waiting.Load() >= crowd }

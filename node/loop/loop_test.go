@@ -1,16 +1,14 @@
 package loop
 
 import (
-	"bytes"
-	"os"
-	"os/exec"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/socket"
 )
 
 // start runs a loop, its watchdog and its tasks until the test ends.
@@ -18,10 +16,6 @@ func start(t *testing.T, l *Loop) {
 	stop := make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() { l.Run(stop) })
-	running.Go(func() { l.Watch(stop) })
-	for _, task := range slices.Concat(l.tasks[:]...) {
-		running.Go(func() { task.Run(stop) })
-	}
 	t.Cleanup(func() {
 		close(stop)
 		running.Wait()
@@ -78,7 +72,7 @@ func TestAFlushPrecedesAndFollowsTheCommit(t *testing.T) {
 func checkOrderOfATurn(t *testing.T, waiting int) {
 	synctest.Test(t, func(t *testing.T) {
 		var order []string
-		l := New(func() { order = append(order, "flush") })
+		l := New(socket.NoPoller(), func() { order = append(order, "flush") })
 		l.AddWaiting(waiting)
 		commit := l.Add(Commit, func() int {
 			order = append(order, "commit")
@@ -102,7 +96,7 @@ func checkOrderOfATurn(t *testing.T, waiting int) {
 func TestAHangingTaskStallsOthersOnceAndBriefly(t *testing.T) {
 	for _, stage := range []Stage{Step, Commit} {
 		synctest.Test(t, func(t *testing.T) {
-			l := New(func() {})
+			l := New(socket.NoPoller(), func() {})
 			hanging, other := addJob(l, stage, time.Hour), addJob(l, Step, 0)
 			start(t, l)
 			finish(other) // the watchdog is in the middle of a period
@@ -117,7 +111,7 @@ func TestAHangingTaskStallsOthersOnceAndBriefly(t *testing.T) {
 
 func TestASlowDiskLeavesTheLoopUntilItIsQuickAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := New(func() {})
+		l := New(socket.NoPoller(), func() {})
 		commit, read := addJob(l, Commit, 0), addJob(l, Step, 0)
 		start(t, l)
 		const quick, slow = 200 * time.Microsecond, time.Millisecond
@@ -135,7 +129,7 @@ func TestASlowDiskLeavesTheLoopUntilItIsQuickAgain(t *testing.T) {
 
 func TestAHeavyRunDelaysNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := New(func() {})
+		l := New(socket.NoPoller(), func() {})
 		heavy, other := addJob(l, Step, time.Millisecond), addJob(l, Step, 0)
 		start(t, l)
 		heavy.ExpectHeavy()
@@ -147,73 +141,29 @@ func TestAHeavyRunDelaysNobody(t *testing.T) {
 
 func TestManyBusyShardsRunSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := New(func() {})
+		l := New(socket.NoPoller(), func() {})
+		l.partTime = partTimeFor(32)
 		const each = 200 * time.Microsecond
 		var shards []*job
 		for range 32 {
 			shards = append(shards, addJob(l, Step, each))
 		}
 		start(t, l)
-		if got := finish(shards...); got > 2*(stageTime+2*each) { // the first turn may begin before all are due
+		if got := finish(shards...); got > 2*(l.partTime+2*each) { // the first turn may begin before all are due
 			t.Errorf("32 steps of %v take %v", each, got)
 		}
 	})
 }
 
-func TestAGuestRunsOneShardAndNoCommit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := New(func() {})
-		first, second, commit := addJob(l, Step, time.Second), addJob(l, Step, 0), addJob(l, Commit, time.Hour)
-		if l.Enter() {
-			t.Fatal("a loop takes a guest before it runs")
-		}
-		start(t, l)
-		synctest.Wait()
-		if !l.Enter() || l.Enter() {
-			t.Fatal("an idle loop must take one guest")
-		}
-		first.Wake()
-		second.Wake()
-		commit.Wake()
-		began := time.Now()
-		l.Leave()
-		if took := time.Since(began); took != time.Second || len(second.done) == 0 {
-			t.Errorf("the guest worked for %v, and the second shard ran %d times meanwhile; want 1s and 1", took, len(second.done))
-		}
-		<-commit.done
-	})
-}
-
-func TestAGuestCannotRecoverFromAPanicInAStep(t *testing.T) {
-	const child = "QUORATE_TEST_PANICKING_GUEST"
-	if os.Getenv(child) != "" {
-		defer func() { _ = recover() }()
-		l := New(func() {})
-		task := l.Add(Step, func() int { panic("a broken invariant") })
-		go l.Run(nil)
-		for !l.Enter() {
-			runtime.Gosched()
-		}
-		task.Wake()
-		l.Leave()
-		return
-	}
-	cmd := exec.Command(os.Args[0], "-test.run", t.Name())
-	cmd.Env = append(os.Environ(), child+"=1")
-	if out, err := cmd.CombinedOutput(); err == nil || !bytes.Contains(out, []byte("a broken invariant")) {
-		t.Errorf("the process ended with %v, want a crash:\n%s", err, out)
-	}
-}
-
 func TestDeadlinesAreMet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := New(func() {})
+		l := New(socket.NoPoller(), func() {})
 		var deadline time.Time
 		var task *Task
 		met := make(chan time.Time)
 		task = l.Add(Step, func() int {
 			if left := time.Until(deadline); left > 0 {
-				task.WakeWithin(left)
+				task.WakeAfter(left)
 			} else {
 				met <- time.Now()
 			}
@@ -237,7 +187,7 @@ func TestDeadlinesAreMet(t *testing.T) {
 func TestEveryWakeIsFollowedByARun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const callers, calls = 3, 5000
-		l := New(func() {})
+		l := New(socket.NoPoller(), func() {})
 		waiting := make(chan chan struct{}, callers)
 		served := 0
 		task := l.Add(Step, func() int {
@@ -258,11 +208,7 @@ func TestEveryWakeIsFollowedByARun(t *testing.T) {
 					if i%7 == 0 {
 						task.ExpectHeavy()
 					}
-					guest := i%2 == 0 && l.Enter()
 					task.Wake()
-					if guest {
-						l.Leave()
-					}
 					<-done
 				}
 			})

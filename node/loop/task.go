@@ -1,6 +1,7 @@
 package loop
 
 import (
+	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -8,70 +9,88 @@ import (
 )
 
 const (
-	// quickRun is the longest run that the other tasks may wait for: about a sync of a fast disk, with the work around it.
-	quickRun = 750 * time.Microsecond
+	// quickRun is the longest run that others may wait for: about a sync of a fast disk. Each item adds quickItem.
+	quickRun  = 750 * time.Microsecond
+	quickItem = 10 * time.Microsecond
 	// A long run raises a task's score by one, and a quick one lowers it by quickWeight. Long runs count for little, because
 	// a busy processor interrupts many runs that would have been quick.
 	quickWeight = 8
 	// slowScore is the score at which a task counts as slow. At zero it is quick again.
 	slowScore = 32
+	// hungRun is so long that one such run makes a task slow.
+	hungRun = 4 * watchEvery
+
+	noAlarm = math.MaxInt64
 )
 
 // Task is work that runs on the loop or on its own goroutine, but never on both at once.
 type Task struct {
-	loop  *Loop
-	work  func() (items int)
-	own   chan struct{} // holds a token when the task's own goroutine is to run it
-	timer *time.Timer
+	loop *Loop
+	work func() (items int)
+	own  chan struct{} // holds a token when the task's own goroutine is to run it
 
-	due   atomic.Bool
-	slow  atomic.Bool
-	heavy atomic.Bool // its next run will be long
+	due    atomic.Bool  // it has been woken since its last run began
+	inLine atomic.Bool  // the runner is to run it or hand it over
+	alarm  atomic.Int64 // when it becomes due by itself, by Loop.now
+	slow   atomic.Bool
+	heavy  atomic.Bool // its next run will be long
 
-	running sync.Mutex // guards the rest
+	running sync.Mutex // guards score
 	score   int
-	alarm   time.Duration // when timer fires, by Loop.now
 }
 
 // Add adds a task. work does all that is waiting, and returns how many items that was.
 func (l *Loop) Add(stage Stage, work func() (items int)) *Task {
-	t := &Task{loop: l, work: work, own: make(chan struct{}, 1), timer: time.NewTimer(time.Hour)}
-	t.timer.Stop()
+	t := &Task{loop: l, work: work, own: make(chan struct{}, 1)}
+	t.alarm.Store(noAlarm)
 	l.tasks[stage] = append(l.tasks[stage], t)
 	return t
 }
 
 // Wake has the task run soon. It never blocks.
 func (t *Task) Wake() {
-	if !t.due.Swap(true) && !t.loop.hasGuest.Load() { // a guest finds it due when it leaves
+	if !t.due.Swap(true) {
 		t.dispatch()
 	}
 }
 
-// WakeWithin has the task run after d, or earlier, in which case it must ask again. Only its work may call it, once a run.
-// Most deadlines are never reached, and leaving the timer as it is costs less than moving it back after each run.
-func (t *Task) WakeWithin(d time.Duration) {
-	now := t.loop.now()
-	if t.alarm <= now || now+d < t.alarm {
-		t.alarm = now + d
-		t.timer.Reset(d)
+// WakeAfter has the task run after d, in place of the time that it has asked for before. Only its work may call it.
+// It sets no timer, since nearly every run moves the time.
+func (t *Task) WakeAfter(d time.Duration) {
+	at := int64(t.loop.now() + d)
+	if at < t.alarm.Swap(at) {
+		t.loop.wake()
 	}
 }
 
 // ExpectHeavy leaves the next run to the task's own goroutine.
 func (t *Task) ExpectHeavy() { t.heavy.Store(true) }
 
-// Run is the task's own goroutine. It returns when stop is closed.
-func (t *Task) Run(stop <-chan struct{}) {
+// until returns when the task needs the runner.
+func (t *Task) until(now time.Duration) time.Duration {
+	if t.inLine.Load() {
+		return 0
+	}
+	return time.Duration(t.alarm.Load()) - now
+}
+
+// claim reports whether the task needs the runner now, which must then run it or hand it over.
+func (t *Task) claim(now time.Duration) bool {
+	if at := t.alarm.Load(); at <= int64(now) && t.alarm.CompareAndSwap(at, noAlarm) {
+		t.Wake()
+	}
+	return t.inLine.Swap(false)
+}
+
+// runOwn is the task's own goroutine. It returns when stop is closed.
+func (t *Task) runOwn(stop <-chan struct{}) {
 	for {
 		select {
 		case <-t.own:
-			runtime.Gosched() // as in a turn
-		case <-t.timer.C:
-			t.due.Store(true)
 		case <-stop:
 			return
 		}
+		runtime.Gosched() // the goroutines that have events add them
 		if t.due.Load() {
 			t.try()
 			t.loop.flush()
@@ -83,11 +102,12 @@ func (t *Task) prefersOwn() bool { return t.slow.Load() || t.heavy.Load() }
 
 // dispatch wakes the goroutine that should run the task.
 func (t *Task) dispatch() {
-	if t.prefersOwn() || t.loop.stalled() {
+	if t.prefersOwn() {
 		raise(t.own)
-	} else {
-		raise(t.loop.signal)
+		return
 	}
+	t.inLine.Store(true)
+	t.loop.wake()
 }
 
 // try runs the task unless another goroutine does. That one then finds it due, and dispatches it again.
@@ -100,7 +120,7 @@ func (t *Task) try() (items int) {
 	began := t.loop.now()
 	items = t.work()
 	if items > 0 {
-		t.rate(t.loop.now() - began)
+		t.rate(t.loop.now()-began, items)
 	}
 	t.running.Unlock()
 	if t.due.Load() {
@@ -110,10 +130,13 @@ func (t *Task) try() (items int) {
 }
 
 // rate scores a run.
-func (t *Task) rate(took time.Duration) {
-	if took > quickRun {
+func (t *Task) rate(took time.Duration, items int) {
+	switch {
+	case took > hungRun:
+		t.score = slowScore
+	case took > quickRun+time.Duration(items)*quickItem:
 		t.score = min(t.score+1, slowScore)
-	} else {
+	default:
 		t.score = max(t.score-quickWeight, 0)
 	}
 	if t.score == 0 || t.score == slowScore {

@@ -40,8 +40,8 @@ func TestAPeerThatDoesNotReadDelaysNobody(t *testing.T) {
 				healthy.waitMessage()
 				link.mu.Lock()
 				backlog = len(link.buf)
-				if link.best().socket == nil {
-					t.Error("the connection cannot be written directly")
+				if link.best().socket == nil || link.best().fiber == nil {
+					t.Error("the connection is not written and read by the loop")
 				}
 				link.mu.Unlock()
 			}

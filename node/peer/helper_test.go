@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
+	"github.com/quoratedb/quorate/internal/testing/looptest"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/version"
 )
@@ -43,11 +45,12 @@ func hello(n byte) Hello {
 // start opens a station for store n on loopback; change may alter its config.
 func start(t testing.TB, n byte, change ...func(*Config)) *station {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := socket.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startOn(t, ln, n, change...)
+	withLoop := func(c *Config) { c.Loop = looptest.Start(t) }
+	return startOn(t, ln, n, append(change, withLoop)...)
 }
 
 func startOn(t testing.TB, ln net.Listener, n byte, change ...func(*Config)) *station {
@@ -171,7 +174,7 @@ func (l *lines) String() string {
 // hold is a proxy in front of a listener whose far side can be frozen: it accepts
 // and keeps connections open, and stops passing bytes when frozen is closed.
 func hold(t testing.TB, to string, frozen <-chan struct{}) (addr string) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := socket.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

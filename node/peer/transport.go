@@ -15,6 +15,7 @@ import (
 	"github.com/quoratedb/quorate/internal/limitlog"
 	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/internal/trust"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 )
 
@@ -40,13 +41,11 @@ type Config struct {
 	// Check may refuse a hello with an error, whose text is sent to the peer. It runs after the transport
 	// has compared feature levels, cluster ids and store ids. It cannot refuse inbound control calls.
 	Check func(Hello) error
-	// Deliver is called on the connection's goroutine and must not block. It takes ownership of the
+	// Deliver is called by the connection's reader and must not block. It takes ownership of the
 	// message and its bytes.
 	Deliver func(step.Message)
-	// Enter, if set, is called before the small messages of one read are delivered. If it returns true, Leave is called
-	// after them, and may work on them for a moment.
-	Enter func() bool
-	Leave func()
+	// Loop, if set, reads the connections for small messages.
+	Loop *loop.Loop
 	// Member reports whether a store is a known member of the cluster. Only a few others may connect, and
 	// only briefly. If nil, every store is a member.
 	Member func(hashring.SID) bool

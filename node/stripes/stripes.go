@@ -8,6 +8,7 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/distance"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/version"
@@ -108,6 +109,7 @@ func (c *Counters) roundTrip() distance.RoundTrip {
 }
 
 func (c *Counters) begin(ctx context.Context, req *step.Request) *call {
+	loop.StepAside(ctx) // it waits for several shards at once
 	timeout := req.Timeout
 	if timeout == 0 {
 		timeout = step.DeadlineAt(c.roundTrip())

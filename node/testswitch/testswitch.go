@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/quoratedb/quorate/internal/socket"
 )
 
 const (
@@ -136,7 +138,7 @@ func (s *Switches) PeerDialer() func(ctx context.Context, addr string) (net.Conn
 		if via, ok := s.peerVia[addr]; ok {
 			addr = via
 		}
-		return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		return socket.Dial(ctx, addr)
 	}
 }
 

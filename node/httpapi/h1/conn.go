@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/intake"
+	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/node/gate"
+	"github.com/quoratedb/quorate/node/loop"
 )
 
 const (
@@ -53,6 +55,9 @@ type conn struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
+	fiber  *loop.Fiber // nil until the loop has adopted the connection
+	streak int         // requests in a row that have suited the loop
+
 	small *[bufferSize]byte // nil if net/http may still be using it
 	buf   []byte            // small, or larger for a long head
 	r, w  int               // buf[r:w] is unconsumed input
@@ -72,10 +77,14 @@ type conn struct {
 	ahead   int           // bytes that the watch read
 }
 
-func (c *conn) finish() {
+// survivePanic must be deferred. A panic ends only its connection.
+func (c *conn) survivePanic() {
 	if err := recover(); err != nil {
 		c.s.cfg.Log.Error("panic in a request", "panic", err, "stack", string(debug.Stack()))
 	}
+}
+
+func (c *conn) finish() {
 	c.enter(phaseWrite, 0) // ends a watch, which uses the buffer
 	c.cancel()
 	c.releaseBuffer()
@@ -110,7 +119,12 @@ func (c *conn) serveOne() bool {
 	c.r += size
 	c.post = strings.HasPrefix(x.text, "POST ")
 	if v == unusual || !c.s.cfg.Takes(x) {
+		c.leaveLoop()
 		return c.lend()
+	}
+	c.streak++
+	if x.head.chunked || x.head.length > MaxLoopBody {
+		c.leaveLoop()
 	}
 	return c.serve(x)
 }
@@ -170,6 +184,7 @@ func (c *conn) waiting(started *bool, seen bool) bool {
 	switch {
 	case c.r == c.w:
 		c.resetBuffer()
+		c.fiber.Rejoin()
 		if c.fresh { // it stays in phaseNew
 			return !c.draining.Load()
 		}
@@ -198,6 +213,7 @@ func (c *conn) resetBuffer() {
 // grow returns a buffer of twice the size for a long head, charged to the gate's memory. When that budget runs
 // short, the connections with the slowest heads are closed.
 func (c *conn) grow() ([]byte, error) {
+	c.leaveLoop() // it may wait for memory
 	if c.large == nil {
 		c.large = c.s.gate.Memory().Open(c.loseBuffer)
 	}
@@ -306,8 +322,8 @@ func (c *conn) write(body []byte, taken func(int)) (ok bool) {
 	}
 	for head := c.out; len(body) > 0 && err == nil; head = nil {
 		part := body[:min(len(body), maxPart)]
-		both := net.Buffers{head, part}
-		if _, err = both.WriteTo(c.nc); err == nil && taken != nil {
+		_, err = socket.WriteBuffers(c.nc, net.Buffers{head, part})
+		if err == nil && taken != nil {
 			taken(len(part))
 		}
 		c.moved(len(part))

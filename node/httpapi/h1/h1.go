@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/node/gate"
+	"github.com/quoratedb/quorate/node/loop"
 )
 
 // Config configures Serve. Names, Takes and Serve define the fast path.
@@ -50,7 +51,10 @@ type Config struct {
 	WriteTimeout  time.Duration // for writing a response
 	IdleTimeout   time.Duration // between requests
 
-	Log *slog.Logger
+	// Loop, if set, takes over the connections that keep to the fast path. Serve then runs as a loop.Fiber, which it finds
+	// in the context of the exchange.
+	Loop *loop.Loop
+	Log  *slog.Logger
 }
 
 // server is what the connections of a port share.

@@ -60,6 +60,7 @@ func (c *conn) lend() bool {
 	}
 	l := &lent{Conn: c.nc, c: c, ready: c.x.text, back: make(chan struct{})}
 	l.wake.L = &l.mu
+	c.shareSocket()
 	select {
 	case c.s.lender.conns <- l:
 	case <-c.s.lender.stop:
@@ -70,6 +71,7 @@ func (c *conn) lend() bool {
 		c.small = nil
 		return false
 	}
+	c.reclaimSocket()
 	return c.nc.SetDeadline(time.Time{}) == nil
 }
 

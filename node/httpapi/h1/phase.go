@@ -131,6 +131,8 @@ func (c *conn) watch(done chan struct{}) {
 	if c.w == len(c.buf) {
 		return // the buffer is full; assume that the client is still there
 	}
+	c.shareSocket()
+	defer c.reclaimSocket()
 	n, err := c.nc.Read(c.buf[c.w:])
 	c.ahead = n
 	if n == 0 && !isTimeout(err) {
@@ -140,6 +142,7 @@ func (c *conn) watch(done chan struct{}) {
 
 // unwatch stops a watch and keeps the bytes it read.
 func (c *conn) unwatch() {
+	c.leaveLoop()
 	_ = c.nc.SetReadDeadline(longAgo)
 	<-c.watched
 	_ = c.nc.SetReadDeadline(time.Time{})

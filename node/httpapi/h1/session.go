@@ -22,8 +22,12 @@ func (c *conn) Serve() {
 	c.small = buffers.Get().(*[bufferSize]byte)
 	c.buf = c.small[:]
 	defer c.finish()
+	defer c.survivePanic()
 	for c.serveOne() {
 		c.fresh = false
+		if c.streak == adoptAfter && c.serveAsFiber() {
+			return
+		}
 	}
 }
 

@@ -10,13 +10,14 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/node/gate/validate"
+	"github.com/quoratedb/quorate/node/httpapi/h1"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/protocol"
 )
 
 // SmallBody is how many bytes of a body are buffered without a charge. The rest is charged to the gate's memory as it
 // arrives, so announcing a large length reserves nothing.
-const SmallBody = 4 << 10
+const SmallBody = h1.MaxLoopBody
 
 // HasBody reports whether the request has a body that may be non-empty.
 func (c *Call) HasBody() bool { return c.length != 0 }

@@ -10,6 +10,8 @@ import (
 	"github.com/quoratedb/quorate/internal/intake"
 	"github.com/quoratedb/quorate/node/gate"
 	"github.com/quoratedb/quorate/node/gate/validate"
+	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -201,6 +203,12 @@ func (c *Call) Strong() bool { return c.served.Mode == hashring.Strong }
 func (c *Call) RefreshRing() { c.port.gate.CatchUp(c.ctx) }
 
 // Do hands a request to its shard and waits for the reply, which is never nil.
-func (c *Call) Do(req *step.Request) *step.Reply { return c.Visit.Do(c.ctx, req) }
+func (c *Call) Do(req *step.Request) *step.Reply {
+	rep := c.Visit.Do(c.ctx, req)
+	if rep.Object.Size() > h1.MaxCopy || rep.Strong != nil && rep.Strong.Value.Size() > h1.MaxCopy {
+		loop.StepAside(c.ctx) // to check and encode large values takes long
+	}
+	return rep
+}
 
 func invalid(detail string) *render.Fault { return render.Refuse(protocol.InvalidArgument, detail) }

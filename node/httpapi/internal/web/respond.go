@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/quoratedb/quorate/node/httpapi/h1"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -165,6 +166,7 @@ func (c *Call) send(status int, h *Headers, body []byte) *render.Fault {
 
 // holdResponse charges a complete response of n bytes, which may then be evicted.
 func (c *Call) holdResponse(n int) *render.Fault {
+	loop.StepAside(c.ctx) // it may wait for memory
 	if c.Answer.memory == nil {
 		c.Answer.Open()
 	}

@@ -1,0 +1,74 @@
+package socket
+
+import (
+	"errors"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/net/nettest"
+)
+
+// SetLinger lets tests reset a connection that has not been adopted.
+func (c *conn) SetLinger(seconds int) error { return c.descriptor.(*net.TCPConn).SetLinger(seconds) }
+
+// nobody owns sockets that only goroutines use.
+type nobody struct{}
+
+func (nobody) Park() {}
+func (nobody) Wake() {}
+
+func newTestPoller(t *testing.T) Poller {
+	p, err := NewPoller()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = p.Close() })
+	return p
+}
+
+func adoptedPair(p Poller) (a, b net.Conn, stop func(), err error) {
+	a, b, err = pair(false)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	_, errA := p.Adopt(a, nobody{})
+	_, errB := p.Adopt(b, nobody{})
+	return a, b, func() { _, _ = a.Close(), b.Close() }, errors.Join(errA, errB)
+}
+
+func TestAnAdoptedSocketIsANetConn(t *testing.T) {
+	p := newTestPoller(t)
+	var polling sync.WaitGroup
+	polling.Go(func() {
+		for t.Context().Err() == nil {
+			p.Wait(time.Hour)
+		}
+	})
+	t.Cleanup(func() {
+		p.Interrupt()
+		polling.Wait()
+	})
+	nettest.TestConn(t, func() (net.Conn, net.Conn, func(), error) { return adoptedPair(p) })
+}
+
+func TestAWaitSeesInputThatCameBeforeIt(t *testing.T) {
+	const patience = 10 * time.Second
+	p := newTestPoller(t)
+	a, _, stop, err := adoptedPair(p)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop()
+	for i := range 2 * busyStreak {
+		if _, err := a.Write([]byte{0}); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		p.Wait(patience)
+		if time.Since(began) >= patience {
+			t.Fatalf("wait %d has missed its input", i)
+		}
+	}
+}
