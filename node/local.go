@@ -189,6 +189,7 @@ func (l local) scrape() *metrics.Snapshot {
 		DiskFreeBytes:    n.space.free.Load(),
 		DiskReserveBytes: n.cfg.DiskReserve,
 		DiskFull:         n.space.low.Load(),
+		LoopStalls:       n.loop.Stalls(),
 		Trust:            n.trustMetrics(),
 	}
 	for _, shard := range n.router.shards {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"runtime"
 
 	"github.com/hashicorp/memberlist"
 
@@ -30,7 +31,8 @@ func (s seams) listener(addr string) (net.Listener, error) {
 
 // poller returns the loop's poller. Without a real one, every connection is served by a goroutine.
 func (s seams) poller(log *slog.Logger) socket.Poller {
-	if s.listen != nil {
+	// A loop that polls need never pause, and would keep a single processor from Raft and the other ports.
+	if s.listen != nil || runtime.GOMAXPROCS(0) == 1 {
 		return socket.NoPoller()
 	}
 	poller, err := socket.NewPoller()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/quoratedb/quorate/gossip"
@@ -163,7 +164,7 @@ func (n *Node) shardCount() int {
 	if n.cfg.Shards > 0 {
 		return n.cfg.Shards
 	}
-	return loop.Cores()
+	return runtime.GOMAXPROCS(0)
 }
 
 // strongCacheBytes returns the share of one strong partition's log, as if the node held them all.

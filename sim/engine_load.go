@@ -155,13 +155,16 @@ func (r *rows) loadLeafRows(l *step.Load, q step.LeafRowsQuery) step.Loaded {
 		if q.Bucket != 0 && k.bucket != q.Bucket {
 			continue
 		}
+		_, listed := slices.BinarySearch(q.Leaves, leaf.leaf)
+		wanted := listed || q.Leaves == nil
+		if !wanted || leaf.leaf < q.After.Leaf {
+			continue
+		}
 		at := antientropy.Pos{Leaf: leaf.leaf, Bucket: k.bucket, Key: []byte(k.key)}
 		if at.Compare(q.After) <= 0 || q.Upto.Compare(antientropy.Pos{}) != 0 && at.Compare(q.Upto) > 0 {
 			continue
 		}
-		if _, in := slices.BinarySearch(q.Leaves, leaf.leaf); in || q.Leaves == nil {
-			places = append(places, at)
-		}
+		places = append(places, at)
 	}
 	slices.SortFunc(places, antientropy.Pos.Compare)
 	out := step.Loaded{Token: l.Token}

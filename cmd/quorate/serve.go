@@ -18,7 +18,6 @@ import (
 	"github.com/quoratedb/quorate/cmd/quorate/internal/conf"
 	"github.com/quoratedb/quorate/internal/memory"
 	"github.com/quoratedb/quorate/node"
-	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/membership"
 )
 
@@ -69,7 +68,6 @@ func (a *app) serve(ctx context.Context, s conf.Sources, l *conf.Loaded, withStd
 	}
 	budget := memory.Split(cfg.Memory)
 	a.limitMemory(budget, log)
-	loop.ReserveProcessor()
 	defer useHugePages(ctx, budget)()
 	stop := a.signals(s, l, level, log, withStdin)
 	defer stop.close()

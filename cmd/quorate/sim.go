@@ -15,8 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/quoratedb/quorate/internal/memory"
 	"github.com/quoratedb/quorate/sim"
 )
+
+// simMemory bounds only the huge pages that a campaign asks for.
+const simMemory = 2 << 30
 
 const simHelp = `Simulate a whole cluster on one goroutine, inject network, disk, clock and liveness faults,
 and check every step against docs/GUARANTEES.md. The nodes run the production code; only
@@ -103,6 +107,7 @@ func (a *app) sim(ctx context.Context, o *simFlags) (err error) {
 	ctx, cancel := interruptible(ctx)
 	defer cancel()
 	debug.SetGCPercent(400) // the live heap is only about 10 MB, and collecting less often saves a third of the time
+	defer useHugePages(ctx, memory.Split(simMemory))()
 	sum := simSum{app: a, o: o, reached: map[string]int{}}
 	add := func(r sim.Result) bool { return sum.add(ctx, r) }
 	if err := sim.Campaign(ctx, o.Options, o.seeds, add); err != nil {

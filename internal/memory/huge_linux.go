@@ -49,11 +49,24 @@ func UseHugePages(ctx context.Context, b Budget) {
 		}
 		seen = size
 		maps, _ := os.ReadFile("/proc/self/maps") // without it, the range is empty
-		start, end := writableAround(string(maps), inHeap)
+		if advised == 0 {
+			adviseProgram(string(maps))
+		}
+		start, end := mappedAround(string(maps), "rw-p", inHeap)
 		end = min(end, start+uintptr(b.Total/2))
 		for advised = max(advised, start); advised+hugePage <= end; advised += hugePage {
 			adviseHuge(advised)
 		}
+	}
+}
+
+// adviseProgram asks for huge pages for the program's code and for its constants, which follow the code. A request runs
+// through hundreds of their small pages.
+func adviseProgram(maps string) {
+	start, codeEnd := mappedAround(maps, "r-xp", reflect.ValueOf(adviseHuge).Pointer())
+	_, end := mappedAround(maps, "r--p", codeEnd)
+	for at := (start + hugePage - 1) &^ (hugePage - 1); at+hugePage <= end; at += hugePage {
+		adviseHuge(at)
 	}
 }
 
@@ -71,12 +84,12 @@ func adviseHuge(address uintptr) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, hugePage, unix.MADV_COLLAPSE)
 }
 
-// writableAround returns the run of adjacent writable mappings that holds an address, or zeros. maps has the format of
-// proc_pid_maps(5).
-func writableAround(maps string, address uintptr) (start, end uintptr) {
+// mappedAround returns the run of adjacent mappings with the given permissions that holds an address, or zeros. maps has
+// the format of proc_pid_maps(5).
+func mappedAround(maps, permissions string, address uintptr) (start, end uintptr) {
 	for line := range strings.Lines(maps) {
 		var from, to uintptr
-		if _, err := fmt.Sscanf(line, "%x-%x rw-p", &from, &to); err != nil {
+		if _, err := fmt.Sscanf(line, "%x-%x "+permissions, &from, &to); err != nil {
 			continue
 		}
 		adjacent := from == end

@@ -19,7 +19,7 @@ func TestTheHeapIsARunOfWritableMappings(t *testing.T) {
 		{0x0800, 0, 0},
 		{0x9000, 0, 0},
 	} {
-		if start, end := writableAround(maps, c.address); start != c.start || end != c.end {
+		if start, end := mappedAround(maps, "rw-p", c.address); start != c.start || end != c.end {
 			t.Errorf("around %#x: got %#x to %#x, want %#x to %#x", c.address, start, end, c.start, c.end)
 		}
 	}

@@ -57,15 +57,17 @@ func wrap(c net.Conn, err error) (net.Conn, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	w.in.trap, w.in.try = syscall.SYS_READ, w.in.call
-	w.out.trap, w.out.try = syscall.SYS_WRITE, w.out.call
+	// Unlike read and write, these do not pass through the checks for files.
+	w.in.trap, w.in.try = unix.SYS_RECVFROM, w.in.call
+	w.out.trap, w.out.try = unix.SYS_SENDTO, w.out.call
 	return w, nil
 }
 
 // call makes the system call. It returns false to wait until the socket is ready.
 func (t *transfer) call(fd uintptr) bool {
 	for t.errno = syscall.EINTR; t.errno == syscall.EINTR; {
-		n, _, errno := syscall.RawSyscall(t.trap, fd, uintptr(unsafe.Pointer(&t.bytes[0])), uintptr(min(len(t.bytes), maxCall)))
+		size := uintptr(min(len(t.bytes), maxCall))
+		n, _, errno := syscall.RawSyscall6(t.trap, fd, uintptr(unsafe.Pointer(&t.bytes[0])), size, 0, 0, 0)
 		t.n, t.errno = max(int(n), 0), errno
 	}
 	if t.errno == syscall.EAGAIN && t.impatient {

@@ -12,8 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxEvents is the most sockets that one Poll reports. The next reports the others.
-const maxEvents = 128
+const (
+	// maxEvents is the most sockets that one system call reports.
+	maxEvents = 128
+	// maxCalls lets one Poll report more sockets than a node has by default. Requests that stayed behind in the kernel would
+	// have no deadline, could not be shed, and would keep the peers' messages waiting.
+	maxCalls = 256
+)
 
 // epoll is the Poller of Linux. See epoll(7); all its events are edge-triggered.
 type epoll struct {
@@ -25,8 +30,13 @@ type epoll struct {
 	outer    *os.File
 	outerRaw syscall.RawConn
 
-	state      atomic.Int32 // see wait_linux.go
-	shortWaits int          // in a row; used only by Wait
+	state atomic.Int32 // see wait_linux.go
+
+	// Used only by Wait. The methods are bound once, which saves two allocations for each sleep.
+	shortWaits int // in a row
+	armed      bool
+	armFunc    func(uintptr) bool
+	disarmFunc func(uintptr)
 
 	mu      sync.Mutex
 	sockets map[int32]*adopted // by descriptor; nil after Close
@@ -104,7 +114,13 @@ func (p *epoll) remove(fd int) {
 // Poll implements Poller.
 func (p *epoll) Poll() {
 	var events [maxEvents]unix.EpollEvent
-	p.notify(ready(p.fd, events[:]))
+	for range maxCalls {
+		found := ready(p.fd, events[:])
+		p.notify(found)
+		if len(found) < maxEvents {
+			return
+		}
+	}
 }
 
 // ready is epoll_wait without a wait. It returns the part of events that it has filled.

@@ -72,3 +72,48 @@ func TestAWaitSeesInputThatCameBeforeIt(t *testing.T) {
 		}
 	}
 }
+
+// counting is a Coroutine that never waits.
+type counting struct{ parks, wakes int }
+
+func (c *counting) Park() { c.parks++ }
+func (c *counting) Wake() { c.wakes++ }
+
+// withInput returns an adopted socket that has the given input, and whose reads park.
+func withInput(t *testing.T, p Poller, owner Coroutine, input string) net.Conn {
+	a, b, err := pair(false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
+	_, notSent := b.Write([]byte(input))
+	adopted, err := p.Adopt(a, owner)
+	if err := errors.Join(err, notSent); err != nil {
+		t.Fatal(err)
+	}
+	adopted.SetParking(Reads)
+	return a
+}
+
+func TestAReadParksEvenIfThereIsInput(t *testing.T) {
+	var owner counting
+	c := withInput(t, newTestPoller(t), &owner, "abc")
+	for i := 1; i <= 3; i++ {
+		if _, err := c.Read(make([]byte, 1)); err != nil || owner.parks < i {
+			t.Fatalf("%d reads have parked %d times: %v", i, owner.parks, err)
+		}
+	}
+}
+
+func TestOnePollReportsAllSockets(t *testing.T) {
+	const sockets = 2*maxEvents + 1
+	p := newTestPoller(t)
+	var owner counting
+	for range sockets {
+		withInput(t, p, &owner, "a")
+	}
+	p.Poll()
+	if owner.wakes < sockets {
+		t.Errorf("%d of %d sockets are reported", owner.wakes, sockets)
+	}
+}

@@ -38,6 +38,7 @@ func (p *epoll) openOuter() error {
 	err = unix.SetNonblock(fd, true) // makes NewFile add it to Go's poller
 	p.outer = os.NewFile(uintptr(fd), "epoll")
 	p.outerRaw, _ = p.outer.SyscallConn() // fails only for a nil file
+	p.armFunc, p.disarmFunc = p.arm, p.disarm
 	notPolled := p.outer.SetReadDeadline(longAgo)
 	return errors.Join(err, notPolled, control(fd, unix.EPOLL_CTL_ADD, p.fd, 0))
 }
@@ -85,17 +86,21 @@ func (p *epoll) sleep(until time.Time) (slept bool) {
 	if !p.state.CompareAndSwap(awake, asleep) {
 		return false
 	}
-	// Read forgets earlier events before its first call. So only that call may let them through.
-	_ = p.outerRaw.Read(func(outer uintptr) (done bool) {
-		if slept {
-			return true
-		}
-		slept = true
-		_ = control(int(outer), unix.EPOLL_CTL_MOD, p.fd, unix.EPOLLIN)
-		return false
-	})
-	_ = p.outerRaw.Control(p.disarm)
-	return slept
+	p.armed = false
+	_ = p.outerRaw.Read(p.armFunc)
+	_ = p.outerRaw.Control(p.disarmFunc)
+	return p.armed
+}
+
+// arm lets events reach the outer epoll, and ends the Read that calls it at the first of them. Read forgets earlier events
+// before its first call, so only that call may let them through.
+func (p *epoll) arm(outer uintptr) (done bool) {
+	if p.armed {
+		return true
+	}
+	p.armed = true
+	_ = control(int(outer), unix.EPOLL_CTL_MOD, p.fd, unix.EPOLLIN)
+	return false
 }
 
 // disarm stops events from reaching the outer epoll, and empties its list of ready descriptors. If p.fd stayed on that list,

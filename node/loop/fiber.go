@@ -29,8 +29,9 @@ type Fiber struct {
 	own   chan struct{} // holds a token when the goroutine in Run is to resume it
 	aside bool          // only that goroutine may
 
-	next  func() (struct{}, bool)
-	yield func(struct{}) bool
+	hasParked bool // since TakeTurns
+	next      func() (struct{}, bool)
+	yield     func(struct{}) bool
 }
 
 // Adopt gives a connection's socket to the loop, and returns the fiber that is to serve it. No Read or Write may be in
@@ -76,7 +77,20 @@ func (f *Fiber) resume() {
 }
 
 // Park implements socket.Coroutine.
-func (f *Fiber) Park() { f.yield(struct{}{}) }
+func (f *Fiber) Park() {
+	f.hasParked = true
+	f.yield(struct{}{})
+}
+
+// TakeTurns lets others run, unless the fiber has parked since its last call. It belongs between requests, since one read
+// may bring hundreds that are refused without a wait.
+func (f *Fiber) TakeTurns() {
+	if !f.hasParked {
+		f.Wake()
+		f.Park()
+	}
+	f.hasParked = false
+}
 
 // Wake implements socket.Coroutine. It never blocks.
 func (f *Fiber) Wake() {

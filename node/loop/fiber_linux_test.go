@@ -26,7 +26,7 @@ func must[T any](v T, err error) T {
 // startUnwatched runs a loop with real sockets. It has no watchdog, which would hide a call that blocks.
 func startUnwatched(t *testing.T) *Loop {
 	l := New(must(socket.NewPoller()), func() {})
-	l.partTime = time.Hour
+	l.limits.part = time.Hour
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -103,16 +103,6 @@ func TestAClientThatDoesNotReadDelaysNobody(t *testing.T) {
 	l := startUnwatched(t)
 	dialEcho(t, l).clog()
 	dialEcho(t, l).roundTrip(t)
-}
-
-func TestAClientThatNeverPausesTakesTurns(t *testing.T) {
-	l := startUnwatched(t)
-	eager, other := dialEcho(t, l), dialEcho(t, l)
-	go func() { _, _ = io.Copy(eager.client, rand.Reader) }()
-	go func() { _, _ = io.Copy(io.Discard, eager.client) }()
-	for range 100 {
-		other.roundTrip(t)
-	}
 }
 
 func TestParkedCallsCanBeInterrupted(t *testing.T) {

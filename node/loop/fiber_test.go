@@ -82,10 +82,33 @@ func TestFibersThatBlockStallOthersBriefly(t *testing.T) {
 func TestManyBusyFibersRunSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(socket.NoPoller(), func() {})
-		l.partTime = partTimeFor(32)
+		l.limits = limitsFor(32)
 		const each = 20 * time.Microsecond
-		if got := lastOf(t, l, slices.Repeat([]time.Duration{each}, 100)...); got > l.partTime+each {
+		if got := lastOf(t, l, slices.Repeat([]time.Duration{each}, 100)...); got > l.limits.part+each {
 			t.Errorf("the fiber behind 100 of %v waits %v", each, got)
+		}
+	})
+}
+
+func TestAFiberWithMuchInputSharesCommitsAndTakesTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const reads = 1000
+		l := New(socket.NoPoller(), func() {})
+		commits := 0
+		commit := l.Add(Commit, func() int {
+			commits++
+			return 1
+		})
+		start(t, l)
+		parkedFiber(t, l, func(f *Fiber) {
+			for range reads {
+				commit.Wake()
+				f.TakeTurns()
+			}
+		}).Wake()
+		synctest.Wait()
+		if each := reads / commits; each < gatherRounds || each > 3*gatherRounds {
+			t.Errorf("%d reads share a commit", each)
 		}
 	})
 }

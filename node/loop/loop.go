@@ -31,12 +31,12 @@ const (
 
 // Loop runs fibers and tasks. All tasks must be added before Run.
 type Loop struct {
-	poller   socket.Poller
-	flush    func()
-	tasks    [stages][]*Task
-	fibers   line
-	partTime time.Duration // see partTimeFor
-	began    time.Time
+	poller socket.Poller
+	flush  func()
+	tasks  [stages][]*Task
+	fibers line
+	limits limits
+	began  time.Time
 
 	waiting  atomic.Int32 // clients
 	idle     atomic.Bool  // the runner waits in the poller, or is about to
@@ -44,16 +44,17 @@ type Loop struct {
 
 	progress atomic.Uint64 // grows before and after each turn, and so is odd during one
 	watched  chan struct{} // holds a token if a turn has begun since the watchdog last looked
+	stalls   atomic.Uint64
 }
 
 // New returns a loop without tasks. flush sends what tasks have queued. It is called concurrently, and must not block.
 func New(poller socket.Poller, flush func()) *Loop {
 	return &Loop{
-		poller:   poller,
-		flush:    flush,
-		partTime: partTimeFor(Cores()),
-		began:    time.Now(),
-		watched:  make(chan struct{}, 1),
+		poller:  poller,
+		flush:   flush,
+		limits:  limitsFor(runtime.GOMAXPROCS(0)),
+		began:   time.Now(),
+		watched: make(chan struct{}, 1),
 	}
 }
 
@@ -67,6 +68,7 @@ func (l *Loop) Run(stop <-chan struct{}) {
 	}
 	all.Go(l.makeTurns)
 	for l.awaitStall(stop) {
+		l.stalls.Add(1)
 		l.fibers.handOver() // they may all be about to wait for the same thing
 		all.Go(l.makeTurns)
 	}
@@ -98,6 +100,9 @@ func (l *Loop) awaitStall(stop <-chan struct{}) bool {
 	}
 }
 
+// Stalls returns how often the watchdog has replaced the runner.
+func (l *Loop) Stalls() uint64 { return l.stalls.Load() }
+
 // endTurn reports whether the caller is the first to end a turn: its runner, or the watchdog.
 func (l *Loop) endTurn(turn uint64) bool { return l.progress.CompareAndSwap(turn, turn+1) }
 
@@ -108,6 +113,10 @@ func (l *Loop) makeTurns() {
 		turn := l.progress.Add(1)
 		raise(l.watched)
 		l.turn()
+		busy := l.untilWork() <= 0
+		if !busy { // no further turn is sure to send the acks of this one
+			l.flush()
+		}
 		if !l.endTurn(turn) {
 			l.flush()
 			return
@@ -116,7 +125,9 @@ func (l *Loop) makeTurns() {
 			runtime.Gosched()
 			yieldedAt = l.now()
 		}
-		if l.awaitWork() {
+		if busy {
+			l.poller.Poll()
+		} else if l.awaitWork() {
 			yieldedAt = l.now()
 		}
 	}
@@ -132,7 +143,6 @@ func (l *Loop) awaitWork() (yielded bool) {
 		return false
 	}
 	defer l.idle.Store(false)
-	l.flush()
 	return l.poller.Wait(wait)
 }
 

@@ -127,6 +127,51 @@ func TestASlowDiskLeavesTheLoopUntilItIsQuickAgain(t *testing.T) {
 	})
 }
 
+func TestWhichDisksCountAsSlow(t *testing.T) {
+	const us, ms = time.Microsecond, time.Millisecond
+	for name, c := range map[string]struct {
+		cores, writes int
+		syncs         []time.Duration // over and over
+		slow          bool
+	}{
+		"quick, on a machine that pauses":    {2, 1, []time.Duration{200 * us, 200 * us, 200 * us, 12 * ms}, false},
+		"only now and then quick":            {2, 1, []time.Duration{15 * ms, 15 * ms, 200 * us}, true},
+		"slow and busy":                      {2, 1000, []time.Duration{2 * ms}, true},
+		"busy, without a core to spare":      {2, 50, []time.Duration{ms}, false},
+		"busy, while other cores would wait": {16, 50, []time.Duration{ms}, true},
+	} {
+		l := New(socket.NoPoller(), func() {})
+		l.limits = limitsFor(c.cores)
+		commit := l.Add(Commit, nil)
+		for _, took := range slices.Repeat(c.syncs, slowScore) {
+			commit.rate(took, c.writes)
+		}
+		if got := commit.prefersOwn(); got != c.slow {
+			t.Errorf("%s: slow is %v", name, got)
+		}
+	}
+}
+
+// A flush may log, and the log may be on a disk that hangs.
+func TestAnyFlushMayHang(t *testing.T) {
+	for hanging := range int32(4) {
+		synctest.Test(t, func(t *testing.T) {
+			var flushes atomic.Int32
+			l := New(socket.NoPoller(), func() {
+				if flushes.Add(1) == hanging+1 {
+					time.Sleep(time.Hour)
+				}
+			})
+			other := addJob(l, Step, 0)
+			start(t, l)
+			synctest.Wait()
+			if got := finish(other) + finish(other); got > 10*time.Millisecond {
+				t.Errorf("while flush %d hangs, a task waits %v", hanging, got)
+			}
+		})
+	}
+}
+
 func TestAHeavyRunDelaysNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(socket.NoPoller(), func() {})
@@ -142,14 +187,14 @@ func TestAHeavyRunDelaysNobody(t *testing.T) {
 func TestManyBusyShardsRunSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(socket.NoPoller(), func() {})
-		l.partTime = partTimeFor(32)
+		l.limits = limitsFor(32)
 		const each = 200 * time.Microsecond
 		var shards []*job
 		for range 32 {
 			shards = append(shards, addJob(l, Step, each))
 		}
 		start(t, l)
-		if got := finish(shards...); got > 2*(l.partTime+2*each) { // the first turn may begin before all are due
+		if got := finish(shards...); got > 2*(l.limits.part+2*each) { // the first turn may begin before all are due
 			t.Errorf("32 steps of %v take %v", each, got)
 		}
 	})

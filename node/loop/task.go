@@ -9,16 +9,11 @@ import (
 )
 
 const (
-	// quickRun is the longest run that others may wait for: about a sync of a fast disk. Each item adds quickItem.
-	quickRun  = 750 * time.Microsecond
-	quickItem = 10 * time.Microsecond
-	// A long run raises a task's score by one, and a quick one lowers it by quickWeight. Long runs count for little, because
-	// a busy processor interrupts many runs that would have been quick.
+	// A run that takes n times as long as a quick one raises a task's score by n, and a quick one lowers it by quickWeight.
+	// Long runs count for little, because a busy processor interrupts many runs that would have been quick.
 	quickWeight = 8
 	// slowScore is the score at which a task counts as slow. At zero it is quick again.
 	slowScore = 32
-	// hungRun is so long that one such run makes a task slow.
-	hungRun = 4 * watchEvery
 
 	noAlarm = math.MaxInt64
 )
@@ -131,12 +126,9 @@ func (t *Task) try() (items int) {
 
 // rate scores a run.
 func (t *Task) rate(took time.Duration, items int) {
-	switch {
-	case took > hungRun:
-		t.score = slowScore
-	case took > quickRun+time.Duration(items)*quickItem:
-		t.score = min(t.score+1, slowScore)
-	default:
+	if quick := t.loop.limits.quick(items); took > quick {
+		t.score = min(t.score+int(took/quick), slowScore)
+	} else {
 		t.score = max(t.score-quickWeight, 0)
 	}
 	if t.score == 0 || t.score == slowScore {

@@ -17,9 +17,10 @@ func (l *Loop) crowded() bool { return l.waiting.Load() >= crowd }
 // turn does what is due. See the package comment.
 func (l *Loop) turn() {
 	l.resumeFibers()
+	moreInput := l.fibers.len() > 0 // as on a replica that has no clients, but a busy peer
 	items := l.runStage(Step)
 	crowded := l.crowded()
-	if crowded {
+	if crowded || moreInput {
 		l.gather(items)
 	}
 	l.flush()
@@ -36,9 +37,11 @@ func (l *Loop) gather(items int) {
 		l.resumeFibers()
 		l.poller.Poll()
 		l.resumeFibers()
+		moreInput := l.fibers.len() > 0
 		more := l.runStage(Step)
 		items += more
-		if more == 0 || items >= gatherItems {
+		drained := more == 0 && !moreInput
+		if drained || items >= gatherItems {
 			return
 		}
 	}
@@ -50,7 +53,7 @@ func (l *Loop) resumeFibers() {
 	if n == 0 {
 		return
 	}
-	end := l.now() + l.partTime
+	end := l.now() + l.limits.part
 	for range n {
 		f := l.fibers.pop()
 		switch {
@@ -70,7 +73,7 @@ func (l *Loop) runStage(stage Stage) (items int) {
 	for _, t := range l.tasks[stage] {
 		switch {
 		case !t.claim(began):
-		case t.prefersOwn(), l.now() > began+l.partTime:
+		case t.prefersOwn(), l.now() > began+l.limits.part:
 			raise(t.own)
 		default:
 			items += t.try()

@@ -26,6 +26,7 @@ import (
 // Snapshot is what one scrape reads of a node.
 type Snapshot struct {
 	Shards        step.Stats // the sum over all shards
+	LoopStalls    uint64     // see loop.Loop.Stalls
 	Prefetches    uint64     // rows read outside the shards
 	Store         store.Stats
 	Tasks         progress.Reports // of the shards and the store

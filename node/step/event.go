@@ -27,7 +27,8 @@ type PeerDown hashring.SID
 // PeerUp means that the transport has a connection to this store again.
 type PeerUp hashring.SID
 
-// Synced means that Batch and all of the shard's batches before it are durable.
+// Synced means that Batch and all of the shard's batches before it are durable. The shard reuses them, so the driver must
+// keep none of them.
 type Synced struct {
 	Batch *Batch
 }

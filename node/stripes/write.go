@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -134,6 +135,7 @@ func (c *Counters) setLease(key leaseKey, l lease) {
 // delete removes a striped counter. It clears the stripes before the head too, so that the retry of a delete
 // that stopped halfway still finds them.
 func (c *Counters) delete(ctx context.Context, req *step.Request) *step.Reply {
+	loop.StepAside(ctx) // begin cannot find the fiber in a derived context
 	call := c.begin(context.WithoutCancel(ctx), req)
 	// Stopping before the last step would leave increments behind, so that step gets as much time again.
 	last := *call

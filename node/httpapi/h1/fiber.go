@@ -21,6 +21,7 @@ func (c *conn) serveAsFiber() bool {
 	c.fiber.Run(func() {
 		defer c.survivePanic()
 		for c.serveOne() {
+			c.fiber.TakeTurns()
 		}
 	})
 	return true

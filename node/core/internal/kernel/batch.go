@@ -25,10 +25,11 @@ type batches struct {
 	ops       fifo.Queue[waiter[uint64]]
 	callbacks fifo.Queue[waiter[func()]]
 
-	// Estimates of how many rows the next batch will have.
-	records int
-	strong  int
+	spare []*step.Batch // durable and emptied, for reuse
 }
+
+// maxSpareBatches is more than the steps of a shard between two syncs of a quick disk.
+const maxSpareBatches = 8
 
 // waiter is something that waits until the batches up to seq are durable.
 type waiter[T any] struct {
@@ -90,9 +91,6 @@ func (k *Kernel) WhenAllDurable(do func()) { k.WhenDurable(k.batches.last, do) }
 // memory that the effect takes until it is durable, in bytes.
 func (k *Kernel) StageStrong(p uint32, w *strong.Write, size int) uint64 {
 	batch := k.openBatch()
-	if batch.Strong == nil {
-		batch.Strong = make([]step.StrongWrite, 0, min(k.batches.strong, overlay.MaxSpare)+1)
-	}
 	batch.Strong = append(batch.Strong, step.StrongWrite{Partition: p, Write: *w})
 	k.batches.count(size)
 	return batch.Seq
@@ -103,12 +101,35 @@ func (k *Kernel) openBatch() *step.Batch {
 	b := &k.batches
 	if b.open == nil {
 		b.last++
-		b.open = &step.Batch{Seq: b.last, TimeMS: k.now.Cluster.BestMS()}
-		if b.records > 0 {
-			b.open.Records = make([]step.RecordWrite, 0, min(b.records, overlay.MaxSpare)+1)
-		}
+		b.open = b.emptyBatch()
+		b.open.Seq = b.last
+		b.open.TimeMS = k.now.Cluster.BestMS()
 	}
 	return b.open
+}
+
+// emptyBatch returns a spare batch, or else a new one.
+func (b *batches) emptyBatch() *step.Batch {
+	n := len(b.spare)
+	if n == 0 {
+		return &step.Batch{}
+	}
+	batch := b.spare[n-1]
+	b.spare[n-1] = nil
+	b.spare = b.spare[:n-1]
+	return batch
+}
+
+// recycle keeps the arrays of a durable batch for a later one. They are a seventh of what a small write allocates.
+func (b *batches) recycle(batch *step.Batch) {
+	large := max(cap(batch.Records), cap(batch.Tallies), cap(batch.Strong)) > overlay.MaxSpare
+	if large || len(b.spare) == maxSpareBatches {
+		return
+	}
+	clear(batch.Records)
+	clear(batch.Strong)
+	*batch = step.Batch{Records: batch.Records[:0], Tallies: batch.Tallies[:0], Strong: batch.Strong[:0]}
+	b.spare = append(b.spare, batch)
 }
 
 // after iterates over the batches that follow seq and are not known to be durable, the open one included.
@@ -152,8 +173,6 @@ func (k *Kernel) closeBatch() {
 		p.saveCounters(b.open)
 	}
 	b.touched = b.touched[:0]
-	b.records = len(b.open.Records)
-	b.strong = max(len(b.open.Strong), b.strong*3/4)
 	b.closed.Push(b.open)
 	k.ready.Batch = b.open
 	b.open = nil
@@ -162,15 +181,15 @@ func (k *Kernel) closeBatch() {
 // MarkDurable records that the batches up to seq are synced. ResumeCallbacks and ResumeOps must follow.
 func (c Control) MarkDurable(seq uint64) {
 	b := &c.k.batches
+	for b.closed.Len() > 0 && (*b.closed.First()).Seq <= seq {
+		b.recycle(b.closed.Pop())
+	}
 	if plant.Is(plant.SyncCountsAhead) {
 		seq = min(seq+1, b.last)
 	}
 	b.durable = max(b.durable, seq)
 	c.k.Records.staged.Settle(b.durable)
 	c.k.Hints.staged.Settle(b.durable)
-	for b.closed.Len() > 0 && (*b.closed.First()).Seq <= b.durable {
-		b.closed.Pop()
-	}
 	for b.sizes.Len() > 0 && b.sizes.First().seq <= b.durable {
 		b.stagedBytes -= b.sizes.Pop().what
 	}

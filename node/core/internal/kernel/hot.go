@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/internal/topk"
@@ -180,7 +181,7 @@ func (h *HotKeys) tick(threshold float64) {
 	s.Cooled = s.Heated - uint64(len(h.keys))
 	s.Recent = h.recent(before)
 
-	s.Keys = nil
+	s.Keys = slices.Grow([]step.HotKey(nil), len(h.keys))
 	for _, key := range h.keys {
 		key.age()
 		s.Keys = append(s.Keys, key.stats)
@@ -193,9 +194,9 @@ func (h *HotKeys) keepHot(items []topk.Item, before []*HotKey, threshold float64
 	for _, item := range items {
 		rate := item.Least()
 		h.stats.Busiest = max(h.stats.Busiest, rate)
-		wasHot := findHot(before, item.Group, item.Name)
+		wasHot := withHash(before, item.Hash)
 		switch {
-		case findHot(h.keys, item.Group, item.Name) != nil: // by its reads as well as its writes
+		case withHash(h.keys, item.Hash) != nil: // by its reads as well as its writes
 		case wasHot != nil && rate >= threshold/2:
 			h.keys = append(h.keys, wasHot)
 		case rate >= threshold:
@@ -218,8 +219,9 @@ func (key *HotKey) age() {
 
 // recent returns the next HotStats.Recent, given the keys that were hot before this tick.
 func (h *HotKeys) recent(before []*HotKey) (out []step.HotKey) {
+	out = slices.Grow(out, len(h.stats.Recent))
 	add := func(key *step.HotKey, seconds int) {
-		if seconds <= cooledFor && len(out) < HotSketchSize && findHot(h.keys, key.Bucket, key.Key) == nil {
+		if seconds <= cooledFor && len(out) < HotSketchSize && withHash(h.keys, key.Hash) == nil {
 			out = append(out, step.HotKey{Bucket: key.Bucket, Key: key.Key, Hash: key.Hash, Seconds: seconds})
 		}
 	}
@@ -231,6 +233,16 @@ func (h *HotKeys) recent(before []*HotKey) (out []step.HotKey) {
 		add(key, key.Seconds+1)
 	}
 	return out
+}
+
+// withHash tells keys apart as the sketches do. That is enough for counting, but not for serving a request.
+func withHash(keys []*HotKey, hash uint64) *HotKey {
+	for _, key := range keys {
+		if key.stats.Hash == hash {
+			return key
+		}
+	}
+	return nil
 }
 
 func findHot(keys []*HotKey, bucket string, name []byte) *HotKey {

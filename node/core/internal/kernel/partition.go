@@ -34,6 +34,7 @@ type Partition struct {
 
 	buckets  map[hashring.BucketID]*heldBucket // those with records; includes staged writes
 	totals   step.Totals                       // their sum
+	lastHeld *heldBucket                       // one of them, or nil; it spares most writes the cache misses of the map
 	trees    []Tree
 	observer Observer // nil: none
 

@@ -105,16 +105,9 @@ func (p *Partition) noteGuess(b hashring.BucketID) {
 func (p *Partition) stageTally(w *step.TallyWrite) {
 	w.Partition = p.id
 	batch := p.k.openBatch()
-	if batch.Tallies == nil {
-		batch.Tallies = make([]step.TallyWrite, 0, cap(batch.Records))
-	}
 	batch.Tallies = append(batch.Tallies, *w)
 
-	held := p.buckets[w.Bucket]
-	if held == nil {
-		held = &heldBucket{BucketSummary: step.BucketSummary{Bucket: w.Bucket}, n: p.widthOf(w.Bucket)}
-		p.buckets[w.Bucket] = held
-	}
+	held := p.hold(w.Bucket)
 	before := held.Totals
 	held.Apply(w)
 	if held.Negative() && !p.k.ring.Deleted(w.Bucket) {
@@ -123,10 +116,23 @@ func (p *Partition) stageTally(w *step.TallyWrite) {
 	p.totals = p.totals.Minus(before).Plus(held.Totals)
 	if held.Empty() {
 		delete(p.buckets, w.Bucket)
+		p.lastHeld = nil
 	}
 	if tree := p.TreeOf(held.n); tree != nil {
 		tree.Add(w.Leaf, w.Digest)
 	}
+}
+
+// hold returns a bucket's summary, and creates it if necessary.
+func (p *Partition) hold(b hashring.BucketID) *heldBucket {
+	if p.lastHeld != nil && p.lastHeld.Bucket == b {
+		return p.lastHeld
+	}
+	if p.buckets[b] == nil {
+		p.buckets[b] = &heldBucket{BucketSummary: step.BucketSummary{Bucket: b}, n: p.widthOf(b)}
+	}
+	p.lastHeld = p.buckets[b]
+	return p.lastHeld
 }
 
 // widthOf returns the N of the tree that the ring puts a bucket into, or 0 if the ring lacks the bucket.

@@ -49,6 +49,7 @@ type Book struct {
 type partition struct {
 	seq      uint64 // the last batch that has changed one of its tallies since Open
 	accounts map[hashring.BucketID]*account
+	last     *account // one of them, or nil; it spares most writes the cache misses of the map
 }
 
 // account is what is in memory of one tally.
@@ -181,12 +182,21 @@ func (b *Book) partition(p uint32) *partition {
 }
 
 func (part *partition) account(p uint32, bucket hashring.BucketID) *account {
+	if part.last != nil && part.last.summary.Bucket == bucket {
+		return part.last
+	}
 	a := part.accounts[bucket]
 	if a == nil {
 		a = &account{partition: p, summary: step.BucketSummary{Bucket: bucket}}
 		part.accounts[bucket] = a
 	}
+	part.last = a
 	return a
+}
+
+func (part *partition) forget(bucket hashring.BucketID) {
+	delete(part.accounts, bucket)
+	part.last = nil
 }
 
 func (a *account) add(w *step.TallyWrite) {

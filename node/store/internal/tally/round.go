@@ -102,7 +102,7 @@ func (b *Book) noteFolded(f fold) {
 		a.waiting = nil
 	}
 	if f.size == 0 {
-		delete(b.partitions[a.partition].accounts, a.summary.Bucket)
+		b.partitions[a.partition].forget(a.summary.Bucket)
 	}
 }
 
