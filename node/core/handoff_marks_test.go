@@ -61,10 +61,18 @@ func (w *world) count(from, to string, kind step.Kind) *sent {
 func TestNobodyStandsInSoAMark(t *testing.T) {
 	w := newWorld(t, "abc", 1)
 	w.view("", "ab")
-	var batches []*step.Batch
-	w.onSync = func(n *wnode, b []*step.Batch) {
-		if n.name == "a" {
-			batches = append(batches, b...)
+	rows := 0
+	w.onSync = func(n *wnode, batches []*step.Batch) {
+		if n.name != "a" {
+			return
+		}
+		for _, b := range batches {
+			for _, c := range b.Counters {
+				if len(c.Counters.Hints) > 0 && len(b.Records) == 0 {
+					t.Error("a mark in a batch without its write")
+				}
+			}
+			rows += len(b.Records)
 		}
 	}
 	for i := range 50 {
@@ -73,18 +81,10 @@ func TestNobodyStandsInSoAMark(t *testing.T) {
 	}
 	w.run(10 * time.Second)
 	w.expect("marks", w.marks(), "a>c")
-	rows, marks := 0, 0
-	for _, b := range batches {
-		for _, c := range b.Counters {
-			if len(c.Counters.Hints) > 0 && len(b.Records) == 0 {
-				t.Error("a mark in a batch without its write")
-			}
-		}
-		rows += len(b.Records)
-	}
 	if s := w.node("a").core.Stats(); s.MarksMade != 1 || s.Marks != 1 || rows != 50 {
-		t.Errorf("%d marks made, %d stand, %d records, %d", s.MarksMade, s.Marks, rows, marks)
+		t.Errorf("%d marks made, %d stand, %d records", s.MarksMade, s.Marks, rows)
 	}
+	w.onSync = nil
 	first := w.line("a", "c").Dirty
 	w.crash(w.node("a"), false)
 	w.start(w.node("a"), true)

@@ -51,7 +51,7 @@ var parts = []part{
 	{"strong", shape{strong: true}, []figure{
 		{name: "strong PUT rate", phase: put64, of: rate, against: earlier, least: 1.3},
 	}},
-	{"single", shape{single: true}, []figure{
+	{"single", shape{nodes: 1}, []figure{
 		{name: "PUT rate of a single node", phase: put64, of: rate, against: earlier, least: 1.1},
 	}},
 	{"slow", shape{slowSyncs: true}, []figure{

@@ -35,7 +35,8 @@ func Run(ctx context.Context, args []string) error {
 		names = append(names, p.name)
 	}
 	fs := o.Flags("speed")
-	only := fs.String("only", strings.Join(names, ","), "the parts to measure; peers needs etcd and valkey-server, and slow needs strace")
+	only := fs.String("only", strings.Join(names, ","),
+		"the parts to measure, or also capacity. That needs etcd and Cassandra; peers needs etcd and valkey-server; slow needs strace")
 	fs.StringVar(&o.old, "old", "", "the earlier quorate binary; the floors are set against c6681cf")
 	fs.IntVar(&o.rounds, "rounds", 9, "rounds of each comparison")
 	fs.IntVar(&o.keys, "keys", 10_000, "distinct keys, all loaded first")
@@ -44,7 +45,7 @@ func Run(ctx context.Context, args []string) error {
 	if err := harness.Parse(fs, args); err != nil {
 		return err
 	}
-	picked, err := harness.Pick(*only, names)
+	picked, err := harness.Pick(*only, append(names, capacity))
 	switch {
 	case err != nil:
 		return err
@@ -71,6 +72,9 @@ func (o *options) measureAll(ctx context.Context, picked []string) error {
 			break
 		}
 	}
+	if failed == nil && slices.Contains(picked, capacity) {
+		failed = o.measureCapacities(ctx, table)
+	}
 	return errors.Join(failed, o.Publish(table.Markdown(), table), table.Missed())
 }
 
@@ -79,14 +83,11 @@ func (o *options) measure(ctx context.Context, p part, table *harness.Table) err
 	keys := load.NewKeyspace(o.keys)
 	var systems []*system
 	for _, name := range p.systems() {
-		s, err := o.start(ctx, name, p.shape)
+		s, err := o.startLoaded(ctx, name, p.shape, keys)
 		if err != nil {
-			return fmt.Errorf("start %s: %w", name, err)
-		}
-		defer s.stop()
-		if _, err := s.run(ctx, keys, "load:64:80:uniform", load.Options{}); err != nil {
 			return err
 		}
+		defer s.stop()
 		systems = append(systems, s)
 	}
 	byPhase := map[string]runs{}

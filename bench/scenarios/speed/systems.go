@@ -1,6 +1,7 @@
 package speed
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -12,17 +13,23 @@ import (
 
 // The systems.
 const (
-	current = "quorate"
-	twin    = "itself"
-	earlier = "-old"
-	valkey  = "Valkey"
-	etcd    = "etcd"
+	current   = "quorate"
+	twin      = "itself"
+	earlier   = "-old"
+	valkey    = "Valkey"
+	etcd      = "etcd"
+	cassandra = "Cassandra"
 )
 
 const copies = 3
 
 // shape says how the clusters of a part differ from three plain nodes with an eventual bucket.
-type shape struct{ single, strong, peerTLS, slowSyncs bool }
+type shape struct {
+	nodes                      int // 0: one for each copy
+	strong, peerTLS, slowSyncs bool
+}
+
+func (sh shape) size() int { return cmp.Or(sh.nodes, copies) }
 
 type cluster interface {
 	Addrs() []string
@@ -35,6 +42,19 @@ type system struct {
 	cluster
 	name   string
 	driver load.Driver
+}
+
+// startLoaded starts a system, and writes all keys.
+func (o *options) startLoaded(ctx context.Context, name string, sh shape, keys *load.Keyspace) (*system, error) {
+	s, err := o.start(ctx, name, sh)
+	if err != nil {
+		return nil, fmt.Errorf("start %s: %w", name, err)
+	}
+	if _, err := s.run(ctx, keys, "load:64:80:uniform", load.Options{}); err != nil {
+		s.stop()
+		return nil, err
+	}
+	return s, nil
 }
 
 func (o *options) start(ctx context.Context, name string, sh shape) (*system, error) {
@@ -50,7 +70,10 @@ func (o *options) start(ctx context.Context, name string, sh shape) (*system, er
 		s.cluster, err = servers.StartValkey(ctx, dir, copies-1)
 	case etcd:
 		driver, opts = "etcd", nil
-		s.cluster, err = servers.StartEtcd(ctx, dir, copies)
+		s.cluster, err = servers.StartEtcd(ctx, dir, sh.size())
+	case cassandra:
+		driver, opts = "cassandra", nil
+		s.cluster, err = servers.StartCassandra(ctx, dir, sh.size())
 	case earlier:
 		s.cluster, err = sh.start(ctx, o.old, dir)
 	default:
@@ -68,10 +91,7 @@ func (o *options) start(ctx context.Context, name string, sh shape) (*system, er
 }
 
 func (sh shape) start(ctx context.Context, bin, dir string) (_ *servers.Quorate, err error) {
-	nodes := copies
-	if sh.single {
-		nodes = 1
-	}
+	nodes := sh.size()
 	var env []string
 	switch {
 	case sh.peerTLS:
@@ -86,8 +106,9 @@ func (sh shape) start(ctx context.Context, bin, dir string) (_ *servers.Quorate,
 	if err != nil {
 		return nil, err
 	}
-	majority := nodes/2 + 1
-	bucket := protocol.Bucket{Name: "bench", Mode: protocol.ModeEventual, Conflict: "lww", N: nodes, R: majority, W: majority}
+	n := min(nodes, copies)
+	majority := n/2 + 1
+	bucket := protocol.Bucket{Name: "bench", Mode: protocol.ModeEventual, Conflict: "lww", N: n, R: majority, W: majority}
 	if sh.strong {
 		bucket = protocol.Bucket{Name: "bench", Mode: protocol.ModeStrong}
 	}
