@@ -68,7 +68,7 @@ func TestMeasure(t *testing.T) {
 	if m.Verdict != AimMet {
 		t.Errorf("got %+v, want the aim met", m)
 	}
-	m = Measure(find(t, "cpu-get-r1"), rounds)
+	m = Measure(of("cpu", "CPU", "us", Need{HTTP, sget64}, cpu, 32, 26), rounds)
 	if m.Median != 30 || m.Verdict != FloorMet {
 		t.Errorf("30 us of 32 and 26: %+v", m)
 	}
@@ -102,7 +102,8 @@ func TestNothingIsMetByMistake(t *testing.T) {
 	late := r[open]
 	late.Target, late.P99 = 10000, 900
 	r[open] = late
-	if m := Measure(find(t, "open-10k"), []Runs{r}); m.Verdict != Missed || !strings.Contains(m.Why, "only 100 of 10000") {
+	withFloor := of("open", "p99", "ms", open, p99, 15, 9)
+	if m := Measure(withFloor, []Runs{r}); m.Verdict != Missed || !strings.Contains(m.Why, "only 100 of 10000") {
 		t.Errorf("a rate not reached: %+v", m)
 	}
 	lossy := roundOf(map[string]float64{HTTP: 100})
@@ -258,7 +259,7 @@ func TestPlot(t *testing.T) {
 			t.Errorf("no %q in\n%s", want, svg)
 		}
 	}
-	f := find(t, "cpu-put")
+	f := of("cpu", "CPU", "us", Need{HTTP, put64}, cpu, 80, 60)
 	if f.times(80) != 1 || f.times(40) != 2 || f.times(0) != plotMax || plotX(99) != plotLabel+plotWidth {
 		t.Error("the plot's scale is off")
 	}

@@ -33,7 +33,7 @@ type epoll struct {
 	state atomic.Int32 // see wait_linux.go
 
 	// Used only by Wait. The methods are bound once, which saves two allocations for each sleep.
-	shortWaits int // in a row
+	score      int
 	armed      bool
 	armFunc    func(uintptr) bool
 	disarmFunc func(uintptr)

@@ -61,7 +61,7 @@ func TestAWaitSeesInputThatCameBeforeIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stop()
-	for i := range 2 * busyStreak {
+	for i := range 2 * busyScore {
 		if _, err := a.Write([]byte{0}); err != nil {
 			t.Fatal(err)
 		}

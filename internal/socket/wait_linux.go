@@ -13,8 +13,13 @@ import (
 // meanwhile, which costs a quiet node more than its requests do. To sleep in Go's poller costs nothing while it lasts, and
 // another goroutine can end it without a system call. So Wait blocks only while sockets keep ending it soon.
 const (
-	shortWait  = 2 * time.Millisecond // also the longest time to block
-	busyStreak = 16                   // short waits in a row; more than one request causes
+	shortWait = 2 * time.Millisecond // also the longest time to block
+
+	// A short wait adds one to the score, up to maxScore. From busyScore on, which is more than one request causes, Wait blocks.
+	busyScore = 16
+	maxScore  = 48
+	// Any other wait takes away missWeight. A busy node has a few of them too.
+	missWeight = 12
 )
 
 // The states of an epoll.
@@ -47,7 +52,7 @@ func (p *epoll) openOuter() error {
 func (p *epoll) Wait(d time.Duration) (yielded bool) {
 	defer p.state.Store(awake)
 	began := time.Now()
-	if p.shortWaits < busyStreak {
+	if p.score < busyScore {
 		yielded = p.sleep(began.Add(d))
 		p.endWait(began)
 		p.Poll()
@@ -64,9 +69,9 @@ func (p *epoll) Wait(d time.Duration) (yielded bool) {
 func (p *epoll) endWait(began time.Time) {
 	byGoroutine := p.state.Swap(awake) == interrupted
 	if byGoroutine || time.Since(began) >= shortWait {
-		p.shortWaits = 0
+		p.score = max(p.score-missWeight, 0)
 	} else {
-		p.shortWaits++
+		p.score = min(p.score+1, maxScore)
 	}
 }
 

@@ -18,7 +18,7 @@
 //   - when a fiber steps aside, before it blocks or works for long;
 //   - if its part of the turn has used up its time, which spreads a high load over all cores.
 //
-// If a turn stalls all the same, as when a disk begins to hang, a watchdog starts another runner within 10 ms.
+// If a turn stalls all the same, as when a disk begins to hang, a watchdog starts another runner after 10 ms.
 //
 // # Invariants
 //

@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// watchEvery is the watchdog's period. A turn that lasts for a whole period counts as stalled.
-	watchEvery = 5 * time.Millisecond
+	// stallAfter is how long a turn may last before the watchdog replaces its runner.
+	stallAfter = 10 * time.Millisecond
 	// yieldEvery is less than the 10 ms after which Go preempts a goroutine. That costs a signal, and sets Go's monitor
 	// thread polling at its highest rate.
 	yieldEvery = 7 * time.Millisecond
@@ -42,19 +42,20 @@ type Loop struct {
 	idle     atomic.Bool  // the runner waits in the poller, or is about to
 	stopping atomic.Bool
 
-	progress atomic.Uint64 // grows before and after each turn, and so is odd during one
-	watched  chan struct{} // holds a token if a turn has begun since the watchdog last looked
-	stalls   atomic.Uint64
+	progress  atomic.Uint64 // grows before and after each turn, and so is odd during one
+	turnBegan atomic.Int64  // by now
+	watchdog  *time.Timer   // each turn puts it off, so that it costs a busy loop no goroutine switch
+	stalls    atomic.Uint64
 }
 
 // New returns a loop without tasks. flush sends what tasks have queued. It is called concurrently, and must not block.
 func New(poller socket.Poller, flush func()) *Loop {
 	return &Loop{
-		poller:  poller,
-		flush:   flush,
-		limits:  limitsFor(runtime.GOMAXPROCS(0)),
-		began:   time.Now(),
-		watched: make(chan struct{}, 1),
+		poller:   poller,
+		flush:    flush,
+		limits:   limitsFor(runtime.GOMAXPROCS(0)),
+		began:    time.Now(),
+		watchdog: time.NewTimer(longestWait),
 	}
 }
 
@@ -83,18 +84,17 @@ func (l *Loop) stop() {
 	l.fibers.close()
 }
 
-// awaitStall is the watchdog. It returns true when it has dismissed a runner, and false when stop is closed. It sleeps while
-// the loop does.
+// awaitStall is the watchdog. It returns true when it has dismissed a runner, and false when stop is closed.
 func (l *Loop) awaitStall(stop <-chan struct{}) bool {
 	for {
 		select {
-		case <-l.watched:
+		case <-l.watchdog.C:
 		case <-stop:
 			return false
 		}
 		turn := l.progress.Load()
-		time.Sleep(watchEvery)
-		if turn%2 == 1 && l.endTurn(turn) {
+		overdue := l.now()-time.Duration(l.turnBegan.Load()) >= stallAfter // the timer may be an earlier turn's
+		if turn%2 == 1 && overdue && l.endTurn(turn) {
 			return true
 		}
 	}
@@ -103,6 +103,14 @@ func (l *Loop) awaitStall(stop <-chan struct{}) bool {
 // Stalls returns how often the watchdog has replaced the runner.
 func (l *Loop) Stalls() uint64 { return l.stalls.Load() }
 
+// beginTurn puts a turn under watch, and returns its number.
+func (l *Loop) beginTurn() uint64 {
+	l.turnBegan.Store(int64(l.now()))
+	turn := l.progress.Add(1)
+	l.watchdog.Reset(stallAfter)
+	return turn
+}
+
 // endTurn reports whether the caller is the first to end a turn: its runner, or the watchdog.
 func (l *Loop) endTurn(turn uint64) bool { return l.progress.CompareAndSwap(turn, turn+1) }
 
@@ -110,8 +118,7 @@ func (l *Loop) endTurn(turn uint64) bool { return l.progress.CompareAndSwap(turn
 func (l *Loop) makeTurns() {
 	yieldedAt := l.now()
 	for !l.stopping.Load() {
-		turn := l.progress.Add(1)
-		raise(l.watched)
+		turn := l.beginTurn()
 		l.turn()
 		busy := l.untilWork() <= 0
 		if !busy { // no further turn is sure to send the acks of this one

@@ -99,7 +99,7 @@ func TestAHangingTaskStallsOthersOnceAndBriefly(t *testing.T) {
 			l := New(socket.NoPoller(), func() {})
 			hanging, other := addJob(l, stage, time.Hour), addJob(l, Step, 0)
 			start(t, l)
-			finish(other) // the watchdog is in the middle of a period
+			finish(other)
 			hanging.Wake()
 			synctest.Wait()
 			if first, second := finish(other), finish(other); first > 10*time.Millisecond || second > 0 {
@@ -240,7 +240,7 @@ func TestEveryWakeIsFollowedByARun(t *testing.T) {
 				served++
 				close(<-waiting)
 			}
-			time.Sleep(time.Duration(served%3) * watchEvery)
+			time.Sleep(time.Duration(served%3) * stallAfter)
 			return 1
 		})
 		start(t, l)

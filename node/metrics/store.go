@@ -66,7 +66,7 @@ var storeMetrics = []metric{
 		"Rows read outside the shards because reads from the disk were slow.",
 		func(s *Snapshot) float64 { return float64(s.Prefetches) }),
 	counter("loop_stalls_total",
-		"Times that all requests waited 5 to 10 ms for one turn of the event loop, as when the disk hangs or the processor is taken away.",
+		"Times that all requests waited 10 ms for one turn of the event loop, as when the disk hangs or the processor is taken away.",
 		func(s *Snapshot) float64 { return float64(s.LoopStalls) }),
 	gauge("disk_free_bytes",
 		"Free space in the data directory's file system, the spare file included.",

@@ -19,6 +19,7 @@ import (
 func (h *History) Seal() (save func() (state []byte)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.distribute()
 	f := h.open
 	if len(f.drafts) == 0 {
 		state := h.state()

@@ -10,6 +10,7 @@ func (h *History) Cut() { h.cut(0) }
 func (h *History) cut(size int64) (fits bool) {
 	room, now := h.o.Room(), h.o.Now()
 	h.mu.Lock()
+	h.distribute()
 	// Taking half of what it could have leaves the other half to the data, until there is nothing left to share.
 	allowed := min(h.o.MaxBytes, max((h.bytes+room)/2, leastBytes))
 	bytes, blocks := h.bytes+size, h.blocks

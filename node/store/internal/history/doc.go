@@ -8,6 +8,7 @@
 //
 //  1. A commit describes its changes in a Note, which goes into the log's frame with its rows. That costs no sync.
 //  2. Once the frame is durable, the note's changes are appended to the last blocks of their streams, in memory.
+//     Eventual ones pass through a short backlog.
 //  3. A checkpoint writes all those blocks to one file, with an index. The same write that marks the log's segment as
 //     covered records that file as the newest.
 //  4. The oldest files are deleted when they are too old, or take too much.

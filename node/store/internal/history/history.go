@@ -49,6 +49,7 @@ type History struct {
 	saved   []*file // oldest first, with consecutive numbers
 	bytes   int64   // of the saved files
 	blocks  int     // in all streams
+	backlog []byte  // see addLater
 
 	failures atomic.Int64
 }
@@ -80,9 +81,10 @@ func (h *History) Note(note []byte, valueOf func(key []byte) []byte) (held int) 
 			timeMS = int64(field)
 		case eventChange:
 			h.stamp = step.NextStamp(h.stamp, timeMS)
-			h.add(eventualStream(field), h.stamp, hashring.BucketID(d.Uvarint()), d.Bytes())
+			h.addLater(eventualStream(field), h.stamp, hashring.BucketID(d.Uvarint()), d.Bytes())
 		case eventBreak:
 			h.stamp = step.NextStamp(h.stamp, timeMS)
+			h.distribute()
 			h.cutFrom(eventualStream(field), 0).last = h.stamp
 		case eventEntry:
 			index, at, size := d.Uvarint(), d.Uvarint(), d.Uvarint()
@@ -155,6 +157,28 @@ func (h *History) addEntry(id streamID, index uint64, entry []byte) {
 	}
 	s.last = index - 1
 	h.add(id, index, 0, entry)
+}
+
+// maxBacklog is about 2,000 changes.
+const maxBacklog = 64 << 10
+
+// addLater is add for an eventual stream. A commit has about one change for each stream that it touches, which misses the
+// processor's cache five times. So changes wait in one backlog until there are many, or somebody needs the streams.
+func (h *History) addLater(id streamID, stamp uint64, bucket hashring.BucketID, key []byte) {
+	h.backlog = fields.AppendUvarints(h.backlog, uint64(id), stamp, uint64(bucket))
+	h.backlog = fields.AppendBytes(h.backlog, key)
+	if len(h.backlog) >= maxBacklog {
+		h.distribute()
+	}
+}
+
+// distribute moves the backlog to its streams.
+func (h *History) distribute() {
+	d := fields.Read(h.backlog)
+	for d.More() {
+		h.add(streamID(d.Uvarint()), d.Uvarint(), hashring.BucketID(d.Uvarint()), d.Bytes())
+	}
+	h.backlog = h.backlog[:0]
 }
 
 // add appends an item to a stream.

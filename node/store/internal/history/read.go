@@ -115,6 +115,7 @@ type located struct {
 func (h *History) find(id streamID, after uint64, buckets bucketSet) (found *located, whole bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.distribute()
 	s := h.streams[id]
 	if s == nil {
 		return nil, true

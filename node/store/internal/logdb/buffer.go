@@ -6,7 +6,6 @@ import (
 	"hash/maphash"
 	"math"
 	"math/bits"
-	"slices"
 	"sync"
 	"sync/atomic"
 )
@@ -126,7 +125,9 @@ func (b *buffer) put(key, row []byte) (added ref) {
 	}
 	e, hash := b.entries, b.hash(key)
 	if need := 2*entryHeader + len(key) + len(row); need > cap(e)-len(e) {
-		e = slices.Grow(e, max(need, min(3*len(e), b.limit+b.limit/16-len(e)))) // few, large steps
+		room := max(need, min(3*len(e), b.limit+b.limit/16-len(e))) // few, large steps
+		// slices.Grow would write zeros to all of it, and the commit would wait for thousands of page faults.
+		e = append(make(entries, 0, len(e)+max(room, len(e)/4)), e...)
 	}
 	added = none
 	s := b.find(hash, key)

@@ -42,14 +42,24 @@ type Book struct {
 	round       round
 	key, row    []byte // scratch
 
-	mu         sync.Mutex // changing an account takes both locks
+	mu         sync.Mutex // changing an account takes both locks, except in distribute
 	partitions map[uint32]*partition
+	backlog    []committed // not in their accounts yet
+}
+
+// maxBacklog is the number of changes that are added to their accounts together. Those of one commit would each miss the
+// processor's cache several times.
+const maxBacklog = 1024
+
+// committed is a durable change, and its batch.
+type committed struct {
+	seq uint64
+	step.TallyWrite
 }
 
 type partition struct {
 	seq      uint64 // the last batch that has changed one of its tallies since Open
 	accounts map[hashring.BucketID]*account
-	last     *account // one of them, or nil; it spares most writes the cache misses of the map
 }
 
 // account is what is in memory of one tally.
@@ -65,6 +75,7 @@ type account struct {
 func (b *Book) Buckets(p uint32) (out []step.BucketSummary) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.distribute()
 	for _, a := range b.partition(p).accounts {
 		if !a.summary.Empty() {
 			out = append(out, a.summary)
@@ -98,6 +109,7 @@ func (b *Book) Tally(p uint32, bucket hashring.BucketID) (t step.Tally, seq uint
 func (b *Book) copyAccount(p uint32, bucket hashring.BucketID) (a *account, seq uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.distribute()
 	part := b.partition(p)
 	if own := part.accounts[bucket]; own != nil {
 		a = new(*own)
@@ -161,15 +173,27 @@ func (b *Book) Write(rows *leveldb.Batch, batches []*step.Batch) error {
 	}
 	for _, batch := range batches {
 		for i := range batch.Tallies {
-			w := &batch.Tallies[i]
-			part := b.partition(w.Partition)
-			part.seq = batch.Seq
-			part.account(w.Partition, w.Bucket).add(w)
+			b.backlog = append(b.backlog, committed{batch.Seq, batch.Tallies[i]})
 		}
+	}
+	if len(b.backlog) >= maxBacklog {
+		b.distribute()
 	}
 	b.next++
 	b.grown += size
 	return nil
+}
+
+// distribute moves the backlog to its accounts, and must precede every look at one. The caller holds mu. Only the end of
+// Write adds to the backlog, so once a commit has called this, the calls of readers change nothing under it.
+func (b *Book) distribute() {
+	for i := range b.backlog {
+		c := &b.backlog[i]
+		part := b.partition(c.Partition)
+		part.seq = c.seq
+		part.account(c.Partition, c.Bucket).add(&c.TallyWrite)
+	}
+	b.backlog = b.backlog[:0]
 }
 
 func (b *Book) partition(p uint32) *partition {
@@ -182,21 +206,12 @@ func (b *Book) partition(p uint32) *partition {
 }
 
 func (part *partition) account(p uint32, bucket hashring.BucketID) *account {
-	if part.last != nil && part.last.summary.Bucket == bucket {
-		return part.last
-	}
 	a := part.accounts[bucket]
 	if a == nil {
 		a = &account{partition: p, summary: step.BucketSummary{Bucket: bucket}}
 		part.accounts[bucket] = a
 	}
-	part.last = a
 	return a
-}
-
-func (part *partition) forget(bucket hashring.BucketID) {
-	delete(part.accounts, bucket)
-	part.last = nil
 }
 
 func (a *account) add(w *step.TallyWrite) {

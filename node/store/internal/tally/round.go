@@ -63,6 +63,7 @@ func (b *Book) beginRound() bool {
 
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.distribute()
 	for _, part := range b.partitions {
 		for _, a := range part.accounts {
 			if len(a.waiting) > 0 || a.summary.Empty() {
@@ -75,6 +76,9 @@ func (b *Book) beginRound() bool {
 
 // fold adds a tally's new row, which includes all commits before this one. It deletes a row that is of no more use.
 func (b *Book) fold(rows *leveldb.Batch, a *account) (fold, error) {
+	b.mu.Lock()
+	b.distribute()
+	b.mu.Unlock()
 	b.key = layout.AppendTallyKey(b.key[:0], a.partition, a.summary.Bucket)
 	if a.summary.Empty() && len(a.waiting) == 0 && a.through < b.first {
 		rows.Delete(b.key)
@@ -102,7 +106,7 @@ func (b *Book) noteFolded(f fold) {
 		a.waiting = nil
 	}
 	if f.size == 0 {
-		b.partitions[a.partition].forget(a.summary.Bucket)
+		delete(b.partitions[a.partition].accounts, a.summary.Bucket)
 	}
 }
 
