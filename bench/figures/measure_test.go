@@ -204,7 +204,8 @@ func TestTable(t *testing.T) {
 	text := Table(measured(r, r))
 	for _, want := range []string{
 		"| HTTP PUT against etcd, 64 clients | 3.00x | 4.00x | 1.50x (1.50 to 1.50) | **missed** | 0.10 |",
-		"| server CPU of an HTTP GET with r=1, 64 clients | at most 32 us | at most 26 us | 30 us (30 to 30) | floor met | 0.10 |",
+		"| server CPU of an HTTP GET with r=1, 64 clients |  |  | 30 us (30 to 30) | published | 0.10 |",
+		"| p99.9 under saturating HTTP PUT, 256 clients | at most 150 ms | at most 60 ms | 60 ms (60 to 60) | aim met | 0.10 |",
 		"| acknowledged writes lost in the overload | at most 0 keys | at most 0 keys | 0 keys (0 to 0) | aim met | 0.10 |",
 		"| five nodes, Go client to any node, 5,000/s: mean |  |  | 2 ms (2 to 2) | published | 0.10 |",
 		"|  | not measured [1] |  |",

@@ -3,6 +3,7 @@ package socket
 import (
 	"errors"
 	"net"
+	"runtime"
 	"time"
 )
 
@@ -60,9 +61,11 @@ type noPoller struct {
 }
 
 func (*noPoller) Adopt(net.Conn, Coroutine) (Adopted, error) { return nil, errors.ErrUnsupported }
-func (*noPoller) Poll()                                      {}
 func (*noPoller) Close() error                               { return nil }
 func (p *noPoller) Interrupt()                               { raise(p.interrupted) }
+
+// Poll gives way to the goroutines that read the sockets instead.
+func (*noPoller) Poll() { runtime.Gosched() }
 
 func (p *noPoller) Wait(d time.Duration) bool {
 	p.timer.Reset(d)
