@@ -20,7 +20,7 @@ type adopted struct {
 
 	// These spare the owner a read that would find nothing.
 	hasInput atomic.Bool
-	hungUp   atomic.Bool // the end of input has no event of its own if it comes with the last bytes
+	mustTry  atomic.Bool // a short read may leave the end of input, or what follows urgent data, and no event says so
 
 	inUse  sync.RWMutex // calls hold it for reading, but not while they wait
 	fd     int
@@ -56,8 +56,8 @@ func (s *adopted) parks(d *direction) bool { return Calls(s.parking.Load())&d.ca
 
 // notify passes on the events of the poller.
 func (s *adopted) notify(events uint32) {
-	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR) != 0 {
-		s.hungUp.Store(true)
+	if events&(unix.EPOLLRDHUP|unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLPRI) != 0 {
+		s.mustTry.Store(true)
 	}
 	if events&unix.EPOLLIN != 0 {
 		s.hasInput.Store(true)
@@ -74,7 +74,7 @@ func (s *adopted) wakeAll() {
 // Read implements syscall.RawConn. If try may have left some input, the caller must set hasInput.
 func (s *adopted) Read(try func(fd uintptr) bool) error {
 	if s.parks(&s.in) {
-		if s.hasInput.Load() || s.hungUp.Load() || s.failure(&s.in) != nil {
+		if s.hasInput.Load() || s.mustTry.Load() || s.failure(&s.in) != nil {
 			s.owner.Wake()
 		}
 		s.owner.Park()

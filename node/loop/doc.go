@@ -14,7 +14,7 @@
 //
 // # Work moves to its own goroutine
 //
-//   - while hardly any run of a task is quick: the committer on a slow disk, or a shard with much work or cold files;
+//   - while a task is slow (rating.go): the committer on a slow disk, or a shard with much work or cold files;
 //   - when a fiber steps aside, before it blocks or works for long;
 //   - if its part of the turn has used up its time, which spreads a high load over all cores.
 //

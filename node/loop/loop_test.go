@@ -105,6 +105,9 @@ func TestAHangingTaskStallsOthersOnceAndBriefly(t *testing.T) {
 			if first, second := finish(other), finish(other); first > 10*time.Millisecond || second > 0 {
 				t.Errorf("the other task waited %v and then %v, want at most 10ms and then nothing", first, second)
 			}
+			if got := l.Stalls(); got != 1 {
+				t.Errorf("%d stalls are counted", got)
+			}
 		})
 	}
 }
@@ -129,25 +132,29 @@ func TestASlowDiskLeavesTheLoopUntilItIsQuickAgain(t *testing.T) {
 
 func TestWhichDisksCountAsSlow(t *testing.T) {
 	const us, ms = time.Microsecond, time.Millisecond
+	quick := func(n int) []time.Duration { return slices.Repeat([]time.Duration{200 * us}, n) }
 	for name, c := range map[string]struct {
 		cores, writes int
 		syncs         []time.Duration // over and over
 		slow          bool
 	}{
-		"quick, on a machine that pauses":    {2, 1, []time.Duration{200 * us, 200 * us, 200 * us, 12 * ms}, false},
+		"quick, on a machine that pauses":    {2, 1, append(quick(440), 12*ms), false},
+		"with a hiccup in every eighth sync": {2, 1, append(quick(7), 7*ms), true},
+		"after a hang":                       {2, 1, append(quick(440), time.Hour), true},
+		"a little later":                     {2, 1, append([]time.Duration{time.Hour}, quick(1000)...), false},
 		"only now and then quick":            {2, 1, []time.Duration{15 * ms, 15 * ms, 200 * us}, true},
 		"slow and busy":                      {2, 1000, []time.Duration{2 * ms}, true},
 		"busy, without a core to spare":      {2, 50, []time.Duration{ms}, false},
 		"busy, while other cores would wait": {16, 50, []time.Duration{ms}, true},
 	} {
-		l := New(socket.NoPoller(), func() {})
-		l.limits = limitsFor(c.cores)
-		commit := l.Add(Commit, nil)
+		var r rating
+		var now time.Duration
 		for _, took := range slices.Repeat(c.syncs, slowScore) {
-			commit.rate(took, c.writes)
+			r.add(now, now+took, limitsFor(c.cores).quick(c.writes))
+			now += took
 		}
-		if got := commit.prefersOwn(); got != c.slow {
-			t.Errorf("%s: slow is %v", name, got)
+		if r.slow != c.slow {
+			t.Errorf("%s: slow is %v", name, r.slow)
 		}
 	}
 }

@@ -8,15 +8,7 @@ import (
 	"time"
 )
 
-const (
-	// A run that takes n times as long as a quick one raises a task's score by n, and a quick one lowers it by quickWeight.
-	// Long runs count for little, because a busy processor interrupts many runs that would have been quick.
-	quickWeight = 8
-	// slowScore is the score at which a task counts as slow. At zero it is quick again.
-	slowScore = 32
-
-	noAlarm = math.MaxInt64
-)
+const noAlarm = math.MaxInt64
 
 // Task is work that runs on the loop or on its own goroutine, but never on both at once.
 type Task struct {
@@ -30,8 +22,8 @@ type Task struct {
 	slow   atomic.Bool
 	heavy  atomic.Bool // its next run will be long
 
-	running sync.Mutex // guards score
-	score   int
+	running sync.Mutex // guards rating
+	rating  rating
 }
 
 // Add adds a task. work does all that is waiting, and returns how many items that was.
@@ -115,23 +107,12 @@ func (t *Task) try() (items int) {
 	began := t.loop.now()
 	items = t.work()
 	if items > 0 {
-		t.rate(t.loop.now()-began, items)
+		t.rating.add(began, t.loop.now(), t.loop.limits.quick(items))
+		t.slow.Store(t.rating.slow)
 	}
 	t.running.Unlock()
 	if t.due.Load() {
 		t.dispatch()
 	}
 	return items
-}
-
-// rate scores a run.
-func (t *Task) rate(took time.Duration, items int) {
-	if quick := t.loop.limits.quick(items); took > quick {
-		t.score = min(t.score+int(took/quick), slowScore)
-	} else {
-		t.score = max(t.score-quickWeight, 0)
-	}
-	if t.score == 0 || t.score == slowScore {
-		t.slow.Store(t.score == slowScore)
-	}
 }

@@ -2,6 +2,7 @@ package speed
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"os"
@@ -52,7 +53,7 @@ func (o *options) measureCapacity(ctx context.Context, name string) (harness.Row
 	if name == cassandra {
 		warm.Dur = jvmWarmUp
 	}
-	if _, err := s.run(ctx, keys, mix64, warm); err != nil {
+	if _, err := s.run(ctx, keys, mix64, warm); err != nil && !errors.Is(err, errFailed) {
 		return harness.Row{}, err
 	}
 	best, err := highestRate(func(rate float64) (trial, error) { return o.try(ctx, s, keys, rate) })
@@ -90,17 +91,17 @@ func highestRate(try func(rate float64) (trial, error)) (best trial, err error) 
 	return best, nil
 }
 
-// try runs an open loop.
+// try runs an open loop. It may overload the system, so failed requests only spoil their round.
 func (o *options) try(ctx context.Context, s *system, keys *load.Keyspace, rate float64) (trial, error) {
 	var p99s, stolen []float64
 	for round := 1; round <= trialRounds; round++ {
 		phase := fmt.Sprintf("r90:256:80:zipf@%.0f", rate)
 		result, err := s.run(ctx, keys, phase, load.Options{Round: round, Warm: o.warm, Dur: o.dur})
-		if err != nil {
+		if err != nil && !errors.Is(err, errFailed) {
 			return trial{}, err
 		}
 		fmt.Fprintln(os.Stderr, result)
-		if result.Shed > 0 || result.Good < rateReached*rate { // the latencies leave these requests out
+		if result.Errs+result.Shed > 0 || result.Good < rateReached*rate { // the latencies leave these requests out
 			result.P99 = math.Inf(1)
 		}
 		p99s = append(p99s, result.P99)

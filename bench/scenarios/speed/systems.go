@@ -3,6 +3,7 @@ package speed
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 
@@ -119,13 +120,19 @@ func (sh shape) start(ctx context.Context, bin, dir string) (_ *servers.Quorate,
 	return q, nil
 }
 
+var errFailed = errors.New("requests failed")
+
 // run runs one phase. A rate means nothing if the answers were wrong, so that is an error.
 func (s *system) run(ctx context.Context, keys *load.Keyspace, phase string, o load.Options) (load.Result, error) {
 	o.System = s.name
 	o.Pids = s.Pids()
 	result, err := load.RunSpec(ctx, s.driver, keys, phase, o)
-	if err == nil && (result.Good == 0 || result.Errs+result.Missing+result.Wrong > 0) {
-		err = fmt.Errorf("requests failed: %v", result)
+	switch {
+	case err != nil:
+	case result.Missing+result.Wrong > 0:
+		err = fmt.Errorf("wrong answers: %v", result)
+	case result.Good == 0 || result.Errs > 0:
+		err = fmt.Errorf("%w: %v", errFailed, result)
 	}
 	return result, err
 }
