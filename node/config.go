@@ -36,7 +36,7 @@ type Config struct {
 	LogLevel        string        `koanf:"log-level" doc:"debug, info, warn or error." default:"info"`
 	LogFormat       string        `koanf:"log-format" doc:"text, json, or auto (text on a terminal)." default:"auto"`
 	Memory          memory.Size   `koanf:"memory" doc:"Resident memory of the node, at least 256MiB; it sizes all caches, indexes and queues. auto is a quarter of the machine's memory, or half of the control group's limit if that is less. Leave the rest to the page cache." default:"auto"`
-	Shards          int           `koanf:"shards" doc:"Number of event loops in the data path; 0 means one per processor." default:"0"`
+	Shards          int           `koanf:"shards" doc:"Number of shards in the data path; 0 means one per processor." default:"0"`
 	MaxValueBytes   int           `koanf:"max-value-bytes" doc:"Maximum size of a value, up to 4194304." default:"1048576"`
 	MaxInFlight     int           `koanf:"max-in-flight" doc:"Maximum number of concurrent client requests on all ports together; further ones are refused as overloaded." default:"4096"`
 	MaxWatches      int           `koanf:"max-watches" doc:"Maximum number of open watches; further ones get 503." default:"1024"`
