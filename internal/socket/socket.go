@@ -52,8 +52,8 @@ type WriteBehind interface {
 
 // Beneath returns the socket of a plain or TLS connection, or nil if it cannot write behind.
 func Beneath(c net.Conn) WriteBehind {
-	if secure, ok := c.(interface{ NetConn() net.Conn }); ok {
-		c = secure.NetConn()
+	if layer, ok := c.(interface{ NetConn() net.Conn }); ok {
+		return Beneath(layer.NetConn())
 	}
 	socket, _ := c.(WriteBehind)
 	return socket

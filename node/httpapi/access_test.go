@@ -20,7 +20,6 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/access"
-	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/internal/trust"
 	"github.com/quoratedb/quorate/internal/trust/authority"
 	"github.com/quoratedb/quorate/node/httpapi/internal/web"
@@ -196,8 +195,7 @@ func newGuarded(t *testing.T) *guarded {
 		o.Log = slog.New(slog.NewTextHandler(g, &slog.HandlerOptions{Level: slog.LevelError}))
 		o.Profile = true
 	})
-	l := must(socket.Listen("127.0.0.1:0"))
-	g.useEventLoop()
+	l := g.listen()
 	g.addr = l.Addr().String()
 	g.h.Serve(l)
 	g.tls = g.showing(nil)

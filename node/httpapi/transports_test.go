@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/quoratedb/quorate/internal/socket"
 	"github.com/quoratedb/quorate/internal/testing/leaktest"
 	"github.com/quoratedb/quorate/internal/testing/looptest"
 )
@@ -58,21 +57,20 @@ func TestMain(m *testing.M) {
 // address.
 func (r *rig) serve(t testing.TB) string {
 	t.Helper()
-	l, err := socket.Listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.useEventLoop()
+	l := r.listen()
 	r.serveOn(t, l, transport)
 	return l.Addr().String()
 }
 
-// useEventLoop makes fibers of the rig's connections, in one of the passes. It must precede Serve.
-func (r *rig) useEventLoop() {
-	if transport == viaLoop {
-		r.h.opts.Loop = looptest.Start(r.t)
-		r.t.Cleanup(r.stop) // before the loop stops
+// listen opens a port for the rig's server. In one of the passes, its connections become fibers of an event loop.
+func (r *rig) listen() net.Listener {
+	if transport != viaLoop {
+		return must(net.Listen("tcp", "127.0.0.1:0"))
 	}
+	r.h.opts.Loop = looptest.Start(r.t)
+	l := looptest.Listen(r.t)
+	r.t.Cleanup(r.stop) // before the loop stops
+	return l
 }
 
 func (r *rig) serveOn(t testing.TB, l net.Listener, via string) {
