@@ -23,7 +23,7 @@ const (
 	lowestRate   = 100  // operations per second
 	rateStep     = 1.25 // the factor between two trials
 	trialRounds  = 3
-	missesInARow = 3    // end the search; one alone may be a pause of the machine
+	missesInARow = 2    // rates that are not served end the search; a high p99 alone may be a pause of the machine
 	rateReached  = 0.95 // the share of its rate that a trial must serve
 
 	warmUp    = 15 * time.Second
@@ -65,7 +65,7 @@ func (o *options) measureCapacity(ctx context.Context, name string) (harness.Row
 	}, err
 }
 
-// trial has the medians of the rounds at one rate.
+// trial has the medians of the rounds at one rate. p99 is infinite if the rate was not served.
 type trial struct{ rate, p99, stolen float64 }
 
 func (t trial) describe() string {
@@ -83,9 +83,13 @@ func highestRate(try func(rate float64) (trial, error)) (best trial, err error) 
 		if err != nil {
 			return best, err
 		}
-		misses++
 		if t.p99 < p99Limit {
-			best, misses = t, 0
+			best = t
+		}
+		if math.IsInf(t.p99, 1) {
+			misses++
+		} else {
+			misses = 0
 		}
 	}
 	return best, nil

@@ -1,12 +1,16 @@
 package speed
 
-import "testing"
+import (
+	"math"
+	"testing"
+)
 
 func TestTheSearchOutlastsAPause(t *testing.T) {
+	unserved := math.Inf(1)
 	for want, p99s := range map[float64][]float64{
-		0:   {20, 30, 40},
-		125: {1, 19, 20, 30, 40},
-		195: {1, 50, 50, 5, 20, 30, 40},
+		0:   {20, unserved, unserved},
+		125: {1, 19, 20, unserved, unserved},
+		244: {1, 50, unserved, 50, 5, unserved, unserved},
 	} {
 		best, err := highestRate(func(rate float64) (trial, error) {
 			next := trial{rate: rate, p99: p99s[0]}
