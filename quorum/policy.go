@@ -12,6 +12,10 @@ type Policy struct {
 	// Leaving is an owner whose place is being removed. Its ack counts, but a write also needs as many
 	// other acks as make a majority of the remaining owners, or W if that is less.
 	Leaving hashring.SID
+	// AllPlaces is the key's number of places if a write must reach all of them, and otherwise 0. Such a write
+	// also needs the acks of building owners: their fill may have passed the key, and once full, any of them
+	// answers a read with R=1 alone (E13).
+	AllPlaces int
 }
 
 // Joint names the two stores that share a place while it moves. The place counts only when both have

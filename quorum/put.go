@@ -290,7 +290,21 @@ func (p *Put) enough(owners, fallbacks int, own func(answer) bool) bool {
 	if !p.policy.Leaving.IsZero() && owners+fallbacks-p.leaver(own) < min(p.policy.Need, hashring.Majority(p.policy.N-1)) {
 		return false
 	}
+	if p.lacksBuilding(own) {
+		return false
+	}
 	return owners+fallbacks >= p.policy.Need && (owners >= p.policy.PW || plant.Is(plant.PrimaryWritesWaived))
+}
+
+// lacksBuilding reports whether a write to all places lacks a building owner. The destination of a move has a slot
+// behind the places, and is not needed: its second pass brings it the write.
+func (p *Put) lacksBuilding(own func(answer) bool) bool {
+	for i := range p.policy.AllPlaces {
+		if s := &p.slots[i]; s.role == hashring.Building && !own(s.own) {
+			return !plant.Is(plant.AllWithoutBuilding)
+		}
+	}
+	return false
 }
 
 // leaver returns 1 if the leaving owner is among those counted, and otherwise 0.

@@ -242,6 +242,12 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 		if len(ring.Partitions[kt.partition].Absent) > 0 && slices.ContainsFunc(kt.attempts, oneOfSeveral) {
 			c.strict = false // V14: the absent store may be the only one that acknowledged a write
 		}
+		// A write's W may have been enough for this R only while an owner was building. The default R and w=all
+		// allow for that (E13).
+		outgrown := func(a *attempt) bool { return !a.toAll && r+a.need <= full }
+		if r < rq && slices.ContainsFunc(kt.attempts, outgrown) {
+			c.strict = false
+		}
 		// Two reads overlap only if 2R>N. Without that, a read may miss an unacked write that an earlier
 		// read returned.
 		c.steady = c.strict && 2*r > full
@@ -268,6 +274,7 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 			epoch:   w.auth.agreed(kt.partition),
 			need:    wr,
 			owners:  n.ownersKnown(b.Name, kt.partition),
+			toAll:   req.W == protocol.All,
 			sloppy:  sloppy,
 			pw:      max(0, int(req.PW)),
 			ttl:     cmp.Or(req.TTL, b.TTL),

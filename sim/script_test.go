@@ -56,12 +56,10 @@ func newScript(d Draw, o Options) *script {
 	s.w.load.start(s.w)
 	s.client = &client{tokens: map[*keyTruth]*token{}}
 	ring := s.w.auth.ringAt(s.w.auth.state.Version)
-	owners := ring.Owners(0, 3)
-	others := ring.Fallbacks(0, 3)
-	s.a = s.w.bySID[owners[0]]
-	s.b = s.w.bySID[owners[1]]
-	s.c = s.w.bySID[owners[2]]
-	s.x, s.y = s.w.bySID[others[0]], s.w.bySID[others[1]]
+	stores := slices.Concat(ring.Owners(0, 3), ring.Fallbacks(0, 3))
+	for i, role := range []**node{&s.a, &s.b, &s.c, &s.x, &s.y} {
+		*role = s.w.bySID[stores[i]]
+	}
 	s.run(3 * time.Second)
 	return s
 }

@@ -61,7 +61,8 @@ type attempt struct {
 	knows    []*mint // the versions that its context covers
 	mints    []*mint
 	need, pw int
-	owners   int // of the key, in the ring of the node that was asked
+	owners   int  // of the key, in the ring of the node that was asked
+	toAll    bool // it asked for w=all
 	sloppy   bool
 	waiting  int // copies that await a reply
 	answered bool

@@ -71,6 +71,7 @@ const (
 	ExpiryByOneClock    Bug = "expiry-by-one-clock"   // E8: values expire by the local clock
 	DeadlineForgotten   Bug = "deadline-forgotten"    // a read that lacks replies is never answered
 	CountersDrift       Bug = "counters-drift"        // D5: the counters miss what a tombstone replaced
+	AllWithoutBuilding  Bug = "all-without-building"  // E13: a strict write to all owners does not wait for a building one
 	BuildingCounts      Bug = "building-counts"       // 1: the ack of a store that is being built counts
 	BuildingAnswers     Bug = "building-answers"      // 1: a building replica answers reads
 	NoGuard             Bug = "no-guard"              // E6: an owner accepts purged data
@@ -117,7 +118,7 @@ func eventual() []Bug {
 		ClockForgetsBound, StampBeforeBound, FallbackAbsence, SessionIgnored, NoWriteBack, NotAppliedForgets, ResentContext,
 		ReplacedForgotten, PurgeForgetsRetries,
 		ResentMintedAgain, LateForward, LateIsGone, CorruptIsAbsent, ExpiredShown, ExpiredDropped, ExpiryByOneClock,
-		DelayIsOffset, StampFromMiddle, DeadlineForgotten, CountersDrift, BuildingCounts,
+		DelayIsOffset, StampFromMiddle, DeadlineForgotten, CountersDrift, AllWithoutBuilding, BuildingCounts,
 		BuildingAnswers, NoGuard, NoReadGuard, BuilderStrips, StreamGuarded, FillWithoutAccord, FilledUnproven,
 		SkewTaken, DroppedUnmarked, SweptUnheld}
 }

@@ -114,7 +114,11 @@ func (c *Requests) readPolicy(pl *plan, r *step.Request) (quorum.Policy, error) 
 
 // writePolicy is like readPolicy, for a write.
 func (c *Requests) writePolicy(pl *plan, r *step.Request) (quorum.Policy, error) {
-	return c.policy(pl, r, r.W, pl.bucket.W, pl.write)
+	policy, err := c.policy(pl, r, r.W, pl.bucket.W, pl.write)
+	if r.W == protocol.All && !policy.Sloppy {
+		policy.AllPlaces = pl.n
+	}
+	return policy, err
 }
 
 // policy resolves a quorum. Asking for more replicas than the key has is a client error.
