@@ -215,18 +215,18 @@ func (p *Put) reuseFallback(s *putSlot) hashring.SID {
 	return p.used[(p.next-1)%len(p.used)]
 }
 
-// count returns the number of distinct owners and fallbacks whose answers satisfy the predicates.
-func (p *Put) count(own, fallback func(answer) bool) (owners, fallbacks int) {
+// count returns the number of distinct owners and fallbacks whose answers are good.
+func (p *Put) count(good answers) (owners, fallbacks int) {
 	for i := range p.slots {
 		s := &p.slots[i]
 		if !s.full() {
 			continue
 		}
-		has, by := p.has(i, own, fallback)
+		has, by := p.has(i, good)
 		switch {
 		case has:
 			owners++
-		case !by.IsZero() && !p.counted(i, by, own, fallback):
+		case !by.IsZero() && !p.counted(i, by, good):
 			fallbacks++
 		}
 	}
@@ -235,24 +235,24 @@ func (p *Put) count(own, fallback func(answer) bool) (owners, fallbacks int) {
 
 // has reports whether the place of slot i has acked, and returns the fallback that acked for it, if any. A
 // fallback never completes half of a joint place; it counts as a fallback.
-func (p *Put) has(i int, own, fallback func(answer) bool) (has bool, by hashring.SID) {
+func (p *Put) has(i int, good answers) (has bool, by hashring.SID) {
 	s := &p.slots[i]
-	has = own(s.own)
-	if fallback(s.fallbackAnswer) {
+	has = good.include(s.own)
+	if good.include(s.fallbackAnswer) {
 		by = s.fallback
 	}
 	if p.joint == 0 || s.owner != p.policy.Joint.From || plant.Is(plant.JointHalfAcks) {
 		return has, by
 	}
 	to := &p.slots[p.joint-1]
-	if by.IsZero() && fallback(to.fallbackAnswer) {
+	if by.IsZero() && good.include(to.fallbackAnswer) {
 		by = to.fallback
 	}
-	return has && own(to.own), by
+	return has && good.include(to.own), by
 }
 
 // counted reports whether a fallback has already been counted for a slot before i.
-func (p *Put) counted(i int, by hashring.SID, own, fallback func(answer) bool) bool {
+func (p *Put) counted(i int, by hashring.SID, good answers) bool {
 	if plant.Is(plant.StandInTwice) {
 		return false
 	}
@@ -260,37 +260,44 @@ func (p *Put) counted(i int, by hashring.SID, own, fallback func(answer) bool) b
 		if !p.slots[j].full() {
 			continue
 		}
-		if has, other := p.has(j, own, fallback); !has && other == by {
+		if has, other := p.has(j, good); !has && other == by {
 			return true
 		}
 	}
 	return false
 }
 
-func isAcked(a answer) bool { return a == acked }
-func isOpen(a answer) bool  { return a == acked || a == asked }
+// answers is a set.
+type answers uint8
+
+const (
+	onlyAcked    answers = 1 << acked
+	ackedOrAsked answers = 1<<acked | 1<<asked
+)
+
+func (set answers) include(a answer) bool { return set&(1<<a) != 0 }
 
 // Verdict returns Won once Need distinct stores have acked, PW of them full owners.
 func (p *Put) Verdict() Verdict {
-	owners, fallbacks := p.count(isAcked, isAcked)
-	if p.enough(owners, fallbacks, isAcked) {
+	owners, fallbacks := p.count(onlyAcked)
+	if p.enough(owners, fallbacks, onlyAcked) {
 		return Won
 	}
-	owners, fallbacks = p.count(isOpen, isOpen)
-	if p.enough(owners, fallbacks, isOpen) {
+	owners, fallbacks = p.count(ackedOrAsked)
+	if p.enough(owners, fallbacks, ackedOrAsked) {
 		return Pending
 	}
 	return Lost
 }
 
-func (p *Put) enough(owners, fallbacks int, own func(answer) bool) bool {
+func (p *Put) enough(owners, fallbacks int, good answers) bool {
 	if !p.policy.Sloppy && !plant.Is(plant.StrictCountsHints) {
 		fallbacks = 0
 	}
-	if !p.policy.Leaving.IsZero() && owners+fallbacks-p.leaver(own) < min(p.policy.Need, hashring.Majority(p.policy.N-1)) {
+	if !p.policy.Leaving.IsZero() && owners+fallbacks-p.leaver(good) < min(p.policy.Need, hashring.Majority(p.policy.N-1)) {
 		return false
 	}
-	if p.lacksBuilding(own) {
+	if p.lacksBuilding(good) {
 		return false
 	}
 	return owners+fallbacks >= p.policy.Need && (owners >= p.policy.PW || plant.Is(plant.PrimaryWritesWaived))
@@ -298,9 +305,9 @@ func (p *Put) enough(owners, fallbacks int, own func(answer) bool) bool {
 
 // lacksBuilding reports whether a write to all places lacks a building owner. The destination of a move has a slot
 // behind the places, and is not needed: its second pass brings it the write.
-func (p *Put) lacksBuilding(own func(answer) bool) bool {
+func (p *Put) lacksBuilding(good answers) bool {
 	for i := range p.policy.AllPlaces {
-		if s := &p.slots[i]; s.role == hashring.Building && !own(s.own) {
+		if s := &p.slots[i]; s.role == hashring.Building && !good.include(s.own) {
 			return !plant.Is(plant.AllWithoutBuilding)
 		}
 	}
@@ -308,9 +315,9 @@ func (p *Put) lacksBuilding(own func(answer) bool) bool {
 }
 
 // leaver returns 1 if the leaving owner is among those counted, and otherwise 0.
-func (p *Put) leaver(own func(answer) bool) int {
+func (p *Put) leaver(good answers) int {
 	for i := range p.slots {
-		if s := &p.slots[i]; s.owner == p.policy.Leaving && own(s.own) && !plant.Is(plant.LeavingSuffices) {
+		if s := &p.slots[i]; s.owner == p.policy.Leaving && good.include(s.own) && !plant.Is(plant.LeavingSuffices) {
 			return 1
 		}
 	}
@@ -319,7 +326,7 @@ func (p *Put) leaver(own func(answer) bool) int {
 
 // Receipt counts the acks so far. In a strict write, fallbacks are listed but not included in Acks.
 func (p *Put) Receipt() protocol.Receipt {
-	owners, fallbacks := p.count(isAcked, isAcked)
+	owners, fallbacks := p.count(onlyAcked)
 	r := protocol.Receipt{
 		N:         p.policy.N,
 		Need:      p.policy.Need,

@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"runtime/metrics"
 	"strings"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -56,6 +58,9 @@ func UseHugePages(ctx context.Context, b Budget) {
 		end = min(end, start+uintptr(b.Total/2))
 		for advised = max(advised, start); advised+hugePage <= end; advised += hugePage {
 			adviseHuge(advised)
+			if mostlyResident(advised) { // collapsing an empty memtable would only make it resident
+				collapse(advised)
+			}
 		}
 	}
 }
@@ -67,6 +72,7 @@ func adviseProgram(maps string) {
 	_, end := mappedAround(maps, "r--p", codeEnd)
 	for at := (start + hugePage - 1) &^ (hugePage - 1); at+hugePage <= end; at += hugePage {
 		adviseHuge(at)
+		collapse(at)
 	}
 }
 
@@ -78,10 +84,21 @@ func residentBytes() int64 {
 	return resident * int64(os.Getpagesize())
 }
 
-// adviseHuge makes one huge page. Its failure costs only speed: old kernels cannot collapse, and memory may be fragmented.
+// adviseHuge asks for a huge page at the first use of a range, or whenever the system gets round to it.
 func adviseHuge(address uintptr) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, hugePage, unix.MADV_HUGEPAGE)
+}
+
+// collapse makes one huge page now. Its failure costs only speed: old kernels cannot collapse, and memory may be fragmented.
+func collapse(address uintptr) {
 	_, _, _ = unix.Syscall(unix.SYS_MADVISE, address, hugePage, unix.MADV_COLLAPSE)
+}
+
+// mostlyResident reports whether at least half of the small pages in the range of a huge one are in memory.
+func mostlyResident(address uintptr) bool {
+	pages := make([]byte, hugePage/os.Getpagesize())
+	_, _, _ = unix.Syscall(unix.SYS_MINCORE, address, hugePage, uintptr(unsafe.Pointer(&pages[0]))) // if it fails, none is
+	return 2*bytes.Count(pages, []byte{1}) >= len(pages)
 }
 
 // mappedAround returns the run of adjacent mappings with the given permissions that holds an address, or zeros. maps has

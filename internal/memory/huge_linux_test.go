@@ -1,6 +1,11 @@
 package memory
 
-import "testing"
+import (
+	"testing"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
 
 // Advice splits the heap's mapping in two, and the reserved addresses behind it are not part of it.
 func TestTheHeapIsARunOfWritableMappings(t *testing.T) {
@@ -22,5 +27,21 @@ func TestTheHeapIsARunOfWritableMappings(t *testing.T) {
 		if start, end := mappedAround(maps, "rw-p", c.address); start != c.start || end != c.end {
 			t.Errorf("around %#x: got %#x to %#x, want %#x to %#x", c.address, start, end, c.start, c.end)
 		}
+	}
+}
+
+func TestOnlyTouchedMemoryIsResident(t *testing.T) {
+	memory, err := unix.Mmap(-1, 0, hugePage, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unix.Munmap(memory) }()
+	address := uintptr(unsafe.Pointer(&memory[0]))
+	if mostlyResident(address) {
+		t.Error("new memory is resident")
+	}
+	clear(memory)
+	if !mostlyResident(address) {
+		t.Error("written memory is not resident")
 	}
 }

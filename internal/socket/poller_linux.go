@@ -30,7 +30,8 @@ type epoll struct {
 	outer    *os.File
 	outerRaw syscall.RawConn
 
-	state atomic.Int32 // see wait_linux.go
+	state   atomic.Int32 // see wait_linux.go
+	sawMany atomic.Bool  // a Poll has found manyReady sockets since the last Wait began
 
 	// Used only by Wait. The methods are bound once, which saves two allocations for each sleep.
 	score      int
@@ -117,6 +118,9 @@ func (p *epoll) Poll() {
 	for range maxCalls {
 		found := ready(p.fd, events[:])
 		p.notify(found)
+		if len(found) >= manyReady {
+			p.sawMany.Store(true)
+		}
 		if len(found) < maxEvents {
 			return
 		}

@@ -73,6 +73,27 @@ func TestAWaitSeesInputThatCameBeforeIt(t *testing.T) {
 	}
 }
 
+func TestAWaitBlocksAfterABusyPollAndSleepsOnceItIsQuiet(t *testing.T) {
+	p := newTestPoller(t)
+	for range manyReady {
+		_, _, stop, err := adoptedPair(p) // a new socket is ready for writing
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer stop()
+	}
+	p.Poll()
+	if slept := p.Wait(time.Second); slept {
+		t.Fatal("a busy poller has slept")
+	}
+	for range maxScore {
+		if slept := p.Wait(10 * shortWait); slept {
+			return
+		}
+	}
+	t.Fatal("a quiet poller still blocks")
+}
+
 // counting is a Coroutine that never waits.
 type counting struct{ parks, wakes int }
 

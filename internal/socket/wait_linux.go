@@ -20,6 +20,8 @@ const (
 	maxScore  = 48
 	// Any other wait takes away missWeight. A busy node has a few of them too.
 	missWeight = 12
+	// A Poll that finds manyReady sockets earns maxScore. A saturated node waits too seldom to earn it otherwise.
+	manyReady = 4
 )
 
 // The states of an epoll.
@@ -52,6 +54,9 @@ func (p *epoll) openOuter() error {
 func (p *epoll) Wait(d time.Duration) (yielded bool) {
 	defer p.state.Store(awake)
 	began := time.Now()
+	if p.sawMany.Swap(false) {
+		p.score = maxScore
+	}
 	if p.score < busyScore {
 		yielded = p.sleep(began.Add(d))
 		p.endWait(began)

@@ -12,9 +12,9 @@ import (
 const (
 	// stallAfter is how long a turn may last before the watchdog replaces its runner.
 	stallAfter = 10 * time.Millisecond
-	// yieldEvery is less than the 10 ms after which Go preempts a goroutine. That costs a signal, and sets Go's monitor
-	// thread polling at its highest rate.
-	yieldEvery = 7 * time.Millisecond
+	// yieldEvery and a long turn together are less than the 10 ms after which Go preempts a goroutine. That costs a signal,
+	// and sets Go's monitor thread polling at its highest rate.
+	yieldEvery = 4 * time.Millisecond
 	// longestWait stands for no limit.
 	longestWait = time.Hour
 )

@@ -2,9 +2,7 @@ package logdb
 
 import (
 	"bytes"
-	"encoding/binary"
 	"hash/maphash"
-	"math"
 	"math/bits"
 	"sync"
 	"sync/atomic"
@@ -14,7 +12,6 @@ import (
 // a hash lookup; keys are sorted only when somebody iterates over them (order.go). It holds
 // few Go pointers, so the garbage collector has little to scan.
 type buffer struct {
-	limit  int          // bytes at which it is full
 	logged atomic.Int64 // bytes of its segment
 	noted  atomic.Int64 // bytes that the follower holds in memory until the checkpoint
 	seed   maphash.Seed
@@ -42,42 +39,10 @@ type slot struct {
 	key  ref
 }
 
-// entries holds each key once, and all its rows. It only grows, so keys and rows can be read from a copy
-// of the slice without a lock. Both kinds of entry are a link, a size (4 bytes each) and the bytes. A key
-// links to its newest row, which is the only field that changes, and a row to the row before it.
-type entries []byte
+const minSlots = 16
 
-// ref is the offset of an entry.
-type ref uint32
-
-const (
-	entryHeader = 8
-	none        = math.MaxUint32 // as a ref: no entry; as the size of a row: a deletion
-	minSlots    = 16
-)
-
-func (e entries) link(r ref) ref { return ref(binary.LittleEndian.Uint32(e[r:])) }
-
-// at returns a key or a row, or nil for a deletion.
-func (e entries) at(r ref) []byte {
-	size := binary.LittleEndian.Uint32(e[r+4:])
-	if size == none {
-		return nil
-	}
-	return e[r+entryHeader:][:size:size]
-}
-
-func (e entries) add(link ref, b []byte) entries {
-	size := uint32(len(b))
-	if b == nil {
-		size = none
-	}
-	return append(binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint32(e, uint32(link)), size), b...)
-}
-
-func newBuffer(limit int) *buffer {
+func newBuffer() *buffer {
 	return &buffer{
-		limit:  limit,
 		seed:   maphash.MakeSeed(),
 		serial: 1,
 		slots:  make([]slot, minSlots),
@@ -85,11 +50,10 @@ func newBuffer(limit int) *buffer {
 	}
 }
 
-// successor returns an empty buffer with enough capacity for b's contents.
+// successor returns an empty buffer whose hash table has room for as many keys as b's.
 func (b *buffer) successor() *buffer {
-	next := newBuffer(b.limit)
+	next := newBuffer()
 	next.serial = b.serial + 1
-	next.entries = make(entries, 0, min(len(b.entries), b.limit)+b.limit/16)
 	next.slots = make([]slot, max(minSlots, 1<<bits.Len(uint(2*b.keys))))
 	return next
 }
@@ -123,25 +87,20 @@ func (b *buffer) put(key, row []byte) (added ref) {
 	if 2*b.keys >= len(b.slots) {
 		b.grow()
 	}
-	e, hash := b.entries, b.hash(key)
-	if need := 2*entryHeader + len(key) + len(row); need > cap(e)-len(e) {
-		room := max(need, min(3*len(e), b.limit+b.limit/16-len(e))) // few, large steps
-		// slices.Grow would write zeros to all of it, and the commit would wait for thousands of page faults.
-		e = append(make(entries, 0, len(e)+max(room, len(e)/4)), e...)
-	}
+	e, hash := &b.entries, b.hash(key)
 	added = none
 	s := b.find(hash, key)
 	if s.hash == 0 {
-		added = ref(len(e))
-		*s, b.keys = slot{hash, ref(len(e))}, b.keys+1
-		e = e.add(none, key)
+		added = e.add(none, key)
+		*s = slot{hash, added}
+		b.keys++
 		g := b.groupOf(key)
 		g.keys = append(g.keys, s.key)
 	} else {
 		b.overwrites++
 	}
-	b.entries = e.add(e.link(s.key), row)
-	binary.LittleEndian.PutUint32(b.entries[s.key:], uint32(len(e)))
+	newest := e.add(e.link(s.key), row)
+	e.setLink(s.key, newest)
 	return added
 }
 
@@ -157,7 +116,7 @@ func (b *buffer) view() view {
 	}
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return view{b, ref(len(b.entries))}
+	return view{b, b.entries.end}
 }
 
 // get returns the key's row, which is shared, or nil for a deletion.

@@ -125,9 +125,9 @@ func (db *DB) copyToTree(from *buffer) (*leveldb.Batch, error) {
 // than half the time.
 func (db *DB) firstBatch(b *buffer) int {
 	memtable := db.o.Tree.DB.GetWriteBuffer()
-	full := int(b.view().end) >= b.limit
+	full := int(b.view().end) >= db.o.BufferSize
 	fewOverwrites := b.overwrites < b.keys/8
-	if b.limit == memtable && full && fewOverwrites {
+	if db.o.BufferSize == memtable && full && fewOverwrites {
 		return memtable / 6
 	}
 	return db.checkpointBatch()

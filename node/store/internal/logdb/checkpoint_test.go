@@ -24,9 +24,9 @@ func TestOnlyAFullBufferOfNewKeysBeginsAMemtable(t *testing.T) {
 		{"half a buffer", memtable / 2, 1, false},
 		{"overwrites", memtable, 2, false},
 	} {
-		b := newBuffer(memtable)
+		b := newBuffer()
 		inMemtable := 0
-		for i := 0; len(b.entries) < c.bytes; i++ {
+		for i := 0; int(b.entries.end) < c.bytes; i++ {
 			key := fmt.Appendf(nil, "%020d", i/c.writesPerKey)
 			b.put(key, row)
 			inMemtable += len(key) + leveldisk.KeySuffix + len(row)

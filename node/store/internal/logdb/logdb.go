@@ -95,7 +95,7 @@ func Open(tree, log leveldisk.Base, o Options) (*DB, error) {
 	}
 	db := &DB{
 		o:            o,
-		active:       newBuffer(o.BufferSize),
+		active:       newBuffer(),
 		readers:      new(sync.WaitGroup),
 		publications: make(chan *publication),
 		gaps:         gaps.New(gaps.DefaultSlow, PrefixSize),

@@ -12,8 +12,7 @@ import (
 
 func entriesWith(keys [][]byte) (e entries, refs []ref) {
 	for _, key := range keys {
-		refs = append(refs, ref(len(e)))
-		e = e.add(none, key)
+		refs = append(refs, e.add(none, key))
 	}
 	return e, refs
 }

@@ -143,7 +143,7 @@ type replayed struct {
 }
 
 func (r *replay) segment(id segmentID, file io.ReaderAt, size int64) error {
-	s := &replayed{number: id.number, rows: newBuffer(r.db.o.BufferSize)}
+	s := &replayed{number: id.number, rows: newBuffer()}
 	r.segments = append(r.segments, s)
 	in := bufio.NewReaderSize(io.NewSectionReader(file, 0, size), int(min(size+headerSize, 1<<20)))
 	offset, ended := int64(0), false
@@ -261,7 +261,7 @@ func (r *replay) checkpointSegment(s *replayed, counted bool) error {
 // lastRows returns the rows of the last frame, or none if it is torn. It may exist in the page cache alone, so the rows
 // hold its values rather than pointers to them. They stay in the tree until their keys are written again.
 func (r *replay) lastRows() (*buffer, error) {
-	rows := newBuffer(r.db.o.BufferSize)
+	rows := newBuffer()
 	if len(r.last.bytes) == 0 || !r.last.rowsIntact() {
 		return rows, nil
 	}
