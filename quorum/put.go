@@ -277,7 +277,7 @@ const (
 
 func (set answers) include(a answer) bool { return set&(1<<a) != 0 }
 
-// Verdict returns Won once Need distinct stores have acked, PW of them full owners.
+// Verdict returns Won once Need distinct stores have acked, PW of them full owners. Policy has two further conditions.
 func (p *Put) Verdict() Verdict {
 	owners, fallbacks := p.count(onlyAcked)
 	if p.enough(owners, fallbacks, onlyAcked) {
@@ -302,6 +302,9 @@ func (p *Put) enough(owners, fallbacks int, good answers) bool {
 	}
 	return owners+fallbacks >= p.policy.Need && (owners >= p.policy.PW || plant.Is(plant.PrimaryWritesWaived))
 }
+
+// LacksBuilding reports whether the write needs the ack of a building owner, and does not have it.
+func (p *Put) LacksBuilding() bool { return p.lacksBuilding(onlyAcked) }
 
 // lacksBuilding reports whether a write to all places lacks a building owner. The destination of a move has a slot
 // behind the places, and is not needed: its second pass brings it the write.

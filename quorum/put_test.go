@@ -513,3 +513,28 @@ func TestNamesAreClosed(t *testing.T) {
 		t.Error("verdicts have changed their names")
 	}
 }
+
+func TestAWriteToAllPlacesNeedsTheBuildingOwners(t *testing.T) {
+	for _, c := range []struct {
+		name, owners, building, out, down, acks string
+		want                                    Verdict
+	}{
+		{"it has not answered", "a b c", "c", "", "", "a b", Pending},
+		{"it has acked", "a b c", "c", "", "", "a b c", Won},
+		{"it is down", "a b c", "c", "", "c", "a b", Lost},
+		{"one of two has acked", "a b c", "b c", "", "", "a b", Pending},
+		{"it cannot stand in for a full one", "a b c", "c", "", "", "a c", Pending},
+		{"an owner that is out is not needed", "a b c", "", "c", "", "a b", Won},
+		{"nor is the destination of a move", "a b c d", "d", "", "d", "a b c", Won},
+	} {
+		roles, full := rolesOf(c.owners, c.building, c.out)
+		reachable := func(s hashring.SID) bool { return s != sid(c.down) }
+		p := NewPut(Policy{N: full, Need: full, AllPlaces: 3}, sids(c.owners), roles, nil, reachable)
+		for _, s := range sids(c.acks) {
+			p.Ack(s, hashring.SID{})
+		}
+		if got := p.Verdict(); got != c.want {
+			t.Errorf("%s: the write is %v, want %v", c.name, got, c.want)
+		}
+	}
+}

@@ -244,7 +244,7 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 		}
 		// A write's W may have been enough for this R only while an owner was building. The default R and w=all
 		// allow for that (E13).
-		outgrown := func(a *attempt) bool { return !a.toAll && r+a.need <= full }
+		outgrown := func(a *attempt) bool { return a.outcome == protocol.Applied && !a.toAll && r+a.need <= full }
 		if r < rq && slices.ContainsFunc(kt.attempts, outgrown) {
 			c.strict = false
 		}

@@ -27,6 +27,7 @@ type part struct {
 	figures []figure
 }
 
+// Each part runs only two systems: an idle third would cost most the one that leaves the least of the cores free.
 var parts = []part{
 	{"noise", shape{}, []figure{
 		{name: "PUT rate", phase: put64, of: rate, against: twin},
@@ -58,8 +59,10 @@ var parts = []part{
 		{name: "p50 of 90 % reads with slow syncs", phase: mix64, of: p50, against: earlier, most: 1.1},
 		{name: "p99 of 90 % reads with slow syncs", phase: mix64, of: p99, against: earlier, most: 1.1},
 	}},
-	{"peers", shape{}, []figure{
+	{"valkey", shape{}, []figure{
 		{name: "PUT rate", phase: put64, of: rate, against: valkey, least: 1},
+	}},
+	{"etcd", shape{}, []figure{
 		{name: "PUT rate", phase: put64, of: rate, against: etcd, least: 3},
 	}},
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -36,9 +37,9 @@ func Run(ctx context.Context, args []string) error {
 	}
 	fs := o.Flags("speed")
 	only := fs.String("only", strings.Join(names, ","),
-		"the parts to measure, or also capacity. That needs etcd and Cassandra; peers needs etcd and valkey-server; slow needs strace")
+		"the parts to measure, or also capacity")
 	fs.StringVar(&o.old, "old", "", "the earlier quorate binary; the floors are set against c6681cf")
-	fs.IntVar(&o.rounds, "rounds", 9, "rounds of each comparison")
+	fs.IntVar(&o.rounds, "rounds", 15, "rounds of each comparison")
 	fs.IntVar(&o.keys, "keys", 10_000, "distinct keys, all loaded first")
 	fs.DurationVar(&o.warm, "warm", 500*time.Millisecond, "warm-up before each run")
 	fs.DurationVar(&o.dur, "dur", 3*time.Second, "measured time of each run")
@@ -54,7 +55,30 @@ func Run(ctx context.Context, args []string) error {
 	case o.rounds < 1 || o.keys < 1 || o.dur <= 0:
 		return errors.New("-rounds, -keys and -dur must be above 0")
 	}
+	if err := findPrograms(picked); err != nil {
+		return err
+	}
 	return o.Run(ctx, func(ctx context.Context) error { return o.measureAll(ctx, picked) })
+}
+
+// programs lists what each part needs in PATH.
+var programs = map[string][]string{
+	"slow":   {"strace"},
+	"valkey": {"valkey-server"},
+	"etcd":   {"etcd"},
+	capacity: {"etcd", "cassandra-node"},
+}
+
+// findPrograms fails at once where a part would fail only after half an hour.
+func findPrograms(picked []string) error {
+	for _, name := range picked {
+		for _, program := range programs[name] {
+			if _, err := exec.LookPath(program); err != nil {
+				return fmt.Errorf("the part %s needs a program (see bench/README.md): %w", name, err)
+			}
+		}
+	}
+	return nil
 }
 
 func (o *options) measureAll(ctx context.Context, picked []string) error {

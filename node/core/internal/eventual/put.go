@@ -459,11 +459,19 @@ func (o *putOp) fail(code protocol.Code, detail string) {
 	o.c.Answer(o.origin, &step.Reply{
 		Code:      code,
 		Outcome:   protocol.Unknown,
-		Detail:    detail,
+		Detail:    withBuilding(detail, o.tally),
 		Receipt:   o.tally.Receipt(),
 		Failed:    o.tally.Failures(),
 		Partition: o.plan.partition,
 	})
+}
+
+// withBuilding explains a failure whose receipt may show enough acks.
+func withBuilding(detail string, tally *quorum.Put) string {
+	if tally.LacksBuilding() {
+		return detail + " (w=all also needs the owners that are building, which the receipt does not count)"
+	}
+	return detail
 }
 
 // noQuorum refuses a write before anything was staged.
@@ -474,7 +482,7 @@ func (c *Requests) noQuorum(to kernel.Origin, r *step.Request, pl *plan, tally *
 	c.Answer(to, &step.Reply{
 		Code:       protocol.QuorumUnavailable,
 		Outcome:    protocol.NotApplied,
-		Detail:     "too few replicas can be reached",
+		Detail:     withBuilding("too few replicas can be reached", tally),
 		Receipt:    tally.Receipt(),
 		Failed:     failed,
 		Partition:  pl.partition,
