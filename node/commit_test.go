@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quoratedb/quorate/internal/socket"
@@ -50,6 +51,7 @@ func (h *heard) list() []int {
 
 type committing struct {
 	*committer
+	loop  *loop.Loop
 	disk  *slowDisk
 	out   *heard
 	boxes []*queue[step.Event]
@@ -62,6 +64,7 @@ func startCommitter(t *testing.T, shards int) *committing {
 	c := &committing{disk: &slowDisk{turns: make(chan []store.Staged, 1), result: make(chan error)}, out: &heard{},
 		fatal: make(chan error, 1), stop: make(chan struct{}), ended: make(chan struct{})}
 	on := loop.New(socket.NoPoller(), func() {})
+	c.loop = on
 	c.committer = newCommitter(on, shards, c.disk, c.out, func(err error) { c.fatal <- err })
 	for i := range shards {
 		c.boxes = append(c.boxes, newQueue[step.Event](func() {}))
@@ -181,5 +184,23 @@ func TestCommitterDrains(t *testing.T) {
 	await(t, c.ended)
 	if got := c.out.list(); !slices.Equal(got, []int{2}) {
 		t.Fatalf("the messages %v were sent, want [2]", got)
+	}
+}
+
+// Compressing and syncing a large value takes milliseconds, for which no read should wait.
+func TestALargeWriteLeavesTheLoop(t *testing.T) {
+	for bytes, wantStalls := range map[int]uint64{heavyBytes: 1, heavyBytes + 1: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			c := startCommitter(t, 1)
+			c.add(0, &step.Batch{Seq: 1, Bytes: bytes}, nil)
+			await(t, c.disk.turns)
+			time.Sleep(time.Second) // on the bubble's clock
+			if got := c.loop.Stalls(); got != wantStalls {
+				t.Errorf("a hanging write of %d bytes has stalled the loop %d times, want %d", bytes, got, wantStalls)
+			}
+			c.disk.result <- nil
+			close(c.stop)
+			await(t, c.ended)
+		})
 	}
 }

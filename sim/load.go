@@ -235,7 +235,8 @@ func (l *load) openOp(w *World, c *call, b *hashring.Bucket, ring *hashring.Ring
 		// While owners are missing, only the default R is sure to overlap earlier acked writes. A minority
 		// may consist entirely of stores that do not know they were replaced.
 		majority := 2*r > owners && (req.R <= 0 || 2*r > n.ownersKnown(b.Name, kt.partition))
-		quorumsOverlap := !sloppy && r+need(0, b.W) > full
+		onlyToAll := len(kt.attempts) > 0 && !slices.ContainsFunc(kt.attempts, func(a *attempt) bool { return !a.toAll || a.sloppy })
+		quorumsOverlap := !sloppy && (r+need(0, b.W) > full || onlyToAll)
 		coversAllOwners := full == owners || r >= rq
 		c.strict = quorumsOverlap && coversAllOwners && (majority || n.knowsStage(ring, kt.partition))
 		oneOfSeveral := func(a *attempt) bool { return a.need == 1 && max(owners, a.owners) > 1 }

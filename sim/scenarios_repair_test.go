@@ -109,7 +109,6 @@ var repairScenarios = []scenario{
 			undo()
 		}},
 	{name: "a write to all while a store is being built", about: "it waits for that store, which a read with r=1 may soon ask alone (E13)",
-		draw: func(d *Draw) { d.Replicas = 2 }, // the checker judges r=1 only where the default W is N
 		bugs: []plant.Bug{plant.AllWithoutBuilding}, steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(protocol.All))
 			undo := s.block(s.a, s.b, step.MsgExchange)
@@ -117,8 +116,10 @@ var repairScenarios = []scenario{
 			s.acked(s.a, "strict", "other", wOf(protocol.All), onKey("other"))
 			undo()
 			s.w.runUntil(s.w.now+time.Minute, func() bool { return len(s.w.auth.state.Partitions[0].Building) == 0 })
-			s.a.ringBlocked++ // a goes on in the stage in which b is building
-			s.cut(s.a, s.b, s.c, s.x, s.y)
+			s.a.ringBlocked++ // a and c go on in the stage in which b is building
+			s.c.ringBlocked++
+			s.cut(s.a, s.b, s.x, s.y)
+			s.cut(s.c, s.b, s.x, s.y)
 			s.run(100 * time.Millisecond) // b knows
 			written := s.put(s.a, "strict", "v2", wOf(protocol.All))
 			s.expect(s.get(s.b, "strict", rOf(1)), "v1")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/quoratedb/quorate/internal/access"
+	"github.com/quoratedb/quorate/node/loop"
 	"github.com/quoratedb/quorate/node/render"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/protocol"
@@ -25,6 +26,7 @@ type Visit struct {
 	about  Describer
 	caller *Caller // nil until identified, and without a trust directory
 	slots  int64
+	fiber  *loop.Fiber // of the request, once Identify has run; nil for a goroutine
 }
 
 // Visit begins a request. conn may be nil if the gate is not Guarded.
@@ -41,6 +43,7 @@ func (v *Visit) Identify(ctx context.Context, secret string, now time.Time) *ren
 	if v.conn == nil {
 		return render.Refuse(protocol.Internal, "the connection did not pass the node's gate")
 	}
+	v.fiber = loop.FiberOf(ctx)
 	caller, refusal := v.conn.identify(ctx, secret, now)
 	if refusal != nil {
 		return v.refuse(caller, "", refusal)
@@ -164,6 +167,7 @@ func (v *Visit) refuse(caller *Caller, bucket string, refusal *access.Refusal) *
 		return nil
 	}
 	if v.conn != nil && v.port.gate.guard != nil {
+		v.fiber.StepAside() // the log may block
 		action := v.about.Describe()
 		if protocol.ValidBucketName(bucket) {
 			action.Bucket = bucket

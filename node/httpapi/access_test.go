@@ -159,9 +159,14 @@ type guarded struct {
 
 	mu  sync.Mutex
 	log bytes.Buffer
+
+	beforeLine atomic.Pointer[func()] // if set, it is called before a line is logged
 }
 
 func (g *guarded) Write(p []byte) (int, error) {
+	if before := g.beforeLine.Load(); before != nil {
+		(*before)()
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.log.Write(p)
@@ -650,4 +655,38 @@ func TestRevocationEndsAStream(t *testing.T) {
 	if body := must(io.ReadAll(res.Body)); res.StatusCode != 200 || !bytes.Contains(body, []byte(`"code":"unauthenticated"`)) {
 		t.Errorf("got status %d, want 200 with the code unauthenticated in the stream; body: %s", res.StatusCode, body)
 	}
+}
+
+// A log whose reader has stopped blocks whoever writes to it. That must not be the event loop.
+func TestABlockedAuditLogDoesNotStallTheLoop(t *testing.T) {
+	if transport != viaLoop {
+		return
+	}
+	g := newGuarded(t)
+	reader, bystander := g.allowing("read:*"), g.showing(nil)
+	read := func(hc *http.Client) { g.expect(404, hc, reader, "GET /v1/kv/default/k", "") }
+	blocked, release := make(chan struct{}), make(chan struct{})
+	g.beforeLine.Store(new(func() {
+		blocked <- struct{}{}
+		<-release
+	}))
+	const repeats = 20 // a busy machine causes stalls too, but not every time
+	for range repeats {
+		for range 3 { // the loop adopts both connections
+			read(g.tls)
+			read(bystander)
+		}
+		before := g.h.opts.Loop.Stalls()
+		var refused sync.WaitGroup
+		refused.Go(func() { g.expect(403, g.tls, reader, "PUT /v1/kv/default/k", "v") })
+		<-blocked
+		read(bystander)
+		stalled := g.h.opts.Loop.Stalls() > before
+		release <- struct{}{}
+		refused.Wait()
+		if !stalled {
+			return
+		}
+	}
+	t.Errorf("a refusal has stalled the loop %d times in a row", repeats)
 }

@@ -54,6 +54,7 @@ func LeafOf(hash uint64) uint16 { return uint16(hash % Leaves) }
 // synced write.
 type Batch struct {
 	Seq      uint64 // per shard, starting at 1
+	Bytes    int    // of its keys and values, roughly
 	Records  []RecordWrite
 	Hints    []HintWrite
 	Counters []CountersWrite

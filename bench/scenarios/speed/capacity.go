@@ -32,7 +32,7 @@ const (
 
 // measureCapacities runs one system after the other, because idle JVMs would disturb the rest.
 func (o *options) measureCapacities(ctx context.Context, table *harness.Table) error {
-	for _, name := range []string{current, earlier, etcd, cassandra} {
+	for _, name := range []string{current, etcd, cassandra} {
 		row, err := o.measureCapacity(ctx, name)
 		if err != nil {
 			return fmt.Errorf("capacity of %s: %w", name, err)

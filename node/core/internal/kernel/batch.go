@@ -161,6 +161,7 @@ func (b *batches) count(bytes int) {
 	}
 	b.sizes.Last().what += bytes
 	b.stagedBytes += bytes
+	b.open.Bytes += bytes
 }
 
 // closeBatch completes this step's batch with the changed counters, and puts it into the Ready.
