@@ -40,6 +40,12 @@ func (a *Admin) SetReplicas(ctx context.Context, replicas int) (*Document[protoc
 	return fetch[protocol.ReplicaCount](ctx, a.c, change(http.MethodPost, "/v1/cluster/replicas", request))
 }
 
+// SetHomeZone names the zone that is to have the primaries of strong partitions; "" names none. They move in the background.
+func (a *Admin) SetHomeZone(ctx context.Context, zone string) (*Document[protocol.HomeZone], error) {
+	request := protocol.HomeZoneRequest{Zone: &zone}
+	return fetch[protocol.HomeZone](ctx, a.c, change(http.MethodPost, "/v1/cluster/home-zone", request))
+}
+
 // MovePrimary asks for a member of a strong partition to become its primary. It is done when the Ring shows it.
 func (a *Admin) MovePrimary(ctx context.Context, partition int, to string) (*Document[protocol.PrimaryMove], error) {
 	request := protocol.PrimaryMoveRequest{Partition: &partition, To: to}

@@ -75,6 +75,9 @@ type Config struct {
 	// NoOwnerRouting sends all requests to Endpoints. Set it behind a load balancer if the nodes are not
 	// directly reachable.
 	NoOwnerRouting bool
+	// Zone is the zone in which this client runs, as nodes name theirs with --zone. Requests then go to that zone's owner
+	// of a key while it is usable, unless they need the primary. Without it, reads prefer the owners that answer quickly.
+	Zone string
 	// Failover, if not nil, makes the client ask Endpoints in a fixed order. It implies NoOwnerRouting and HTTP.
 	Failover *Failover
 

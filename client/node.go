@@ -25,6 +25,7 @@ const (
 // node is a target with the health and load that this client has observed.
 type node struct {
 	target
+	inZone   bool // it lies in Config.Zone, and that is set
 	inFlight atomic.Int64
 	latency  atomic.Int64  // moving average in nanoseconds
 	renewed  atomic.Int64  // time of the last sample, on the client's clock

@@ -13,13 +13,20 @@ const pickMax = 16
 // triedMax bounds the nodes a call remembers, and therefore its attempts.
 const triedMax = 8
 
-// choice holds the candidate nodes for an attempt.
+// choice holds the candidate nodes for an attempt: those of the client's zone, or else all.
 type choice struct {
 	n    int
 	list [pickMax]*node
 }
 
 func (h *choice) add(n *node) {
+	hasZone := h.n > 0 && h.list[0].inZone
+	if hasZone && !n.inZone {
+		return
+	}
+	if n.inZone && !hasZone {
+		h.n = 0
+	}
 	if h.n < pickMax {
 		h.list[h.n] = n
 		h.n++

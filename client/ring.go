@@ -250,6 +250,9 @@ func (c *Client) install(r *Ring, rolledBack bool) {
 		v.owners = append(v.owners, list)
 		v.primary = append(v.primary, v.byName[p.Primary])
 	}
+	if c.cfg.Zone != "" && !slices.ContainsFunc(v.nodes, func(n *node) bool { return n.inZone }) && old == nil {
+		c.log.Warn("no node is in this client's zone", "zone", c.cfg.Zone)
+	}
 	c.ring.Store(v)
 	c.stats.ringChanges.Add(1)
 	c.dropOthers(old, v)
@@ -265,12 +268,15 @@ func (c *Client) ringNode(old *view, x *RingNode) *node {
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		return nil // a wildcard address cannot be dialed
 	}
+	inZone := c.cfg.Zone != "" && x.Zone == c.cfg.Zone
 	if old != nil {
-		if n := old.byName[x.Name]; n != nil && n.addr == x.API && n.peer == x.Peer && n.frames == x.Frames {
+		n := old.byName[x.Name]
+		sameAddresses := n != nil && n.addr == x.API && n.peer == x.Peer && n.frames == x.Frames
+		if sameAddresses && n.inZone == inZone {
 			return n
 		}
 	}
-	return &node{target: target{
+	return &node{inZone: inZone, target: target{
 		name:   x.Name,
 		base:   c.scheme + "://" + x.API,
 		tls:    c.scheme == "https",

@@ -64,6 +64,33 @@ func TestANewerRingIsFetched(t *testing.T) {
 	}
 }
 
+func TestRequestsStayInTheClientsZone(t *testing.T) {
+	f := newFake(t, 3)
+	f.mu.Lock()
+	for i := range f.ring.Nodes {
+		f.ring.Nodes[i].Zone = fmt.Sprint("z", i)
+	}
+	near := f.ring.Nodes[1].Name
+	f.mu.Unlock()
+	c := f.client(func(cfg *Config) { cfg.Zone = "z1" })
+	servedBy := func(key string) string {
+		written, err := c.Bucket("b").Put(context.Background(), key, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return written.Node
+	}
+	for i := range 20 {
+		if got := servedBy(fmt.Sprint("k", i)); got != near {
+			t.Fatalf("%s served a write, want %s", got, near)
+		}
+	}
+	c.ring.Load().byName[near].until.Store(c.clock() + int64(time.Hour))
+	if got := servedBy("k"); got == near {
+		t.Errorf("%s served a write while it was to be avoided", got)
+	}
+}
+
 // After a rollback of all nodes, ring versions begin again below the one that the client has.
 func TestAnOlderRingIsTakenAfterARollback(t *testing.T) {
 	f := newFake(t, 3)

@@ -19,6 +19,8 @@ type Receipt struct {
 	Owners    int // owners among Acks
 	Fallbacks int // fallbacks among Acks
 	Synced    int // writes: stores that had fsynced before they acknowledged
+	// Zones is the number of zones in which those stores lie. It is 0 in a cluster without zones, and for strong reads.
+	Zones int
 	// Age is 0 unless a read was answered from the node's cache (see BucketConfig.Cache). The counts are then
 	// those of a read that began at most this long ago.
 	Age time.Duration
@@ -32,6 +34,7 @@ func (r Receipt) String() string {
 		Owners:    r.Owners,
 		Fallbacks: r.Fallbacks,
 		Synced:    r.Synced,
+		Zones:     r.Zones,
 		AgeMS:     int(r.Age.Milliseconds()),
 	}.String()
 }
@@ -44,6 +47,7 @@ func receiptOf(r protocol.Receipt) Receipt {
 		Owners:    r.Owners,
 		Fallbacks: r.Fallbacks,
 		Synced:    r.Synced,
+		Zones:     r.Zones,
 		Age:       msDuration(int64(r.AgeMS)),
 	}
 }

@@ -250,7 +250,7 @@ func TestEscaping(t *testing.T) {
 }
 
 func TestReceipt(t *testing.T) {
-	want := Receipt{3, 2, 2, 1, 1, 2, 0}
+	want := Receipt{3, 2, 2, 1, 1, 2, 2, 0}
 	if got := parseReceipt(want.String()); got != want {
 		t.Errorf("the receipt came back as %+v", got)
 	}

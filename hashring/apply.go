@@ -88,6 +88,8 @@ func (s *State) apply(c Command) error {
 		return s.setReplicas(c.SetReplicas)
 	case KindRebalance:
 		return s.rebalance(c.Rebalance)
+	case KindSetHomeZone:
+		return s.setHomeZone(c.SetHomeZone.Zone)
 	case KindRequireTrust:
 		return s.requireTrust()
 	case KindSilence:

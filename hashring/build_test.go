@@ -368,7 +368,7 @@ func TestTheLongestBatchIsEncoded(t *testing.T) {
 const (
 	goldenReplace = "\x01" + `{"kind":"replace_store","replace_store":{"old":"62000000000000000000000000000000","boot":1,"store":{` +
 		`"sid":"62320000000000000000000000000000","node":"b","api":"b2:7400","gossip":"b2:7401","peer":"b2:7402",` +
-		`"boot":1,"state":"up","feature_max":14}}}`
+		`"boot":1,"state":"up","feature_max":15}}}`
 	goldenFilled = "\x01" +
 		`{"kind":"filled","filled":{"places":[{"partition":0,"epoch":2,"sid":"62320000000000000000000000000000","session":7}]}}`
 	goldenGrow  = "\x01" + `{"kind":"grow","grow":{"places":[{"partition":3,"epoch":1,"sid":"63000000000000000000000000000000"}]}}`
@@ -377,7 +377,7 @@ const (
 	goldenStages = `"partitions":[{"epoch":2,"primary":"00000000000000000000000000000000","replicas":["61000000000000000000000000000000",` +
 		`"62320000000000000000000000000000"],"building":["62320000000000000000000000000000"],"session":6,` +
 		`"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1000},"placed":2}]`
-	goldenRetired = `"boot":1,"state":"retired","feature_max":14,"successor":"62320000000000000000000000000000"}`
+	goldenRetired = `"boot":1,"state":"retired","feature_max":15,"successor":"62320000000000000000000000000000"}`
 )
 
 func TestGoldenBuildForms(t *testing.T) {

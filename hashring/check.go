@@ -32,7 +32,7 @@ func (c *Command) check() error {
 	for _, member := range []bool{c.Init != nil, c.Register != nil, c.FirstRing != nil, c.CreateBucket != nil,
 		c.UpdateBucket != nil, c.DeleteBucket != nil, c.SetStoreState != nil, c.SetFeature != nil,
 		c.ReplaceStore != nil, c.Grow != nil, c.Filled != nil, c.Purge != nil, c.Strong != nil, c.Force != nil,
-		c.Places != nil, c.SetReplicas != nil, c.Rebalance != nil, c.Silence != nil,
+		c.Places != nil, c.SetReplicas != nil, c.Rebalance != nil, c.SetHomeZone != nil, c.Silence != nil,
 		c.CreateToken != nil, c.RevokeToken != nil, c.RequireTrust != nil} {
 		if member {
 			set++
@@ -78,7 +78,7 @@ func (c *Command) check() error {
 	case c.Kind == KindCreateToken && c.CreateToken != nil:
 		return CheckToken(c.CreateToken)
 	case c.Kind == KindRebalance && c.Rebalance != nil, c.Kind == KindRevokeToken && c.RevokeToken != nil,
-		c.Kind == KindRequireTrust && c.RequireTrust != nil:
+		c.Kind == KindRequireTrust && c.RequireTrust != nil, c.Kind == KindSetHomeZone && c.SetHomeZone != nil:
 		return nil
 	case c.Kind == KindSilence && c.Silence != nil:
 		if c.Silence.SinceMS < 0 {

@@ -42,10 +42,10 @@ func TestStateRoundTrip(t *testing.T) {
 // These encodings are stored in Raft logs and on disk. Changing one needs a new format byte.
 const (
 	goldenCommand = "\x01" + `{"kind":"register","register":{"store":{"sid":"61000000000000000000000000000000","node":"a",` +
-		`"api":"a:7400","gossip":"a:7401","peer":"a:7402","zone":"z1","boot":1,"state":"up","feature_max":14},"expects":0}}`
-	goldenState = "\x01" + `{"version":3,"cluster":"63000000000000000000000000000000","feature":14,"replicas":3,"stores":[` +
+		`"api":"a:7400","gossip":"a:7401","peer":"a:7402","zone":"z1","boot":1,"state":"up","feature_max":15},"expects":0}}`
+	goldenState = "\x01" + `{"version":3,"cluster":"63000000000000000000000000000000","feature":15,"replicas":3,"stores":[` +
 		`{"sid":"61000000000000000000000000000000","node":"a","api":"a:7400","gossip":"a:7401","peer":"a:7402","zone":"z1",` +
-		`"boot":1,"state":"up","feature_max":14}],"partitions":[{"epoch":1,"primary":"00000000000000000000000000000000",` +
+		`"boot":1,"state":"up","feature_max":15}],"partitions":[{"epoch":1,"primary":"00000000000000000000000000000000",` +
 		`"replicas":["61000000000000000000000000000000"]}],"buckets":{"default":{"id":1,"name":"default","mode":"eventual",` +
 		`"conflict":"siblings","n":3,"r":0,"w":0,"sloppy":true,"ttl":0}}}`
 )
@@ -87,7 +87,7 @@ func TestDecodeIsStrict(t *testing.T) {
 	for name, text := range map[string]string{
 		"format only":    "\x01",
 		"a newer format": "\x02" + goldenState[1:],
-		"unknown member": replace(`"feature":14`, `"feature":14,"x":1`).Replace(goldenState),
+		"unknown member": replace(`"feature":15`, `"feature":15,"x":1`).Replace(goldenState),
 		"a broken rule":  replace(`"epoch":1`, `"epoch":0`).Replace(goldenState),
 		"too long":       "\x01" + strings.Repeat(" ", MaxStateBytes),
 	} {
@@ -107,7 +107,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	}
 	var starts []*State
 	for _, text := range []string{goldenState,
-		strings.NewReplacer(`"feature":14`, `"feature":14`, `"feature_max":14`, `"feature_max":14`).Replace(goldenState)} {
+		strings.NewReplacer(`"feature":15`, `"feature":15`, `"feature_max":15`, `"feature_max":15`).Replace(goldenState)} {
 		start, err := DecodeState([]byte(text))
 		if err != nil {
 			f.Fatal(err)
@@ -143,7 +143,7 @@ func FuzzDecodeState(f *testing.F) {
 		`"stores":null,"partitions":null,"buckets":null}`))
 	f.Add([]byte("\x01[]"))
 	f.Add(append([]byte{stateFormat},
-		strings.NewReplacer(`"feature":14`, `"feature":14`, `"feature_max":14`, `"feature_max":14`,
+		strings.NewReplacer(`"feature":15`, `"feature":15`, `"feature_max":15`, `"feature_max":15`,
 			`"replicas":["61000000000000000000000000000000"]`,
 			`"replicas":["61000000000000000000000000000000"],"building":["61000000000000000000000000000000"],"session":2,`+
 				`"purge":{"generation":1,"clock":"AAAAAAAAAAcF","time_ms":1}`).Replace(goldenState[1:])...))

@@ -59,6 +59,7 @@ const (
 	KindPlaces        CommandKind = "places"
 	KindSetReplicas   CommandKind = "set_replicas"
 	KindRebalance     CommandKind = "rebalance"
+	KindSetHomeZone   CommandKind = "set_home_zone"
 	KindSilence       CommandKind = "silence"
 	KindCreateToken   CommandKind = "create_token"
 	KindRevokeToken   CommandKind = "revoke_token"
@@ -86,6 +87,7 @@ type Command struct {
 	Places        *Places        `json:"places,omitempty"`
 	SetReplicas   *SetReplicas   `json:"set_replicas,omitempty"`
 	Rebalance     *Rebalance     `json:"rebalance,omitempty"`
+	SetHomeZone   *SetHomeZone   `json:"set_home_zone,omitempty"`
 	Silence       *Silence       `json:"silence,omitempty"`
 	CreateToken   *access.Token  `json:"create_token,omitempty"`
 	RevokeToken   *RevokeToken   `json:"revoke_token,omitempty"`

@@ -12,9 +12,9 @@ package hashring
 // development builds, which this rule keeps out.
 const (
 	// FeatureMin is the lowest level that this build supports. A new cluster begins at it.
-	FeatureMin uint16 = 14
+	FeatureMin uint16 = 15
 	// FeatureMax is the highest level that this build supports.
-	FeatureMax uint16 = 14
+	FeatureMax uint16 = 15
 )
 
 // SetFeature raises the feature level. All unretired stores must support it.

@@ -21,6 +21,7 @@ type Ring struct {
 	joint      map[uint32][]SID // the members of each partition in a joint configuration
 	since      since
 	sums       *sums
+	zoned      bool // an unretired store names a zone
 
 	fixedWidths uint32 // bit set of the n of all buckets except State.Resizing
 }
@@ -45,6 +46,7 @@ func (r *Ring) Next(s *State) *Ring {
 	}
 	next := &Ring{State: s, since: since{stores: r.since.stores, buckets: r.since.buckets, tokens: r.since.tokens}}
 	next.stores, next.nodes = r.stores, r.nodes
+	next.zoned = r.zoned
 	if r.stores == nil || !slices.Equal(r.Stores, s.Stores) {
 		next.findStores()
 	}
@@ -64,12 +66,14 @@ func (r *Ring) Next(s *State) *Ring {
 
 func (r *Ring) findStores() {
 	r.since.stores = r.Version
+	r.zoned = false
 	r.stores, r.nodes = make(map[SID]*Store, len(r.Stores)), make(map[string]*Store, len(r.Stores))
 	for i := range r.Stores {
 		st := &r.Stores[i]
 		r.stores[st.SID] = st
 		if st.State != StoreRetired {
 			r.nodes[st.Node] = st
+			r.zoned = r.zoned || st.Zone != ""
 		}
 	}
 }

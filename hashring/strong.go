@@ -95,13 +95,15 @@ func (s *State) primaries() map[SID]int {
 	return led
 }
 
-// leastBusy returns the store in set that leads the fewest partitions, preferring stores that are up.
+// leastBusy returns the store in set that leads the fewest partitions, preferring stores that are up, and then those
+// in the home zone.
 func (s *State) leastBusy(set []SID, led map[SID]int) SID {
 	best := set[0]
 	for _, sid := range set[1:] {
 		up, was := s.isUp(sid), s.isUp(best)
-		lessBusy := up == was && led[sid] < led[best]
-		if up && !was || lessBusy {
+		direction := s.Homeward(best, sid)
+		better := direction == ComesHome || direction == StaysLevel && led[sid] < led[best]
+		if up && !was || up == was && better {
 			best = sid
 		}
 	}

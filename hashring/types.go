@@ -258,6 +258,8 @@ type State struct {
 	// Accepted means that an operator has approved a rebalance that would not start automatically. It is
 	// cleared when the ring is balanced or a store joins.
 	Accepted bool `json:"accepted,omitempty"`
+	// HomeZone is the zone that should have the primaries (Z4), or "" if they are spread over all stores.
+	HomeZone string `json:"home_zone,omitempty"`
 	// Resizing is the bucket whose n is being changed (V15); 0: none.
 	Resizing BucketID `json:"resizing,omitempty"`
 	// Incarnation is the newest one that an epoch or a bucket has been given (S16), or 0.

@@ -6,16 +6,17 @@ import (
 )
 
 // Voters chooses an odd number of Raft voters and returns them sorted by id. It prefers, in order: live
-// stores, stores that are not suspect, zones with few voters, current voters, and low ids. So the result
-// is deterministic, and a healthy voter is replaced only to spread over more zones.
+// stores, stores that are not suspect, zones with few voters, the home zone, current voters, and low ids.
+// With two zones the home zone therefore has the majority. The result
+// is deterministic, and a healthy voter is replaced only for the sake of the zones.
 //
 // Draining and retired stores never vote. A suspect store may if candidates are scarce, because its Raft
 // log has its own checksums.
 func Voters(s *State, alive func(SID) bool, current []SID) []SID {
 	type candidate struct {
-		sid                     SID
-		zone                    string
-		down, suspect, newcomer int // 0 or 1, for sorting
+		sid                           SID
+		zone                          string
+		down, suspect, away, newcomer int // 0 or 1, for sorting
 	}
 	var left []candidate
 	for i := range s.Stores {
@@ -30,6 +31,9 @@ func Voters(s *State, alive func(SID) bool, current []SID) []SID {
 		if st.State == StoreSuspect {
 			c.suspect = 1
 		}
+		if s.AwayFromHome(st.SID) {
+			c.away = 1
+		}
 		if !slices.Contains(current, st.SID) {
 			c.newcomer = 1
 		}
@@ -40,7 +44,7 @@ func Voters(s *State, alive func(SID) bool, current []SID) []SID {
 	for range voterCount(len(left)) {
 		best := slices.MinFunc(left, func(a, b candidate) int {
 			return cmp.Or(cmp.Compare(a.down, b.down), cmp.Compare(a.suspect, b.suspect), cmp.Compare(inZone[a.zone], inZone[b.zone]),
-				cmp.Compare(a.newcomer, b.newcomer), a.sid.Compare(b.sid))
+				cmp.Compare(a.away, b.away), cmp.Compare(a.newcomer, b.newcomer), a.sid.Compare(b.sid))
 		})
 		voters = append(voters, best.sid)
 		inZone[best.zone]++

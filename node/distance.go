@@ -1,22 +1,31 @@
 package node
 
 import (
+	"maps"
 	"sync/atomic"
 
 	"github.com/quoratedb/quorate/internal/distance"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // farthestPeer is the longest round trip to a connected peer, which timeouts follow (G1).
 type farthestPeer struct {
 	trip     atomic.Int64 // a distance.RoundTrip
 	measured atomic.Bool  // some peer is connected and has been measured
+
+	told step.Distances // what the shards know; used only by measureDistance
 }
 
 // measureDistance takes over the transport's latest measurements.
 func (n *Node) measureDistance() {
-	trip, measured := n.peers.LongestRoundTrip()
-	n.farthest.trip.Store(int64(distance.Of(trip)))
-	n.farthest.measured.Store(measured)
+	trips := n.peers.RoundTrips()
+	distances, longest := step.DistancesOf(trips)
+	n.farthest.trip.Store(int64(longest))
+	n.farthest.measured.Store(len(trips) > 0)
+	if !maps.Equal(distances, n.farthest.told) {
+		n.farthest.told = distances
+		n.router.tell(distances)
+	}
 }
 
 func (n *Node) roundTrip() distance.RoundTrip { return distance.RoundTrip(n.farthest.trip.Load()) }

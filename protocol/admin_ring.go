@@ -7,6 +7,7 @@ type Ring struct {
 	Replicas   int             `json:"replicas"`   // the length of a replica list, and the highest n of a bucket
 	Partitions []RingPartition `json:"partitions"` // by id; empty until the cluster has been created
 	Nodes      []RingNode      `json:"nodes"`
+	HomeZone   string          `json:"home_zone,omitempty"` // the zone that should have the primaries
 	// RoundTripMS is the time from the answering node to its farthest peer and back. It is 0 in one room.
 	RoundTripMS int64 `json:"round_trip_ms,omitempty"`
 }
@@ -103,4 +104,16 @@ type ReplicasRequest struct {
 type ReplicaCount struct {
 	Replicas int `json:"replicas"`
 	Becomes  int `json:"becomes,omitempty"` // the target, while replica lists are still shrinking
+}
+
+// HomeZoneRequest is the body of POST /v1/cluster/home-zone.
+type HomeZoneRequest struct {
+	Zone *string `json:"zone"` // required; "" spreads the primaries over all nodes again
+}
+
+// HomeZone is the response of POST /v1/cluster/home-zone.
+type HomeZone struct {
+	Zone string `json:"zone"`
+	// Warnings say, as sentences, which failures stop strong buckets with this setting.
+	Warnings []string `json:"warnings,omitempty"`
 }

@@ -17,7 +17,7 @@ func TestDocumentedExample(t *testing.T) {
 		t.Fatal(err)
 	}
 	doc := strings.ReplaceAll(string(text), "\r\n", "\n")
-	h := protocol.Hello{MinVersion: 3, MaxVersion: 3, Name: "example"}
+	h := protocol.Hello{MinVersion: protocol.FramesVersion, MaxVersion: protocol.FramesVersion, Name: "example"}
 	q := protocol.Request{
 		Op:          protocol.OpPut,
 		Bucket:      "default",

@@ -14,7 +14,7 @@ import (
 // typical PUT or GET costs one allocation, or none if its texts repeat (TextCache).
 
 // FramesVersion is the version of the messages. A Hello must include it.
-const FramesVersion uint16 = 3
+const FramesVersion uint16 = 4
 
 // The decoders' limits, in bytes. Those of a request exceed the API's, so that an oversized request gets the proper
 // error and not a decoding failure.

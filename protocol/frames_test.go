@@ -57,7 +57,7 @@ func goldenRequests() []Request {
 
 func goldenReplies() []Reply {
 	return []Reply{
-		{Status: 204, Outcome: Applied, HasETag: true, ETag: 0xdeadbeef, Context: "token", Receipt: Receipt{3, 2, 2, 2, 0, 2, 0},
+		{Status: 204, Outcome: Applied, HasETag: true, ETag: 0xdeadbeef, Context: "token", Receipt: Receipt{3, 2, 2, 2, 0, 2, 2, 0},
 			RingVersion: 300, HasPlace: true, Epoch: 4, Partition: 129, ServedBy: "n1", RequestID: [16]byte{7}},
 		{
 			Status:      200,

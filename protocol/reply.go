@@ -71,21 +71,27 @@ type Receipt struct {
 	Owners    int // of which owners
 	Fallbacks int // of which fallbacks holding a hint
 	Synced    int // writes: stores that had fsynced before they acked
+	// Zones is the number of zones in which those stores lie. It is 0 in a cluster without zones, and for strong reads.
+	Zones int
 	// AgeMS is 0 unless a read was answered from the cache. It is then the milliseconds, rounded up, since the
 	// read that filled the cache began; the counts are that read's. It is never sent to a peer.
 	AgeMS int
 }
 
-// counts returns the fields that every receipt has, in the order of receiptNames.
-func (r *Receipt) counts() [6]*int {
-	return [6]*int{&r.N, &r.Need, &r.Acks, &r.Owners, &r.Fallbacks, &r.Synced}
+// counts returns the fields in the order of receiptNames.
+func (r *Receipt) counts() [7]*int {
+	return [7]*int{&r.N, &r.Need, &r.Acks, &r.Owners, &r.Fallbacks, &r.Synced, &r.Zones}
 }
 
-var receiptNames = [...]string{"n", "need", "acks", "owners", "fallbacks", "synced"}
+var receiptNames = [...]string{"n", "need", "acks", "owners", "fallbacks", "synced", "zones"}
 
 // Append appends the receipt as its HTTP header has it: "n=3, need=2, acks=2, owners=2, fallbacks=0, synced=2".
+// "zones" and "age_ms" follow unless they are 0.
 func (r Receipt) Append(b []byte) []byte {
 	for i, count := range r.counts() {
+		if count == &r.Zones && r.Zones == 0 {
+			continue
+		}
 		if i > 0 {
 			b = append(b, ", "...)
 		}

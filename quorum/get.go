@@ -282,6 +282,16 @@ func (g *Get) Receipt() protocol.Receipt {
 	return protocol.Receipt{N: g.policy.N, Need: g.policy.Need, Acks: owners + fallbacks, Owners: owners, Fallbacks: fallbacks}
 }
 
+// AppendReplied appends the stores whose replies are part of the object.
+func (g *Get) AppendReplied(dst []hashring.SID) []hashring.SID {
+	for i := range g.replies {
+		if g.replies[i].state == acked {
+			dst = append(dst, g.replies[i].from)
+		}
+	}
+	return dst
+}
+
 // Failures lists the stores that gave no reply that counts.
 func (g *Get) Failures() (out []Failure) {
 	for i := range g.replies {

@@ -344,6 +344,21 @@ func (p *Put) Receipt() protocol.Receipt {
 	return r
 }
 
+// AppendSynced appends the stores that the receipt counts as synced. A fallback may appear several times, and of a joint
+// place only the store that gives it up appears.
+func (p *Put) AppendSynced(dst []hashring.SID) []hashring.SID {
+	for i := range p.slots {
+		switch has, by := p.has(i, onlyAcked); {
+		case !p.slots[i].full():
+		case has:
+			dst = append(dst, p.slots[i].owner)
+		case !by.IsZero():
+			dst = append(dst, by)
+		}
+	}
+	return dst
+}
+
 // Failures lists the owners that have not acked and the fallbacks that failed.
 func (p *Put) Failures() (out []Failure) {
 	for i := range p.slots {

@@ -92,6 +92,7 @@ func (n *node) registration() hashring.Store {
 		API:        n.name + ":1",
 		Gossip:     n.name + ":2",
 		Peer:       n.name + ":3",
+		Zone:       zoneName(n.zone()),
 		Boot:       max(1, n.eng.boots),
 		Nonce:      n.nonce,
 		State:      hashring.StoreUp,
@@ -342,6 +343,8 @@ type viewOf struct {
 	heard map[*node]time.Duration
 	alive map[hashring.SID]bool
 	lies  map[*node]bool // forced by a fault
+
+	distances step.Distances // as the shards know them
 }
 
 // gossip updates n's liveness view. A member is dead after DeadAfter without direct or indirect contact.

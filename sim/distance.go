@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"math/bits"
 	"math/rand/v2"
 	"slices"
@@ -8,10 +9,11 @@ import (
 
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/distance"
+	"github.com/quoratedb/quorate/node/step"
 )
 
 // A message takes the random time of a local network (Draw.NetDelay) plus the delay of its link. That delay
-// has a steady part, half of Draw.RoundTrip, and a part that faults and scenarios add to one direction.
+// has a steady part, half of Draw.RoundTrip or Draw.ZoneTrip, and a part that faults and scenarios add to one direction.
 // Messages stay in order, so after a delay has fallen the next ones still wait for those in flight.
 
 // longestSpell is the most that the fault "late_packets" adds to one direction of a link.
@@ -54,7 +56,11 @@ func (w *World) oneWay(from, to *node) time.Duration {
 		return 0
 	}
 	p := w.link(from, to)
-	return w.draw.RoundTrip/2 + p.delay[p.dir(from)]
+	steady := w.draw.RoundTrip
+	if from.zone() != to.zone() {
+		steady = w.draw.ZoneTrip
+	}
+	return steady/2 + p.delay[p.dir(from)]
 }
 
 // roundTrip returns the sum of both directions of a link.
@@ -100,18 +106,23 @@ func (w *World) toMajority(n *node) time.Duration {
 	return trips[hashring.Majority(len(trips))-1]
 }
 
-// measureDistance updates the round trip to n's farthest peer. As on a real node, that happens once a second, so
+// measureDistance updates the round trips to n's peers. As on a real node, that happens once a second, so
 // timeouts lag behind a change of delay.
 func (n *node) measureDistance() {
-	var longest time.Duration
+	measured := map[hashring.SID]time.Duration{}
 	for _, other := range n.w.nodes {
-		if n.w.talks(n, other) {
-			longest = max(longest, n.w.roundTrip(n, other))
+		if trip := n.w.roundTrip(n, other); trip > 0 && n.w.talks(n, other) {
+			measured[other.sid] = trip
 		}
 	}
-	if trip := distance.Of(longest); trip != n.farthest {
-		n.farthest = trip
+	distances, longest := step.DistancesOf(measured)
+	if longest != n.farthest {
+		n.farthest = longest
 		n.farthestSince = n.w.now
+	}
+	if !maps.Equal(distances, n.view.distances) {
+		n.view.distances = distances
+		n.tell(distances)
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 
 // classes lists all fault classes. Changing the list changes what every seed does.
 var classes = slices.Concat(processFaults, networkFaults, legalFaults, otherFaults, []class{cloneFault}, strongFaults,
-	moveFaults, delayFaults)
+	moveFaults, delayFaults, zoneFaults)
 
 var processFaults = []class{
 	{

@@ -35,6 +35,7 @@ type Params struct {
 	Moves        int     `json:"moves,omitzero"`     // how often something moves while the fault lasts
 	Partition    int     `json:"partition,omitzero"`
 	Replicas     int     `json:"replicas,omitzero"`
+	Zone         int     `json:"zone,omitzero"` // from 1
 
 	PowerLost bool `json:"power_lost,omitzero"` // the machine goes down, not only the process
 	Suspends  bool `json:"suspends,omitzero"`   // a paused process's clocks stop too
@@ -104,14 +105,14 @@ func (d *Draw) drawFaults(o *Options, r *rand.Rand) {
 	for i := range classes {
 		c := &classes[i]
 		coin := r
-		if i >= len(classes)-len(delayFaults) {
+		if i >= len(classes)-len(delayFaults)-len(zoneFaults) {
 			coin = delays
 		}
 		on := coin.IntN(2) == 0 && !c.off || c.name == always
 		if o.Faults != nil {
 			on = slices.Contains(o.Faults, c.name)
 		}
-		if on && d.Nodes >= c.least {
+		if on && d.Nodes >= c.least && (d.Zones > 0 || !isZoneFault(c.name)) {
 			d.Faults = append(d.Faults, c.name)
 		}
 	}

@@ -124,6 +124,8 @@ type Draw struct {
 	NetDelay   time.Duration  `json:"net_delay_ns"`   // typical, one way
 	NetTail    time.Duration  `json:"net_tail_ns"`    // extra delay for 1% of messages, at most
 	RoundTrip  time.Duration  `json:"round_trip_ns"`  // steady, between any two nodes, besides NetDelay
+	Zones      int            `json:"zones"`          // 0: the nodes name none
+	ZoneTrip   time.Duration  `json:"zone_trip_ns"`   // between nodes of different zones, in place of RoundTrip
 	SyncTime   time.Duration  `json:"sync_time_ns"`   // typical, per commit
 	StepTime   time.Duration  `json:"step_time_ns"`   // CPU time per event
 	DeadAfter  time.Duration  `json:"dead_after_ns"`  // gossip's failure timeout
@@ -189,6 +191,7 @@ func draw(o *Options) Draw {
 		d.HintBytes = int64(200 + r.IntN(4000))
 	}
 	d.RoundTrip = drawRoundTrip(o)
+	d.drawZones(o)
 	d.drawWorkloads(o, r)
 	d.drawFaults(o, r)
 	d.PurgeEvery = pick(time.Second, 2*time.Second, 5*time.Second, 15*time.Second)

@@ -23,6 +23,7 @@ const (
 	forDelays
 	forSeeds
 	forRoundTrip
+	forZones
 )
 
 func stream(seed uint64, concern uint64) *rand.Rand {

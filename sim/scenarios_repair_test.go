@@ -92,7 +92,7 @@ var scripted = slices.Concat(basicScenarios, faultScenarios, repairScenarios, pu
 	strongMoves, strongClients, strongSmall, strongLeases, strongExpiries, delayedClocks, strongReads, hotPrimaries,
 	strongLogs, catchUpScenarios, driftScenarios, overloadScenarios,
 	lossScenarios, rollbackScenarios, counterScenarios, atomicScenarios,
-	moveScenarios, hotReads, distanceScenarios, watchScenarios)
+	moveScenarios, hotReads, distanceScenarios, zoneScenarios, watchScenarios)
 
 var repairScenarios = []scenario{
 	{name: "a store that is being built", about: "its acks and replies do not count until it is full",

@@ -57,6 +57,9 @@ func (t *strongTruth) durable(s *strongTry, c *call, r *step.Reply, v strong.Ver
 			stores |= 1 << i
 		}
 	}
+	if wrong := t.w.checkZones(r, stores); wrong != "" {
+		t.w.violate(t.about(s, "D1", "acked as %v: %s", v, wrong))
+	}
 	if bits.OnesCount64(stores) < r.Receipt.Acks {
 		t.w.violate(t.about(s, "D1", "acked as %v with %v, but only %d stores have it on disk", v, r.Receipt, bits.OnesCount64(stores)))
 	}

@@ -158,10 +158,12 @@ func (t *truth) onDisk(a *attempt, r *step.Reply, began time.Duration) {
 		return
 	}
 	owners, all := 0, 0
+	var holders uint64
 	need, counts, joint := t.counting(a, r)
 	a.need = min(a.need, need) // the coordinator's ring may have had fewer full owners
 	t.limitCopies(a)           // the key may have lost owners since
 	for _, m := range a.mints {
+		holders |= m.owners | m.fallbacks
 		has := m.owners & counts
 		if has&joint != joint { // E4: a joint place counts only if both stores have it
 			has &^= joint
@@ -178,6 +180,9 @@ func (t *truth) onDisk(a *attempt, r *step.Reply, began time.Duration) {
 		t.w.violate(t.wrong(kt, "durability", "ACKED_TOO_EARLY",
 			"%s was acked (need %d, %v), but only %d owners and %d stores in total have it on disk",
 			a.value, need, r.Receipt, owners, all).by(a.op))
+	}
+	if wrong := t.w.checkZones(r, holders); wrong != "" {
+		t.w.violate(t.wrong(kt, "durability", "ACKED_TOO_EARLY", "%s: %s", a.value, wrong).by(a.op))
 	}
 	if by := t.w.bySID[r.ServedBy]; by.up && by.born < began && !by.confirmed &&
 		r.Receipt.Owners > bits.OnesCount64(best.owners&^by.bit()) {

@@ -253,11 +253,16 @@ func newRing(a *app) *cobra.Command {
 		for _, p := range doc.Body.Partitions {
 			g.add(p.ID, p.Epoch, dash(orEmpty(p.Primary)), strings.Join(p.Replicas, " "))
 		}
-		table := func() string { return fmt.Sprintf("ring version %d\n\n%s", doc.Body.Version, g.String()) }
+		title := fmt.Sprintf("ring version %d", doc.Body.Version)
+		if doc.Body.HomeZone != "" {
+			title += ", home zone " + doc.Body.HomeZone
+		}
+		table := func() string { return title + "\n\n" + g.String() }
 		return a.show(view{doc: doc.JSON, rows: rowsAt(doc.JSON, "partitions"), table: table, raw: g.raw})
 	})
 	a.clientFlags(c, asTable)
 	c.AddCommand(newLocate(a), newPrimaries(a), newMovePrimary(a), newRecover(a), newPlan(a), newApply(a), newReplicas(a), newMoves(a),
+		newHomeZone(a),
 		newMovesAction(a, "pause", (*client.Admin).PauseMoves, "Stop starting new moves; moves in progress finish"),
 		newMovesAction(a, "resume", (*client.Admin).ResumeMoves, "Resume starting moves"),
 		newMovesAction(a, "abort", (*client.Admin).CancelMoves, "Cancel the moves in progress and start no new ones"))

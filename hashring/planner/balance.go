@@ -8,7 +8,7 @@ import (
 )
 
 // Balance plans the next steps toward the target replica lists: State.Replicas places per list, none
-// on draining, retired or gone stores, as many zones per list as possible, and loads proportional to
+// on draining, retired or gone stores, each list spread evenly over the zones, and loads proportional to
 // capacity. See layout for how the target is chosen and why plans converge.
 //
 // Briefly silent stores keep their share, so a restart moves nothing; moves to or from them wait. The

@@ -23,7 +23,8 @@ func TestPlanIsTheBestThereIs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		stores := drawStores(t, 2, 6)
 		drawCapacities(t, stores)
-		s := roomyRing(t, rapid.IntRange(1, 7).Draw(t, "partitions"), rapid.IntRange(1, 3).Draw(t, "replicas"), 0, stores)
+		s := roomyRing(t, rapid.IntRange(1, 7).Draw(t, "partitions"), rapid.IntRange(1, 5).Draw(t, "replicas"), 0, stores)
+		s.HomeZone = rapid.SampledFrom([]string{"", "z1"}).Draw(t, "home zone")
 		for p := range s.Partitions {
 			n := rapid.IntRange(1, min(s.Replicas, len(stores))).Draw(t, "length")
 			s.Partitions[p].Replicas = rapid.Permutation(sids(stores)).Draw(t, "list")[:n]

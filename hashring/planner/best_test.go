@@ -8,8 +8,8 @@ import (
 	"github.com/quoratedb/quorate/hashring"
 )
 
-// best tries every way to fill the lists with stores that may have places, with as many
-// zones in each list as there can be. It gives the least sum of load²/weight, and the
+// best tries every way to fill the lists with stores that may have places, each as evenly
+// spread over the zones as it can be, and then with the most places in the home zone. It gives the least sum of load²/weight, and the
 // fewest new places with which that is reached.
 func best(s *hashring.State) (uneven float64, moves int) {
 	type loads [8]uint8
@@ -55,21 +55,28 @@ func bestSets(s *hashring.State, p int) (sets []uint) {
 			may |= 1 << i
 		}
 	}
-	size, most := min(s.Replicas, bits.OnesCount(may)), 0
+	size := min(s.Replicas, bits.OnesCount(may))
+	var least []int
 	for set := uint(1); set <= may; set++ {
 		if set&^may != 0 || bits.OnesCount(set) != size {
 			continue
 		}
-		zones := map[string]bool{}
+		inZone := map[string]int{}
 		for i := range s.Stores {
-			if set&(1<<i) != 0 {
-				zones[s.Stores[i].Zone] = true
+			inZone[s.Stores[i].Zone] += int(set >> i & 1)
+		}
+		squares, away := 0, 0
+		for zone, n := range inZone {
+			squares += n * n
+			if s.HomeZone != "" && zone != s.HomeZone {
+				away += n
 			}
 		}
-		if len(zones) > most {
-			sets, most = nil, len(zones)
+		score := []int{squares, away}
+		if least == nil || slices.Compare(score, least) < 0 {
+			sets, least = nil, score
 		}
-		if len(zones) == most {
+		if slices.Equal(score, least) {
 			sets = append(sets, set)
 		}
 	}

@@ -5,7 +5,7 @@
 //
 //  1. Decide which silent stores are to be replaced. If many are silent, the network is the likelier cause, and none is.
 //  2. Load the current lists, with moves in progress as if they had finished, and vacate the places of departing stores.
-//  3. Find a store for every empty place, and spread each list over as many zones as possible.
+//  3. Find a store for every empty place, and spread each list evenly over the zones.
 //  4. Even out the loads: first by single moves, then by cancelling negative cycles, which proves the result optimal.
 //  5. Compare this target with the current lists, and return the most urgent change of each partition that can start now.
 //

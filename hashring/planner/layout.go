@@ -11,7 +11,7 @@ import (
 // departing stores, and ends with:
 //
 //  1. every place assigned, if there are enough stores;
-//  2. as many zones as possible in each list;
+//  2. each list spread over the zones as evenly as their stores allow, with a spare place in the home zone first;
 //  3. balanced loads: the sum of load²/weight over all stores is minimal (the Sainte-Laguë method of
 //     apportioning seats);
 //  4. no more moves than 1 to 3 require.
@@ -36,6 +36,7 @@ type layout struct {
 type member struct {
 	sid    hashring.SID
 	zone   int
+	away   bool // from the home zone
 	weight int64
 	load   int64
 	takes  bool // it may have places
@@ -75,7 +76,14 @@ func newLayout(s *hashring.State, role func(*hashring.Store) (takes, now bool)) 
 		l.number[i] = noIndex
 		if takes || owns[i] {
 			l.number[i] = len(l.stores)
-			l.stores = append(l.stores, member{sid: st.SID, zone: zones[i], weight: st.Weight(), takes: takes, now: takes && now})
+			l.stores = append(l.stores, member{
+				sid:    st.SID,
+				zone:   zones[i],
+				away:   s.AwayFromHome(st.SID),
+				weight: st.Weight(),
+				takes:  takes,
+				now:    takes && now,
+			})
 		}
 	}
 	l.cross = make([][]int, hashring.MaxReplicas)
@@ -187,8 +195,8 @@ func (l *layout) back(p int, was [2]seated) {
 	l.count(p, 1)
 }
 
-// exchange reports whether store t can replace the store at place i of list p without the list losing a
-// zone, and the cost, from -1 to 1. If t has or is receiving another place k that it was going to lose, it
+// exchange reports whether store t can replace the store at place i of list p without a worse spread over the
+// zones, and the cost, from -1 to 1. If t has or is receiving another place k that it was going to lose, it
 // keeps k, and i goes to the store that would have received k. Otherwise k is noIndex.
 func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 	list, to := l.lists[p], &l.stores[t]
@@ -197,7 +205,6 @@ func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 		return noIndex, 0, false
 	}
 	k = noIndex
-	fresh, lone := true, true // whether no other place is in t's zone, or in the old store's zone
 	for j := range list {
 		o := &list[j]
 		if j == i {
@@ -209,13 +216,9 @@ func (l *layout) exchange(p, i, t int) (k, cost int, ok bool) {
 		if o.home == t || o.way == t {
 			k = j
 		}
-		if o.at != noIndex {
-			zone := l.stores[o.at].zone
-			fresh = fresh && zone != to.zone
-			lone = lone && (st.at == noIndex || zone != l.stores[st.at].zone)
-		}
 	}
-	if st.at != noIndex && lone && !fresh {
+	changesZone := st.at != noIndex && l.stores[st.at].zone != to.zone
+	if changesZone && l.crowding(p, i, t) > l.crowding(p, i, st.at) {
 		return noIndex, 0, false
 	}
 	get := t
@@ -236,14 +239,18 @@ func (l *layout) ready(p, t int) bool {
 	return l.stores[t].now && l.s.Partitions[p].MayReturn(uint32(p), l.stores[t].sid) == nil
 }
 
-// fresh reports whether t's zone is absent from list p, ignoring place i.
-func (l *layout) fresh(p, i, t int) bool {
+// crowding says how bad t's zone is for place i of list p. It grows with the list's other places in that zone. Of two zones
+// with equally many, the home zone is the better one: it thus has a member in every list, and most members if there are two zones.
+func (l *layout) crowding(p, i, t int) (n int) {
 	for j := range l.lists[p] {
 		if at := l.lists[p][j].at; j != i && at != noIndex && l.stores[at].zone == l.stores[t].zone {
-			return false
+			n += 2
 		}
 	}
-	return true
+	if l.stores[t].away {
+		n++
+	}
+	return n
 }
 
 // seatAll finds a store for each place that has none.
@@ -253,15 +260,14 @@ func (l *layout) seatAll() {
 			if l.lists[p][i].at != noIndex {
 				continue
 			}
-			best, fresh := noIndex, false
+			best, least := noIndex, 0
 			for t := range l.stores {
 				if _, _, ok := l.exchange(p, i, t); !ok {
 					continue
 				}
-				f := l.fresh(p, i, t)
-				betterZone := f && !fresh
-				if best == noIndex || betterZone || f == fresh && l.lighter(i, t, best) {
-					best, fresh = t, f
+				crowding := l.crowding(p, i, t)
+				if best == noIndex || crowding < least || crowding == least && l.lighter(i, t, best) {
+					best, least = t, crowding
 				}
 			}
 			if best != noIndex {
@@ -280,52 +286,35 @@ func (l *layout) lighter(i, t, than int) bool {
 	return l.cross[i][t] < l.cross[i][than]
 }
 
-// spreadZones moves places from zones that a list has twice to zones that it lacks.
+// spreadZones moves places from crowded zones to less crowded ones. Each move lowers a list's total crowding, so it ends.
 func (l *layout) spreadZones() {
-	zones := map[int]bool{}
-	for t := range l.stores {
-		if l.stores[t].takes {
-			zones[l.stores[t].zone] = true
-		}
+	if !slices.ContainsFunc(l.stores, func(m member) bool { return m.zone != l.stores[0].zone }) {
+		return
 	}
 	for p := range l.lists {
-		for l.distinct(p) < min(len(l.lists[p]), len(zones)) && l.spreadOne(p) {
+		for l.spreadOne(p) {
 		}
 	}
 }
 
-func (l *layout) distinct(p int) (zones int) {
-	for i := range l.lists[p] {
-		at := l.lists[p][i].at
-		if at == noIndex {
-			continue
-		}
-		zones++
-		for _, o := range l.lists[p][:i] {
-			if o.at != noIndex && l.stores[o.at].zone == l.stores[at].zone {
-				zones--
-				break
-			}
-		}
-	}
-	return zones
-}
-
+// spreadOne makes the move that helps list p most, and reports whether there was one.
 func (l *layout) spreadOne(p int) bool {
 	best, to := noIndex, noIndex
-	var least [3]int64
+	var least [4]int64
 	for i := range l.lists[p] {
 		st := &l.lists[p][i]
-		if st.at == noIndex || l.fresh(p, i, st.at) {
+		if st.at == noIndex {
 			continue
 		}
+		before := l.crowding(p, i, st.at)
 		for t := range l.stores {
-			_, cost, ok := l.exchange(p, i, t)
-			if !ok || !l.fresh(p, i, t) {
+			change := l.crowding(p, i, t) - before
+			if change >= 0 {
 				continue
 			}
-			key := [3]int64{int64(cost), l.stores[t].up() - l.stores[st.at].down(), int64(l.cross[i][t] - l.cross[i][st.at])}
-			if best == noIndex || slices.Compare(key[:], least[:]) < 0 {
+			_, cost, ok := l.exchange(p, i, t)
+			key := [4]int64{int64(change), int64(cost), l.stores[t].up() - l.stores[st.at].down(), int64(l.cross[i][t] - l.cross[i][st.at])}
+			if ok && (best == noIndex || slices.Compare(key[:], least[:]) < 0) {
 				best = i
 				to = t
 				least = key

@@ -31,6 +31,9 @@ func Of(measured time.Duration) RoundTrip {
 	return RoundTrip(min(measured, Limit))
 }
 
+// Coarse rounds r down to a multiple of 10 ms, so that most jitter does not change which peer is the nearer one.
+func (r RoundTrip) Coarse() RoundTrip { return r - r%RoundTrip(room) }
+
 // None stands in for a measurement where there are no peers.
 func None() RoundTrip { return 0 }
 

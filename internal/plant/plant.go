@@ -105,7 +105,7 @@ const (
 // All lists the bugs that have a scripted scenario in sim.
 func All() []Bug {
 	return slices.Concat(eventual(), counters(), hotReads(), watches(), rollbacks(), strongExpiry(), atomics(),
-		distant(), StrongCluster(), StrongCore())
+		distant(), zones(), StrongCluster(), StrongCore())
 }
 
 // eventual lists the bugs in eventual buckets and in code shared by both modes.

@@ -135,6 +135,9 @@ func (c *Core) onEvent(e step.Event) {
 		c.converge.OnView()
 		c.purge.OnView()
 		c.watches.OnView()
+	case step.Distances:
+		c.control.SetDistances(e)
+		c.eventual.OnDistances()
 	case step.Confirmed:
 		c.control.Confirm()
 		c.copier.OnRing()

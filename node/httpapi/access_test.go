@@ -92,6 +92,7 @@ var doors = map[string]door{
 	"POST /v1/cluster/primaries":          {rule: "admin"},
 	"POST /v1/cluster/trust":              {rule: "admin"},
 	"POST /v1/cluster/recover":            {rule: "admin"},
+	"POST /v1/cluster/home-zone":          {rule: "admin"},
 	"POST /v1/cluster/replicas":           {rule: "admin"},
 	"POST /v1/cluster/plans":              {rule: "admin"},
 	"POST /v1/cluster/plans/{id}":         {rule: "admin"},

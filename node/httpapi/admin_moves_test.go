@@ -202,6 +202,24 @@ func TestStepsThatWereCarriedOut(t *testing.T) {
 	}
 }
 
+func TestSetHomeZone(t *testing.T) {
+	r := newRig(t)
+	const path = "/v1/cluster/home-zone"
+	r.rewriteRing(func(state *hashring.State) {
+		for i := range state.Stores {
+			state.Stores[i].Zone = []string{"east", "west"}[i%2]
+		}
+	})
+	r.want(400, "invalid_argument", "POST", path, `{}`)
+	r.want(400, "invalid_argument", "POST", path, `{"zone":"north"}`).wantDetail(t, "the zones are east, west")
+	if got := document[protocol.HomeZone](r, 200, "POST", path, `{"zone":"east"}`); got.Zone != "east" || len(got.Warnings) != 1 {
+		t.Errorf("got %+v, want east and a warning", got)
+	}
+	if got := document[protocol.Ring](r, 200, "GET", "/v1/cluster/ring", ""); got.HomeZone != "east" {
+		t.Errorf("the ring has the home zone %q, want east", got.HomeZone)
+	}
+}
+
 func TestSetReplicas(t *testing.T) {
 	r := newRig(t)
 	const path = "/v1/cluster/replicas"

@@ -1095,6 +1095,48 @@ paths:
         '500': *e500
         '503': *e503
         '504': *e504
+  /v1/cluster/home-zone:
+    post:
+      tags: [cluster]
+      operationId: setHomeZone
+      summary: Name the zone that has the primaries
+      description: |
+        Primaries of strong partitions move to this zone, leave it while it is down, and return. Where replicas or Raft voters cannot
+        be spread evenly, it gets the spare one. Returns 400 for an unknown zone, and 409 if its disks are too small.
+      parameters: [*timeout]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [zone]
+              properties:
+                zone: {type: string, description: 'The empty string removes the home zone.'}
+      responses:
+        '200':
+          description: The change has started, or nothing had to change.
+          headers: *localHeaders
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [zone]
+                properties:
+                  zone: {type: string}
+                  warnings: {type: array, items: {type: string}, description: 'Which failures stop strong buckets with this setting.'}
+        '400': *e400
+        '401': *e401
+        '403': *e403
+        '405': *e405
+        '409': *e409
+        '413': *e413
+        '415': *e415
+        '422': *e422
+        '429': *e429
+        '500': *e500
+        '503': *e503
+        '504': *e504
   /v1/cluster/plans:
     post:
       tags: [cluster]
@@ -1693,7 +1735,7 @@ components:
   headers:
     ETag: {description: 'The version, as a strong ETag.', required: true, schema: {type: string, pattern: '^"([0-9a-f]+|\d+\.\d+\.\d+)"$'}}
     Hot: {description: 'On leader reads of a hot key in a strong bucket. For the next few seconds, send them to all replicas of the key instead of only its primary.', schema: {type: string, enum: ['1']}}
-    Receipt: {description: 'The replicas that took part in the request. A read that was answered from the cache also has its age.', required: true, schema: {type: string, pattern: '^n=\d+, need=\d+, acks=\d+, owners=\d+, fallbacks=\d+, synced=\d+(, age_ms=\d+)?$'}}
+    Receipt: {description: 'The replicas that took part in the request. In a cluster with zones it counts theirs too. A read that was answered from the cache also has its age.', required: true, schema: {type: string, pattern: '^n=\d+, need=\d+, acks=\d+, owners=\d+, fallbacks=\d+, synced=\d+(, zones=\d+)?(, age_ms=\d+)?$'}}
     Context: {description: Token to pass back with the next write or as Quorate-Read-After. Eventual buckets only., schema: {$ref: '#/components/schemas/Token'}}
     Consistency: {description: The level at which a strong read was served. It is leader if lease was requested but the primary had none., schema: {type: string, enum: [leader, lease, quorum, replica, stale]}}
     TTL: {description: 'In a strong bucket, the time that the value has left. Absent if it does not expire.', schema: {type: string, pattern: '^\d+ms$'}}
@@ -1943,6 +1985,7 @@ components:
       type: object
       required: [ring_version, cluster, replicas, partitions, nodes]
       properties:
+        home_zone: {type: string, description: The zone that should have the primaries; absent if there is none.}
         round_trip_ms: {type: integer, minimum: 1, description: The time from this node to its farthest peer and back; absent if all are near.}
         ring_version: {type: integer}
         cluster: {type: string}

@@ -25,6 +25,7 @@ var remoteKinds = map[hashring.CommandKind]bool{
 	hashring.KindPlaces:        true,
 	hashring.KindRebalance:     true,
 	hashring.KindSetReplicas:   true,
+	hashring.KindSetHomeZone:   true,
 	hashring.KindCreateToken:   true,
 	hashring.KindRevokeToken:   true,
 	hashring.KindRequireTrust:  true,

@@ -1,6 +1,10 @@
 package peer
 
-import "time"
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+)
 
 // roundTrips holds a connection's two latest round trips.
 type roundTrips struct {
@@ -20,9 +24,10 @@ func (r *roundTrips) add(trip time.Duration) {
 // present returns the shorter of the two, so that one ping which waited in a queue does not count as distance.
 func (r *roundTrips) present() time.Duration { return min(r.latest, r.before) }
 
-// LongestRoundTrip returns the longest round trip to a connected peer, as the last pings have measured it. A
-// change shows within about five seconds. It returns false if there is no such peer.
-func (t *Transport) LongestRoundTrip() (longest time.Duration, measured bool) {
+// RoundTrips returns the round trip to each connected peer that the pings have measured. A change shows within about five
+// seconds.
+func (t *Transport) RoundTrips() map[hashring.SID]time.Duration {
+	all := map[hashring.SID]time.Duration{}
 	for _, p := range *t.peers.Load() {
 		p.small.mu.Lock()
 		c := p.small.best()
@@ -33,8 +38,9 @@ func (t *Transport) LongestRoundTrip() (longest time.Duration, measured bool) {
 		c.clock.mu.Lock()
 		trips := c.clock.trips
 		c.clock.mu.Unlock()
-		longest = max(longest, trips.present())
-		measured = measured || trips.measured
+		if trips.measured {
+			all[p.sid] = trips.present()
+		}
 	}
-	return longest, measured
+	return all
 }

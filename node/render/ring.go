@@ -13,6 +13,7 @@ func (s *Self) Ring(r *hashring.Ring) protocol.Ring {
 		Version:    r.Version,
 		Cluster:    r.Cluster.String(),
 		Replicas:   r.Replicas,
+		HomeZone:   r.HomeZone,
 		Partitions: make([]protocol.RingPartition, len(r.Partitions)),
 		Nodes:      make([]protocol.RingNode, len(r.Stores)),
 	}

@@ -1,6 +1,11 @@
 package step
 
-import "github.com/quoratedb/quorate/hashring"
+import (
+	"time"
+
+	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/distance"
+)
 
 // Event is one input to a step: a client's *Request, a peer's Message, the *Loaded of a Load, the *Decided of a
 // Proposal, or one of the types in this file.
@@ -18,6 +23,22 @@ type RingChanged struct {
 // View is gossip's opinion of which stores are alive. It omits stores that gossip has not seen, and is immutable.
 type View struct {
 	Alive map[hashring.SID]bool
+}
+
+// Distances has the coarse round trip to each connected store that is not in the same room. It replaces the one before,
+// and is immutable. It decides only whom to ask first (Z1).
+type Distances map[hashring.SID]distance.RoundTrip
+
+// DistancesOf returns the Distances for measured round trips, and the longest of these.
+func DistancesOf(measured map[hashring.SID]time.Duration) (all Distances, longest distance.RoundTrip) {
+	all = Distances{}
+	for store, took := range measured { // order-free: a maximum
+		if trip := distance.Of(took); trip > 0 {
+			all[store] = trip.Coarse()
+			longest = max(longest, trip)
+		}
+	}
+	return all, longest
 }
 
 // PeerDown means that the transport has lost its connection to this store, or could not make one. Messages to it may
@@ -56,6 +77,7 @@ func (*Loaded) isEvent()     {}
 func (*Decided) isEvent()    {}
 func (RingChanged) isEvent() {}
 func (*View) isEvent()       {}
+func (Distances) isEvent()   {}
 func (PeerDown) isEvent()    {}
 func (PeerUp) isEvent()      {}
 func (Synced) isEvent()      {}

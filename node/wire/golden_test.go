@@ -286,7 +286,7 @@ func goldenReply(sid func(byte) hashring.SID) *step.Reply {
 		Object:         sample(3),
 		Context:        version.Context{Bucket: 12, Seen: sample(0).Context},
 		NothingWritten: true,
-		Receipt:        protocol.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Fallbacks: 0, Synced: 1},
+		Receipt:        protocol.Receipt{N: 3, Need: 2, Acks: 1, Owners: 1, Fallbacks: 0, Synced: 1, Zones: 1},
 		Failed:         []quorum.Failure{{Store: sid(3), Reason: quorum.ReasonTimeout}},
 		Owners:         []hashring.SID{sid(1), sid(2)},
 		RingVersion:    300,

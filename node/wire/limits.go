@@ -11,7 +11,7 @@ import (
 const (
 	// MessageFormat is the first byte of every message. Peers agree on a feature level when they connect, so this
 	// byte is only a second line of defence.
-	MessageFormat = 14
+	MessageFormat = 15
 	// RecordFormat is the first byte of every stored record.
 	RecordFormat = 1
 )

@@ -119,7 +119,7 @@ func (sp *splitter) appendReply(dst []byte, r *step.Reply) []byte {
 	dst = binary.AppendUvarint(dst, uint64(r.Partition))
 	dst = appendDuration(dst, r.RetryAfter)
 	c := &r.Receipt
-	for _, v := range [...]int{c.N, c.Need, c.Acks, c.Owners, c.Fallbacks, c.Synced} {
+	for _, v := range [...]int{c.N, c.Need, c.Acks, c.Owners, c.Fallbacks, c.Synced, c.Zones} {
 		dst = binary.AppendVarint(dst, int64(v))
 	}
 	if f&repServedBy != 0 {
@@ -210,6 +210,7 @@ func readReply(d *decoder) *step.Reply {
 		Owners:    d.number(),
 		Fallbacks: d.number(),
 		Synced:    d.number(),
+		Zones:     d.number(),
 	}
 	if f&repServedBy != 0 {
 		r.ServedBy = d.sid()

@@ -22,6 +22,7 @@
 //	an epoch stays inactive although majorities are alive  T1
 //	an operator moves the primary                          T1
 //	a store leads more than its share                      T1 (spread.go)
+//	the primary lies outside the home zone                 T1 (spread.go)
 //	a store leads several hot partitions                   T1 (hot.go)
 //	the members differ from the replica list               learners, T2, then T3 or T4 (sets.go)
 //

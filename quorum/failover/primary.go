@@ -113,12 +113,14 @@ type candidate struct {
 	sid                                hashring.SID
 	stalled, lagging, deposed, leaving int // 0 or 1
 	last                               strong.Position
+	away                               int // 1 outside the home zone
 	led                                int
 }
 
 // choose returns the best primary among the given stores. In order of priority it prefers a store that has
 // not stalled recently, is not far behind, is not the deposed one, is not draining, reported the most advanced
-// log, and leads the fewest partitions. So a primary whose epoch waits for a lagging member stays. prefer is
+// log, lies in the home zone, and leads the fewest partitions. The log comes before the zone, because a home zone that is
+// cut off sends no reports, and may still look alive. A primary whose epoch waits for a lagging member stays. prefer is
 // assumed to have the best log unless it reported otherwise. A store that may have lost data cannot lead (S6)
 // and is never chosen.
 func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, prefer hashring.SID) (hashring.SID, bool) {
@@ -146,6 +148,7 @@ func (e *evaluation) choose(h *partitionHistory, from []hashring.SID, deposed, p
 		n.stalled = bit(stalls)
 		n.lagging = bit(e.lags(h, sid))
 		n.deposed = bit(sid == deposed)
+		n.away = bit(e.st.AwayFromHome(sid))
 		n.leaving = bit(state == hashring.StoreDraining)
 		if sid == prefer {
 			n.led = -1
@@ -168,6 +171,7 @@ func (a *candidate) compare(b *candidate) int {
 		cmp.Compare(a.deposed, b.deposed),
 		cmp.Compare(a.leaving, b.leaving),
 		b.last.Compare(a.last),
+		cmp.Compare(a.away, b.away),
 		cmp.Compare(a.led, b.led),
 		a.sid.Compare(b.sid),
 	)

@@ -12,6 +12,9 @@ import (
 // restore the balance, a primary reports strong.Spare if an up-to-date member leads at least two partitions
 // fewer. Once nothing has failed for Options.Quiet, the controller moves one batch per second. Each move
 // narrows the gap between two stores, so spreading terminates.
+//
+// With a home zone, a primary outside it offers its partition to a member inside it, whatever their loads. No primary leaves
+// that zone for the sake of balance, so this terminates too (Z4).
 
 // spreadGap is the smallest difference in partitions led that justifies a move. With a gap of one,
 // primaries would move back and forth.
@@ -23,7 +26,8 @@ const spreadEvery = time.Second
 // spread returns the store that should take over a partition to balance the primaries, if any.
 func (e *evaluation) spread(h *partitionHistory, p uint32, part *hashring.Partition) (hashring.SID, bool) {
 	o, cfg := &h.spare, part.Strong
-	hot := e.hotRate(h) > 0
+	comesHome := e.st.Homeward(part.Primary, o.to) == hashring.ComesHome && e.fresh(e.now, o.at)
+	hot := e.hotRate(h) > 0 && !comesHome
 	if hot {
 		o = &h.hot
 	}
@@ -42,11 +46,11 @@ func (e *evaluation) spread(h *partitionHistory, p uint32, part *hashring.Partit
 	if state != hashring.StoreUp || stalls || !e.alive(o.to) {
 		return hashring.SID{}, false
 	}
-	worthwhile := e.leads(part.Primary) >= e.leads(o.to)+spreadGap || plant.Is(plant.FailoverSpreadsEven)
+	worthwhile := e.leads(part.Primary) >= e.leads(o.to)+spreadGap || comesHome || plant.Is(plant.FailoverSpreadsEven)
 	if hot {
 		worthwhile = e.unloads(h, part.Primary, o.to)
 	}
-	if !worthwhile {
+	if !worthwhile || e.st.Homeward(part.Primary, o.to) == hashring.LeavesHome {
 		return hashring.SID{}, false
 	}
 	if hot {

@@ -129,3 +129,34 @@ func TestControllerSpreadsInBatches(t *testing.T) {
 		t.Errorf("c leads %d partitions after %d ring changes, want 85 after 6", led, commands)
 	}
 }
+
+// placeInZones gives each store, in the order of their names, a zone of one letter.
+func (b *fixture) placeInZones(zones string) {
+	for i := range b.st.Stores {
+		b.st.Stores[i].Zone = zones[i : i+1]
+	}
+	b.st.HomeZone = "h"
+}
+
+func TestPrimariesComeHomeAndStay(t *testing.T) {
+	b := newFixture(t, 2, 3, "abc")
+	b.lead("ab")
+	b.placeInZones("hxy")
+	b.ctl = New(Options{})
+	for range 60 {
+		for p, part := range b.st.Partitions { // offers that would even out the numbers, or undo that
+			to := map[string]string{"a": "c", "b": "a", "c": "a"}[nameOf(part.Primary)]
+			b.say(uint32(p), strong.Spare, nameOf(part.Primary), to)
+		}
+		for _, change := range b.commit() {
+			if nameOf(change.Primary) != "a" {
+				t.Fatalf("partition %d was moved to %s, away from home", change.Partition, nameOf(change.Primary))
+			}
+		}
+		b.activate()
+		b.wait(time.Second)
+	}
+	if got := b.led()[sidOf("a")]; got != 2 {
+		t.Errorf("the home zone leads %d partitions, want 2", got)
+	}
+}

@@ -48,6 +48,7 @@ func (r *Replica) settleOrphans() {
 			r.giveUp(p.reply, PrimaryChanged, true)
 		case at == p.epoch || plant.Is(plant.StrongPlaceIsYes):
 			p.reply.Members, p.reply.Acks = len(r.members), hashring.Majority(len(r.cfg.Sets[0]))
+			p.reply.AckedBy = r.membersWhere(func(s hashring.SID) bool { return s == r.self })
 			r.reply(p.reply)
 		default:
 			r.giveUp(p.reply, PrimaryChanged, false)

@@ -52,29 +52,37 @@ func (r *Replica) Distrust() {
 // Spare proposes handing over to a member if that member has the whole log and no write is pending, so
 // that the handover costs only a seal. It reports whether it made the proposal.
 func (r *Replica) Spare(to hashring.SID) bool {
-	l := r.lead
-	if l == nil || !l.active || !r.cfg.Activated || len(l.pend) > 0 {
-		return false
-	}
-	p := l.peer(to)
-	if p == nil || !p.member || !p.logIntact || p.differs || p.match < r.log.lastIndex() {
+	return r.lead != nil && len(r.lead.pend) == 0 && r.spareWithin(0, to)
+}
+
+// SpareWhileBusy is Spare for a handover that cannot wait for a quiet moment. Where the member is a long round trip away,
+// a few writes a second leave none.
+func (r *Replica) SpareWhileBusy(to hashring.SID) bool { return r.spareWithin(busyLag, to) }
+
+func (r *Replica) spareWithin(lag uint64, to hashring.SID) bool {
+	if r.lead == nil || !r.lead.active || !r.cfg.Activated || !r.lacksAtMost(to, lag) {
 		return false
 	}
 	r.propose(Spare, to)
 	return true
 }
 
-// hotLag is how many entries a member may lack and still take over a hot partition. Under constant writes
-// no member has the whole log, and these few take a successor milliseconds to fetch.
-const hotLag = 1024
+// lacksAtMost reports whether a member lacks at most so many of the primary's entries.
+func (r *Replica) lacksAtMost(member hashring.SID, lag uint64) bool {
+	p := r.lead.peer(member)
+	return p != nil && p.member && p.logIntact && !p.differs && p.match+lag >= r.log.lastIndex()
+}
+
+// busyLag is how many entries a member may lack and still take over a busy partition. Under constant writes
+// no member has the whole log, and these few take a successor one round trip to fetch.
+const busyLag = 1024
 
 // ReportHot reports the load on a hot partition, and proposes to as a successor if it keeps up.
 func (r *Replica) ReportHot(rate float64, to hashring.SID) {
-	l := r.lead
-	if l == nil || !l.active {
+	if r.lead == nil || !r.lead.active {
 		return
 	}
-	if p := l.peer(to); p == nil || !p.member || !p.logIntact || p.differs || p.match+hotLag < r.log.lastIndex() {
+	if !r.lacksAtMost(to, busyLag) {
 		to = hashring.SID{}
 	}
 	r.propose(Hot, to)

@@ -1,6 +1,7 @@
 package strong
 
 import (
+	"math/bits"
 	"slices"
 	"time"
 
@@ -210,6 +211,37 @@ type Reply struct {
 	Applied uint64 // reads: the log index at which Value was read
 	Members int    // writes: stores in the sets
 	Acks    int    // writes: members that had synced the entry
+	AckedBy Subset // those of them that are known by name; a deposed primary knows only itself
 	Again   bool   // an earlier copy of the request had already been executed
 	Lease   bool   // the read was served under a lease
+}
+
+// Subset is some of a partition's members. Making one allocates nothing.
+type Subset struct {
+	members []hashring.SID // shared with the replica, which never modifies it
+	chosen  uint32         // one bit for each, enough for two sets
+}
+
+// Len returns the number of stores.
+func (s Subset) Len() int { return bits.OnesCount32(s.chosen) }
+
+// AppendTo appends the stores to dst.
+func (s Subset) AppendTo(dst []hashring.SID) []hashring.SID {
+	for i, member := range s.members {
+		if s.chosen&(1<<i) != 0 {
+			dst = append(dst, member)
+		}
+	}
+	return dst
+}
+
+// membersWhere returns the members for which a condition holds.
+func (r *Replica) membersWhere(holds func(hashring.SID) bool) Subset {
+	subset := Subset{members: r.members}
+	for i, member := range r.members {
+		if holds(member) {
+			subset.chosen |= 1 << i
+		}
+	}
+	return subset
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/internal/plant"
 )
 
@@ -244,7 +245,9 @@ func (r *Replica) settle() {
 		n := 0
 		for n < len(l.pend) && l.pend[n].index <= r.hard.Applied {
 			reply := l.pend[n].reply
-			reply.Members, reply.Acks = len(r.members), r.acks(l.pend[n].index)
+			reply.Members = len(r.members)
+			reply.AckedBy = r.ackedBy(l.pend[n].index)
+			reply.Acks = reply.AckedBy.Len()
 			r.reply(reply)
 			n++
 		}
@@ -262,15 +265,10 @@ func (r *Replica) settle() {
 	r.settleValidated()
 }
 
-// acks counts the members that have synced entry i.
-func (r *Replica) acks(i uint64) (n int) {
+// ackedBy returns the members that have synced entry i.
+func (r *Replica) ackedBy(i uint64) Subset {
 	match := r.lead.match(r)
-	for _, s := range r.members {
-		if match(s) >= i {
-			n++
-		}
-	}
-	return n
+	return r.membersWhere(func(s hashring.SID) bool { return match(s) >= i })
 }
 
 // giveUp fails a request. If it was sequenced it may still be applied, so the outcome is Unknown.

@@ -95,6 +95,7 @@ func (c *lagTracker) replayed(p uint32) bool {
 		c.replays[p] = true
 		all := c.Ring().Filled(p, len(c.Ring().Partitions[p].Replicas))
 		owners := slices.DeleteFunc(slices.Clone(all), func(s hashring.SID) bool { return s == c.Self() || !c.inContact(s) })
+		c.Near.Sort(owners)
 		c.replayer.Begin(p, owners, func() {
 			delete(c.replays, p)
 			c.advance(p)

@@ -11,8 +11,8 @@ import (
 	"github.com/quoratedb/quorate/node/step"
 )
 
-// A building store is filled by its source (E13): the first live full owner in the shortest owner list
-// that includes the building store. The source
+// A building store is filled by its source (E13): a live full owner in the shortest owner list
+// that includes the building store, and in its zone if there is one. The source
 //
 //  1. copies its records to the new store in bulk, so that the exchanges have little left to do (E19);
 //  2. completes an exchange with every other live full owner, and at least with a read quorum, so that it

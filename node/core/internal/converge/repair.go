@@ -6,6 +6,7 @@ import (
 
 	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/node/core/internal/kernel"
 )
 
@@ -230,10 +231,21 @@ func (c *repairer) sourceOf(p uint32, builder hashring.SID) hashring.SID {
 			least = n
 		}
 	}
-	for _, s := range c.Ring().Filled(p, least) {
-		if c.Peers.Alive(s) {
+	return c.nearestAlive(c.Ring().Filled(p, least), builder)
+}
+
+// nearestAlive returns the first other live owner in a store's zone, or else the first in any. It ignores round trips, because
+// all owners must make the same choice.
+func (c *repairer) nearestAlive(owners []hashring.SID, store hashring.SID) (first hashring.SID) {
+	for _, s := range owners {
+		sameZone := c.Ring().ZoneOf(s) == c.Ring().ZoneOf(store) && !plant.Is(plant.AllEquallyNear)
+		switch {
+		case !c.Peers.Alive(s):
+		case sameZone && s != store: // a store that is leaving is still an owner
 			return s
+		case first.IsZero():
+			first = s
 		}
 	}
-	return hashring.SID{}
+	return first
 }

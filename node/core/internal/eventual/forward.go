@@ -48,6 +48,9 @@ func (c *Requests) startForward(to kernel.Origin, r *step.Request, pl plan) {
 			o.untried = append(o.untried, s)
 		}
 	}
+	if !identified(r) { // all nodes must send those to the same owner, or the owners take each other's claims
+		c.Near.Sort(o.untried)
+	}
 	o.id = c.Ops.Add(o)
 	c.SetTimer(o.deadline, o.id, kernel.TimerDeadline)
 	o.next()

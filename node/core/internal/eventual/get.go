@@ -1,6 +1,7 @@
 package eventual
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -30,6 +31,8 @@ type getOp struct {
 	round      uint64          // purge generation when the read was planned
 	newestRing uint64          // highest ring version among the replies
 	own        *version.Object // the local copy; it counts once its batch is durable
+	known      *version.Object // the first copy that has arrived; owners with the same version do not send it (E17)
+	nearFirst  nearFirst
 	started    time.Duration
 	deadline   time.Duration
 	hedged     bool
@@ -66,6 +69,9 @@ func (c *Requests) readLocal(to kernel.Origin, r *step.Request, pl *plan, policy
 	c.Stats().Reads++
 	reply := c.readReply(pl, o)
 	reply.Receipt = protocol.Receipt{N: policy.N, Need: 1, Acks: 1, Owners: 1}
+	if c.Ring().HasZones() {
+		reply.Receipt.Zones = 1
+	}
 	c.Answer(to, reply)
 	return true
 }
@@ -89,6 +95,8 @@ func (c *Requests) read(to kernel.Origin, r *step.Request, pl plan, policy quoru
 func (g *getOp) gather() {
 	pl, r := &g.plan, g.req
 	g.own = nil
+	g.known = nil
+	g.nearFirst = nearFirst{}
 	g.started = g.c.Mono()
 	g.round = g.c.Ring().Purge(pl.partition).Generation
 	var after version.Vector
@@ -112,7 +120,7 @@ func (g *getOp) gather() {
 }
 
 // readOrder returns the full owners in the order to ask them. The list is rotated to start at this store,
-// which spreads different coordinators' reads over the replicas. A slow store moves back, and a joint
+// which spreads different coordinators' reads over the replicas. Far and slow stores move back, and a joint
 // place, which costs two messages, goes last. The result is valid until the next call.
 func (c *Requests) readOrder(pl *plan) []hashring.SID {
 	n := len(pl.filled)
@@ -123,6 +131,7 @@ func (c *Requests) readOrder(pl *plan) []hashring.SID {
 		}
 	}
 	c.order = append(append(c.order[:0], pl.filled[at:]...), pl.filled[:at]...)
+	c.Near.Sort(c.order)
 	c.hedger.demoteSlow(c.order)
 	if from := pl.joint.From; !from.IsZero() { // rare
 		if i := slices.Index(c.order, from); i >= 0 {
@@ -155,16 +164,21 @@ func (g *getOp) ask(a quorum.Ask) {
 		g.readOwn(fallback)
 	case !g.c.mayAsk(a.To, g.patient):
 		g.tally.Fail(a.To, quorum.ReasonUnreachable)
+	case !fallback && g.waitsForNearCopy(a.To):
 	default:
-		g.c.Send(&step.Read{
-			Header:       step.Header{To: a.To, ID: g.id, Partition: g.plan.partition},
-			Bucket:       g.plan.bucket.ID,
-			Key:          g.key,
-			Hash:         g.plan.hash,
-			Fallback:     fallback,
-			KnownVersion: g.knownVersion(fallback),
-		})
+		g.send(a.To, fallback)
 	}
+}
+
+func (g *getOp) send(to hashring.SID, fallback bool) {
+	g.c.Send(&step.Read{
+		Header:       step.Header{To: to, ID: g.id, Partition: g.plan.partition},
+		Bucket:       g.plan.bucket.ID,
+		Key:          g.key,
+		Hash:         g.plan.hash,
+		Fallback:     fallback,
+		KnownVersion: g.knownVersion(fallback),
+	})
 }
 
 // knownVersion returns the hash of the version that other owners need not send, or 0 (E17).
@@ -172,13 +186,14 @@ func (g *getOp) knownVersion(fallback bool) uint64 {
 	if fallback {
 		return 0
 	}
-	return g.own.Hash()
+	return g.known.Hash()
 }
 
 // readOwn reads this store's copy, which counts only once it is durable.
 func (g *getOp) readOwn(fallback bool) {
 	o, seq, why := g.c.replicaRead(g.plan.partition, g.plan.bucket, g.key, fallback, 0)
 	g.own = o
+	g.known = cmp.Or(g.known, o)
 	g.c.Turns.Observe(o.Size()) // record the size before more reads are admitted
 	switch {
 	case why != quorum.ReasonNone:
@@ -206,6 +221,7 @@ func (g *getOp) OnMessage(m step.Message) {
 	switch m := m.(type) {
 	case *step.ReadReply:
 		g.onReadReply(m)
+		g.nearCopyEnded(m.From)
 	case *step.WriteAck:
 		if g.repair == nil {
 			return
@@ -227,8 +243,9 @@ func (g *getOp) onReadReply(m *step.ReadReply) {
 		g.c.hedger.observe(m.From, g.c.Mono()-g.started)
 	}
 	if m.Same {
-		g.tally.Reply(m.From, g.own)
+		g.tally.Reply(m.From, g.known)
 	} else {
+		g.known = cmp.Or(g.known, m.Object)
 		g.tally.Reply(m.From, m.Object)
 	}
 }
@@ -243,6 +260,7 @@ func (g *getOp) onRepairAck(m *step.WriteAck) {
 
 func (g *getOp) OnDown(store hashring.SID) {
 	g.tally.Fail(store, quorum.ReasonUnreachable)
+	g.nearCopyEnded(store)
 	if g.repair != nil {
 		g.repair.Fail(store, hashring.SID{}, quorum.ReasonUnreachable)
 	}
@@ -251,6 +269,8 @@ func (g *getOp) OnDown(store hashring.SID) {
 
 func (g *getOp) OnTimer(k kernel.TimerKind) {
 	switch k {
+	case kernel.TimerOver:
+		g.askFarOwners()
 	case kernel.TimerHedge:
 		if g.repair == nil {
 			g.hedge()
@@ -452,14 +472,14 @@ func (g *getOp) finish(code protocol.Code) {
 func (g *getOp) reply(code protocol.Code) *step.Reply {
 	if code == protocol.OK {
 		r := g.c.readReply(&g.plan, g.object)
-		r.Receipt = g.tally.Receipt()
+		r.Receipt = g.receipt()
 		r.Failed = g.tally.Failures()
 		return r
 	}
 	r := &step.Reply{
 		Code:       code,
 		Partition:  g.plan.partition,
-		Receipt:    g.tally.Receipt(),
+		Receipt:    g.receipt(),
 		Failed:     g.tally.Failures(),
 		RetryAfter: kernel.RetryAfter,
 	}
@@ -474,6 +494,12 @@ func (g *getOp) reply(code protocol.Code) *step.Reply {
 		r.Detail = "too few eligible replicas can be reached"
 	}
 	return r
+}
+
+func (g *getOp) receipt() protocol.Receipt {
+	receipt := g.tally.Receipt()
+	receipt.Zones = g.c.CountZones(g.tally.AppendReplied)
+	return receipt
 }
 
 // readReply builds the reply for object o at the current time.

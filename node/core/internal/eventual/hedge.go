@@ -25,10 +25,12 @@ type hedger struct {
 	p95    map[hashring.SID]*quantile // only stores in the ring
 	credit int                        // a hedge costs HedgeShare
 	reads  uint64
+
+	roundTrip func(hashring.SID) time.Duration
 }
 
-func newHedger() hedger {
-	return hedger{p95: map[hashring.SID]*quantile{}, credit: HedgeShare * HedgeBurst}
+func newHedger(roundTrip func(hashring.SID) time.Duration) hedger {
+	return hedger{p95: map[hashring.SID]*quantile{}, credit: HedgeShare * HedgeBurst, roundTrip: roundTrip}
 }
 
 // forget drops the stores that are not in the ring.
@@ -50,11 +52,14 @@ func (p *hedger) observe(s hashring.SID, d time.Duration) {
 	q.add(d)
 }
 
+// of returns a store's p95. The estimate needs hundreds of reads to rise from 0, and a far store that is seldom asked would
+// look like the quickest. So it is at least the round trip.
 func (p *hedger) of(s hashring.SID) time.Duration {
+	least := p.roundTrip(s)
 	if q := p.p95[s]; q != nil {
-		return q.estimate
+		return max(q.estimate, least)
 	}
-	return 0
+	return least
 }
 
 // began counts a read.

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPaceIsBoundedByTheRing(t *testing.T) {
-	p := newHedger()
+	p := newHedger(func(hashring.SID) time.Duration { return 0 })
 	ring := hashring.NewRing(kerneltest.State("abc"))
 	for i := range 1000 {
 		p.observe(hashring.SID{byte(i), byte(i >> 8), 1}, time.Second)

@@ -411,7 +411,7 @@ func (o *putOp) settle() {
 				Outcome:   protocol.Applied,
 				Object:    o.shown,
 				Context:   o.context,
-				Receipt:   o.tally.Receipt(),
+				Receipt:   o.receipt(),
 				Partition: o.plan.partition,
 				Shared:    o.shared != nil && o.shared.writes > 1,
 			})
@@ -422,6 +422,12 @@ func (o *putOp) settle() {
 	if o.answered && o.tally.Done() {
 		o.end()
 	}
+}
+
+func (o *putOp) receipt() protocol.Receipt {
+	receipt := o.tally.Receipt()
+	receipt.Zones = o.c.CountZones(o.tally.AppendSynced)
+	return receipt
 }
 
 // end forgets the op. Calling it again does nothing.
@@ -460,7 +466,7 @@ func (o *putOp) fail(code protocol.Code, detail string) {
 		Code:      code,
 		Outcome:   protocol.Unknown,
 		Detail:    withBuilding(detail, o.tally),
-		Receipt:   o.tally.Receipt(),
+		Receipt:   o.receipt(),
 		Failed:    o.tally.Failures(),
 		Partition: o.plan.partition,
 	})

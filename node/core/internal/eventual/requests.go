@@ -35,7 +35,7 @@ type Requests struct {
 	route       func(kernel.Origin, *step.Request) // restarts a request, whose bucket may have another mode by now
 	convergence Convergence
 
-	fallbackOrder *hashring.FallbackCache    // derived from the ring
+	fallbackOrder fallbackOrder
 	echoes        map[hashring.SID]step.Echo // the last clock reading from each store
 	kept          keptForwards
 	hedger        hedger
@@ -57,7 +57,7 @@ func NewRequests(k *kernel.Kernel, route func(kernel.Origin, *step.Request), con
 		route:       route,
 		convergence: convergence,
 		echoes:      map[hashring.SID]step.Echo{},
-		hedger:      newHedger(),
+		hedger:      newHedger(k.Near.RoundTrip),
 		claims:      newClaims(),
 		missedSlice: map[hashring.SID]bool{},
 	}
@@ -83,10 +83,13 @@ func (c *Requests) lateAfter(bytes int) time.Duration {
 
 // ResetPeers refreshes the per-store state after a ring change.
 func (c *Requests) ResetPeers() {
-	c.fallbackOrder = c.Ring().FallbackCache()
+	c.fallbackOrder = fallbackOrder{near: &c.Near, clockwise: c.Ring().FallbackCache()}
 	clear(c.echoes)
 	c.hedger.forget(c.Ring())
 }
+
+// OnDistances must follow a change of the measured round trips.
+func (c *Requests) OnDistances() { c.fallbackOrder.sorted = nil }
 
 // OnForward coordinates a forwarded write. bucket is nil if it does not exist.
 func (c *Requests) OnForward(m *step.Forward, bucket *hashring.Bucket) {
@@ -103,7 +106,7 @@ func (c *Requests) OnForward(m *step.Forward, bucket *hashring.Bucket) {
 		c.Decline(to, m.Partition, quorum.ReasonNotOwner)
 	case bucket == nil || c.stale(&m.Header):
 		c.Decline(to, m.Partition, quorum.ReasonStaleEpoch)
-	case c.late(m):
+	case !identified(r) && c.late(m): // a late copy of an identified increment is no different from a retry (E14b)
 		c.kept.keep(m, c.Mono(), c.Config().StagedBytes/keptShare)
 		c.Decline(to, m.Partition, quorum.ReasonLate)
 	case c.Ops.Len() >= kernel.MaxOps, c.Draining():

@@ -26,6 +26,7 @@ func New(cfg step.Config, engine step.Engine) (*Kernel, Control) {
 	}
 	k.Ops = newOps(&cfg)
 	k.Peers = Peers{k: k, suspects: map[hashring.SID]suspicion{}}
+	k.Near = Nearness{k: k}
 	k.Records = Records{k: k}
 	k.Hints = newHints(k)
 	k.Quarantine = Quarantine{k: k, byName: map[RecordName]*Damaged{}}

@@ -16,6 +16,7 @@ import (
 type Kernel struct {
 	Ops        Ops
 	Peers      Peers
+	Near       Nearness
 	Records    Records
 	Hints      Hints
 	Quarantine Quarantine
@@ -48,6 +49,8 @@ type Kernel struct {
 
 	ready step.Ready
 	stats step.Stats
+
+	counted []hashring.SID // scratch for CountZones
 }
 
 // Config returns the shard's configuration, with its defaults filled in. It is read only.

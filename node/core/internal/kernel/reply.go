@@ -86,6 +86,18 @@ func (k *Kernel) answerLocal(to *Origin, r *step.Reply) {
 	k.ready.Now = append(k.ready.Now, step.Out{Reply: r, Waiter: to.waiter})
 }
 
+// CountZones returns what a receipt says of the zones of some stores (Z3). It calls appendStores only if the cluster has zones.
+func (k *Kernel) CountZones(appendStores func([]hashring.SID) []hashring.SID) int {
+	if !k.ring.HasZones() {
+		return 0
+	}
+	k.counted = appendStores(k.counted[:0])
+	if plant.Is(plant.StoresCountAsZones) {
+		return len(k.counted)
+	}
+	return k.ring.CountZones(k.counted)
+}
+
 // Refuse answers a request that has changed nothing.
 func (k *Kernel) Refuse(to Origin, r *step.Request, p uint32, code protocol.Code, detail string) {
 	k.stats.Refused++

@@ -13,6 +13,7 @@ func (c Control) InstallRing(r *hashring.Ring) {
 	c.k.ring = r
 	self, known := r.Store(c.k.cfg.Self)
 	c.k.excluded = known && (self.State == hashring.StoreSuspect || self.State == hashring.StoreRetired)
+	c.k.Near.rank()
 	if old != nil {
 		c.k.renewActors(old)
 	}

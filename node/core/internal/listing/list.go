@@ -102,7 +102,7 @@ func firstSlice(limit, partitions int, trip distance.RoundTrip) int {
 	return max(leastSlice, rows)
 }
 
-// listOrder returns owners with this store, if present, moved to the front.
+// listOrder returns the owners nearest first, beginning with this store if it is one.
 func (c *Listings) listOrder(owners []hashring.SID) []hashring.SID {
 	out := make([]hashring.SID, 0, len(owners))
 	for _, s := range owners {
@@ -115,6 +115,7 @@ func (c *Listings) listOrder(owners []hashring.SID) []hashring.SID {
 			out = append(out, s)
 		}
 	}
+	c.Near.Sort(out)
 	return out
 }
 

@@ -207,6 +207,7 @@ func (o *clientOp) outcome(r *strong.Reply) *step.Reply {
 		n = r.Members
 	}
 	out.Receipt = protocol.Receipt{N: n, Need: n/2 + 1, Acks: r.Acks, Owners: r.Acks, Synced: r.Acks}
+	out.Receipt.Zones = c.CountZones(r.AckedBy.AppendTo)
 	if o.req.Op == protocol.OpAtomic {
 		atomicOutcome(out, r)
 	} else if r.Outcome == strong.OK || r.Code == strong.PreconditionFailed {

@@ -43,11 +43,12 @@ type clientOp struct {
 	quorumRead *strong.QuorumRead
 	peek       uint64 // id of the outstanding peek
 
-	shared    bool          // a write whose entry shares a batch with another of its key
-	atReplica bool          // submitted to the local replica
-	copies    []forwardCopy // unanswered forwards
-	tries     int           // attempts since the last configuration or role change
-	rotation  uint64        // rotates the choice of member
+	shared    bool           // a write whose entry shares a batch with another of its key
+	atReplica bool           // submitted to the local replica
+	copies    []forwardCopy  // unanswered forwards
+	tries     int            // attempts since the last configuration or role change
+	rotation  uint64         // rotates the choice of member
+	tried     []hashring.SID // the members that have been asked to read
 	// maybeApplied is set if a copy may have been applied without a reply.
 	maybeApplied bool
 	ended        bool          // answered or declined
@@ -243,7 +244,7 @@ func (o *clientOp) mayForwardTo(primary hashring.SID) bool {
 	return o.repeatable() || o.c.Mono() >= o.c.downs[primary]
 }
 
-// tryMember reads at this store if it is a member, else at one that can be reached.
+// tryMember reads at this store if it is a member, else at the nearest that can be reached.
 func (o *clientOp) tryMember() {
 	if conf := o.c.Ring().Partitions[o.sp.id].Strong; o.sp.replica != nil && conf.Holds(o.c.Self()) {
 		o.submit()
@@ -254,17 +255,32 @@ func (o *clientOp) tryMember() {
 		o.c.Decline(o.origin, o.sp.id, quorum.ReasonNotOwner)
 		return
 	}
-	members := o.c.Ring().StrongMembers(o.sp.id)
-	for _, ask := range [2]func(hashring.SID) bool{o.c.Peers.Reachable, o.c.Peers.NotGone} {
-		for range members {
-			o.rotation++
-			if s := members[o.rotation%uint64(len(members))]; s != o.c.Self() && ask(s) {
-				o.forward(s)
-				return
-			}
+	members := o.untriedMembers()
+	if len(members) == 0 { // all have had their turn
+		o.tried = o.tried[:0]
+		members = o.untriedMembers()
+	}
+	i := o.c.Peers.Pick(members)
+	if i < 0 {
+		o.wait()
+		return
+	}
+	o.tried = append(o.tried, members[i])
+	o.forward(members[i])
+}
+
+// untriedMembers returns the other members that are neither gone nor tried, nearest first. Equally near ones take turns.
+func (o *clientOp) untriedMembers() []hashring.SID {
+	all := o.c.Ring().StrongMembers(o.sp.id)
+	members := make([]hashring.SID, 0, len(all))
+	for i := range all {
+		s := all[(o.rotation+uint64(i)+1)%uint64(len(all))]
+		if s != o.c.Self() && o.c.Peers.NotGone(s) && !kernel.Contains(o.tried, s) {
+			members = append(members, s)
 		}
 	}
-	o.wait()
+	o.c.Near.Sort(members)
+	return members
 }
 
 // submit gives the request to the replica of this store.

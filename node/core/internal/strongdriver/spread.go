@@ -2,6 +2,7 @@ package strongdriver
 
 import (
 	"github.com/quoratedb/quorate/hashring"
+	"github.com/quoratedb/quorate/internal/plant"
 	"github.com/quoratedb/quorate/quorum/strong"
 )
 
@@ -14,7 +15,7 @@ type spread struct {
 }
 
 // spreadTick looks, once a second, for members that lead at least two partitions
-// fewer than this store.
+// fewer than this store, or that lie in the home zone while it does not.
 func (c *Driver) spreadTick() {
 	s := &c.spread
 	if !c.Confirmed() || c.Draining() || c.Ring() == nil || !c.Ring().HasStrong() {
@@ -35,12 +36,16 @@ func (c *Driver) spreadTick() {
 			continue
 		}
 		sp := c.partitions[id]
-		to, ok := s.least(c.Ring(), id)
+		to, ok := s.successor(c.Ring(), id, c.Peers.Alive)
 		if !ok || sp == nil || sp.replica == nil {
 			continue
 		}
 		c.beginStep(sp)
-		if sp.replica.Spare(to) {
+		spare := sp.replica.Spare
+		if c.Ring().Homeward(c.Self(), to) == hashring.ComesHome && !plant.Is(plant.PrimariesStayAway) {
+			spare = sp.replica.SpareWhileBusy
+		}
+		if spare(to) {
 			reports++
 			if reports == strong.SpreadBatch(int(n)) { // the controller moves no more per second
 				return
@@ -57,16 +62,19 @@ func (s *spread) count(r *hashring.Ring) {
 	}
 }
 
-// least returns the member that leads the fewest partitions, if it leads at least two fewer than the
-// primary.
-func (s *spread) least(r *hashring.Ring, id uint32) (to hashring.SID, ok bool) {
-	most := s.led[r.Partitions[id].Primary] - 2
+// successor returns the live member that should take over a partition, if any. That is the one which leads the fewest
+// partitions, in the home zone if it has a member. Unless the primary comes home, it must lead at least two fewer.
+func (s *spread) successor(r *hashring.Ring, id uint32, alive func(hashring.SID) bool) (to hashring.SID, ok bool) {
+	primary := r.Partitions[id].Primary
+	to = primary
 	for _, sid := range r.StrongMembers(id) {
-		if st, known := r.Store(sid); known && st.State == hashring.StoreUp && s.led[sid] <= most {
-			most = s.led[sid] - 1
+		if st, known := r.Store(sid); !known || st.State != hashring.StoreUp || !alive(sid) {
+			continue
+		}
+		direction := r.Homeward(to, sid)
+		if direction == hashring.ComesHome || direction == hashring.StaysLevel && s.led[sid] < s.led[to] {
 			to = sid
-			ok = true
 		}
 	}
-	return to, ok
+	return to, r.Homeward(primary, to) == hashring.ComesHome || s.led[to] <= s.led[primary]-2
 }

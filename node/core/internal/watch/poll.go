@@ -257,16 +257,16 @@ func (o *watch) poll(i uint32, kind step.PollKind) {
 	o.c.Send(m)
 }
 
-// sources returns the stores that can serve a partition's polls.
+// sources returns the stores that can serve a partition's polls, nearest first.
 func (o *watch) sources(p uint32) []hashring.SID {
 	if o.strong {
 		return []hashring.SID{o.c.Ring().StrongPrimary(p)}
 	}
 	bucket, _ := o.c.Ring().BucketByID(o.req.Bucket) // the watch ends with its bucket
-	return o.c.Ring().Filled(p, o.c.Ring().Counted(bucket, p))
+	return o.c.Near.Sorted(o.c.Ring().Filled(p, o.c.Ring().Counted(bucket, p)))
 }
 
-// pick returns the store to poll, or zero if there is none for now. All watches prefer the first owner, and so
+// pick returns the store to poll, or zero if there is none for now. All watches of a zone prefer the same owner, and so
 // share its reads.
 func (o *watch) pick(i uint32) hashring.SID {
 	p, sources := &o.partitions[i], o.sources(i)

@@ -84,6 +84,10 @@ func (h handlers) setReplicas(c *web.Call, timeout time.Duration, req *protocol.
 	return ok(h.admin.Moves.SetReplicas(c.Context(), timeout, req.Replicas))
 }
 
+func (h handlers) setHomeZone(c *web.Call, timeout time.Duration, req *protocol.HomeZoneRequest) result {
+	return ok(h.admin.Moves.SetHomeZone(c.Context(), timeout, req))
+}
+
 func (h handlers) movePrimary(c *web.Call, timeout time.Duration, req *protocol.PrimaryMoveRequest) result {
 	return accepted(h.admin.Moves.MovePrimary(c.Context(), timeout, req))
 }

@@ -55,6 +55,7 @@ func Routes(a *admin.Admin) []web.Route {
 		{Path: "/v1/cluster/recover", Post: change(optional, h.recover)},
 		{Path: "/v1/cluster/primaries", Post: change(required, h.movePrimary)},
 		{Path: "/v1/cluster/replicas", Post: change(required, h.setReplicas)},
+		{Path: "/v1/cluster/home-zone", Post: change(required, h.setHomeZone)},
 		{Path: "/v1/cluster/plans", Post: change(optional, h.makePlan)},
 		{Path: "/v1/cluster/plans/{id:[^/]+}", Post: change(optional, h.applyPlan)},
 		{Path: "/v1/operations", Get: view(h.operations)},
