@@ -68,11 +68,11 @@ func Default() Costs {
 			Commit:   3.7e-3,
 			Read: OpCosts{
 				Batched: 51e-6, Alone: 390e-6, PerByte: 0.6e-9, WireBytes: 65,
-				P50: 0.37e-3, P99: 0.73e-3, WaitP50: 1e-3, WaitP99: 3.4e-3,
+				P50: 0.21e-3, P99: 0.41e-3, WaitP50: 0.4e-3, WaitP99: 1.2e-3,
 			},
 			Write: OpCosts{
 				Batched: 58e-6, Alone: 610e-6, PerByte: 2.1e-9, WireBytes: 100,
-				P50: 1.3e-3, P99: 9e-3, WaitP50: 12e-3, WaitP99: 27e-3,
+				P50: 0.7e-3, P99: 2.4e-3, WaitP50: 2.9e-3, WaitP99: 24e-3,
 			},
 		},
 		Strong: ModeCosts{
@@ -80,11 +80,11 @@ func Default() Costs {
 			Commit:   4.7e-3,
 			Read: OpCosts{
 				Batched: 40e-6, Alone: 370e-6, PerByte: 1.9e-9, WireBytes: 80,
-				P50: 0.51e-3, P99: 0.91e-3, WaitP50: 1.8e-3, WaitP99: 5.2e-3,
+				P50: 0.22e-3, P99: 0.35e-3, WaitP50: 0.69e-3, WaitP99: 2.7e-3,
 			},
 			Write: OpCosts{
 				Batched: 67e-6, Alone: 910e-6, PerByte: 3e-9, WireBytes: 210,
-				P50: 1.3e-3, P99: 11e-3, WaitP50: 10e-3, WaitP99: 27e-3,
+				P50: 0.6e-3, P99: 2.3e-3, WaitP50: 3.2e-3, WaitP99: 23e-3,
 			},
 		},
 	}
