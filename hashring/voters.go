@@ -41,7 +41,11 @@ func Voters(s *State, alive func(SID) bool, current []SID) []SID {
 	}
 	var voters []SID
 	inZone := make(map[string]int)
-	for range voterCount(len(left)) {
+	count := voterCount(len(left))
+	if len(s.Zones()) == 2 && s.HomeZone != "" && s.CountInZone(s.HomeZone) == 2 {
+		count = min(count, 3) // two stores are no majority of five
+	}
+	for range count {
 		best := slices.MinFunc(left, func(a, b candidate) int {
 			return cmp.Or(cmp.Compare(a.down, b.down), cmp.Compare(a.suspect, b.suspect), cmp.Compare(inZone[a.zone], inZone[b.zone]),
 				cmp.Compare(a.away, b.away), cmp.Compare(a.newcomer, b.newcomer), a.sid.Compare(b.sid))

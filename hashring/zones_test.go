@@ -37,8 +37,8 @@ func TestWhichZoneCanBeTheHome(t *testing.T) {
 
 func TestOfTwoZonesTheHomeHasMostVoters(t *testing.T) {
 	always := func(SID) bool { return true }
-	for _, stores := range []int{2, 4, 8} {
-		s := inZones(strings.Fields(strings.Repeat("east west ", stores/2))...)
+	for _, stores := range [][2]int{{1, 1}, {2, 2}, {4, 4}, {2, 5}} {
+		s := inZones(strings.Fields(strings.Repeat("east ", stores[0]) + strings.Repeat("west ", stores[1]))...)
 		var voters []SID
 		for _, s.HomeZone = range []string{"east", "west"} {
 			voters = Voters(s, always, voters)
@@ -49,7 +49,7 @@ func TestOfTwoZonesTheHomeHasMostVoters(t *testing.T) {
 				}
 			}
 			if atHome != Majority(len(voters)) {
-				t.Errorf("%d stores: %s has %d of %d voters, want a bare majority", stores, s.HomeZone, atHome, len(voters))
+				t.Errorf("%v stores: %s has %d of %d voters, want a bare majority", stores, s.HomeZone, atHome, len(voters))
 			}
 		}
 	}

@@ -15,13 +15,14 @@ import (
 // asked and waited for; an owner that is out only gets a hint. A joint place counts as one owner once both
 // its stores have acked.
 type Put struct {
-	policy Policy
-	slots  []putSlot
-	spare  []hashring.SID // fallbacks not used yet, nearest first
-	used   []hashring.SID // fallbacks in use, shared when no spare is left
-	next   int            // round robin over used
-	asks   []Ask
-	joint  int // 1 + the index of the slot of policy.Joint.To; 0: none
+	policy      Policy
+	slots       []putSlot
+	spare       []hashring.SID // fallbacks not used yet, nearest first
+	used        []hashring.SID // fallbacks in use, shared when no spare is left
+	next        int            // round robin over used
+	asks        []Ask
+	ownersFirst bool // see PreferOwners
+	joint       int  // 1 + the index of the slot of policy.Joint.To; 0: none
 
 	// Inline storage for three owners: one allocation instead of five.
 	slotBuf [inline]putSlot
@@ -280,7 +281,7 @@ func (set answers) include(a answer) bool { return set&(1<<a) != 0 }
 // Verdict returns Won once Need distinct stores have acked, PW of them full owners. Policy has two further conditions.
 func (p *Put) Verdict() Verdict {
 	owners, fallbacks := p.count(onlyAcked)
-	if p.enough(owners, fallbacks, onlyAcked) {
+	if p.enough(owners, fallbacks, onlyAcked) && !p.awaitsOwners(owners) {
 		return Won
 	}
 	owners, fallbacks = p.count(ackedOrAsked)
@@ -288,6 +289,22 @@ func (p *Put) Verdict() Verdict {
 		return Pending
 	}
 	return Lost
+}
+
+// PreferOwners sets whether the write waits for owners that can still make its quorum, although fallbacks already do. It
+// reports whether that has changed. Owners lie in different zones, while the quickest fallback lies in the coordinator's (Z3).
+func (p *Put) PreferOwners(prefer bool) (changed bool) {
+	changed = prefer != p.ownersFirst
+	p.ownersFirst = prefer
+	return changed
+}
+
+func (p *Put) awaitsOwners(acked int) bool {
+	if !p.ownersFirst || acked >= p.policy.Need {
+		return false
+	}
+	possible, _ := p.count(ackedOrAsked)
+	return possible >= p.policy.Need
 }
 
 func (p *Put) enough(owners, fallbacks int, good answers) bool {

@@ -65,6 +65,18 @@ func (s *script) nodesIn(zone int) (nodes []*node) {
 	return nodes
 }
 
+// ownersSeenFrom returns the owner in a node's zone, and one in another.
+func (s *script) ownersSeenFrom(n *node) (near, far *node) {
+	for _, owner := range []*node{s.a, s.b, s.c} {
+		if owner.zone() == n.zone() {
+			near = owner
+		} else {
+			far = owner
+		}
+	}
+	return near, far
+}
+
 // countBetweenZones counts from now on the messages between zones that match.
 func (s *script) countBetweenZones(matches func(step.Message) bool) *int {
 	count := new(int)
@@ -115,14 +127,7 @@ var zoneScenarios = []scenario{
 		draw: inZones(3), steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(protocol.All))
 			reader := s.x
-			var near, far *node
-			for _, owner := range []*node{s.a, s.b, s.c} {
-				if owner.zone() == reader.zone() {
-					near = owner
-				} else {
-					far = owner
-				}
-			}
+			near, far := s.ownersSeenFrom(reader)
 			undo := s.block(far, near, step.MsgWrite)
 			s.acked(far, "strict", "v2")
 			s.expect(s.get(reader, "strict"), "v2")
@@ -143,6 +148,63 @@ var zoneScenarios = []scenario{
 			}
 			expectZones(s.put(s.a, "sloppy", "v2"), 1)
 		}},
+	{name: "a write while a far owner is down", about: "it waits for the other far owner, and for the near fallback only if that is silent (Z3)",
+		bugs: []plant.Bug{plant.NeighbourSuffices}, draw: inZones(3), steps: func(s *script) {
+			s.run(10 * time.Second)
+			s.down(s.c)
+			s.run(10 * time.Second)
+			if r := s.put(s.a, "sloppy", "v1"); r == nil || r.Receipt.Zones != 2 {
+				s.fail("got %+v, want a write to two zones", r)
+			}
+			s.lose(s.b, step.MsgWriteAck)
+			s.acked(s.a, "sloppy", "v2", within(400*time.Millisecond))
+			s.acked(s.a, "sloppy", "v3")
+			s.c.start()
+		}},
+	{name: "the near owner is slow", about: "reads turn to the far owners (Z1)", draw: inZones(3), steps: func(s *script) {
+		s.acked(s.a, "strict", "v1", wOf(protocol.All))
+		near, _ := s.ownersSeenFrom(s.x)
+		s.w.delayLink(near, s.x, 300*time.Millisecond)
+		defer s.w.delayLink(near, s.x, -300*time.Millisecond)
+		slow := 0
+		for i := range 700 {
+			began := s.w.now
+			s.get(s.x, "strict")
+			if i >= 600 && s.w.now-began > 2*zoneTrip {
+				slow++
+			}
+		}
+		if slow > 10 { // one in 16 asks it, to notice when it has recovered
+			s.fail("%d of the last 100 reads have waited for it", slow)
+		}
+	}},
+	{name: "a retried delete that only far owners remember", about: "it spares the value written since (E16b)",
+		bugs: []plant.Bug{plant.SameHidesRetry}, draw: inZones(3), steps: func(s *script) {
+			s.acked(s.a, "strict", "v1", wOf(protocol.All))
+			near, far := s.ownersSeenFrom(s.x)
+			s.hush()
+			undo := s.block(far, near, step.MsgWrite)
+			s.expect(s.del(far, "strict", idOf(7), idempotent), "applied")
+			deleted := s.read(far, "strict")
+			undo()
+			s.acked(near, "strict", "v2", with(deleted), wOf(protocol.All))
+			s.del(s.x, "strict", idOf(7), idempotent)
+			s.expect(s.get(far, "strict"), "v2")
+		}},
+	{name: "a home member that does not answer", about: "the primary stays where it is (Z4)", draw: inZones(3), steps: func(s *script) {
+		s.run(10 * time.Second)
+		s.acked(s.a, strongBucket, "v0")
+		primary, deaf, before := s.lead(), s.follow()[0], s.strongEpochs()
+		s.lose(deaf, step.MsgStrong, step.MsgBeats)
+		s.w.auth.setHomeZone(deaf.zone())
+		for i := range 60 {
+			s.acked(primary, strongBucket, fmt.Sprint("w", i))
+			s.run(time.Second)
+		}
+		if after := s.strongEpochs(); after != before {
+			s.fail("the epochs went from %s to %s", before, after)
+		}
+	}},
 	{name: "a wiped store in a zone with another owner", about: "that owner fills it (Z1)",
 		bugs: []plant.Bug{plant.AllEquallyNear}, draw: func(d *Draw) {
 			inZones(2)(d)

@@ -19,7 +19,8 @@ func newHomeZone(a *app) *cobra.Command {
 trip between zones instead of two. They leave while the zone is down, and return to it.
 
 Where replicas or Raft voters cannot be spread evenly, the home zone gets the spare one. That may
-move data: "ring moves" shows the progress, and "ring primaries" where the primaries are.`,
+move data, or wait for "ring apply": "ring moves" says which. "ring primaries" shows where the
+primaries are.`,
 	}
 	c.Flags().BoolVar(&none, "none", false, "remove the home zone, and spread the primaries over all nodes")
 	c.RunE = a.withAdmin(func(ctx context.Context, admin *client.Admin, args []string) error {

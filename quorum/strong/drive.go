@@ -57,7 +57,14 @@ func (r *Replica) Spare(to hashring.SID) bool {
 
 // SpareWhileBusy is Spare for a handover that cannot wait for a quiet moment. Where the member is a long round trip away,
 // a few writes a second leave none.
-func (r *Replica) SpareWhileBusy(to hashring.SID) bool { return r.spareWithin(busyLag, to) }
+func (r *Replica) SpareWhileBusy(to hashring.SID) bool {
+	if r.lead == nil {
+		return false
+	}
+	p := r.lead.peer(to)
+	answers := p != nil && r.now.Mono-p.ackAt < r.opts.Silence // under a light load, a silent member lacks few entries too
+	return r.Spare(to) || answers && r.spareWithin(busyLag, to)
+}
 
 func (r *Replica) spareWithin(lag uint64, to hashring.SID) bool {
 	if r.lead == nil || !r.lead.active || !r.cfg.Activated || !r.lacksAtMost(to, lag) {

@@ -133,6 +133,9 @@ func (c *Requests) readOrder(pl *plan) []hashring.SID {
 	c.order = append(append(c.order[:0], pl.filled[at:]...), pl.filled[:at]...)
 	c.Near.Sort(c.order)
 	c.hedger.demoteSlow(c.order)
+	if !c.Near.AllNear() && c.order[0] != c.Self() {
+		c.hedger.demoteFirst(c.order)
+	}
 	if from := pl.joint.From; !from.IsZero() { // rare
 		if i := slices.Index(c.order, from); i >= 0 {
 			c.order = append(slices.Delete(c.order, i, i+1), from)
@@ -183,10 +186,16 @@ func (g *getOp) send(to hashring.SID, fallback bool) {
 
 // knownVersion returns the hash of the version that other owners need not send, or 0 (E17).
 func (g *getOp) knownVersion(fallback bool) uint64 {
-	if fallback {
+	if fallback || g.needsWholeObjects() {
 		return 0
 	}
 	return g.known.Hash()
+}
+
+// needsWholeObjects reports whether the read is that of a delete which may be a retry. Owners with the same version may
+// remember different request ids, and it must find its own (E16b).
+func (g *getOp) needsWholeObjects() bool {
+	return g.req.Op == protocol.OpDelete && g.req.Idempotent && !plant.Is(plant.SameHidesRetry)
 }
 
 // readOwn reads this store's copy, which counts only once it is durable.

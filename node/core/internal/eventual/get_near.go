@@ -35,7 +35,7 @@ type nearFirst struct {
 // waitsForNearCopy is told of each owner that is to be asked, and reports whether it has put off the message.
 func (g *getOp) waitsForNearCopy(owner hashring.SID) bool {
 	n, near := &g.nearFirst, &g.c.Near
-	if near.AllNear() || n.over || g.known != nil || plant.Is(plant.FarOwnersSendValues) {
+	if near.AllNear() || n.over || g.known != nil || g.needsWholeObjects() || plant.Is(plant.FarOwnersSendValues) {
 		return false
 	}
 	if near.IsNear(owner) {

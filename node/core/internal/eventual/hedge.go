@@ -92,10 +92,25 @@ func (p *hedger) demoteSlow(order []hashring.SID) {
 		return
 	}
 	for i := len(order) - 2; i > 0; i-- {
-		if p.of(order[i]) > demoteFactor*p.of(order[i+1])+demoteMargin {
+		if p.muchSlower(order[i], order[i+1]) {
 			order[i], order[i+1] = order[i+1], order[i]
 		}
 	}
+}
+
+// demoteFirst moves the first store behind those that are much quicker. Where stores differ in distance, the same one is
+// first in every read, and would otherwise delay them all.
+func (p *hedger) demoteFirst(order []hashring.SID) {
+	if p.reads%ProbeEvery == 0 {
+		return
+	}
+	for i := 0; i+1 < len(order) && p.muchSlower(order[i], order[i+1]); i++ {
+		order[i], order[i+1] = order[i+1], order[i]
+	}
+}
+
+func (p *hedger) muchSlower(a, than hashring.SID) bool {
+	return p.of(a) > demoteFactor*p.of(than)+demoteMargin
 }
 
 // quantile estimates a stream's 95th percentile by small steps (Robbins-Monro). It is deterministic and

@@ -72,6 +72,7 @@ func (c *Requests) coordinateWrite(to kernel.Origin, r *step.Request, pl plan, o
 		c.noQuorum(to, r, &pl, tally)
 		return
 	}
+	tally.PreferOwners(c.Ring().HasZones() && !plant.Is(plant.NeighbourSuffices))
 	if owner && r.Earlier != nil && !c.mergeEarlier(&pl, r) {
 		c.Refuse(to, r, pl.partition, protocol.Overloaded, "this node cannot store the result of the write's earlier attempt now")
 		return
@@ -367,6 +368,9 @@ func (o *putOp) OnDown(store hashring.SID) {
 }
 
 func (o *putOp) OnTimer(k kernel.TimerKind) {
+	if o.tally.PreferOwners(false) { // they have had their time
+		o.settle()
+	}
 	switch {
 	case k == kernel.TimerLate:
 		o.noteLate()
