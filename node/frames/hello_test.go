@@ -95,12 +95,12 @@ func TestVersions(t *testing.T) {
 		min, max uint16
 		want     protocol.Refusal
 	}{
-		{3, 3, protocol.NotRefused},
+		{4, 4, protocol.NotRefused},
 		{1, 9, protocol.NotRefused},
-		{1, 2, protocol.RefusedVersion},
-		{4, 9, protocol.RefusedVersion},
+		{1, 3, protocol.RefusedVersion},
+		{5, 9, protocol.RefusedVersion},
 		{0, 0, protocol.RefusedVersion},
-		{3, 1, protocol.RefusedVersion},
+		{4, 1, protocol.RefusedVersion},
 	} {
 		nc, err := net.Dial("tcp", r.addr)
 		if err != nil {
