@@ -109,6 +109,39 @@ var zoneScenarios = []scenario{
 				s.takesTrips(2, "a DELETE", n, func() *step.Reply { return s.del(n, "sloppy") })
 			}
 		}},
+	{name: "an increment with an id between zones", about: "its forward is not sent back as late, which would cost a fifth round trip (E14b)",
+		draw: inZones(3), steps: func(s *script) {
+			s.run(10 * time.Second)
+			s.takesTrips(4, "an increment", s.b, func() *step.Reply {
+				return s.wait(s.onCounter(s.b, protocol.OpIncrement, "strict", s.withID))
+			})
+		}},
+	{name: "watches and hints in three zones", about: "a watch polls the owner in its zone, and a hint stays in the coordinator's (Z1)",
+		draw: inZones(3), steps: func(s *script) {
+			s.run(10 * time.Second)
+			polls := s.countBetweenZones(func(m step.Message) bool {
+				poll, isPoll := m.(*step.Poll)
+				return isPoll && (poll.Purpose == step.PollWait || poll.Purpose == step.PollNow) // a source's pings must cross (N7)
+			})
+			s.acked(s.a, "strict", "v1")
+			for _, n := range s.w.nodes {
+				watcher := s.watching(n, "strict")
+				s.run(time.Second)
+				watcher.leave()
+			}
+			if *polls > 0 {
+				s.fail("%d polls have crossed zones", *polls)
+			}
+			s.down(s.c)
+			s.run(10 * time.Second)
+			hints := s.countBetweenZones(func(m step.Message) bool { return m.Kind() == step.MsgHint })
+			s.acked(s.a, "sloppy", "v2")
+			s.acked(s.b, "sloppy", "v3")
+			if *hints > 0 {
+				s.fail("%d hints have crossed zones", *hints)
+			}
+			s.c.start()
+		}},
 	{name: "a read between zones", about: "the value comes from the near owner, and only versions from far ones (Z2)",
 		bugs: []plant.Bug{plant.FarOwnersSendValues}, draw: inZones(3), steps: func(s *script) {
 			s.acked(s.a, "strict", "v1", wOf(protocol.All))
