@@ -96,7 +96,7 @@ func checked(t *testing.T, nodes int, length time.Duration, faults []string, mor
 	out, err := cmd.Output()
 	var r live.Report
 	if bad := errors.Join(err, json.Unmarshal(out, &r)); bad != nil {
-		t.Fatalf("the check failed or gave no JSON report: %v\n%s\n%s", bad, out, talk.String())
+		t.Fatalf("the check failed or gave no JSON report: %v\n%s\n%s\nviolations: %.1500v", bad, out, talk.String(), fmt.Sprint(r.Violations))
 	}
 	t.Logf("seed %d: %d operations on %d keys, outcomes %v, strong reads %v, faults %v, at rest %.1f s after healing",
 		r.Seed, r.Operations, r.Keys, r.Outcomes, r.Reads, r.Faults, r.Healed)

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/quoratedb/quorate/protocol"
 	"github.com/quoratedb/quorate/sim/check"
 )
 
@@ -63,9 +64,10 @@ func (r *run) finish(ctx context.Context) *finalState {
 			open = differ
 		}
 		if len(open) > 0 && (time.Now().After(deadline) || !sleep(ctx, poll)) {
-			r.stuck = append(r.stuck,
-				fmt.Sprintf("%d keys are unreadable or differ between owners %v after healing, such as %v",
-					len(open), settleTimeout, open[0]))
+			stuck := fmt.Sprintf("%d keys are unreadable or differ between owners %v after healing, such as %v, held as %v",
+				len(open), settleTimeout, open[0], st.replicas[open[0]])
+			r.logf("%s", stuck)
+			r.stuck = append(r.stuck, stuck)
 			break
 		}
 	}
@@ -169,33 +171,34 @@ func (r *run) inspect(ctx context.Context, k check.KeyRef, rng *rand.Rand) (held
 		path:    "/v1/inspect/" + k.Bucket + "/" + url.PathEscape(k.Key),
 		timeout: 4 * time.Second,
 	})
-	var d struct {
-		Replicas []struct {
-			Node, Role, State, ETag string
-		} `json:"replicas"`
-	}
-	if a.outcome != check.OK || json.Unmarshal(a.body, &d) != nil {
+	var inspection protocol.Inspection
+	if a.outcome != check.OK || json.Unmarshal(a.body, &inspection) != nil {
 		return nil, false
 	}
-	held, same = map[string][]string{}, true
-	first := ""
-	for _, row := range d.Replicas {
-		if row.Role != "owner" {
-			continue
-		}
-		if row.State != "present" && row.State != "tombstone" && row.State != "absent" {
-			same = false
-			continue
-		}
-		version := row.ETag
-		if version == "" {
-			version = row.State
-		}
-		if len(held) == 0 {
-			first = version
-		}
-		held[row.Node] = []string{version}
-		same = same && version == first
+	return versionsHeld(inspection.Replicas, r.mode(k.Bucket))
+}
+
+// versionsHeld returns the version of each owner that has answered, and whether all have and agree.
+func versionsHeld(replicas []protocol.InspectedReplica, m mode) (held map[string][]string, same bool) {
+	owners := slices.DeleteFunc(slices.Clone(replicas), func(r protocol.InspectedReplica) bool { return r.Role != "owner" })
+	// Each member of a strong partition drops a tombstone when it cuts its own log, and a snapshot has none.
+	ofAbsent := "absent"
+	if i := slices.IndexFunc(owners, func(r protocol.InspectedReplica) bool { return r.State == "tombstone" }); i >= 0 && m == strongMode {
+		ofAbsent = owners[i].ETag
 	}
-	return held, same && len(held) > 0
+	held = map[string][]string{}
+	versions := map[string]bool{}
+	for _, owner := range owners {
+		version := owner.ETag
+		switch owner.State {
+		case "present", "tombstone":
+		case "absent":
+			version = ofAbsent
+		default:
+			continue
+		}
+		held[owner.Node] = []string{version}
+		versions[version] = true
+	}
+	return held, len(held) == len(owners) && len(versions) == 1
 }
