@@ -34,7 +34,7 @@
 // Each shard has one Schedule, one HintIndex and one Pacer, and a Tree for each (partition, n)
 // of which it is a full owner. It drives them as follows:
 //
-//   - It passes every staged record to Tree.Add, and every ring, liveness view and mark to the
+//   - It passes every staged record to Backlog.Add, and every ring, liveness view and mark to the
 //     Schedule. At startup it adds the leaves that it has saved.
 //   - It takes a pair from Schedule.Next, calls Start, and executes each Do, asking the Pacer
 //     before it loads or merges. The result goes to Schedule.End.

@@ -42,8 +42,9 @@ func (d Digest) Minus(o Digest) Digest { return Digest{d.Sum - o.Sum, d.Keys - o
 // passes every staged change to Add. Leaves are allocated on demand in chunks of 16, so a tree takes
 // between 7 and 55 KiB.
 type Tree struct {
-	nodes  [1 + fanout + chunks]Digest // root, level 1, level 2
-	leaves [chunks]*chunk
+	backlog *Backlog                    // may hold changes that the other fields lack; nil: there is none
+	nodes   [1 + fanout + chunks]Digest // root, level 1, level 2
+	leaves  [chunks]*chunk
 }
 
 type chunk struct {
@@ -54,9 +55,10 @@ type chunk struct {
 // EmptyTree returns the tree of an empty partition.
 func EmptyTree() *Tree { return &Tree{} }
 
-// Clone returns a copy that shares nothing with t.
+// Clone returns a copy that shares only its Backlog with t.
 func (t *Tree) Clone() *Tree {
-	out := &Tree{nodes: t.nodes}
+	t.backlog.apply()
+	out := &Tree{backlog: t.backlog, nodes: t.nodes}
 	for i, c := range t.leaves {
 		if c != nil {
 			out.leaves[i] = new(*c)
@@ -68,6 +70,11 @@ func (t *Tree) Clone() *Tree {
 // Add adds a difference to a leaf and the nodes above it. It takes constant time, and allocates only for a chunk's
 // first key.
 func (t *Tree) Add(leaf uint16, difference Digest) {
+	t.backlog.apply()
+	t.add(leaf, difference)
+}
+
+func (t *Tree) add(leaf uint16, difference Digest) {
 	c, i := t.chunk(leaf), leaf%fanout
 	c.sums[i] += difference.Sum
 	c.keys[i] += difference.Keys
@@ -89,10 +96,11 @@ func (t *Tree) chunk(leaf uint16) *chunk {
 }
 
 // Root returns the digest of all keys.
-func (t *Tree) Root() Digest { return t.nodes[0] }
+func (t *Tree) Root() Digest { return t.Node(0, 0) }
 
 // Leaf returns the digest of one leaf.
 func (t *Tree) Leaf(leaf uint16) Digest {
+	t.backlog.apply()
 	if c := t.leaves[leaf/fanout]; c != nil {
 		return Digest{c.sums[leaf%fanout], c.keys[leaf%fanout]}
 	}
@@ -101,6 +109,7 @@ func (t *Tree) Leaf(leaf uint16) Digest {
 
 // Node returns the digest of a node. Levels run from 0 to LeafTier, and nodes are numbered from the left.
 func (t *Tree) Node(level int, node uint16) Digest {
+	t.backlog.apply()
 	switch level {
 	case 0:
 		return t.nodes[0]

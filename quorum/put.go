@@ -49,7 +49,14 @@ type putSlot struct {
 // counts the full ones. fallbacks lists the live fallbacks in clockwise order. Take returns the first
 // stores to ask.
 func NewPut(policy Policy, owners []hashring.SID, roles []hashring.Role, fallbacks []hashring.SID, reachable func(hashring.SID) bool) *Put {
-	p := &Put{policy: policy, spare: fallbacks}
+	return new(Put).Reset(policy, owners, roles, fallbacks, reachable)
+}
+
+// Reset is NewPut in the memory of p, which it returns. Earlier results of Take become invalid.
+func (p *Put) Reset(
+	policy Policy, owners []hashring.SID, roles []hashring.Role, fallbacks []hashring.SID, reachable func(hashring.SID) bool,
+) *Put {
+	*p = Put{policy: policy, spare: fallbacks}
 	p.asks = p.askBuf[:0]
 	p.slots = p.slotBuf[:min(len(owners), inline)]
 	if len(owners) > inline {
@@ -177,10 +184,11 @@ func (p *Put) Done() bool {
 }
 
 func (p *Put) slot(from, target hashring.SID) *putSlot {
+	isHint := !target.IsZero()
 	for i := range p.slots {
 		s := &p.slots[i]
-		asOwner := target.IsZero() && s.owner == from && s.role != hashring.Out
-		asFallback := !target.IsZero() && s.owner == target && s.fallback == from
+		asOwner := !isHint && s.owner == from && s.role != hashring.Out
+		asFallback := isHint && s.owner == target && s.fallback == from
 		if asOwner || asFallback {
 			return s
 		}

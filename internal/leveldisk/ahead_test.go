@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -31,7 +32,7 @@ func TestAheadOnDisk(t *testing.T) {
 		t.Fatalf("got journals %v, %v; want exactly one", journals, err)
 	}
 	_, fills := any(journalFile{}).(aheadFile) // not on every system
-	if length(t, journals[0]) >= aheadBytes != fills {
+	if length(t, journals[0]) >= aheadPieces*minPiece != fills {
 		t.Fatalf("the journal has %d bytes", length(t, journals[0]))
 	}
 	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
@@ -84,8 +85,36 @@ func TestAheadGrowsSeldom(t *testing.T) {
 			grown, last = grown+1, now
 		}
 	}
-	if want := n*4000/aheadBytes + 2; grown > want || st.Stats().Syncs < n {
+	if want := n*4000/(aheadPieces*minPiece) + 2; grown > want || st.Stats().Syncs < n {
 		t.Fatalf("the journal grew %d times in %d syncs, %d at most were needed", grown, st.Stats().Syncs, want)
+	}
+}
+
+// zeroWrites is a journal that notes the sizes of its writes of zeros.
+type zeroWrites struct {
+	aheadFile
+	sizes []int
+}
+
+func (f *zeroWrites) WriteAt(p []byte, _ int64) (int, error) {
+	f.sizes = append(f.sizes, len(p))
+	return len(p), nil
+}
+
+// A lone client's write dirties one small page, and a busy journal needs no more calls for each sync than a quiet one.
+func TestAheadFollowsTheSizeOfWrites(t *testing.T) {
+	for write, piece := range map[int]int{250: 4 << 10, 3000: 8 << 10, 7000: 16 << 10, 30_000: 32 << 10} {
+		file := &zeroWrites{}
+		a := ahead{file: file, average: write}
+		const writes = 2000
+		for range writes {
+			if err := a.wrote(write); err != nil || a.pos > a.end {
+				t.Fatalf("writes of %d bytes: %v, with records up to %d and zeros up to %d", write, err, a.pos, a.end)
+			}
+		}
+		if largest := slices.Max(file.sizes); largest != piece || len(file.sizes) > writes {
+			t.Errorf("writes of %d bytes: %d pieces of up to %d bytes, want fewer than %d of %d", write, len(file.sizes), largest, writes, piece)
+		}
 	}
 }
 

@@ -82,6 +82,7 @@ func (c *Core) Step(now step.Now, events []step.Event) *step.Ready {
 	c.strong.WakeDue()
 	c.finishWork()
 	c.watches.AdvanceDue()
+	c.eventual.EndStep()
 
 	wake = kernel.Soonest(wake, c.strong.Deadline())
 	wake = kernel.Soonest(wake, c.sharing.Deadline())

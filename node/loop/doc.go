@@ -10,7 +10,7 @@
 //  1. Resume the fibers that have input. They put requests and messages into the shards' mailboxes, and park.
 //  2. Run the due tasks of the first stage, the shards. If many clients wait, repeat 1 and 2 while more comes in.
 //  3. Flush what the shards have sent, and resume the fibers that have their replies.
-//  4. Run the second stage, the committer. The peers' disks work meanwhile.
+//  4. Run the second stage, the committer. The peers' disks work meanwhile. Flush its acks.
 //
 // # Work moves to its own goroutine
 //

@@ -121,11 +121,7 @@ func (l *Loop) makeTurns() {
 		turn := l.beginTurn()
 		l.turn()
 		busy := l.untilWork() <= 0
-		if !busy { // no further turn is sure to send the acks of this one
-			l.flush()
-		}
 		if !l.endTurn(turn) {
-			l.flush()
 			return
 		}
 		if l.now()-yieldedAt > yieldEvery {

@@ -19,16 +19,13 @@ func (l *Loop) turn() {
 	l.resumeFibers()
 	moreInput := l.fibers.len() > 0 // as on a replica that has no clients, but a busy peer
 	items := l.runStage(Step)
-	crowded := l.crowded()
-	if crowded || moreInput {
+	if l.crowded() || moreInput {
 		l.gather(items)
 	}
 	l.flush()
 	l.resumeFibers()
 	l.runStage(Commit)
-	if !crowded { // otherwise the acks share the next turn's writes
-		l.flush()
-	}
+	l.flush()
 }
 
 // gather takes in what has arrived meanwhile, so that it shares the turn's writes and its sync.

@@ -39,6 +39,9 @@ type putOp struct {
 	answered bool
 
 	largeBytes int // its share of largeWrites.bytes
+
+	firstTally quorum.Put // backs tally, until the write is planned again
+	wasShared  bool       // a sharedPut may point to it, even after its end
 }
 
 // localCopy is a copy staged in this store: as an owner, or as a hint.
@@ -63,9 +66,10 @@ func (c *Requests) coordinateWrite(to kernel.Origin, r *step.Request, pl plan, o
 		c.Refuse(to, r, pl.partition, protocol.Overloaded, "too many large writes are waiting for other replicas")
 		return
 	}
-	tally, patient := c.newTally(policy, &pl, owner, false), false
+	o := c.sparePuts.take()
+	tally, patient := c.planTally(&o.firstTally, policy, &pl, owner, false), false
 	if tally.Verdict() == quorum.Lost && c.patienceHelps(&pl, tally.Failures()) {
-		tally = c.newTally(policy, &pl, owner, true)
+		tally = c.planTally(&o.firstTally, policy, &pl, owner, true)
 		patient = true
 	}
 	if tally.Verdict() == quorum.Lost {
@@ -82,18 +86,16 @@ func (c *Requests) coordinateWrite(to kernel.Origin, r *step.Request, pl plan, o
 		c.cannotMint(to, r, &pl)
 		return
 	}
-	o := &putOp{
-		c:        c,
-		origin:   to,
-		plan:     pl,
-		req:      r,
-		key:      r.Key,
-		tally:    tally,
-		owner:    owner,
-		patient:  patient,
-		started:  c.Mono(),
-		deadline: c.DeadlineOf(r),
-	}
+	o.c = c
+	o.origin = to
+	o.plan = pl
+	o.req = r
+	o.key = r.Key
+	o.tally = tally
+	o.owner = owner
+	o.patient = patient
+	o.started = c.Mono()
+	o.deadline = c.DeadlineOf(r)
 	first, retry := earlierAttempt(r, local)
 	switch {
 	case retry && local == nil: // a purge has dropped the earlier attempt since it was read, so every owner had it
@@ -163,11 +165,11 @@ func limitDetail(code protocol.Code) string {
 	return fmt.Sprintf("the key's concurrent values together would exceed %d bytes", protocol.MaxObject)
 }
 
-// newTally creates the write's quorum tracker. A fallback coordinates only when no owner is available. It
+// planTally makes t the write's quorum tracker. A fallback coordinates only when no owner is available. It
 // lists itself first, because it must hold what it mints (E1).
-func (c *Requests) newTally(policy quorum.Policy, pl *plan, owner, patient bool) *quorum.Put {
+func (c *Requests) planTally(t *quorum.Put, policy quorum.Policy, pl *plan, owner, patient bool) *quorum.Put {
 	if owner {
-		return quorum.NewPut(policy, pl.owners, pl.roles, c.fallbacks(pl, patient), c.askable(patient))
+		return t.Reset(policy, pl.owners, pl.roles, c.fallbacks(pl, patient), c.askable(patient))
 	}
 	fallbacks := []hashring.SID{c.Self()}
 	for _, s := range only(c.fallbackOrder.Of(pl.partition, pl.n), c.askable(patient)) {
@@ -175,7 +177,7 @@ func (c *Requests) newTally(policy quorum.Policy, pl *plan, owner, patient bool)
 			fallbacks = append(fallbacks, s)
 		}
 	}
-	return quorum.NewPut(policy, pl.owners, pl.roles, fallbacks, func(hashring.SID) bool { return false })
+	return t.Reset(policy, pl.owners, pl.roles, fallbacks, func(hashring.SID) bool { return false })
 }
 
 // localObject returns an owner's record of the key, or the join of a fallback's hints.
@@ -436,6 +438,9 @@ func (o *putOp) receipt() protocol.Receipt {
 
 // end forgets the op. Calling it again does nothing.
 func (o *putOp) end() {
+	if !o.wasShared && o.c.Ops.Has(o.id) {
+		o.c.sparePuts.retire(o)
+	}
 	o.uncountLarge()
 	o.c.Ops.Remove(o.id)
 	o.c.KeyQueues.EndReplication(&o.origin)

@@ -52,6 +52,7 @@ func (c *Requests) share(o *putOp, waiting int) {
 	for _, s := range c.held {
 		if s.canCarry(o) {
 			o.shared = s
+			o.wasShared = true
 			s.writes++
 			if !plant.Is(plant.SharedOmitsWrite) {
 				s.newest = o
@@ -61,6 +62,7 @@ func (c *Requests) share(o *putOp, waiting int) {
 	}
 	if waiting >= ShareFrom || c.Hot.Relievable(o.req) != nil {
 		o.shared = &sharedPut{c: c, newest: o, writes: 1, sendBy: c.Mono() + ShareFor}
+		o.wasShared = true
 		o.shared.id = c.Ops.Add(o.shared)
 		c.held = append(c.held, o.shared)
 	}
@@ -122,7 +124,7 @@ func (s *sharedPut) send() {
 		s.c.SendAfter(s.c.StampBound(), m)
 	}
 	s.newest = nil
-	s.c.SetTimer(s.c.Mono()+kernel.FinishFor, s.id, kernel.TimerDeadline)
+	s.c.SetTimer(s.c.Mono()+kernel.FinishFor, s.id, kernel.TimerAbandon)
 	s.endIfAnswered()
 }
 

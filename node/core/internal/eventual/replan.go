@@ -113,7 +113,7 @@ func (o *putOp) replan() {
 	o.plan = pl
 	o.stalled = false
 	o.shared = nil
-	o.tally = o.c.newTally(policy, &pl, true, o.patient)
+	o.tally = o.c.planTally(new(quorum.Put), policy, &pl, true, o.patient)
 	o.local = o.local[:0]
 	if leads {
 		o.local = append(o.local, localCopy{seq: seq})

@@ -39,6 +39,7 @@ type Requests struct {
 	echoes        map[hashring.SID]step.Echo // the last clock reading from each store
 	kept          keptForwards
 	hedger        hedger
+	sparePuts     sparePuts
 	held          []*sharedPut // their messages are not sent yet
 	large         largeWrites
 	claims        claims

@@ -20,7 +20,7 @@ func findAbsent(t *testing.T, found step.Loaded, meanwhile func(*Kernel)) (keys 
 	t.Helper()
 	k := newBare(step.Config{})
 	k.ring = hashring.NewRing(&hashring.State{})
-	k.partitions[0] = &Partition{k: k.Kernel}
+	k.partitions = []*Partition{{k: k.Kernel}}
 	rows := rowsOf("abcde")
 	k.Records.FindAbsent(0, rows, func(absent []bool) {
 		for i := range rows {

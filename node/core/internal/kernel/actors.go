@@ -99,7 +99,7 @@ func (p *Partition) ForgetActors() {
 // may switch between records and hints and drop the old ones.
 func (k *Kernel) renewActors(old *hashring.Ring) {
 	for id := uint32(k.cfg.Shard); int(id) < len(old.Partitions); id += uint32(k.cfg.Shards) {
-		p := k.partitions[id]
+		p := k.loaded(id)
 		if k.ring.Kept(id, old) || p == nil || len(p.actors) == 0 {
 			continue
 		}

@@ -18,11 +18,10 @@ type Control struct{ k *Kernel }
 func New(cfg step.Config, engine step.Engine) (*Kernel, Control) {
 	cfg = withDefaults(cfg)
 	k := &Kernel{
-		cfg:        cfg,
-		engine:     engine,
-		partitions: map[uint32]*Partition{},
-		clock:      version.NewClock(cfg.HLCBound),
-		loads:      map[uint64]func(*step.Loaded){},
+		cfg:    cfg,
+		engine: engine,
+		clock:  version.NewClock(cfg.HLCBound),
+		loads:  map[uint64]func(*step.Loaded){},
 	}
 	k.Ops = newOps(&cfg)
 	k.Peers = Peers{k: k, suspects: map[hashring.SID]suspicion{}}

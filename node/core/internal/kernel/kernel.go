@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/quoratedb/quorate/antientropy"
 	"github.com/quoratedb/quorate/hashring"
 	"github.com/quoratedb/quorate/node/step"
 	"github.com/quoratedb/quorate/quorum/strong"
@@ -40,7 +41,8 @@ type Kernel struct {
 	excluded  bool
 	draining  bool
 
-	partitions map[uint32]*Partition
+	partitions []*Partition        // by number; nil: not loaded
+	backlog    antientropy.Backlog // of their trees
 	clock      version.Clock
 	boundSeq   uint64 // the batch with the clock's newest bound
 	batches    batches

@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"slices"
 	"time"
 
 	"github.com/quoratedb/quorate/hashring"
@@ -11,6 +12,15 @@ import (
 
 // Partition is a shard's in-memory state for the records and hints of one partition.
 type Partition struct {
+	// Every write reads these, so they lie together.
+	k        *Kernel
+	id       uint32
+	lastHeld *heldBucket // one of buckets, or nil; it spares most writes the cache misses of the map
+	totals   step.Totals // the sum of buckets
+	observer Observer    // nil: none
+	searches []*absence  // the running calls of Records.FindAbsent
+	actors   []actor     // they mint this store's dots in the partition
+
 	// Leftovers says whether it may hold records or hints of deleted buckets.
 	Leftovers Leftovers
 	// PurgeHeads says where the lanes of its purge index begin.
@@ -21,24 +31,15 @@ type Partition struct {
 	// Scrub is what other work wants of the scrub.
 	Scrub ScrubRequests
 
-	k  *Kernel
-	id uint32
-
 	counters     step.Counters // Hints is updated when the batch closes
 	saved        step.Counters // as last put into a batch
 	touched      bool          // the counters may have changed in this step
 	hintsChanged bool          // the hint lines have changed in this step
 
-	actors      []actor // they mint this store's dots in the partition
-	wasFallback bool    // it has minted as a fallback since the actors were drawn (E1b)
+	wasFallback bool // it has minted as a fallback since the actors were drawn (E1b)
 
-	buckets  map[hashring.BucketID]*heldBucket // those with records; includes staged writes
-	totals   step.Totals                       // their sum
-	lastHeld *heldBucket                       // one of them, or nil; it spares most writes the cache misses of the map
-	trees    []Tree
-	observer Observer // nil: none
-
-	searches []*absence // the running calls of Records.FindAbsent
+	buckets map[hashring.BucketID]*heldBucket // those with records; includes staged writes
+	trees   []Tree
 
 	purge      *hashring.Purge // the purge state that purgeClock was computed from
 	purgeClock version.Vector
@@ -46,10 +47,21 @@ type Partition struct {
 
 // Partition returns a partition's state, and loads its counters on first use.
 func (k *Kernel) Partition(id uint32) *Partition {
-	p := k.partitions[id]
-	if p != nil {
+	if p := k.loaded(id); p != nil {
 		return p
 	}
+	return k.load(id)
+}
+
+// loaded returns a partition's state, or nil before its first use.
+func (k *Kernel) loaded(id uint32) *Partition {
+	if int(id) >= len(k.partitions) {
+		return nil
+	}
+	return k.partitions[id]
+}
+
+func (k *Kernel) load(id uint32) *Partition {
 	counters, err := k.engine.Counters(id)
 	assert.That(err == nil, "D4", "counters of partition %d: %v", id, err)
 	for _, line := range counters.Hints {
@@ -58,19 +70,18 @@ func (k *Kernel) Partition(id uint32) *Partition {
 		}
 		k.Hints.index.Restore(id, line)
 	}
-	p = &Partition{k: k, id: id, counters: counters, saved: counters}
+	p := &Partition{k: k, id: id, counters: counters, saved: counters}
 	p.loadBuckets()
+	for len(k.partitions) <= int(id) {
+		k.partitions = append(k.partitions, nil)
+	}
 	k.partitions[id] = p
 	return p
 }
 
 // Partitions returns the partitions that are loaded, in order. With the first ring, these are all of the shard's.
 func (k *Kernel) Partitions() []*Partition {
-	out := make([]*Partition, 0, len(k.partitions))
-	for _, id := range SortedKeys(k.partitions) {
-		out = append(out, k.partitions[id])
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(k.partitions), func(p *Partition) bool { return p == nil })
 }
 
 // ID returns the partition's number.

@@ -15,7 +15,8 @@ import (
 // heldBucket is a bucket that has records in a partition.
 type heldBucket struct {
 	step.BucketSummary
-	n int // it is in the tree with this N, if there is one
+	n    int               // its owners
+	tree *antientropy.Tree // the one with that N; nil: there is none
 }
 
 // Tree is the hash tree over a partition's records in buckets with N owners. It includes staged writes (D5).
@@ -118,8 +119,8 @@ func (p *Partition) stageTally(w *step.TallyWrite) {
 		delete(p.buckets, w.Bucket)
 		p.lastHeld = nil
 	}
-	if tree := p.TreeOf(held.n); tree != nil {
-		tree.Add(w.Leaf, w.Digest)
+	if held.tree != nil {
+		p.k.backlog.Add(held.tree, w.Leaf, w.Digest)
 	}
 }
 
@@ -129,10 +130,17 @@ func (p *Partition) hold(b hashring.BucketID) *heldBucket {
 		return p.lastHeld
 	}
 	if p.buckets[b] == nil {
-		p.buckets[b] = &heldBucket{BucketSummary: step.BucketSummary{Bucket: b}, n: p.widthOf(b)}
+		p.buckets[b] = &heldBucket{BucketSummary: step.BucketSummary{Bucket: b}}
+		p.findTree(p.buckets[b])
 	}
 	p.lastHeld = p.buckets[b]
 	return p.lastHeld
+}
+
+// findTree puts a bucket's later writes into the tree that the ring has for it.
+func (p *Partition) findTree(held *heldBucket) {
+	held.n = p.widthOf(held.Bucket)
+	held.tree = p.TreeOf(held.n)
 }
 
 // widthOf returns the N of the tree that the ring puts a bucket into, or 0 if the ring lacks the bucket.
@@ -166,8 +174,8 @@ func (p *Partition) KeepTrees(widths []int) {
 		trees = append(trees, Tree{N: n, Tree: p.updatedTree(n)})
 	}
 	p.trees = trees
-	for b, held := range p.buckets { // order-free: each by itself
-		held.n = p.widthOf(b)
+	for _, held := range p.buckets { // order-free: each by itself
+		p.findTree(held)
 	}
 }
 
@@ -176,7 +184,7 @@ func (p *Partition) updatedTree(n int) *antientropy.Tree {
 	old := p.TreeOf(n)
 	tree := old
 	if old == nil {
-		tree = antientropy.EmptyTree()
+		tree = p.k.backlog.EmptyTree()
 	}
 	for _, b := range p.Buckets() {
 		width := p.widthOf(b)
@@ -208,7 +216,7 @@ func (p *Partition) CheckTrees(tallies map[hashring.BucketID]*step.Tally) (drift
 		if tree.Tree == nil {
 			continue
 		}
-		right := antientropy.EmptyTree()
+		right := p.k.backlog.EmptyTree()
 		for b, tally := range tallies { // order-free: sums
 			if p.widthOf(b) != tree.N {
 				continue

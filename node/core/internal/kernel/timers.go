@@ -19,6 +19,7 @@ const (
 	TimerExchange                  // the id is that of an exchange led here, which is no op
 	timerPace                      // the pacer can grant more; has no op
 	TimerRetry                     // resend what may have been lost
+	TimerAbandon                   // stop waiting for acks; as a TimerDeadline it would push all earlier deadlines into the heap
 	timerKinds
 )
 

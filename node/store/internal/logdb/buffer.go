@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"hash/maphash"
 	"math/bits"
+	"runtime"
 	"sync"
 	"sync/atomic"
 )
@@ -68,6 +69,29 @@ func (b *buffer) find(hash uint32, key []byte) *slot {
 			return s
 		}
 	}
+}
+
+// preloaded is the most keys of one preload.
+const preloaded = 64
+
+// preload reads the memory that puts of these keys will need, and so changes only their speed. A put by itself waits for two misses
+// of the processor's cache, one after the other. In short loops the misses of many keys overlap. The caller holds mu.
+func (b *buffer) preload(changes []change) {
+	var hashes [preloaded]uint32
+	for i := range changes {
+		hashes[i] = b.hash(changes[i].key)
+	}
+	var slots [preloaded]slot
+	for i := range changes {
+		slots[i] = b.slots[hashes[i]&uint32(len(b.slots)-1)]
+	}
+	var links ref
+	for i := range changes {
+		if slots[i].hash == hashes[i] {
+			links |= b.entries.link(slots[i].key)
+		}
+	}
+	runtime.KeepAlive(links) // or the compiler would drop the reads
 }
 
 // grow doubles the hash table. The caller holds mu.
