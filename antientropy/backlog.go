@@ -3,9 +3,11 @@ package antientropy
 // maxBacklog is about four changes for each partition of a usual ring.
 const maxBacklog = 1024
 
-// Backlog holds back the changes of some trees until there are many, or one of the trees is used. Nobody can tell, except by
-// the speed: a change by itself waits for several misses of the processor's cache, and in a loop those overlap.
-// The zero value is empty. It must not be copied once it has trees.
+// Backlog holds back the changes of some trees until there are many, or one of the trees is used. A change by itself waits
+// for several misses of the processor's cache, and in a loop those overlap.
+//
+// Reading one of its trees may write to all of them, so they belong to one goroutine. The zero value is empty, and must not
+// be copied once it has trees.
 type Backlog struct {
 	changes []treeChange
 }

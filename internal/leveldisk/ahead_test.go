@@ -103,9 +103,9 @@ func (f *zeroWrites) WriteAt(p []byte, _ int64) (int, error) {
 
 // A lone client's write dirties one small page, and a busy journal needs no more calls for each sync than a quiet one.
 func TestAheadFollowsTheSizeOfWrites(t *testing.T) {
-	for write, piece := range map[int]int{250: 4 << 10, 3000: 8 << 10, 7000: 16 << 10, 30_000: 32 << 10} {
+	for write, piece := range map[int]int{250: 4 << 10, 3000: 8 << 10, 7000: 16 << 10, 15_000: 16 << 10} {
 		file := &zeroWrites{}
-		a := ahead{file: file, average: write}
+		a := ahead{file: file}
 		const writes = 2000
 		for range writes {
 			if err := a.wrote(write); err != nil || a.pos > a.end {
@@ -115,6 +115,20 @@ func TestAheadFollowsTheSizeOfWrites(t *testing.T) {
 		if largest := slices.Max(file.sizes); largest != piece || len(file.sizes) > writes {
 			t.Errorf("writes of %d bytes: %d pieces of up to %d bytes, want fewer than %d of %d", write, len(file.sizes), largest, writes, piece)
 		}
+	}
+}
+
+// The write that uses up the zeros is likely to be a large one. The small ones after it must not pay for that.
+func TestAheadIgnoresOneLargeWrite(t *testing.T) {
+	file := &zeroWrites{}
+	a := ahead{file: file}
+	for _, write := range append(slices.Repeat([]int{250}, 800), 70<<10) {
+		if err := a.wrote(write); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if largest := slices.Max(file.sizes); largest != minPiece || len(file.sizes) < 2*aheadPieces {
+		t.Errorf("%d pieces of up to %d bytes, want two rounds of %d bytes", len(file.sizes), largest, minPiece)
 	}
 }
 

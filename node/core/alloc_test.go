@@ -15,7 +15,7 @@ import (
 // Allocation limits of the data path. Unlike timings, they do not depend on the machine. A change that
 // raises one must say why.
 const (
-	allocsPut   = 18 // a W=2 of 3 put at an owner: request, sync, one ack, the late ack
+	allocsPut   = 10 // a W=2 of 3 put at an owner: request, sync, one ack, the late ack
 	allocsGet1  = 2  // an R=1 get at an owner of a settled key
 	allocsGet2  = 10 // an R=2 get at an owner: request, one reply
 	allocsMerge = 7  // a replica's write: the next version of a key, sync, ack

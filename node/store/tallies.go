@@ -11,7 +11,7 @@ import (
 
 const (
 	// minTallyJournal keeps a small store from rewriting its tallies all the time.
-	minTallyJournal   = 4 << 20
+	minTallyJournal   = 512 << 10
 	defaultTallyBytes = 8 << 20
 )
 

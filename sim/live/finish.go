@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -179,26 +180,23 @@ func (r *run) inspect(ctx context.Context, k check.KeyRef, rng *rand.Rand) (held
 }
 
 // versionsHeld returns the version of each owner that has answered, and whether all have and agree.
+//
+// Each member of a strong partition drops a tombstone when it cuts its own log, and a snapshot has none. So a member without
+// the key is left out if another has a tombstone. One that has stopped applying its log then shows only in the live keys.
 func versionsHeld(replicas []protocol.InspectedReplica, m mode) (held map[string][]string, same bool) {
 	owners := slices.DeleteFunc(slices.Clone(replicas), func(r protocol.InspectedReplica) bool { return r.Role != "owner" })
-	// Each member of a strong partition drops a tombstone when it cuts its own log, and a snapshot has none.
-	ofAbsent := "absent"
-	if i := slices.IndexFunc(owners, func(r protocol.InspectedReplica) bool { return r.State == "tombstone" }); i >= 0 && m == strongMode {
-		ofAbsent = owners[i].ETag
+	deleted := slices.ContainsFunc(owners, func(r protocol.InspectedReplica) bool { return r.State == "tombstone" })
+	if deleted && m == strongMode {
+		owners = slices.DeleteFunc(owners, func(r protocol.InspectedReplica) bool { return r.State == "absent" })
 	}
 	held = map[string][]string{}
 	versions := map[string]bool{}
 	for _, owner := range owners {
-		version := owner.ETag
-		switch owner.State {
-		case "present", "tombstone":
-		case "absent":
-			version = ofAbsent
-		default:
-			continue
+		if owner.State == "present" || owner.State == "tombstone" || owner.State == "absent" {
+			version := cmp.Or(owner.ETag, owner.State)
+			held[owner.Node] = []string{version}
+			versions[version] = true
 		}
-		held[owner.Node] = []string{version}
-		versions[version] = true
 	}
 	return held, len(held) == len(owners) && len(versions) == 1
 }

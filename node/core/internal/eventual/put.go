@@ -17,6 +17,8 @@ import (
 // putOp is a write at its coordinator. The write is minted, staged locally, sent to the other owners and
 // acknowledged once W stores have synced it. The op continues after that, until every owner has the write
 // or a fallback holds a hint for it.
+//
+// Its memory is reused after the step in which it ends (sparePuts). Whatever outlives a step must find it by its id.
 type putOp struct {
 	c        *Requests
 	id       uint64

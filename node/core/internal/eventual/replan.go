@@ -20,7 +20,7 @@ type replanner interface{ replan() }
 // stalled is a request waiting for a ring that outdates its plan or reaches a given version.
 type stalled struct {
 	id      uint64
-	plan    *plan
+	plan    *plan  // within the op, and valid only while that is in progress
 	version uint64 // 0: any that outdates the plan
 }
 

@@ -15,7 +15,7 @@ import (
 // heldBucket is a bucket that has records in a partition.
 type heldBucket struct {
 	step.BucketSummary
-	n    int               // its owners
+	n    int               // the number of its owners
 	tree *antientropy.Tree // the one with that N; nil: there is none
 }
 
