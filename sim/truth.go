@@ -239,7 +239,7 @@ func (t *truth) stepped(s *shard, r *step.Ready) {
 			if kt := t.keys[truthKey{w.Bucket, string(w.Key)}]; kt != nil {
 				t.look(s, kt, w.Object, false)
 				if w.Object == nil {
-					t.lookMessages(s, r, kt) // a fallback without room for its own hint may have minted from this one
+					t.lookUnkept(s, r, kt, b.Hints[i+1:])
 					t.handedOff(s, kt, w.Target)
 				} else if old := t.row(s.n, kt, w.Target); old != nil && !w.Object.Context.Dominates(old.Context) {
 					t.w.violate(t.wrong(kt, "hints", "2.3", "%s replaces the hint %v with %v, which does not cover it",
@@ -249,20 +249,31 @@ func (t *truth) stepped(s *shard, r *step.Ready) {
 			}
 		}
 	}
-	t.lookMessages(s, r, nil)
+	t.lookMessages(s, r, func(*keyTruth, *version.Object) bool { return true })
 }
 
-// lookMessages looks at the objects that a step sent: those of one key, or all if only is nil.
-func (t *truth) lookMessages(s *shard, r *step.Ready, only *keyTruth) {
+// lookUnkept precedes the drop of a hint, from which a fallback without room for its own hint may have minted. It leaves out
+// what the step's later hints keep: one of those may replace another, which only their order shows.
+func (t *truth) lookUnkept(s *shard, r *step.Ready, of *keyTruth, later []step.HintWrite) {
+	t.lookMessages(s, r, func(kt *keyTruth, sent *version.Object) bool {
+		return kt == of && !slices.ContainsFunc(later, func(w step.HintWrite) bool {
+			sameKey := w.Bucket == kt.bucket && string(w.Key) == kt.key
+			return sameKey && w.Object != nil && w.Object.Context.Dominates(sent.Context)
+		})
+	})
+}
+
+// lookMessages looks at the objects that a step sent, if they are wanted.
+func (t *truth) lookMessages(s *shard, r *step.Ready, wanted func(*keyTruth, *version.Object) bool) {
 	for i := range r.Now {
-		t.lookMessage(s, r.Now[i].Message, only)
+		t.lookMessage(s, r.Now[i].Message, wanted)
 	}
 	for i := range r.AfterSync {
-		t.lookMessage(s, r.AfterSync[i].Out.Message, only)
+		t.lookMessage(s, r.AfterSync[i].Out.Message, wanted)
 	}
 }
 
-func (t *truth) lookMessage(s *shard, m step.Message, only *keyTruth) {
+func (t *truth) lookMessage(s *shard, m step.Message, wanted func(*keyTruth, *version.Object) bool) {
 	var key []byte
 	switch m := m.(type) {
 	case *step.Write:
@@ -276,7 +287,7 @@ func (t *truth) lookMessage(s *shard, m step.Message, only *keyTruth) {
 	if o == nil || o == t.last {
 		return
 	}
-	if kt := t.keys[truthKey{step.BucketOf(m), string(key)}]; kt != nil && (only == nil || kt == only) {
+	if kt := t.keys[truthKey{step.BucketOf(m), string(key)}]; kt != nil && wanted(kt, o) {
 		t.look(s, kt, o, m.Kind() == step.MsgWrite)
 	}
 }
