@@ -106,7 +106,7 @@ func withColdShard(t *testing.T, test func(*testing.T, *coldShard)) {
 		c.tell(step.RingChanged{Ring: hashring.NewRing(prefetchRing(self))})
 		c.tell(step.Confirmed{})
 		wantCode(t, c.request(protocol.OpPut, "hot", nil), protocol.OK)
-		for range coldScore / slowWeight {
+		for range untimedAfterHit + coldScore/slowWeight {
 			await(t, c.request(protocol.OpGet, "slow", nil))
 		}
 		test(t, c)

@@ -22,6 +22,9 @@ const (
 	slowWeight, fastWeight, hitWeight = 256, -32, -1
 	// coldScore is the score at which the store counts as cold. At zero it is warm again.
 	coldScore = 8 * slowWeight
+	// untimedAfterHit is how many reads go untimed after a hit while the score is 0. The clock costs a third as much as a hit.
+	untimedAfterHit = 6
+	untimed         = time.Duration(-1) // in place of a read's start
 )
 
 // timedEngine is the store as a core reads it. It notices when reads wait for the disk.
@@ -31,6 +34,7 @@ type timedEngine struct {
 	began  time.Time // time.Since reads one clock, time.Now two
 	score  int
 	cold   bool
+	skip   int   // reads that are yet to go untimed
 	blocks int64 // read from devices, as of the last slow read
 	// generations holds the generation that the core last read in each strong partition.
 	generations map[uint32]uint64
@@ -38,7 +42,7 @@ type timedEngine struct {
 
 // Record implements step.Engine.
 func (t *timedEngine) Record(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
-	start := time.Since(t.began)
+	start := t.start()
 	o, err := t.backing.Record(p, b, key)
 	t.observe(start, o.Size())
 	return o, err
@@ -46,7 +50,7 @@ func (t *timedEngine) Record(p uint32, b hashring.BucketID, key []byte) (*versio
 
 // Summary implements step.Engine.
 func (t *timedEngine) Summary(p uint32, b hashring.BucketID, key []byte) (*version.Object, error) {
-	start := time.Since(t.began)
+	start := t.start()
 	o, err := t.backing.Summary(p, b, key)
 	t.observe(start, bytesRead(o))
 	return o, err
@@ -63,19 +67,32 @@ func bytesRead(o *version.Object) int {
 // StrongValue implements step.Engine.
 func (t *timedEngine) StrongValue(p uint32, generation uint64, b hashring.BucketID, key []byte) (*strong.Value, error) {
 	t.generations[p] = generation
-	start := time.Since(t.began)
+	start := t.start()
 	v, err := t.backing.StrongValue(p, generation, b, key)
 	t.observe(start, v.Size())
 	return v, err
 }
 
+// start returns the time at which a read begins, or untimed.
+func (t *timedEngine) start() time.Duration {
+	if t.skip > 0 && t.score == 0 {
+		t.skip--
+		return untimed
+	}
+	return time.Since(t.began)
+}
+
 // observe scores a read by the core. While the store is cold, only the prefetch readers score misses.
 func (t *timedEngine) observe(start time.Duration, size int) {
+	if start == untimed {
+		return
+	}
 	if took := time.Since(t.began) - start; took > cachedRead && !t.cold {
 		t.missed(took, size)
-	} else {
-		t.add(hitWeight)
+		return
 	}
+	t.add(hitWeight)
+	t.skip = untimedAfterHit
 }
 
 // missed scores one miss of the row cache.
